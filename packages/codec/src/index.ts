@@ -101,7 +101,7 @@ export {
   VALUE_BYTES_MAX_LIMIT,
   VALUE_BYTES_MAX_MIN,
 } from './limits.js';
-export { ownedBytes } from './memory.js';
+export { allocate, ownedBytes } from './memory.js';
 export {
   decodeMovedKeys,
   type KeyPlace,

@@ -11,10 +11,19 @@ const CAPACITY_BYTES_KEPT = 256 * 1024;
 
 type Flag = Exclude<OpField, 'value' | 'tags' | 'ttlMs' | 'ifRevision'>;
 
+const onlyValue: readonly OpField[] = ['value'];
+const none: readonly OpField[] = [];
+
+/** Whether it has more than key and value. Most have not, and need no look at each field. */
+function statesOptions(op: Op): boolean {
+  if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0) return true;
+  return op.keepTtl || op.noTtl || op.ifAbsent || op.ifPresent || op.returnPrevious || op.clearing;
+}
+
 /** Bytes of the message inside the op (SetRequest, DeleteRequest, OpKey). */
 function requestBytes(op: Op, takes: readonly OpField[], keyBytes: number): number {
   let size = keyBytes === 0 ? 0 : 1 + varintBytes(keyBytes) + keyBytes;
-  for (const field of takes) size += fieldBytes(op, field);
+  for (let at = 0; at < takes.length; at++) size += fieldBytes(op, takes[at]!);
   return size;
 }
 
@@ -109,7 +118,8 @@ export class OpsEncoder {
   /** Undefined, and nothing is added, when the key does not have keyBytes bytes. */
   #tryAdd(op: Op, keyBytes: number): boolean | undefined {
     const { key } = op;
-    const { tag, takes } = opRule(op.kind);
+    const rule = opRule(op.kind);
+    const takes = statesOptions(op) ? rule.takes : rule.takes[0] === 'value' ? onlyValue : none;
     const request = requestBytes(op, takes, keyBytes);
     const size = 1 + varintBytes(request) + request;
     const needed = this.#pos + varintBytes(size) + size;
@@ -117,7 +127,7 @@ export class OpsEncoder {
     if (needed > this.#bytes.length) this.#grow(needed);
     const bytes = this.#bytes;
     let pos = writeVarint(size, bytes, this.#pos);
-    bytes[pos++] = tag;
+    bytes[pos++] = rule.tag;
     pos = writeVarint(request, bytes, pos);
     if (keyBytes > 0) {
       bytes[pos++] = KEY_TAG;
@@ -126,7 +136,7 @@ export class OpsEncoder {
       pos = isAscii ? writeAscii(key, bytes, pos) : writeUtf8(key, bytes, pos);
       if (pos < 0) return undefined;
     }
-    for (const field of takes) pos = writeField(op, field, bytes, pos);
+    for (let at = 0; at < takes.length; at++) pos = writeField(op, takes[at]!, bytes, pos);
     this.#pos = pos;
     this.#count++;
     return true;

@@ -170,11 +170,13 @@ const opRules: {
 export const opKinds: readonly OpKind[] = Object.keys(opRules) as OpKind[];
 
 export function opRule(kind: OpKind): OpRule {
-  return opRules[kind];
+  // By name for what most ops are: a look-up takes V8 ten times as long, and each op makes several.
+  if (kind === 'set') return opRules.set;
+  return kind === 'get' ? opRules.get : opRules[kind];
 }
 
 export function isWrite(kind: OpKind): kind is WriteKind {
-  return opRules[kind].does === 'write';
+  return opRule(kind).does === 'write';
 }
 
 /**
@@ -194,12 +196,14 @@ export function formatOf(op: Op): number {
 export function conflictIn(op: Op): string | undefined {
   const { kind, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = op;
   if (kind === 'increment' && decodeStep(op.value) === undefined) return 'the step is malformed';
-  const stated = Number(ttlMs > 0) + Number(keepTtl) + Number(noTtl);
-  if (stated > 1) return 'ttl_ms, keep_ttl and no_ttl exclude one another';
-  if (Number(ifAbsent) + Number(ifPresent) + Number(ifRevision > 0) > 1) {
+  if ((ttlMs > 0 && (keepTtl || noTtl)) || (keepTtl && noTtl)) {
+    return 'ttl_ms, keep_ttl and no_ttl exclude one another';
+  }
+  if ((ifRevision > 0 && (ifAbsent || ifPresent)) || (ifAbsent && ifPresent)) {
     return 'if_absent, if_present and if_revision exclude one another';
   }
-  return stated === 0 && opRule(kind).needsTtl ? `${kind} needs ttl_ms or no_ttl` : undefined;
+  const statesTtl = ttlMs > 0 || keepTtl || noTtl;
+  return !statesTtl && opRule(kind).needsTtl ? `${kind} needs ttl_ms or no_ttl` : undefined;
 }
 
 function isStated(op: Op, field: OpField): boolean {

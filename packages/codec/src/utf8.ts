@@ -88,6 +88,12 @@ function writePoint(point: number, bytes: Uint8Array, pos: number): number {
 
 /** Well-formed UTF-8 (Unicode 15, table 3-7): no overlong form, surrogate or stray byte. */
 export function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
+  let all = 0;
+  for (let at = start | 0; at < end; at++) all |= bytes[at]!;
+  return all < 0x80 || areSequences(bytes, start, end);
+}
+
+function areSequences(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start;
   while (at < end) {
     if (bytes[at]! < 0x80) {

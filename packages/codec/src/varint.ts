@@ -17,6 +17,12 @@ export function varintBytes(value: number): number {
 
 /** Writes an integer from 0 to 2^53 - 1 and returns the position after it. */
 export function writeVarint(value: number, bytes: Uint8Array, pos: number): number {
+  if (value >= 0x80) return writeLongVarint(value, bytes, pos);
+  bytes[pos] = value;
+  return pos + 1;
+}
+
+function writeLongVarint(value: number, bytes: Uint8Array, pos: number): number {
   let at = pos;
   let rest = value;
   while (rest >= TWO_POWER_28) {
@@ -42,6 +48,14 @@ export interface Cursor {
  * or exceeds 2^53 - 1; the position is then of no use. Padded forms are as good as short ones.
  */
 export function readVarint(cursor: Cursor, end: number): number {
+  const { pos } = cursor;
+  const first = pos < end ? cursor.bytes[pos]! : 0x80;
+  if (first >= 0x80) return readLongVarint(cursor, end);
+  cursor.pos = pos + 1;
+  return first;
+}
+
+function readLongVarint(cursor: Cursor, end: number): number {
   const { bytes, pos } = cursor;
   let at = pos;
   let value = 0;

@@ -9,6 +9,9 @@ import {
   type Op,
   OpsEncoder,
   opFor,
+  opKinds,
+  opRule,
+  opWith,
   VALUE_BYTES_MAX_DEFAULT,
   WIDE_COUNTS_FORMAT,
 } from '@cashe/codec';
@@ -68,6 +71,16 @@ describe('op bytes', () => {
         expect(decoded(expected, 'read')).toEqual(ops);
       }),
     );
+  });
+
+  it.each(opKinds)('have each field of a %s, also where it is the only one', (kind) => {
+    const bare = { ...opWith(kind, 'k', {}), returnPrevious: false };
+    const stated = { value: Uint8Array.of(1), tags: ['t'] };
+    const sizes = opRule(kind).takes.map((field) => {
+      const op = { ...bare, [field]: field === 'value' || field === 'tags' ? stated[field] : 1 };
+      return encode([op], undefined).length;
+    });
+    expect(Math.min(...sizes)).toBeGreaterThan(encode([bare], undefined).length);
   });
 
   it('have the size that encodedOpBytes tells', () => {
