@@ -10,14 +10,16 @@ export class DigestSum implements Hashed {
 
   add(term: Hashed): void {
     const low = (this.low + term.low) | 0;
-    const carry = low >>> 0 < this.low >>> 0 ? 1 : 0;
+    // By bits: the processor would guess a comparison wrong every other time.
+    const carry = ((this.low & term.low) | ((this.low | term.low) & ~low)) >>> 31;
     this.low = low;
     this.high = (this.high + term.high + carry) | 0;
   }
 
   subtract(term: Hashed): void {
-    const borrow = this.low >>> 0 < term.low >>> 0 ? 1 : 0;
-    this.low = (this.low - term.low) | 0;
+    const low = (this.low - term.low) | 0;
+    const borrow = ((~this.low & term.low) | ((~this.low | term.low) & low)) >>> 31;
+    this.low = low;
     this.high = (this.high - term.high - borrow) | 0;
   }
 

@@ -2,25 +2,21 @@
  * A 64-bit hash in two independently mixed 32-bit lanes, kept as signed integers so that V8 stores
  * them unboxed. It guards against divergence between replicas (R12), not against forgery.
  * One object per owner is reused: nothing is allocated per record.
+ *
+ * Two habits here and in the engine halve what V8 makes of a loop: a counter that begins with a
+ * parameter begins with `| 0`, or it is boxed in every round; and helpers are constants, since a
+ * declared function could be replaced, which every call checks.
  */
-/** Whether the lowest byte of a word in memory comes first. */
-const isLittleEndian: boolean = new Uint8Array(Int32Array.of(1).buffer)[0] === 1;
-/** From here on the views of a copy at once cost less than they save. */
-const BULK_COPY_BYTES_MIN = 1024;
+const START_HIGH = 0x3c6ef372;
+const START_LOW = 0x510e527f;
 
 export class Hash64 {
   high = 0;
   low = 0;
-  /**
-   * What was copied from last, which is kept until the next copy, and a view of it once that
-   * happens again: it reads whole words.
-   */
-  private source: Uint8Array | undefined = undefined;
-  private view: DataView | undefined = undefined;
 
   start(seed: number): void {
-    this.high = seed ^ 0x3c6ef372;
-    this.low = seed ^ 0x510e527f;
+    this.high = seed ^ START_HIGH;
+    this.low = seed ^ START_LOW;
   }
 
   /** Goes on from a hash that was kept. */
@@ -34,33 +30,12 @@ export class Hash64 {
     const { length } = text;
     for (let at = 0; at < length; at++) {
       const unit = text.charCodeAt(at);
-      low = Math.imul(low ^ unit, 0x01000193);
-      high = Math.imul(((high << 5) | (high >>> 27)) ^ unit, 0x9e3779b1);
+      low = unitLow(low, unit);
+      high = unitHigh(high, unit);
     }
     this.high = high;
     this.low = low;
     this.word(length);
-  }
-
-  /** Bytes of a string in UTF-8, as `text` hashes the string: by its UTF-16 units. */
-  utf8(bytes: Uint8Array, start: number, end: number): void {
-    let { high, low } = this;
-    let units = 0;
-    for (let at = start; at < end; at++) {
-      const byte = bytes[at]!;
-      if (byte >= 0x80) {
-        this.high = high;
-        this.low = low;
-        this.unitsFrom(bytes, at, end, units);
-        return;
-      }
-      low = Math.imul(low ^ byte, 0x01000193);
-      high = Math.imul(((high << 5) | (high >>> 27)) ^ byte, 0x9e3779b1);
-      units++;
-    }
-    this.high = high;
-    this.low = low;
-    this.word(units);
   }
 
   bytes(bytes: Uint8Array, start: number, end: number): void {
@@ -79,70 +54,54 @@ export class Hash64 {
     this.word(length);
   }
 
-  /** As `bytes`, and copies them into words on the way; what the last one has left becomes 0. */
-  copy(bytes: Uint8Array, start: number, end: number, words: Int32Array, into: number): void {
+  /** As `bytes`, and copies them on the way; what their last word has left becomes 0. */
+  copy(source: DataView, start: number, end: number, target: DataView, into: number): void {
     let { high, low } = this;
-    const length = end - start;
-    if (length >= BULK_COPY_BYTES_MIN) {
-      this.bulkCopy(bytes.subarray(start, end), words, into);
-      return;
+    let at = start | 0;
+    let to = into | 0;
+    // Four words a round: V8 checks both views once in each.
+    for (; at + 16 <= end; at += 16, to += 16) {
+      const first = source.getInt32(at, true);
+      const second = source.getInt32(at + 4, true);
+      const third = source.getInt32(at + 8, true);
+      const fourth = source.getInt32(at + 12, true);
+      target.setInt32(to, first, true);
+      target.setInt32(to + 4, second, true);
+      target.setInt32(to + 8, third, true);
+      target.setInt32(to + 12, fourth, true);
+      low = mixLow(mixLow(mixLow(mixLow(low, first), second), third), fourth);
+      high = mixHigh(mixHigh(mixHigh(mixHigh(high, first), second), third), fourth);
     }
-    const wordsEnd = start + (length & ~3);
-    const view = this.viewOf(bytes);
-    let to = into;
-    for (let at = start; at < wordsEnd; at += 4) {
-      // `| 0`: else V8 takes the word through a float where one of the two is never called.
-      const word = view === undefined ? wordAt(bytes, at) | 0 : view.getInt32(at, true);
-      words[to++] = isLittleEndian ? word : swapped(word);
+    for (; at + 4 <= end; at += 4, to += 4) {
+      const word = source.getInt32(at, true);
+      target.setInt32(to, word, true);
       low = mixLow(low, word);
       high = mixHigh(high, word);
     }
     let tail = 0;
-    for (let at = end - 1; at >= wordsEnd; at--) tail = (tail << 8) | bytes[at]!;
-    if (wordsEnd < end) words[to] = isLittleEndian ? tail : swapped(tail);
-    this.high = mixHigh(high, tail);
-    this.low = mixLow(low, tail);
-    this.word(length);
+    for (let last = end - 1; last >= at; last--) tail = (tail << 8) | source.getUint8(last);
+    if (at < end) target.setInt32(to, tail, true);
+    this.high = mixHigh(mixHigh(high, tail), end - start);
+    this.low = mixLow(mixLow(low, tail), end - start);
   }
 
-  /** Undefined the first time: for a single value it would cost more than it saves. */
-  private viewOf(bytes: Uint8Array): DataView | undefined {
-    if (bytes !== this.source) {
-      this.source = bytes;
-      this.view = undefined;
-    } else if (this.view === undefined) {
-      this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    }
-    return this.view;
-  }
-
-  /** As `copy`: hashed where the copy is, whose words are aligned. */
-  private bulkCopy(bytes: Uint8Array, words: Int32Array, into: number): void {
-    let { high, low } = this;
-    const { length } = bytes;
-    const tail = into + (length >>> 2);
-    if ((length & 3) !== 0) words[tail] = 0;
-    new Uint8Array(words.buffer, words.byteOffset + 4 * into, length).set(bytes);
-    for (let at = into; at < tail; at++) {
-      const word = isLittleEndian ? words[at]! : swapped(words[at]!);
-      low = mixLow(low, word);
-      high = mixHigh(high, word);
-    }
-    this.high = high;
-    this.low = low;
-    this.word((length & 3) === 0 ? 0 : isLittleEndian ? words[tail]! : swapped(words[tail]!));
-    this.word(length);
-  }
-
-  /** Starts with a key in UTF-8 and returns 32 well spread bits of it. */
+  /**
+   * Starts with a key in UTF-8, as `text` hashes the string: by its UTF-16 units. Returns 32 well
+   * spread bits of it.
+   */
   key(seed: number, bytes: Uint8Array, start: number, end: number): number {
-    this.start(seed);
-    this.utf8(bytes, start, end);
-    return this.spread();
-  }
-
-  /** 32 well spread bits of what was hashed so far. */
-  private spread(): number {
+    let high = seed ^ START_HIGH;
+    let low = seed ^ START_LOW;
+    let all = 0;
+    for (let at = start | 0, stop = end | 0; at < stop; at++) {
+      const byte = bytes[at]!;
+      all |= byte;
+      low = unitLow(low, byte);
+      high = unitHigh(high, byte);
+    }
+    this.high = mixHigh(high, end - start);
+    this.low = mixLow(low, end - start);
+    if (all >= 0x80) this.keyBeyondAscii(seed, bytes, start, end);
     return avalanche(this.low ^ (this.high << 7) ^ (this.high >>> 9));
   }
 
@@ -154,9 +113,9 @@ export class Hash64 {
     if (upper !== 0) this.word(upper);
   }
 
-  /** The rest of a string in which the byte at `start` begins the first unit beyond ASCII. */
-  private unitsFrom(bytes: Uint8Array, start: number, end: number, before: number): void {
-    let units = before;
+  private keyBeyondAscii(seed: number, bytes: Uint8Array, start: number, end: number): void {
+    this.start(seed);
+    let units = 0;
     for (let at = start; at < end; ) {
       const lead = bytes[at++]!;
       if (lead < 0x80) {
@@ -180,8 +139,8 @@ export class Hash64 {
   }
 
   private unit(unit: number): void {
-    this.low = Math.imul(this.low ^ unit, 0x01000193);
-    this.high = Math.imul(((this.high << 5) | (this.high >>> 27)) ^ unit, 0x9e3779b1);
+    this.low = unitLow(this.low, unit);
+    this.high = unitHigh(this.high, unit);
   }
 
   /** As three calls of `word`. */
@@ -207,23 +166,25 @@ function wordAt(bytes: Uint8Array, at: number): number {
   return lower | (bytes[at + 3]! << 24);
 }
 
-function swapped(word: number): number {
-  const outer = (word << 24) | (word >>> 24);
-  return outer | ((word & 0xff00) << 8) | ((word >>> 8) & 0xff00);
-}
+const { imul } = Math;
 
-function mixLow(lane: number, word: number): number {
-  const mixed = lane ^ Math.imul(word, 0xcc9e2d51);
-  return (Math.imul((mixed << 13) | (mixed >>> 19), 0x1b873593) + 0x6546b64) | 0;
-}
+const unitLow = (lane: number, unit: number): number => imul(lane ^ unit, 0x01000193);
 
-function mixHigh(lane: number, word: number): number {
-  const mixed = lane ^ Math.imul(word, 0x239b961b);
-  return (Math.imul((mixed << 17) | (mixed >>> 15), 0x38b34ae5) + 0x561ccd1b) | 0;
-}
+const unitHigh = (lane: number, unit: number): number =>
+  imul(((lane << 5) | (lane >>> 27)) ^ unit, 0x9e3779b1);
 
-function avalanche(lane: number): number {
-  let mixed = Math.imul(lane ^ (lane >>> 16), 0x85ebca6b);
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
+const mixLow = (lane: number, word: number): number => {
+  const mixed = lane ^ imul(word, 0xcc9e2d51);
+  return (imul((mixed << 13) | (mixed >>> 19), 0x1b873593) + 0x6546b64) | 0;
+};
+
+const mixHigh = (lane: number, word: number): number => {
+  const mixed = lane ^ imul(word, 0x239b961b);
+  return (imul((mixed << 17) | (mixed >>> 15), 0x38b34ae5) + 0x561ccd1b) | 0;
+};
+
+const avalanche = (lane: number): number => {
+  let mixed = imul(lane ^ (lane >>> 16), 0x85ebca6b);
+  mixed = imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
   return mixed ^ (mixed >>> 16);
-}
+};

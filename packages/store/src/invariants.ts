@@ -168,8 +168,7 @@ function checkRecord(engine: Engine, record: number, hashSeed: number): void {
   holds(`${name} has a version`, version >= 1 && version <= revision);
   holds(`${name} has a revision of the past`, revision <= engine.revision);
   const hash = new Hash64();
-  hash.start(hashSeed);
-  hash.utf8(item.bytes, item.keyStart, item.keyEnd);
+  hash.key(hashSeed, item.bytes, item.keyStart, item.keyEnd);
   hash.bytes(item.bytes, item.valueStart, item.valueEnd);
   equal(`hash of ${name}`, records.word(record, Word.contentHigh), hash.high);
   equal(`hash of ${name}`, records.word(record, Word.contentLow), hash.low);

@@ -84,6 +84,7 @@ export class Engine {
 
   /** Whether it is absent: its time is over, or one of its tags was invalidated. */
   isExpired(record: number, atMs: number): boolean {
+    if (this.records.arePlain) return false;
     if (this.tags.isInvalid(record)) return true;
     if (this.records.leaseOf(record) === NONE) return false;
     return this.expiryOf(record) <= atMs;
@@ -190,7 +191,7 @@ export class Engine {
   private nextGone(): number {
     const record = this.leases.first();
     if (record !== NONE && this.expiryOf(record) <= this.nowMs) return record;
-    return this.tags.nextInvalid();
+    return this.tags.areInvalid ? this.tags.nextInvalid() : NONE;
   }
 
   /** Removes at most `recordsMax` due records in order, all under one new revision (R17, R19). */
@@ -267,8 +268,7 @@ export class Engine {
     const { records, leases } = this;
     const record = records.create();
     records.setCounter(record, Counter.version, restored.version - 1);
-    records.setCounter(record, Counter.stamp, restored.stamp);
-    if (!this.list.appendRestored(record)) return false;
+    if (!this.list.appendRestored(record, restored.stamp)) return false;
     this.index.insert(keyHash, record);
     this.place(record, restored);
     records.renew(record, restored.revision, this.hash.high, this.hash.low);
@@ -332,7 +332,7 @@ export class Engine {
 
   /** What the tags of the record that the write leaves count, at most. */
   tagBytes(old: number, { tags }: Write): number {
-    if (tags === undefined && old === NONE) return 0;
+    if (tags === undefined ? old === NONE : tags.length === 0) return 0;
     return this.tags.bytesOf(tags ?? this.tags.namesOf(old));
   }
 
@@ -351,8 +351,10 @@ export class Engine {
     this.place(record, write);
     this.records.renew(record, this.revision, hash.high, hash.low);
     this.list.append(record);
-    this.tags.replace(record, write.tags);
-    this.lease(record, ttlMs, keptExpireAtMs);
+    if (!this.records.arePlain || ttlMs > 0 || write.tags?.length !== 0) {
+      this.tags.replace(record, write.tags);
+      this.lease(record, ttlMs, keptExpireAtMs);
+    }
     this.digests.add(record);
   }
 
@@ -405,11 +407,11 @@ export class Engine {
     const item = this.pages.peek(record);
     const { keyStart, keyEnd, valueStart, valueEnd } = item;
     this.walk?.removed(item);
-    this.index.remove(this.hashes.of(item), record);
+    this.index.remove(this.hashes.at(item.bytes, keyStart, keyEnd), record);
     this.list.detach(record);
     const lease = this.records.leaseOf(record);
     if (lease !== NONE) this.leases.release(lease);
-    this.tags.release(record);
+    if (!this.records.arePlain) this.tags.release(record);
     this.capacity.remove(keyEnd - keyStart + valueEnd - valueStart, lease !== NONE);
     this.pages.release(record);
     this.records.release(record);

@@ -36,8 +36,13 @@ export class KeyHashes {
       this.low = this.lows[at]!;
       return this.remembered[at]!;
     }
+    return this.at(key.bytes, key.keyStart, key.keyEnd);
+  }
+
+  /** As `of`, for a key that is not remembered. */
+  at(bytes: Uint8Array, start: number, end: number): number {
     const { hash } = this;
-    const spread = hash.key(this.seed, key.bytes, key.keyStart, key.keyEnd);
+    const spread = hash.key(this.seed, bytes, start, end);
     this.high = hash.high;
     this.low = hash.low;
     return spread;
@@ -49,11 +54,10 @@ export class KeyHashes {
    */
   remember(keys: readonly (KeySpan | undefined)[], first: number, end: number): number {
     let count = 0;
-    this.count = 0;
-    for (let at = first; at < end; at++) {
+    for (let at = first | 0; at < end; at++) {
       const key = keys[at];
       if (key === undefined) continue;
-      const spread = this.of(key);
+      const spread = this.at(key.bytes, key.keyStart, key.keyEnd);
       this.keys[count] = key;
       this.highs[count] = this.high;
       this.lows[count] = this.low;

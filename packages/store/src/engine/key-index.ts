@@ -1,14 +1,31 @@
 /**
- * Keys to record numbers. Many small open-addressing tables, each of which grows alone and without
- * looking at its keys, so that no step takes long (R34, R51). Which table holds a key is no part of
- * the replicated state.
+ * Keys to record numbers. Many small hash tables, each of which grows alone and without looking at
+ * its keys, so that no step takes long (R34, R51). Which table holds a key is no part of the
+ * replicated state.
+ *
+ * A table is a row of buckets of eight keys. Each key has a mark of one byte there, so that two
+ * words say where in the bucket it may be: a search has no loop over places, whose end the
+ * processor would guess wrong. A key whose bucket is full goes to the next one with room, and those
+ * that it passes count that.
  */
 import type { Pages } from './pages.js';
 import { NONE } from './records.js';
 
 const TABLES = 512;
 const TABLE_SHIFT = 23;
-const CAPACITY_MIN = 8;
+const PLACES = 8;
+/** Where in a bucket its parts begin. Marks: a set bit, and bits 0 to 6 of the hash; 0: free. */
+const MARKS = 0;
+/** Keys that lie beyond this bucket, though it or one before it is their home. */
+const PASSED = 8;
+/** Bits 7 to 22 of each key's hash, which say where its home is. */
+const HOMES = 12;
+const RECORDS = 28;
+const BUCKET_BYTES = 60;
+const MARK_BITS = 7;
+const TAKEN = 0x80;
+const HOME_MASK = 0xffff;
+
 /** The first table grows at the one, the last at the other: so they do not all grow at once. */
 const FILLED_PART_FIRST = 0.73;
 const FILLED_PART_LAST = 0.8;
@@ -17,82 +34,82 @@ const FILLED_PART_LAST = 0.8;
  * for anything else; and what says where so many arrays are would fill the processor's caches.
  */
 const SHELF_TABLES = 8;
-const SHELF_SLOTS_MIN = 8192;
-/** Slots that one step makes before there are keys; more only by its last table. */
-const RESERVED_PER_STEP_MAX = 65_536;
+const SHELF_BUCKETS_MIN = 1024;
+/** Buckets that one step makes before there are keys; more only by its last table. */
+const RESERVED_PER_STEP_MAX = 8192;
 
-interface Shelf {
-  /** Record numbers; NONE: free. */
-  readonly slots: Int32Array;
-  /**
-   * The lower 16 bits of each key's hash: its home is there, and few other keys of the table have
-   * the same. Beyond 65,536 slots runs get longer: then a group has some 25 million keys.
-   */
-  readonly hashes: Uint16Array;
-  /** Of places in one of its tables, which have a power of two. */
+interface Table {
+  readonly shelf: DataView;
+  /** Where on the shelf it begins. */
+  readonly start: number;
+  /** Of its buckets, which are a power of two. */
   readonly mask: number;
-  /** Slots that tables have. */
-  used: number;
+  /** Keys that it takes before it grows. */
+  room: number;
 }
 
-/** Where every table begins: it is full. */
-const noShelf: Shelf = { slots: new Int32Array(1), hashes: new Uint16Array(1), mask: 0, used: 1 };
+/** As every table begins. */
+const noTable: Table = {
+  shelf: new DataView(new ArrayBuffer(BUCKET_BYTES)),
+  start: 0,
+  mask: 0,
+  room: 0,
+};
 
 export class KeyIndex {
   size = 0;
   private readonly pages: Pages;
-  /** Of each table, with its first slot there and its keys. */
-  private readonly shelves: Shelf[] = new Array<Shelf>(TABLES).fill(noShelf);
-  private readonly starts: Int32Array = new Int32Array(TABLES);
-  private readonly counts: Int32Array = new Int32Array(TABLES);
+  private readonly tables: Table[] = Array.from({ length: TABLES }, () => noTable);
   /** Tables that `reserve` has made. */
   private reserved = 0;
-  /** Those with room, by the capacity of their tables. */
-  private readonly open: Map<number, Shelf> = new Map();
+  /** The last table on each shelf that has room for more, by their buckets. */
+  private readonly open: Map<number, Table> = new Map();
 
   constructor(pages: Pages) {
     this.pages = pages;
   }
 
   /** The record of a key with this hash; NONE when there is none. */
-  find(hash: number, bytes: Uint8Array, start: number, end: number): number {
-    const { hashes, mask, slots } = this.shelves[hash >>> TABLE_SHIFT]!;
-    const first = this.starts[hash >>> TABLE_SHIFT]!;
-    const lower = hash & 0xffff;
-    for (let at = lower & mask; ; at = (at + 1) & mask) {
-      const record = slots[first + at]!;
-      if (record === NONE) return NONE;
-      if (hashes[first + at] === lower && this.pages.hasKey(record, bytes, start, end)) {
-        return record;
+  find(hash: number, bytes: Uint8Array, keyStart: number, keyEnd: number): number {
+    const { mask, shelf, start } = this.tables[hash >>> TABLE_SHIFT]!;
+    const home = homeOf(hash);
+    for (let passed = 0; passed <= mask; passed++) {
+      const bucket = start + ((home + passed) & mask) * BUCKET_BYTES;
+      for (let left = marked(shelf, bucket, markOf(hash)); left !== 0; left &= left - 1) {
+        const place = firstOf(left);
+        if (shelf.getUint16(bucket + HOMES + 2 * place, true) !== home) continue;
+        const record = shelf.getInt32(bucket + RECORDS + 4 * place, true);
+        if (this.pages.hasKey(record, bytes, keyStart, keyEnd)) return record;
       }
+      if (shelf.getInt32(bucket + PASSED, true) === 0) break;
     }
+    return NONE;
   }
 
-  /** Reads where the search for each hash begins (see prefetch.ts). */
+  /** Reads both ends of the home of each hash (see prefetch.ts). */
   read(hashes: Int32Array, count: number): number {
     let read = 0;
     for (let at = 0; at < count; at++) {
       const hash = hashes[at]!;
-      const shelf = this.shelves[hash >>> TABLE_SHIFT]!;
-      const home = this.starts[hash >>> TABLE_SHIFT]! + (hash & 0xffff & shelf.mask);
-      read ^= shelf.slots[home]! ^ shelf.hashes[home]!;
+      const { mask, shelf, start } = this.tables[hash >>> TABLE_SHIFT]!;
+      const bucket = start + (homeOf(hash) & mask) * BUCKET_BYTES;
+      read ^= shelf.getUint8(bucket) ^ shelf.getUint8(bucket + BUCKET_BYTES - 1);
     }
     return read;
   }
 
-  /** For each the first record whose hash looks the same, which nearly always is the key's. */
-  guess(hashes: Int32Array, found: Int32Array, count: number): void {
+  /** Lists records that most likely have keys with these hashes; returns how many. */
+  guess(hashes: Int32Array, found: Int32Array, count: number): number {
+    let known = 0;
     for (let at = 0; at < count; at++) {
       const hash = hashes[at]!;
-      const { hashes: lowers, mask, slots } = this.shelves[hash >>> TABLE_SHIFT]!;
-      const first = this.starts[hash >>> TABLE_SHIFT]!;
-      const lower = hash & 0xffff;
-      let place = lower & mask;
-      while (slots[first + place] !== NONE && lowers[first + place] !== lower) {
-        place = (place + 1) & mask;
-      }
-      found[at] = slots[first + place]!;
+      const { mask, shelf, start } = this.tables[hash >>> TABLE_SHIFT]!;
+      const bucket = start + (homeOf(hash) & mask) * BUCKET_BYTES;
+      const places = marked(shelf, bucket, markOf(hash));
+      if (places === 0) continue;
+      found[known++] = shelf.getInt32(bucket + RECORDS + 4 * firstOf(places), true);
     }
+    return known;
   }
 
   /**
@@ -101,84 +118,116 @@ export class KeyIndex {
    * everywhere, it would make them slow.
    */
   reserve(keys: number): boolean {
-    let capacity = CAPACITY_MIN;
-    while (capacity * FILLED_PART_FIRST * TABLES < keys) capacity *= 2;
-    for (let slots = 0; slots < RESERVED_PER_STEP_MAX && this.reserved < TABLES; ) {
-      const { hashes, slots: records } = this.begin(this.reserved, capacity);
-      const start = this.starts[this.reserved++]!;
-      records.fill(NONE, start, start + capacity);
-      hashes.fill(0, start, start + capacity);
-      slots += capacity;
+    let buckets = 1;
+    while (buckets * PLACES * FILLED_PART_FIRST * TABLES < keys) buckets *= 2;
+    for (let made = 0; made < RESERVED_PER_STEP_MAX && this.reserved < TABLES; made += buckets) {
+      this.begin(this.reserved++, buckets);
     }
     return this.reserved === TABLES;
   }
 
   /** The key must be absent. */
   insert(hash: number, record: number): void {
-    const table = hash >>> TABLE_SHIFT;
-    const capacity = this.shelves[table]!.mask + 1;
-    if (this.counts[table]! + 1 > capacity * filledPartMax(table)) this.grow(table);
-    put(this.shelves[table]!, this.starts[table]!, hash & 0xffff, record);
-    this.counts[table]!++;
+    const number = hash >>> TABLE_SHIFT;
+    const table = this.tables[number]!;
+    put(table.room === 0 ? this.grow(number) : table, homeOf(hash), markOf(hash), record);
     this.size++;
   }
 
   /** The record must be here, under this hash. */
   remove(hash: number, record: number): void {
-    const table = hash >>> TABLE_SHIFT;
-    const { hashes, mask, slots } = this.shelves[table]!;
-    const first = this.starts[table]!;
-    let hole = hash & mask & 0xffff;
-    while (slots[first + hole] !== record) hole = (hole + 1) & mask;
-    // Whoever may not stay behind a hole moves into it.
-    for (let at = (hole + 1) & mask; slots[first + at] !== NONE; at = (at + 1) & mask) {
-      const home = hashes[first + at]! & mask;
-      if (((at - home) & mask) < ((at - hole) & mask)) continue;
-      slots[first + hole] = slots[first + at]!;
-      hashes[first + hole] = hashes[first + at]!;
-      hole = at;
-    }
-    slots[first + hole] = NONE;
-    this.counts[table]!--;
+    const table = this.tables[hash >>> TABLE_SHIFT]!;
+    const { mask, shelf, start } = table;
+    table.room++;
     this.size--;
-  }
-
-  private grow(table: number): void {
-    const { hashes, mask, slots } = this.shelves[table]!;
-    const first = this.starts[table]!;
-    const shelf = this.begin(table, Math.max(CAPACITY_MIN, 2 * (mask + 1)));
-    const start = this.starts[table]!;
-    for (let at = first; at <= first + mask; at++) {
-      if (slots[at] !== NONE) put(shelf, start, hashes[at]!, slots[at]!);
+    for (let at = homeOf(hash); ; at++) {
+      const bucket = start + (at & mask) * BUCKET_BYTES;
+      for (let left = marked(shelf, bucket, markOf(hash)); left !== 0; left &= left - 1) {
+        const place = firstOf(left);
+        if (shelf.getInt32(bucket + RECORDS + 4 * place, true) !== record) continue;
+        shelf.setUint8(bucket + MARKS + place, 0);
+        return;
+      }
+      shelf.setInt32(bucket + PASSED, shelf.getInt32(bucket + PASSED, true) - 1, true);
     }
   }
 
-  /** Gives the table an empty place; returns on which shelf. */
-  private begin(table: number, capacity: number): Shelf {
-    const shelf = this.open.get(capacity) ?? newShelf(capacity);
-    this.shelves[table] = shelf;
-    this.starts[table] = shelf.used;
-    shelf.used += capacity;
-    if (shelf.used < shelf.slots.length) this.open.set(capacity, shelf);
-    else this.open.delete(capacity);
-    return shelf;
+  private grow(number: number): Table {
+    const old = this.tables[number]!;
+    const { mask, shelf, start } = old;
+    const table = this.begin(number, old === noTable ? 1 : 2 * (mask + 1));
+    for (let bucket = start; bucket <= start + mask * BUCKET_BYTES; bucket += BUCKET_BYTES) {
+      for (let place = 0; place < PLACES; place++) {
+        const mark = shelf.getUint8(bucket + MARKS + place);
+        if (mark === 0) continue;
+        const home = shelf.getUint16(bucket + HOMES + 2 * place, true);
+        put(table, home, mark, shelf.getInt32(bucket + RECORDS + 4 * place, true));
+      }
+    }
+    return table;
+  }
+
+  /** An empty table in the place of the one with this number. */
+  private begin(number: number, buckets: number): Table {
+    const bytes = buckets * BUCKET_BYTES;
+    const before = this.open.get(buckets);
+    const shelf = before?.shelf ?? newShelf(buckets);
+    const start = before === undefined ? 0 : before.start + bytes;
+    // Memory that is read before it was ever written costs the system twice.
+    new Uint8Array(shelf.buffer, start, bytes).fill(0);
+    const room = (buckets * PLACES * filledPartMax(number)) | 0;
+    const table = { shelf, start, mask: buckets - 1, room };
+    if (start + bytes < shelf.byteLength) this.open.set(buckets, table);
+    else this.open.delete(buckets);
+    this.tables[number] = table;
+    return table;
   }
 }
 
-function newShelf(capacity: number): Shelf {
-  const slots = Math.max(SHELF_SLOTS_MIN, SHELF_TABLES * capacity);
-  const mask = capacity - 1;
-  return { slots: new Int32Array(slots), hashes: new Uint16Array(slots), mask, used: 0 };
+function newShelf(buckets: number): DataView {
+  const bytes = Math.max(SHELF_BUCKETS_MIN, SHELF_TABLES * buckets) * BUCKET_BYTES;
+  return new DataView(new ArrayBuffer(bytes));
 }
 
-function filledPartMax(table: number): number {
-  return FILLED_PART_FIRST + (table / TABLES) * (FILLED_PART_LAST - FILLED_PART_FIRST);
+function filledPartMax(number: number): number {
+  return FILLED_PART_FIRST + (number / TABLES) * (FILLED_PART_LAST - FILLED_PART_FIRST);
 }
 
-/** Into the table that begins at `start`. */
-function put({ hashes, mask, slots }: Shelf, start: number, lower: number, record: number): void {
-  let at = lower & mask;
-  while (slots[start + at] !== NONE) at = (at + 1) & mask;
-  slots[start + at] = record;
-  hashes[start + at] = lower;
+function put(table: Table, home: number, mark: number, record: number): void {
+  const { mask, shelf, start } = table;
+  table.room--;
+  for (let at = home | 0; ; at++) {
+    const bucket = start + (at & mask) * BUCKET_BYTES;
+    const free = marked(shelf, bucket, 0);
+    if (free !== 0) {
+      const place = firstOf(free);
+      shelf.setUint8(bucket + MARKS + place, mark);
+      shelf.setUint16(bucket + HOMES + 2 * place, home, true);
+      shelf.setInt32(bucket + RECORDS + 4 * place, record, true);
+      return;
+    }
+    shelf.setInt32(bucket + PASSED, shelf.getInt32(bucket + PASSED, true) + 1, true);
+  }
 }
+
+const homeOf = (hash: number): number => (hash >>> MARK_BITS) & HOME_MASK;
+
+const markOf = (hash: number): number => (hash & 0xff) | TAKEN;
+
+/** The places of a bucket that have the mark: bit 8 n for place n, 8 n + 4 for place n + 4. */
+const marked = (shelf: DataView, bucket: number, mark: number): number => {
+  const four = Math.imul(mark, 0x01010101);
+  const first = zeroBytes(shelf.getInt32(bucket + MARKS, true) ^ four);
+  const second = zeroBytes(shelf.getInt32(bucket + MARKS + 4, true) ^ four);
+  return (first >>> 7) | (second >>> 3);
+};
+
+/** The highest bit of each byte that is 0. */
+const zeroBytes = (word: number): number =>
+  ~(((word & 0x7f7f7f7f) + 0x7f7f7f7f) | word | 0x7f7f7f7f);
+
+/** The place that the lowest bit stands for. */
+const firstOf = (places: number): number => {
+  const bit = 31 - Math.clz32(places & -places);
+  return (bit >>> 3) | (bit & 4);
+};

@@ -3,6 +3,7 @@
  * op that has no case here does not compile.
  */
 import {
+  allocate,
   Code,
   CodecError,
   type Count,
@@ -61,7 +62,7 @@ export function countWrite(engine: Engine, op: DecodedOp, count: Count): Write {
   const { bytes, keyStart, keyEnd, noTtl, ttlMs } = op;
   const text = String(count);
   const keyBytes = keyEnd - keyStart;
-  const written = new Uint8Array(keyBytes + text.length);
+  const written = allocate(keyBytes + text.length);
   written.set(bytes.subarray(keyStart, keyEnd));
   for (let at = 0; at < text.length; at++) written[keyBytes + at] = text.charCodeAt(at);
   const isRenewed = decodeStep(op.value)?.renewTtl === true && (ttlMs > 0 || noTtl);

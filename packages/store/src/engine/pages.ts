@@ -42,8 +42,9 @@ const UNITS_PER_RELEASED = 4;
 
 interface Page {
   readonly bytes: Uint8Array;
-  /** A view of `bytes`. */
+  /** Views of `bytes`. */
   readonly words: Int32Array;
+  readonly view: DataView;
   used: number;
   /** Bytes of the items whose record is live and still has them here. */
   live: number;
@@ -85,6 +86,9 @@ export class Pages {
   private readonly empty: Page[] = [];
   private readonly copies: Copies = new Copies();
   private heldBytes = 0;
+  /** What was copied from last, with a view of it: the ops of a batch have it in common. */
+  private source: Uint8Array = new Uint8Array(0);
+  private sourceView: DataView = new DataView(this.source.buffer);
 
   constructor(records: Records) {
     this.records = records;
@@ -103,11 +107,16 @@ export class Pages {
     const at = this.records.offsetOf(record);
     // Keys have up to 1,024 bytes, values less than 2^24: of 34 bits two are beside the record.
     const keyBits = keyEnd - keyStart - 1;
-    page.words[at] = (record << 2) | (keyBits & 3);
-    page.words[at + 1] = (valueBytes << 8) | (keyBits >>> 2);
+    const { view, words } = page;
+    words[at] = (record << 2) | (keyBits & 3);
+    words[at + 1] = (valueBytes << 8) | (keyBits >>> 2);
+    const source = bytes === this.source ? this.sourceView : this.viewOf(bytes);
+    let from = keyStart | 0;
     let to = 4 * at + ITEM_HEADER_BYTES;
-    for (let from = keyStart; from < keyEnd; from++) page.bytes[to++] = bytes[from]!;
-    hash.copy(bytes, valueStart, valueEnd, page.words, (to + 3) >>> 2);
+    for (; from + 4 <= keyEnd; from += 4, to += 4)
+      view.setInt32(to, source.getInt32(from, true), true);
+    while (from < keyEnd) view.setUint8(to++, source.getUint8(from++));
+    hash.copy(source, valueStart, valueEnd, view, (to + 3) & ~3);
   }
 
   /** The record gives its item up. */
@@ -165,12 +174,11 @@ export class Pages {
     return page.bytes.subarray(valueStart, valueStart + length);
   }
 
-  /** Reads where items begin and end (see prefetch.ts); page 0 is allowed. */
+  /** Reads where items begin and end (see prefetch.ts). */
   read(pages: Int32Array, offsets: Int32Array, count: number): number {
     let read = 0;
     for (let at = 0; at < count; at++) {
-      const page = this.pages[pages[at]!];
-      if (page === undefined) continue;
+      const page = this.page(pages[at]!);
       const start = offsets[at]!;
       read ^= page.words[start]! ^ page.words[start + LINE_WORDS]!;
     }
@@ -182,8 +190,9 @@ export class Pages {
     const offset = this.records.offsetOf(record);
     if (keyBytesAt(page.words, offset) !== end - start) return false;
     let at = 4 * offset + ITEM_HEADER_BYTES;
-    for (let from = start; from < end; from++) {
-      if (bytes[from] !== page.bytes[at++]) return false;
+    const own = page.bytes;
+    for (let from = start | 0, stop = end | 0; from < stop; from++) {
+      if (bytes[from] !== own[at++]) return false;
     }
     return true;
   }
@@ -241,6 +250,12 @@ export class Pages {
       if (page !== undefined && page.live > 0) live.set(number, page.live);
     }
     return live;
+  }
+
+  private viewOf(bytes: Uint8Array): DataView {
+    this.source = bytes;
+    this.sourceView = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    return this.sourceView;
   }
 
   private moveNext(page: Page): number {
@@ -351,25 +366,18 @@ export class Pages {
 function newPage(size: number): Page {
   const bytes = new Uint8Array(size);
   const words = new Int32Array(bytes.buffer, bytes.byteOffset, size >> 2);
-  return { bytes, words, used: 0, live: 0, isShown: false };
+  return { bytes, words, view: new DataView(bytes.buffer), used: 0, live: 0, isShown: false };
 }
 
-function unitsOf(size: number): number {
-  return 1 + Math.trunc(size / BYTES_PER_UNIT);
-}
+const unitsOf = (size: number): number => 1 + ((size / BYTES_PER_UNIT) | 0);
 
-function sizeOf(keyBytes: number, valueBytes: number): number {
-  return ITEM_HEADER_BYTES + ((keyBytes + 3) & ~3) + ((valueBytes + 3) & ~3);
-}
+const sizeOf = (keyBytes: number, valueBytes: number): number =>
+  ITEM_HEADER_BYTES + ((keyBytes + 3) & ~3) + ((valueBytes + 3) & ~3);
 
-function sizeAt(words: Int32Array, at: number): number {
-  return sizeOf(keyBytesAt(words, at), valueBytesAt(words, at));
-}
+const sizeAt = (words: Int32Array, at: number): number =>
+  sizeOf(keyBytesAt(words, at), valueBytesAt(words, at));
 
-function keyBytesAt(words: Int32Array, at: number): number {
-  return (((words[at + 1]! & 0xff) << 2) | (words[at]! & 3)) + 1;
-}
+const keyBytesAt = (words: Int32Array, at: number): number =>
+  (((words[at + 1]! & 0xff) << 2) | (words[at]! & 3)) + 1;
 
-function valueBytesAt(words: Int32Array, at: number): number {
-  return words[at + 1]! >>> 8;
-}
+const valueBytesAt = (words: Int32Array, at: number): number => words[at + 1]! >>> 8;

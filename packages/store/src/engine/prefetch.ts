@@ -13,8 +13,8 @@ import type { Records } from './records.js';
 const PREFETCHED_MAX = REMEMBERED_MAX;
 /** For fewer keys it is not worth its own cost. */
 const PREFETCHED_MIN = 4;
-/** What fewer entries need is in the caches anyway. */
-const ENTRIES_MIN = 16_384;
+/** What fewer entries need stays in the caches, whatever a node does between two batches. */
+const ENTRIES_MIN = 1024;
 
 export class Prefetch {
   /** What was read last; kept, so that no compiler leaves the reads out. */
@@ -46,10 +46,10 @@ export class Prefetch {
     const hashes = this.hashes.remembered;
     // A loop for each level: a branch on what is not there yet would make the next keys wait.
     this.read ^= index.read(hashes, count);
-    index.guess(hashes, found, count);
-    this.read ^= records.places(found, places, offsets, count);
-    this.read ^= this.pages.read(places, offsets, count);
-    if (isMoved) this.read ^= records.readNeighbours(found, count);
+    const known = index.guess(hashes, found, count);
+    this.read ^= records.places(found, places, offsets, known);
+    this.read ^= this.pages.read(places, offsets, known);
+    if (isMoved) this.read ^= records.readNeighbours(found, known);
     return end;
   }
 }

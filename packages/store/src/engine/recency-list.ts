@@ -18,6 +18,7 @@ import type { Tags } from './tags.js';
 
 /** No record, and not the end of the list either. */
 const IDLE = -1;
+const { prev: PREV, next: NEXT } = Word;
 
 export class RecencyList {
   /** The latest stamp given. */
@@ -58,27 +59,25 @@ export class RecencyList {
   }
 
   next(record: number): number {
-    return this.records.word(record, Word.next);
+    return this.records.word(record, NEXT);
   }
 
   /** The live record that was not used for the longest time. */
   coldest(): number {
-    this.coldestCursor = this.liveFrom(this.coldestCursor);
+    if (this.ghostCount > 0) this.coldestCursor = this.liveFrom(this.coldestCursor);
     return this.coldestCursor;
   }
 
   /** Links a record at the hot end with a new stamp. */
   append(record: number): void {
-    this.records.setCounter(record, Counter.stamp, ++this.moves);
-    this.link(record);
+    this.link(record, ++this.moves);
   }
 
-  /** Links a record of a snapshot, which has its stamp. */
-  appendRestored(record: number): boolean {
-    const stamp = this.stampOf(record);
+  /** Links a record of a snapshot, with the stamp that it had. */
+  appendRestored(record: number, stamp: number): boolean {
     if (stamp > this.moves) return false;
     if (this.tail !== NONE && stamp <= this.stampOf(this.tail)) return false;
-    this.link(record);
+    this.link(record, stamp);
     return true;
   }
 
@@ -98,7 +97,7 @@ export class RecencyList {
   /** Puts a record back in the place of its ghost, with its stamp. */
   insertBehind(ghost: number, record: number): void {
     const { records } = this;
-    const next = records.word(ghost, Word.next);
+    const next = records.word(ghost, NEXT);
     if (next === NONE) this.tail = record;
     records.join(ghost, record);
     records.join(record, next);
@@ -211,8 +210,8 @@ export class RecencyList {
     if (lease !== NONE) records.setLease(ghost, this.leases.copy(lease, ghost));
     this.tags.leave(record, ghost);
     this.ghostCount++;
-    const prev = records.word(record, Word.prev);
-    const next = records.word(record, Word.next);
+    const prev = records.word(record, PREV);
+    const next = records.word(record, NEXT);
     if (prev === NONE) this.head = ghost;
     if (next === NONE) this.tail = ghost;
     records.join(prev, ghost);
@@ -241,8 +240,8 @@ export class RecencyList {
 
   private unlink(record: number): void {
     const { records } = this;
-    const prev = records.word(record, Word.prev);
-    const next = records.word(record, Word.next);
+    const prev = records.word(record, PREV);
+    const next = records.word(record, NEXT);
     if (record === this.coldestCursor) this.coldestCursor = next;
     if (record === this.scanCursor) this.scanCursor = next;
     if (record === this.walkCursor) this.walkCursor = next;
@@ -252,11 +251,10 @@ export class RecencyList {
     records.join(prev, next);
   }
 
-  private link(record: number): void {
+  private link(record: number, stamp: number): void {
     const { records, tail } = this;
     if (tail === NONE) this.head = record;
-    records.join(tail, record);
-    records.join(record, NONE);
+    records.append(tail, record, stamp);
     this.tail = record;
     if (this.coldestCursor === NONE) this.coldestCursor = record;
     if (this.copyCursor === NONE) this.copyCursor = record;

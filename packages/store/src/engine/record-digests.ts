@@ -20,14 +20,9 @@ export class RecordDigests {
 
   /** Of one record, in 64 bits. Valid until the next call. */
   of(record: number): Hash64 {
-    const { hash, leases, records } = this;
+    const { hash, records } = this;
     records.hashInto(record, hash);
-    const lease = records.leaseOf(record);
-    if (lease !== NONE) {
-      hash.integer(leases.ttlMs(lease));
-      hash.integer(leases.expireAtMs(lease));
-    }
-    this.tags.hashInto(record, hash);
+    if (!records.arePlain) this.hashLeaseAndTags(record);
     hash.finish();
     return hash;
   }
@@ -38,5 +33,15 @@ export class RecordDigests {
 
   subtract(record: number): void {
     this.sum.subtract(this.of(record));
+  }
+
+  private hashLeaseAndTags(record: number): void {
+    const { hash, leases } = this;
+    const lease = this.records.leaseOf(record);
+    if (lease !== NONE) {
+      hash.integer(leases.ttlMs(lease));
+      hash.integer(leases.expireAtMs(lease));
+    }
+    this.tags.hashInto(record, hash);
   }
 }

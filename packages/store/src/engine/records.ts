@@ -10,7 +10,6 @@ const CHUNK_BITS = 16;
 const CHUNK_RECORDS: number = 1 << CHUNK_BITS;
 const CHUNK_MASK: number = CHUNK_RECORDS - 1;
 const WORDS = 10;
-const HALVES: number = 2 * WORDS;
 const WORD_RANGE = 0x1_0000_0000;
 
 /** No record. */
@@ -41,32 +40,36 @@ const { prev: PREV, next: NEXT } = Word;
 const { contentHigh: CONTENT_HIGH, contentLow: CONTENT_LOW } = Word;
 const { stamp: STAMP, revision: REVISION, version: VERSION } = Counter;
 
-/** Of the counters 5, 6 and 7 in halves 16, 17 and 18. */
-const UPPER_HALVES = 11;
+/** The upper 16 bits of stamp and revision; those of the version begin the last word. */
+const UPPERS = 8;
+const LAST = 9;
+const UPPER_MASK = 0xffff;
 
 /**
  * Where key and value lie: the word in the page below the lower bits of the page's number, whose
- * upper ones are above the seal's number in the last half.
+ * upper ones are above the seal's number in the last word.
  */
 const PLACE = 4;
-const LAST_HALF = 19;
 const OFFSET_BITS = 19;
 const OFFSET_MASK: number = (1 << OFFSET_BITS) - 1;
 const PAGE_BITS: number = 32 - OFFSET_BITS;
+const SEAL_SHIFT = 16;
 const SEAL_BITS = 8;
+const UPPER_PAGE_SHIFT: number = SEAL_SHIFT + SEAL_BITS;
 const SEAL_MASK: number = (1 << SEAL_BITS) - 1;
 /** Seals have numbers from 1 to this. */
 export const SEAL_NUMBER_MAX: number = SEAL_MASK;
 /** Pages have numbers up to this. */
-export const PAGE_NUMBER_MAX: number = (1 << (PAGE_BITS + 16 - SEAL_BITS)) - 1;
+export const PAGE_NUMBER_MAX: number = (1 << (PAGE_BITS + 32 - UPPER_PAGE_SHIFT)) - 1;
 /** Bytes of a page that records can name. */
 export const PAGE_BYTES_MAX: number = 4 << OFFSET_BITS;
 
 export class Records {
   /** Records in use. */
   count = 0;
+  /** None ever had a lease or a tag. */
+  arePlain = true;
   private readonly words: Int32Array[] = [];
-  private readonly halves: Uint16Array[] = [];
   /** Of each record; a chunk in which none expires has no array. */
   private readonly leases: (Int32Array | undefined)[] = [];
   /** First tag of each record; a chunk in which none has one has no array. */
@@ -81,38 +84,35 @@ export class Records {
     this.count++;
     const record = this.released;
     if (record !== NONE) {
-      this.released = this.word(record, Word.next);
+      this.released = this.word(record, NEXT);
       return record;
     }
-    if (this.fresh >>> CHUNK_BITS === this.words.length) {
-      const buffer = new ArrayBuffer(CHUNK_RECORDS * WORDS * 4);
-      this.words.push(new Int32Array(buffer));
-      this.halves.push(new Uint16Array(buffer));
-      this.leases.push(undefined);
-      this.tags.push(undefined);
-    }
+    if (this.fresh >>> CHUNK_BITS === this.words.length) this.addChunk();
     return this.fresh++;
   }
 
-  /** A record with every field 0. */
-  create(): number {
-    const record = this.allocate();
-    this.clear(record);
-    return record;
+  private addChunk(): void {
+    this.words.push(new Int32Array(CHUNK_RECORDS * WORDS));
+    this.leases.push(undefined);
+    this.tags.push(undefined);
   }
 
-  /** Sets every field to 0. */
-  clear(record: number): void {
+  /** A record without item, version and lease; its links and all else are yet to be written. */
+  create(): number {
+    const record = this.allocate();
     const words = this.words[record >>> CHUNK_BITS]!;
-    const start = (record & CHUNK_MASK) * WORDS;
-    // `fill` costs more than all these together.
-    for (let at = start; at < start + WORDS; at++) words[at] = 0;
-    this.setLease(record, NONE);
+    const at = (record & CHUNK_MASK) * WORDS;
+    words[at + PLACE] = 0;
+    words[at + VERSION] = 0;
+    words[at + UPPERS] = 0;
+    words[at + LAST] = 0;
+    if (!this.arePlain) this.setLease(record, NONE);
+    return record;
   }
 
   release(record: number): void {
     this.count--;
-    this.setWord(record, Word.next, this.released);
+    this.setWord(record, NEXT, this.released);
     this.released = record;
   }
 
@@ -135,66 +135,66 @@ export class Records {
   }
 
   counter(record: number, field: Counter): number {
-    const chunk = record >>> CHUNK_BITS;
-    const at = record & CHUNK_MASK;
-    const upper = this.halves[chunk]![at * HALVES + UPPER_HALVES + field]!;
-    return upper * WORD_RANGE + (this.words[chunk]![at * WORDS + field]! >>> 0);
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS;
+    const upper = (words[at + upperWordOf(field)]! >>> upperShiftOf(field)) & UPPER_MASK;
+    const lower = words[at + field]! >>> 0;
+    return upper === 0 ? lower : upper * WORD_RANGE + lower;
   }
 
-  /** Makes two records neighbours; either may be NONE. */
+  /** Links a record behind the last one, which may be NONE, with a stamp higher than its last. */
+  append(last: number, record: number, stamp: number): void {
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS;
+    words[at + PREV] = last;
+    words[at + NEXT] = NONE;
+    words[at + STAMP] = stamp | 0;
+    if (stamp >= WORD_RANGE) this.setCounter(record, STAMP, stamp);
+    this.setWord(last, NEXT, record);
+  }
+
+  /** Makes two records neighbours. Either may be NONE, which has links that nobody reads. */
   join(prev: number, next: number): void {
-    if (prev !== NONE) {
-      this.words[prev >>> CHUNK_BITS]![(prev & CHUNK_MASK) * WORDS + NEXT] = next;
-    }
-    if (next !== NONE) {
-      this.words[next >>> CHUNK_BITS]![(next & CHUNK_MASK) * WORDS + PREV] = prev;
-    }
+    this.words[prev >>> CHUNK_BITS]![(prev & CHUNK_MASK) * WORDS + NEXT] = next;
+    this.words[next >>> CHUNK_BITS]![(next & CHUNK_MASK) * WORDS + PREV] = prev;
   }
 
-  /** The record got its next version, with this content. */
+  /** The record got its next version, with this content and a revision no lower than its last. */
   renew(record: number, revision: number, contentHigh: number, contentLow: number): void {
     const words = this.words[record >>> CHUNK_BITS]!;
-    const halves = this.halves[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
     words[at + CONTENT_HIGH] = contentHigh;
     words[at + CONTENT_LOW] = contentLow;
     words[at + REVISION] = revision | 0;
-    halves[2 * at + UPPER_HALVES + REVISION] = revision / WORD_RANGE;
     const version = (words[at + VERSION]! + 1) | 0;
     words[at + VERSION] = version;
-    if (version === 0) halves[2 * at + UPPER_HALVES + VERSION]!++;
+    if (version === 0) words[at + LAST]!++;
+    if (revision >= WORD_RANGE) this.setCounter(record, REVISION, revision);
   }
 
   /** Hashes content and counters, these as `hash.integer` would. */
   hashInto(record: number, hash: Hash64): void {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
-    const revision = words[at + REVISION]!;
-    const version = words[at + VERSION]!;
-    const stamp = words[at + STAMP]!;
     hash.startFrom(words[at + CONTENT_HIGH]!, words[at + CONTENT_LOW]!);
-    const halves = this.halves[record >>> CHUNK_BITS]!;
-    const upperAt = 2 * at + UPPER_HALVES;
-    const upperRevision = halves[upperAt + REVISION]!;
-    const upperVersion = halves[upperAt + VERSION]!;
-    const upperStamp = halves[upperAt + STAMP]!;
-    if ((upperRevision | upperVersion | upperStamp) === 0) {
-      hash.threeWords(revision, version, stamp);
-      return;
-    }
-    hash.word(revision);
-    if (upperRevision !== 0) hash.word(upperRevision);
-    hash.word(version);
-    if (upperVersion !== 0) hash.word(upperVersion);
-    hash.word(stamp);
-    if (upperStamp !== 0) hash.word(upperStamp);
+    if ((words[at + UPPERS]! | (words[at + LAST]! & UPPER_MASK)) !== 0) this.hashWide(record, hash);
+    else hash.threeWords(words[at + REVISION]!, words[at + VERSION]!, words[at + STAMP]!);
+  }
+
+  private hashWide(record: number, hash: Hash64): void {
+    hash.integer(this.counter(record, REVISION));
+    hash.integer(this.counter(record, VERSION));
+    hash.integer(this.counter(record, STAMP));
   }
 
   setCounter(record: number, field: Counter, value: number): void {
-    const chunk = record >>> CHUNK_BITS;
-    const at = record & CHUNK_MASK;
-    this.words[chunk]![at * WORDS + field] = value | 0;
-    this.halves[chunk]![at * HALVES + UPPER_HALVES + field] = value / WORD_RANGE;
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS;
+    const upperAt = at + upperWordOf(field);
+    const shift = upperShiftOf(field);
+    const upper = (value / WORD_RANGE) & UPPER_MASK;
+    words[at + field] = value | 0;
+    words[upperAt] = (words[upperAt]! & ~(UPPER_MASK << shift)) | (upper << shift);
   }
 
   /** Number of the lease; NONE: the key does not expire. */
@@ -209,6 +209,7 @@ export class Records {
       if (lease === NONE) return;
       chunk = new Int32Array(CHUNK_RECORDS);
       this.leases[record >>> CHUNK_BITS] = chunk;
+      this.arePlain = false;
     }
     chunk[record & CHUNK_MASK] = lease;
   }
@@ -225,26 +226,27 @@ export class Records {
     const chunk = this.tags[at] ?? new Int32Array(CHUNK_RECORDS);
     chunk[record & CHUNK_MASK] = link;
     this.tags[at] = chunk;
+    this.arePlain = false;
   }
 
   /** 0: live; else the number of the seal that keeps it as it was. */
   sealOf(record: number): number {
-    const at = (record & CHUNK_MASK) * HALVES + LAST_HALF;
-    return this.halves[record >>> CHUNK_BITS]![at]! & SEAL_MASK;
+    const last = this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + LAST]!;
+    return (last >>> SEAL_SHIFT) & SEAL_MASK;
   }
 
   setSeal(record: number, seal: number): void {
-    const halves = this.halves[record >>> CHUNK_BITS]!;
-    const at = (record & CHUNK_MASK) * HALVES + LAST_HALF;
-    halves[at] = (halves[at]! & ~SEAL_MASK) | seal;
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS + LAST;
+    words[at] = (words[at]! & ~(SEAL_MASK << SEAL_SHIFT)) | (seal << SEAL_SHIFT);
   }
 
   /** The page of the record's item; 0: it has none. */
   pageOf(record: number): number {
-    const chunk = record >>> CHUNK_BITS;
-    const at = record & CHUNK_MASK;
-    const upper = this.halves[chunk]![at * HALVES + LAST_HALF]! >>> SEAL_BITS;
-    return (upper << PAGE_BITS) | (this.words[chunk]![at * WORDS + PLACE]! >>> OFFSET_BITS);
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS;
+    const upper = words[at + LAST]! >>> UPPER_PAGE_SHIFT;
+    return (upper << PAGE_BITS) | (words[at + PLACE]! >>> OFFSET_BITS);
   }
 
   /** The word of its page with which the record's item begins. */
@@ -253,16 +255,15 @@ export class Records {
   }
 
   setPlace(record: number, page: number, offset: number): void {
-    const chunk = record >>> CHUNK_BITS;
-    const at = record & CHUNK_MASK;
-    this.words[chunk]![at * WORDS + PLACE] = (page << OFFSET_BITS) | offset;
-    const halves = this.halves[chunk]!;
-    const last = at * HALVES + LAST_HALF;
-    halves[last] = (halves[last]! & SEAL_MASK) | ((page >>> PAGE_BITS) << SEAL_BITS);
+    const words = this.words[record >>> CHUNK_BITS]!;
+    const at = (record & CHUNK_MASK) * WORDS;
+    const rest = words[at + LAST]! & ~(-1 << UPPER_PAGE_SHIFT);
+    words[at + PLACE] = (page << OFFSET_BITS) | offset;
+    words[at + LAST] = rest | ((page >>> PAGE_BITS) << UPPER_PAGE_SHIFT);
   }
 
   /**
-   * Tells where the records' items lie (see prefetch.ts); NONE is allowed. Reads their beginnings,
+   * Tells where the records' items lie (see prefetch.ts). Reads their beginnings,
    * too, which may be in another line of the cache.
    */
   places(found: Int32Array, pages: Int32Array, offsets: Int32Array, count: number): number {
@@ -271,7 +272,7 @@ export class Records {
       const record = found[place]!;
       pages[place] = this.pageOf(record);
       offsets[place] = this.offsetOf(record);
-      read ^= this.word(record, Word.prev);
+      read ^= this.word(record, PREV);
     }
     return read;
   }
@@ -280,8 +281,8 @@ export class Records {
   readNeighbours(found: Int32Array, count: number): number {
     let read = 0;
     for (let at = 0; at < count; at++) {
-      read ^= this.word(this.word(found[at]!, Word.prev), Word.next);
-      read ^= this.word(this.word(found[at]!, Word.next), Word.prev);
+      read ^= this.word(this.word(found[at]!, PREV), NEXT);
+      read ^= this.word(this.word(found[at]!, NEXT), PREV);
     }
     return read;
   }
@@ -295,3 +296,6 @@ export class Records {
     this.setLease(to, this.leaseOf(from));
   }
 }
+
+const upperWordOf = (field: Counter): number => (field === VERSION ? LAST : UPPERS);
+const upperShiftOf = (field: Counter): number => (field === REVISION ? 16 : 0);

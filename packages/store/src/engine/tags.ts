@@ -174,7 +174,7 @@ export class Tags {
   /** What tags count, if nothing else has them. */
   bytesOf(names: readonly string[]): number {
     let bytes = 0;
-    for (const name of names) bytes += LINK_BYTES + tagBytes(name);
+    for (let at = 0; at < names.length; at++) bytes += LINK_BYTES + tagBytes(names[at]!);
     return bytes;
   }
 

@@ -50,7 +50,8 @@ export const SnapshotField = {
   invalidTag: 14,
 } as const;
 
-const RECORD_FRAMING_BYTES = 48;
+/** About what a record takes beside key and value. */
+const RECORD_FRAMING_BYTES = 16;
 /** Of records. */
 const TAG_FIELD = 17;
 const noTags: readonly string[] = [];
@@ -218,7 +219,7 @@ export function writeRecord(
   record: number,
 ): void {
   const { bytes, keyStart, keyEnd, valueStart, valueEnd } = pages.peek(record);
-  writer.begin(SnapshotField.record, RECORD_FRAMING_BYTES + keyEnd - valueStart);
+  writer.begin(SnapshotField.record, RECORD_FRAMING_BYTES + valueEnd - keyStart);
   writer.bytes(1, bytes.subarray(keyStart, keyEnd));
   writer.bytes(2, bytes.subarray(valueStart, valueEnd));
   writer.uint(3, records.counter(record, Counter.revision));
@@ -236,8 +237,15 @@ export function writeRecord(
 /** Its key and value are where the message is. */
 export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredRecord {
   const reader = createReader(bytes, start, end);
-  let [keyStart, keyEnd, valueStart, valueEnd] = [0, 0, 0, 0];
-  let [revision, version, stamp, ttlMs, expireAtMs] = [0, 0, 0, 0, 0];
+  let keyStart = 0;
+  let keyEnd = 0;
+  let valueStart = 0;
+  let valueEnd = 0;
+  let revision = 0;
+  let version = 0;
+  let stamp = 0;
+  let ttlMs = 0;
+  let expireAtMs = 0;
   let tags = noTags;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) {
