@@ -164,6 +164,9 @@ raft:
   # CASHE_RAFT_SLOW_SYNC_MS: a write that waits this long for its sync makes the node hand
   # leadership over.
   slow_sync_ms: 1000
+  # CASHE_RAFT_SPARE_MESSAGES_MAX: messages per tick for a follower that no majority needs, the
+  # rest go together; with 1000 no call waits for a follower that stumbles, and all cost more.
+  spare_messages_max: 2
   # CASHE_RAFT_PROPOSAL_BYTES_MAX: write batches waiting to be proposed; beyond it they are
   # refused as BUSY.
   proposal_bytes_max: 32MiB

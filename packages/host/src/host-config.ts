@@ -70,6 +70,8 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     inflightBytesMax: 16 * MIB,
     learnerBytesMax: MIB / 4,
     learnerTicksMax: 6000,
+    // What was held back, and one in which it may show that it is the quicker one.
+    spareMessagesMax: 2,
     applyingBytesMax: 16 * MIB,
     // Of small ops about as much as a node applies within an election timeout.
     applyLagBytesMax: 8 * MIB,

@@ -18,6 +18,7 @@ export function maybeCommit(state: RaftState): void {
   // Section 5.4.2: only entries of the current term commit by counting.
   if (index <= log.commitIndex || log.termAt(index) !== state.currentTerm) return;
   log.commitTo(index);
+  for (const peer of state.progress.values()) peer.isSpareForCommits = peer.matchIndex < index;
   releaseWaitingReads(state);
   settleConfiguration(state);
 }

@@ -49,6 +49,15 @@ export class Progress {
   readRound = 0;
   /** Until then it elects nobody else, by the clock of the leader's host (R57). */
   promisedUntilMs = 0;
+  /** The last commit, and the last confirmed read, came about without it (spares.ts). */
+  isSpareForCommits = false;
+  isSpareForReads = false;
+  /** Sent to it since the last tick. */
+  appendsInTick = 0;
+  roundsInTick = 0;
+  /** Entries, or the latest round of reads, wait for the next tick. */
+  hasHeldEntries = false;
+  hasHeldRound = false;
 
   constructor(replicaId: ReplicaId, nextIndex: LogIndex, config: RaftConfig) {
     this.replicaId = replicaId;
@@ -94,6 +103,7 @@ export class Progress {
     let bytes = 0;
     for (const entry of entries) bytes += entryBytes(entry);
     this.nextIndex += entries.length;
+    this.appendsInTick += 1;
     this.inflights.add(this.nextIndex - 1, bytes);
     this.verifyDue = false;
   }
@@ -116,6 +126,8 @@ export class Progress {
     this.silentTicks += 1;
     this.appendSilentTicks += 1;
     this.probeTicks += 1;
+    this.appendsInTick = 0;
+    this.roundsInTick = 0;
   }
 
   /** Has what it acknowledged; `lastIndex`: where the log ends now. */

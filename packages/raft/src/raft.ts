@@ -20,9 +20,9 @@ import {
 import { allowLeases, tickPromise, waitOutPromises } from './lease.js';
 import { changeMembership, tickChange } from './membership.js';
 import { propose } from './propose.js';
-import { broadcastHeartbeats, readIndex } from './read-index.js';
+import { broadcastHeartbeats, readIndex, releaseHeldRound } from './read-index.js';
 import { applied, hasReady, persisted, ready } from './ready.js';
-import { reportSnapshot, reportUnreachable } from './replication.js';
+import { releaseHeldEntries, reportSnapshot, reportUnreachable } from './replication.js';
 import { ablePeers, mayVote } from './serving.js';
 import { createState, type RaftState } from './state.js';
 import { progressStatus, status } from './status.js';
@@ -223,6 +223,8 @@ function tickLeader(state: RaftState, isBeat: boolean): void {
   }
   tickTransfer(state);
   tickChange(state);
+  releaseHeldEntries(state);
+  releaseHeldRound(state);
   state.heartbeatElapsed += 1;
   const isDue = state.heartbeatElapsed >= state.config.heartbeatTicks;
   if (isBeat || isDue) broadcastHeartbeats(state);

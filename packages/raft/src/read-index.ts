@@ -7,6 +7,7 @@ import { isLoneVoter, isVoter } from './configuration.js';
 import { holdsLease, notePromise } from './lease.js';
 import { quorumReached } from './quorum.js';
 import { send } from './send.js';
+import { holdsRound } from './spares.js';
 import { ownTermCommitted, type RaftState } from './state.js';
 import type { HeartbeatResponse, ReadResult, ReplicaId } from './types.js';
 
@@ -49,10 +50,25 @@ export function flushReads(state: RaftState): void {
   const { reads, log } = state;
   if (reads.unsent.length === 0) return;
   startRound(state);
-  for (const id of state.progress.keys()) {
-    if (isVoter(log.configuration, id)) sendHeartbeat(state, id, reads.round);
+  for (const progress of state.progress.values()) {
+    if (!isVoter(log.configuration, progress.replicaId)) continue;
+    progress.hasHeldRound = holdsRound(state, progress);
+    progress.roundsInTick += 1;
+    if (!progress.hasHeldRound) sendHeartbeat(state, progress.replicaId, reads.round);
   }
   confirmReads(state);
+}
+
+/** Once per tick: while reads wait, spare voters are asked, too. */
+export function releaseHeldRound(state: RaftState): void {
+  const { reads } = state;
+  for (const progress of state.progress.values()) {
+    if (progress.hasHeldRound && reads.sent.length > 0) {
+      progress.roundsInTick += 1;
+      sendHeartbeat(state, progress.replicaId, reads.round);
+    }
+    progress.hasHeldRound = false;
+  }
 }
 
 export function handleHeartbeatResponse(state: RaftState, message: HeartbeatResponse): void {
@@ -81,7 +97,9 @@ export function confirmReads(state: RaftState): void {
     outbox.readStates.push({ context: read.context, index: read.index, by: 'quorum' });
     count += 1;
   }
-  if (count > 0) reads.sent.splice(0, count);
+  if (count === 0) return;
+  reads.sent.splice(0, count);
+  for (const peer of progress.values()) peer.isSpareForReads = peer.readRound < confirmed;
 }
 
 function acceptRead(state: RaftState, context: number, isLeased: boolean): void {

@@ -2,6 +2,7 @@
 import { sendAppendEntries } from './append-messages.js';
 import { maybeCommit } from './commit.js';
 import type { Progress } from './progress.js';
+import { holdsEntries } from './spares.js';
 import type { RaftState } from './state.js';
 import { fetchStored } from './stored-entries.js';
 import { maybeSendTimeoutNow } from './transfer.js';
@@ -31,6 +32,14 @@ export function replicate(state: RaftState): void {
       case 'snapshot':
         break;
     }
+  }
+}
+
+/** Once per tick: spare followers get what was held back. */
+export function releaseHeldEntries(state: RaftState): void {
+  for (const progress of state.progress.values()) {
+    if (progress.hasHeldEntries) state.replicationDue = true;
+    progress.hasHeldEntries = false;
   }
 }
 
@@ -105,6 +114,8 @@ function sendProbe(state: RaftState, progress: Progress, slices: SliceCache): vo
 
 function sendPipelined(state: RaftState, progress: Progress, slices: SliceCache): void {
   const { log } = state;
+  progress.hasHeldEntries = progress.nextIndex <= log.lastIndex && holdsEntries(state, progress);
+  if (progress.hasHeldEntries) return;
   while (progress.nextIndex <= log.lastIndex && !progress.inflights.full) {
     if (!sendEntries(state, progress, slices)) return;
   }

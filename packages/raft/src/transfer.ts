@@ -21,6 +21,7 @@ export function transferLeadership(state: RaftState, to: ReplicaId): TransferRes
   state.transferElapsed = 0;
   state.transferIndex = state.log.lastIndex;
   state.timeoutNowSent = false;
+  if (progress.hasHeldEntries) state.replicationDue = true;
   maybeSendTimeoutNow(state);
   return 'started';
 }

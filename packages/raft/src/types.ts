@@ -212,6 +212,8 @@ export interface RaftConfig {
    */
   readonly learnerBytesMax: number;
   readonly learnerTicksMax: number;
+  /** Appends, and rounds of reads, per tick for a follower that no quorum needs; at least 1. */
+  readonly spareMessagesMax: number;
   /** Bytes of committed entries handed to the host and not yet reported by `applied()`. */
   readonly applyingBytesMax: number;
   /** Bytes of committed entries that a replica may have to apply yet and still lead next (R45). */

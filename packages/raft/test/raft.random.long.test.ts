@@ -35,6 +35,7 @@ const boundsOf = (random: Random) => ({
   inflightBytesMax: random.between(60, 1000),
   learnerBytesMax: random.between(60, 1000),
   learnerTicksMax: 100,
+  spareMessagesMax: 1,
   applyingBytesMax: random.between(60, 600),
   tailBytesMax: random.between(300, 3000),
   pendingReadsMax: random.between(1, 8),

@@ -51,6 +51,7 @@ export const raftConfig = (
   inflightBytesMax: 4 << 20,
   learnerBytesMax: 4 << 20,
   learnerTicksMax: 100,
+  spareMessagesMax: 1000,
   applyingBytesMax: 1 << 20,
   applyLagBytesMax: 1 << 20,
   tailBytesMax: 8 << 20,

@@ -59,6 +59,7 @@ export interface RaftOptions {
   /** What electionMsMax may grow to. */
   readonly electionMsLimit: number;
   readonly slowSyncMs: number;
+  readonly spareMessagesMax: number;
   readonly proposalBytesMax: number;
   readonly tailBytesMax: number;
   /** Log since the last snapshot that triggers one. */

@@ -251,6 +251,7 @@ function raftOptions(options: Stated, { memoryBytes = Infinity }: Surroundings):
     electionMsMin: withFallback(options, 'raft.election_ms_min'),
     electionMsMax: withFallback(options, 'raft.election_ms_max'),
     electionMsLimit: withFallback(options, 'raft.election_ms_limit'),
+    spareMessagesMax: withFallback(options, 'raft.spare_messages_max'),
     slowSyncMs: withFallback(options, 'raft.slow_sync_ms'),
     proposalBytesMax: withFallback(options, 'raft.proposal_bytes_max'),
     tailBytesMax: withFallback(options, 'raft.tail_bytes_max'),

@@ -14,6 +14,7 @@ export function hostSettings(raft: RaftOptions): Partial<HostConfig> {
     electionTicksMin: ticks(raft.electionMsMin),
     electionTicksMax: ticks(raft.electionMsMax),
     electionTicksLimit: ticks(raft.electionMsLimit),
+    spareMessagesMax: raft.spareMessagesMax,
     slowSyncMs: raft.slowSyncMs,
     proposalBytesMax: raft.proposalBytesMax,
     tailBytesMax: raft.tailBytesMax,

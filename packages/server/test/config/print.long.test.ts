@@ -115,6 +115,7 @@ const values = fc.record(
     'cache.max_bytes': size,
     'cache.eviction': fc.constantFrom('lru', 'noeviction'),
     'http.rest': address,
+    'raft.spare_messages_max': fc.integer({ min: 1, max: 1000 }),
     'raft.slow_sync_ms': fc.integer({ min: 100, max: 60_000 }),
     'raft.wal_bytes_max': fc.integer({ min: 2 ** 29, max: 2 ** 40 }),
     'limits.connections_max': count,

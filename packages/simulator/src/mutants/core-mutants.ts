@@ -290,4 +290,20 @@ export const coreMutants: readonly Mutant[] = [
     find: 'state.transferIndex = state.log.lastIndex;',
     put: 'state.transferIndex = 0;',
   },
+  {
+    name: 'spare-never-sent',
+    breaks: 'entries that were held back from a follower wait until more of them come',
+    standsFor: 'R5',
+    test: 'takes the place of one that stops answering, after one tick',
+    find: 'releaseHeldEntries(state);',
+    put: '',
+  },
+  {
+    name: 'spare-never-asked',
+    breaks: 'a read waits for a voter that stopped answering, though another one would',
+    standsFor: 'R4, R5',
+    test: 'is asked at the next tick about a read that still waits',
+    find: 'releaseHeldRound(state);',
+    put: '',
+  },
 ];

@@ -11,6 +11,7 @@ export interface RaftValues {
   readonly 'raft.election_ms_max': number;
   readonly 'raft.election_ms_limit': number;
   readonly 'raft.slow_sync_ms': number;
+  readonly 'raft.spare_messages_max': number;
   readonly 'raft.proposal_bytes_max': number;
   readonly 'raft.tail_bytes_max': number;
   readonly 'raft.snapshot_bytes': number;
@@ -65,6 +66,13 @@ export const raftOptions: OptionSpecs<RaftValues> = {
     schema: integer(100, electionMsMax),
     help: 'a write that waits this long for its sync makes the node hand leadership over',
     fallback: host.slowSyncMs,
+  },
+  'raft.spare_messages_max': {
+    schema: integer(1, 1000),
+    help:
+      'messages per tick for a follower that no majority needs, the rest go together; with 1000 ' +
+      'no call waits for a follower that stumbles, and all cost more',
+    fallback: host.spareMessagesMax,
   },
   'raft.proposal_bytes_max': {
     schema: bytes(MIB),

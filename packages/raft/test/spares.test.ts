@@ -1,0 +1,85 @@
+import { describe, expect, it } from '@jest/globals';
+import type { Message } from '../src/types.js';
+import { configuration, ofKind, raftConfig, restored, Single } from './support/fixtures.js';
+import { appendSuccess, heartbeatResponse } from './support/messages.js';
+
+function leader(voters = [1, 2, 3]): Single {
+  const room = { inflightAppendsMax: 99, inflightBytesMax: 1e6, tailBytesMax: 1e6 };
+  const config = raftConfig(1, { ...room, heartbeatTicks: 4, spareMessagesMax: 2 });
+  const node = new Single(config, restored(configuration(voters)));
+  node.elect(voters.slice(1));
+  for (const from of voters.slice(1)) node.step(appendSuccess(from, 1, 1));
+  return node;
+}
+
+const receivers = (messages: readonly Message[]): string => messages.map(({ to }) => to).join('');
+
+/** One entry, which these followers acknowledge; returns who was sent it. */
+function write(node: Single, answering: readonly number[], bytes = 1): string {
+  node.raft.propose([new Uint8Array(bytes)]);
+  const sent = receivers(node.settle());
+  for (const from of answering) node.step(appendSuccess(from, 1, node.raft.status().lastIndex));
+  return sent;
+}
+
+function read(node: Single, answering: readonly number[]): string {
+  node.raft.readIndex(7, 0);
+  const asked = ofKind(node.settle(), 'heartbeatRequest');
+  for (const from of answering) node.step(heartbeatResponse(from, 1, asked[0]?.readRound));
+  return receivers(asked);
+}
+
+const four = (step: () => string): string[] => Array.from({ length: 4 }, step);
+
+describe('a follower that no quorum needs (R5)', () => {
+  it('gets the first entries of a tick at once, and the rest together at the next', () => {
+    const node = leader();
+    expect(four(() => write(node, [2]))).toEqual(['23', '23', '2', '2']);
+    expect(node.tick()).toMatchObject([{ to: 3, entries: [{ index: 4 }, { index: 5 }] }]);
+    expect(node.tick()).toEqual([]);
+  });
+
+  it('takes the place of one that stops answering, after one tick', () => {
+    const node = leader();
+    four(() => write(node, [2]));
+    write(node, []);
+    expect(receivers(node.tick())).toBe('3');
+    node.step(appendSuccess(3, 1, 6));
+    expect(node.raft.status().commitIndex).toBe(6);
+    expect(four(() => write(node, [3]))).toEqual(['23', '23', '3', '3']);
+  });
+
+  it('is one of two among five voters', () => {
+    const node = leader([1, 2, 3, 4, 5]);
+    expect(four(() => write(node, [3, 5])).at(-1)).toBe('35');
+  });
+
+  it('is not kept waiting for many bytes', () => {
+    const node = leader();
+    four(() => write(node, [2]));
+    write(node, [2], 70_000);
+    expect(write(node, [])).toContain('3');
+  });
+
+  it('gets what it lacks at once when it is to lead', () => {
+    const node = leader();
+    four(() => write(node, [2]));
+    expect(node.raft.transferLeadership(3)).toBe('started');
+    expect(receivers(node.settle())).toBe('3');
+  });
+
+  it('is not asked about reads that others have confirmed', () => {
+    const node = leader();
+    expect(four(() => read(node, [3]))).toEqual(['23', '23', '3', '3']);
+    expect(node.tick()).toEqual([]);
+  });
+
+  it('is asked at the next tick about a read that still waits', () => {
+    const node = leader();
+    four(() => read(node, [3]));
+    read(node, []);
+    expect(node.tick()).toMatchObject([{ to: 2, readRound: 5 }]);
+    node.step(heartbeatResponse(2, 1, 5));
+    expect(node.readys.flatMap(({ readStates }) => readStates)).toHaveLength(5);
+  });
+});
