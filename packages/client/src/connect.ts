@@ -35,7 +35,7 @@ export async function connect(options: ConnectOptions): Promise<Cashe<ValueForma
   const core = createCore(
     {
       clock: nodeClock,
-      scheduler: nodeScheduler,
+      scheduler: nodeScheduler(),
       random: new NodeRandom(),
       connector: new GrpcConnector(tls, options.token),
     },

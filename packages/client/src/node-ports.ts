@@ -1,5 +1,6 @@
 import { randomFillSync } from 'node:crypto';
 import type { Clock, Random, Scheduler } from './core/ports.js';
+import { soonOf } from './core/soon.js';
 import type { Time } from './time.js';
 
 export const nodeClock: Clock = { nowMs: () => performance.now() };
@@ -8,13 +9,20 @@ export const nodeClock: Clock = { nowMs: () => performance.now() };
  * The end of a turn is setImmediate: everything that the sockets had ready, and every continuation
  * that follows from it, has then submitted its ops.
  */
-export const nodeScheduler: Scheduler = {
-  defer: (run) => {
-    setImmediate(run);
-  },
-  schedule: (delayMs, run) => setTimeout(run, delayMs),
-  cancel: (timer) => clearTimeout(timer as NodeJS.Timeout),
-};
+export function nodeScheduler(): Scheduler {
+  const defer = (run: () => void): void => void setImmediate(run);
+  return {
+    defer,
+    soon: soonOf({ afterCallback, defer }),
+    schedule: (delayMs, run) => setTimeout(run, delayMs),
+    cancel: (timer) => clearTimeout(timer as NodeJS.Timeout),
+  };
+}
+
+function afterCallback(run: () => void): void {
+  // Asked for by a continuation, the next tick comes when all continuations are over.
+  void Promise.resolve(run).then(process.nextTick);
+}
 
 const poolBytes = 4096;
 

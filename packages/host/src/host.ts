@@ -63,6 +63,7 @@ export class Host {
   readonly #replicas: RunningReplicas;
   readonly #terms: TermFilter;
   #scheduled = false;
+  #isTurning = false;
   #ticker: TimerHandle | undefined;
   /** When the next tick is due, and when the last one ran. */
   #nextTickMs = 0;
@@ -150,7 +151,18 @@ export class Host {
   wake(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#ports.scheduler.defer(() => this.#turn());
+    const { scheduler } = this.#ports;
+    if (scheduler.soon !== undefined && this.#mayHurry()) scheduler.soon(() => this.#turn(true));
+    else scheduler.defer(() => this.#turn(false));
+  }
+
+  /**
+   * Whether a turn may come before the other sockets were read: not right behind another one (R34),
+   * not where it would judge silence (R7), and not where groups share its messages and its sync.
+   */
+  #mayHurry(): boolean {
+    if (this.#isTurning || this.#quietTurns > 0 || this.replicas.size > 1) return false;
+    return this.#ports.clock.nowMs() < this.#nextTickMs;
   }
 
   fatal(error: Error): void {
@@ -199,25 +211,27 @@ export class Host {
 
   // ---- the turn ----
 
-  #turn(): void {
+  #turn(isHurried: boolean): void {
     this.#scheduled = false;
-    this.#guarded(() => this.#run());
+    this.#guarded(() => this.#run(isHurried));
   }
 
   #guarded(step: () => void): void {
     if (this.#stopped) return;
+    this.#isTurning = true;
     try {
       step();
     } catch (error) {
       // A broken invariant: nothing this process does from here on can be trusted (R10).
       this.fatal(error as Error);
     }
+    this.#isTurning = false;
   }
 
-  #run(): void {
+  #run(isHurried: boolean): void {
     this.commit.deliver((group, step) => this.#replicas.one(group, step));
     const hasReceived = this.#replicas.each((replica) => replica.stepInbox());
-    const more = this.#maybeTick() || hasReceived;
+    const more = (!isHurried && this.#maybeTick()) || hasReceived;
     const sentEntries = this.#replicas.each((replica) => {
       replica.propose(this.#stalled);
       return replica.takeReady();

@@ -42,6 +42,8 @@ export interface TimerHandle {
 export interface Scheduler {
   /** Runs once after the I/O that is ready now has been handled (setImmediate). */
   defer(run: () => void): void;
+  /** As `defer`, or earlier: once the callback that runs now is over. */
+  soon?(run: () => void): void;
   every(ms: number, run: () => void): TimerHandle;
   after(ms: number, run: () => void): TimerHandle;
 }

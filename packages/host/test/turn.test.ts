@@ -58,6 +58,30 @@ describe('time (R7)', () => {
   });
 });
 
+describe('a turn that does not wait for other sockets', () => {
+  it('follows a call, but no other turn', async () => {
+    const { sim, leader } = await ready();
+    await sim.time.run(105 - (sim.time.nowMs % 10));
+    const { cluster, replica } = leader;
+    let turns = 0;
+    replica.applyAndServe = () => ++turns < 5;
+    leader.hurried = 0;
+    cluster?.host.wake();
+    await sim.time.run(0.1);
+    expect([turns, leader.hurried]).toEqual([5, 1]);
+  });
+
+  it('is not the first after the node stood still: that judges silence (R7)', async () => {
+    const { sim, follower } = await ready();
+    await sim.time.run(105);
+    follower.pause();
+    await sim.time.run(1_000);
+    follower.hurried = 0;
+    follower.cluster?.host.wake();
+    expect(follower.hurried).toBe(0);
+  });
+});
+
 /** In what order a replica with new entries goes on (g) and its loop gets to the sockets (s). */
 function orderAfterEntries({ replica, sim }: SimNode): string[] {
   const order: string[] = [];

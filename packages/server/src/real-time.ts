@@ -1,6 +1,6 @@
 /** Time and chance as Node.js has them, for the host and for the node's own sessions. */
 import { randomBytes } from 'node:crypto';
-import type { Random, Scheduler as SessionScheduler } from '@cashe/client/core';
+import { type Random, type Scheduler as SessionScheduler, soonOf } from '@cashe/client/core';
 import type { Clock, Scheduler, TimerHandle } from '@cashe/host';
 
 export const realClock: Clock = {
@@ -17,6 +17,16 @@ export const realScheduler: Scheduler & SessionScheduler = {
   schedule: (ms, run) => handleOf(setTimeout(run, ms)),
   cancel: (timer) => (timer as TimerHandle).cancel(),
 };
+
+/** For the turns of one node. */
+export function turnScheduler(): Scheduler {
+  return { ...realScheduler, soon: soonOf({ afterCallback, defer: realScheduler.defer }) };
+}
+
+function afterCallback(run: () => void): void {
+  // Asked for by a continuation, the next tick comes when all continuations are over.
+  void Promise.resolve(run).then(process.nextTick);
+}
 
 function handleOf(timer: NodeJS.Timeout): TimerHandle {
   return { cancel: () => clearTimeout(timer) };

@@ -1,5 +1,5 @@
 import type { CasheErrorCode, Failure } from './error.js';
-import type { LinkFailure } from './ports.js';
+import type { Clock, LinkFailure } from './ports.js';
 
 /** After a call had no answer, before the next one tries. */
 const PAUSE_MS = 500;
@@ -31,8 +31,8 @@ export class Circuit {
   }
 
   /** Takes a call, which is settled in any case; why it need not wait, when that is so. */
-  take(nowMs: number, lastFailure: LinkFailure | undefined): Failure | undefined {
-    const isTried = this.#waiting > 0 || nowMs < this.#failedMs + PAUSE_MS;
+  take(clock: Clock, lastFailure: LinkFailure | undefined): Failure | undefined {
+    const isTried = this.#waiting > 0 || clock.nowMs() < this.#failedMs + PAUSE_MS;
     this.#waiting += 1;
     if (this.#silentMs < this.#breakAfterMs || !isTried) return undefined;
     const reason = lastFailure === undefined ? '' : ` (${lastFailure.message})`;

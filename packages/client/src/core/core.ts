@@ -250,7 +250,7 @@ class ClientCore implements Core {
       return { code: 'RESOURCE_EXHAUSTED', message, outcome };
     }
     call.circuit = this.#circuits.of(this.#lanes.groupFor(call));
-    return call.circuit?.take(this.#ports.clock.nowMs(), this.#lastFailure);
+    return call.circuit?.take(this.#ports.clock, this.#lastFailure);
   }
 
   #laneContext(): LaneContext {
@@ -296,7 +296,11 @@ class ClientCore implements Core {
   #scheduleFlush(): void {
     if (this.#isFlushScheduled || this.#state === 'closed') return;
     this.#isFlushScheduled = true;
-    this.#ports.scheduler.defer(() => this.#turnstile.run(() => this.#flush()));
+    const { scheduler } = this.#ports;
+    const flush = (): void => this.#turnstile.run(() => this.#flush());
+    // With several groups answers come from several nodes, and what follows from all goes together.
+    if (scheduler.soon !== undefined && this.#lanes.all.length === 1) scheduler.soon(flush);
+    else scheduler.defer(flush);
   }
 
   /** The end of a turn: every lane with something to do sends what it may. */

@@ -23,6 +23,7 @@ export type {
   WatchHandler,
   WatchStream,
 } from './ports.js';
+export { soonOf } from './soon.js';
 export type {
   ClientStatus,
   ClusterTopology,

@@ -16,6 +16,8 @@ export type TimerHandle = object;
 export interface Scheduler {
   /** Runs `run` at the end of this event-loop turn, after everything that is ready now. */
   defer(run: () => void): void;
+  /** As `defer`, or earlier: once the callback that runs now is over. */
+  soon?(run: () => void): void;
   schedule(delayMs: number, run: () => void): TimerHandle;
   cancel(timer: TimerHandle): void;
 }

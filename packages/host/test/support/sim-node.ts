@@ -56,6 +56,8 @@ export class SimNode {
   wallOffsetMs = 0;
   /** Every append answers this much later. */
   syncMs = 0;
+  /** Turns that were not to wait for other sockets. */
+  hurried = 0;
   /** False: it hears the others, but its own connections are not there (yet). */
   reachesOthers = true;
   calls: NodeCalls | undefined;
@@ -216,6 +218,10 @@ export class SimNode {
     };
     return {
       defer: (run) => void time.at(time.nowMs, when(run)),
+      soon: (run) => {
+        this.hurried += 1;
+        time.at(time.nowMs, when(run));
+      },
       after: (ms, run) => time.at(time.nowMs + ms, when(run)),
       every: (ms, run) => {
         let timer: TimerHandle = { cancel: () => undefined };

@@ -15,7 +15,7 @@ import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.j
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
 import { describeFailure } from '../failure.js';
 import type { TlsMaterial } from '../net/tls-material.js';
-import { realClock, realScheduler } from '../real-time.js';
+import { realClock, realScheduler, turnScheduler } from '../real-time.js';
 import {
   configurationCodec,
   createTransport,
@@ -276,7 +276,7 @@ export class NodeRuntime implements RunningNode {
       ...openLog,
       config: this.#config,
       clock: realClock,
-      scheduler: realScheduler,
+      scheduler: turnScheduler(),
       log: this.#log,
       ...this.#observation.clusterPorts(this.#transport),
       configurationCodec,
