@@ -17,6 +17,7 @@ import type { StartNode } from './serve.js';
 import { type TransactionActions, transactionActions } from './transaction-command.js';
 import { type TtlActions, ttlActions } from './ttl-commands.js';
 import { type WatchActions, watchActions } from './watch-command.js';
+import { boundYoungGeneration } from './young-generation.js';
 
 /** Runs the command line and ends the process: what is still dialled would keep it for minutes. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -182,7 +183,10 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);
     // Not before: what only the start needs is not worth it.
-    void node.ready.then(() => optimizeEarly(process.versions.node));
+    void node.ready.then(() => {
+      optimizeEarly(process.versions.node);
+      boundYoungGeneration(process.versions.node);
+    });
     return node;
   };
   const code = await serve(loaded, start, logger, host);
