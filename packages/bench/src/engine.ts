@@ -80,7 +80,8 @@ async function compare(keys: number, rounds: number): Promise<void> {
 
 async function measuredApart(name: SubjectName, keys: number): Promise<Figures> {
   const script = fileURLToPath(import.meta.url);
-  const args = ['--expose-gc', '--max-old-space-size=8192', script];
+  // `npm run engine` gives V8 the room for new objects and for inlining that a node gives it.
+  const args = [...process.execArgv, '--expose-gc', '--max-old-space-size=8192', script];
   const { stdout } = await promisify(execFile)(
     process.execPath,
     [...args, `--subject=${name}`, `--keys=${keys}`],

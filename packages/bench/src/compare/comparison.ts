@@ -78,6 +78,11 @@ async function measureAll(
 ): Promise<readonly Measured[]> {
   const cases = ops.flatMap((op) => callers.map((count) => ({ op, callers: count })));
   const results = cases.map((one) => ({ ...one, runs: new Map<Subject, LoadResult[]>() }));
+  // All cases before any is measured: each new one makes V8 compile much of the path again.
+  for (const one of cases) {
+    for (const load of loads.values())
+      await load.run({ ...one, valueBytes, seconds: warmupSeconds });
+  }
   const startMs = performance.now();
   for (let round = 0; round < rounds; round += 1) {
     const elapsedMs = performance.now() - startMs;
@@ -89,9 +94,7 @@ async function measureAll(
       // Whoever went first goes last in the next round.
       const order = round % 2 === 0 ? [...loads] : [...loads].reverse();
       for (const [subject, load] of order) {
-        const request = { ...one, valueBytes };
-        if (round === 0) await load.run({ ...request, seconds: warmupSeconds });
-        const result = await load.run({ ...request, seconds });
+        const result = await load.run({ ...one, valueBytes, seconds });
         runs.set(subject, [...(runs.get(subject) ?? []), result]);
       }
     }

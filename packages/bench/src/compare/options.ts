@@ -29,7 +29,7 @@ Measures other servers beside a Cashe cluster on this machine, in turn, and prin
   --callers LIST      calls under way at once; default 1,10,100,1000
   --value-bytes N     default 64
   --seconds N         of each run, such as 0.5; default 3
-  --warm-up N         seconds before the first run of each case; default 1
+  --warm-up N         seconds of each case before any is measured; default 3
   --rounds N          default 3
   --plot FILE         writes the rates as SVG
   --data-dir DIR      disk to measure; default the system's temporary directory
@@ -52,7 +52,7 @@ export function parseCompareOptions(args: readonly string[]): CompareOptions | u
       callers: { ...text, default: '1,10,100,1000' },
       'value-bytes': { ...text, default: '64' },
       seconds: { ...text, default: '3' },
-      'warm-up': { ...text, default: '1' },
+      'warm-up': { ...text, default: '3' },
       rounds: { ...text, default: '3' },
       plot: text,
       'data-dir': text,

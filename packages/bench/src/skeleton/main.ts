@@ -26,6 +26,9 @@ interface Figures {
   readonly microsPerOp: readonly number[];
 }
 
+/** Until V8 has compiled both sides, which takes a fifth of the processors while it lasts. */
+const warmUpRounds = 3;
+
 const say = (text: string): void => {
   process.stdout.write(`${text}\n`);
 };
@@ -74,20 +77,22 @@ async function measure(sides: readonly Side[], options: SkeletonOptions): Promis
   const { callers, valueBytes, seconds, rounds } = options;
   const cpu = ['client', 'leader', 'follower', 'follower'].map((name) => `${name} µs`);
   const rows = [['op', 'callers', '', 'ops/s', 'p50 ms', ...cpu, 'of the skeleton']];
-  for (const op of ['set', 'get'] as const) {
-    for (const count of callers) {
-      const one = { op, callers: count, valueBytes, seconds };
-      for (const side of sides) await side.run(one); // Compiled, and warm.
-      const all: Figures[][] = sides.map(() => []);
-      for (let round = 0; round < rounds; round += 1) {
-        for (const [i, side] of sides.entries()) all[i]?.push(await figures(side, one));
-      }
-      const [ours = [], bare = []] = all;
-      const share = median(ours.map((own, i) => own.opsPerSecond / (bare[i]?.opsPerSecond ?? 0)));
-      for (const [i, side] of sides.entries()) {
-        const last = i === 0 ? `${(share * 100).toFixed(0)} %` : '';
-        rows.push([op, String(count), side.name, ...cells(all[i] ?? []), last]);
-      }
+  const cases = (['set', 'get'] as const).flatMap((op) =>
+    callers.map((count) => ({ op, callers: count, valueBytes, seconds })),
+  );
+  for (let round = 0; round < warmUpRounds; round += 1) {
+    for (const one of cases) for (const side of sides) await side.run(one);
+  }
+  for (const one of cases) {
+    const all: Figures[][] = sides.map(() => []);
+    for (let round = 0; round < rounds; round += 1) {
+      for (const [i, side] of sides.entries()) all[i]?.push(await figures(side, one));
+    }
+    const [ours = [], bare = []] = all;
+    const share = median(ours.map((own, i) => own.opsPerSecond / (bare[i]?.opsPerSecond ?? 0)));
+    for (const [i, side] of sides.entries()) {
+      const last = i === 0 ? `${(share * 100).toFixed(0)} %` : '';
+      rows.push([one.op, String(one.callers), side.name, ...cells(all[i] ?? []), last]);
     }
   }
   return rows;
