@@ -12,7 +12,7 @@ import type {
   SnapshotMeta,
 } from '@cashe/raft';
 import type { AppliedEntry, StateMachine } from '@cashe/store';
-import { ChangeHistory } from './change-history.js';
+import { ChangeHistory, RECALLED_CHANGES_MAX } from './change-history.js';
 import { LogStamp } from './log-stamp.js';
 import type { Scheduler } from './ports.js';
 import type { ApplyObserver } from './replica-context.js';
@@ -45,6 +45,7 @@ interface BootParts {
 
 /** To remember the changes of an entry costs a little: those of a long log are not all of use. */
 const RECALLED_ENTRIES_MAX = 4096;
+const SAMPLED_ENTRIES_MAX = 16;
 
 class BootError extends Error {
   override readonly name = 'BootError';
@@ -62,15 +63,15 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
   const isNew = marker.file === '' && log.lastIndex < next;
   const { changeBytesMax = 0 } = parts;
   const history = isNew || changeBytesMax === 0 ? undefined : new ChangeHistory(changeBytesMax);
-  const recalledFrom = Math.max(next, log.hardState.commitIndex - RECALLED_ENTRIES_MAX);
   if (log.lastIndex >= next && log.firstIndex > next) {
     throw new BootError(`group ${log.group}: entries ${next} to ${log.firstIndex - 1} are missing`);
   }
   while (next <= log.lastIndex) {
     const entries = await readEntries(log.group, next, parts);
     if (entries.length === 0) throw new BootError(`group ${log.group}: no entry at ${next}`);
+    const recalledFrom = log.hardState.commitIndex - recalledEntries(entries);
     for (const entry of entries) {
-      if (entry.index === recalledFrom) recall(store, history);
+      if (history?.isEmpty && entry.index >= recalledFrom) recall(store, history);
       if (entry.index <= log.hardState.commitIndex) {
         const result = apply(store, entry);
         parts.onApplied?.(log.group, entry, result, store);
@@ -91,13 +92,22 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
   };
   const { lastIncludedTerm } = marker.meta;
   const stamp = new LogStamp(tail.lastNormal, log.lastEntryWallTimeMs, lastIncludedTerm);
-  if (store.appliedIndex < recalledFrom) recall(store, history);
+  if (history?.isEmpty) recall(store, history);
   return { restored: restoredState, store, stamp, history };
 }
 
+/** How many entries at the end of the log are recalled, if they have as many ops as these. */
+function recalledEntries(entries: readonly Entry[]): number {
+  const sample = entries.slice(-SAMPLED_ENTRIES_MAX).filter(({ kind }) => kind === 'normal');
+  const envelopes = sample.flatMap(({ data }) => decodeEntry(data).header.envelopes);
+  const ops = envelopes.reduce((sum, { opCount }) => sum + opCount, 0);
+  if (ops === 0) return RECALLED_ENTRIES_MAX;
+  return Math.min(RECALLED_ENTRIES_MAX, (RECALLED_CHANGES_MAX * sample.length) / ops);
+}
+
 /** Watches of before go on where they stood, if nothing before that matters to them. */
-function recall(store: StateMachine, history: ChangeHistory | undefined): void {
-  history?.recall({ revision: store.stats().revision + 1, ordinal: 0 });
+function recall(store: StateMachine, history: ChangeHistory): void {
+  history.recall({ revision: store.stats().revision + 1, ordinal: 0 });
   store.watchChanges(history);
 }
 

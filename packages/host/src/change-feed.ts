@@ -18,8 +18,8 @@ export interface FeedRange extends WatchedRange {
   readonly previousValues: boolean;
 }
 
-/** What a change takes beside its bytes, at least. */
-const CHANGE_OBJECT_BYTES = 256;
+/** What a change takes beside its bytes, most of it for three arrays; measured. */
+const CHANGE_OBJECT_BYTES = 704;
 /** Of changes with one revision in one part: clients take messages of 4 MiB without being told. */
 const TOGETHER_BYTES_MAX: number = 3 * 1024 * 1024;
 
@@ -54,6 +54,10 @@ export class ChangeFeed {
     return this.#changes.slice(this.#head);
   }
 
+  get length(): number {
+    return this.#changes.length - this.#head;
+  }
+
   get isEmpty(): boolean {
     return this.#head === this.#changes.length;
   }
@@ -80,7 +84,8 @@ export class ChangeFeed {
     this.#told = undefined;
     this.bytes -= feedBytes(change);
     this.lose(change);
-    if (2 * this.#head >= this.#changes.length) {
+    // Until then what was dropped stays in memory, beside the bound.
+    if (16 * this.#head >= this.#changes.length) {
       this.#changes.splice(0, this.#head);
       this.#head = 0;
     }

@@ -20,6 +20,11 @@ const WAITING_BYTES = 1024;
 const UNREAD_MS = 60_000;
 /** And how long after a start, when nobody knows yet who watched what, all changes are. */
 const RECALL_MS = 10_000;
+/**
+ * So many changes of its log are recalled at most, and with as many new ones recalling ends: to
+ * remember all costs a busy node several times what applying them does.
+ */
+export const RECALLED_CHANGES_MAX = 16_384;
 
 const everything: FeedRange = {
   ...{ prefix: '', isKey: false, start: '', end: '' },
@@ -34,6 +39,10 @@ export class ChangeHistory implements ChangeObserver {
   /** Those that the next change concerns. */
   readonly #found: ChangeFeed[] = [];
   #changed = new Set<ChangeFeed>();
+  /** That of all changes, while it is only recalled and nobody has asked for just that. */
+  #recall: ChangeFeed | undefined;
+  #recallsLeft: number = RECALLED_CHANGES_MAX;
+  #hasStarted = false;
 
   constructor(bytesMax: number) {
     this.#shares = new Shares('changeBytes', () => bytesMax);
@@ -60,11 +69,13 @@ export class ChangeHistory implements ChangeObserver {
    * where they stood.
    */
   recall(head: ChangePosition): void {
-    this.feedOf(everything, node, head);
+    this.#recall = this.feedOf(everything, node, head);
   }
 
   /** The node has started. */
   recalled(nowMs: number): void {
+    this.#hasStarted = true;
+    this.#recallsLeft = RECALLED_CHANGES_MAX;
     for (const feed of this.#feeds.values()) feed.keptAtMs = nowMs + RECALL_MS - UNREAD_MS;
   }
 
@@ -72,6 +83,7 @@ export class ChangeHistory implements ChangeObserver {
   feedOf(range: FeedRange, origin: Origin, head: ChangePosition): ChangeFeed | undefined {
     const id = idOf(range);
     const known = this.#feeds.get(id);
+    if (known === this.#recall) this.#recall = undefined;
     if (known !== undefined) return known;
     // As if the range were the caller's connection.
     const owner = { principal: origin.principal, address: id, network: callerName(origin) };
@@ -125,6 +137,13 @@ export class ChangeHistory implements ChangeObserver {
       this.#changed.add(feed);
       this.#add(feed, change);
     }
+    if (this.#recall !== undefined) this.#boundRecall(this.#recall);
+  }
+
+  #boundRecall(feed: ChangeFeed): void {
+    if (this.#recallsLeft > 0) this.#recallsLeft -= 1;
+    else if (this.#hasStarted) this.#forget(feed);
+    else if (feed.length > RECALLED_CHANGES_MAX) feed.dropOldest();
   }
 
   #makeRoom(feed: ChangeFeed, bytes: number): boolean {
@@ -157,12 +176,16 @@ export class ChangeHistory implements ChangeObserver {
 
   /** Forgets ranges that nobody has watched for long. */
   sweep(nowMs: number): void {
-    for (const [id, feed] of this.#feeds) {
-      if (Math.max(feed.readAtMs, feed.keptAtMs) + UNREAD_MS > nowMs) continue;
-      this.#shares.give(feed.owner, FEED_BYTES + feed.grantedBytes);
-      this.#feeds.delete(id);
-      this.#ranges.remove(feed);
+    for (const feed of this.#feeds.values()) {
+      if (Math.max(feed.readAtMs, feed.keptAtMs) + UNREAD_MS <= nowMs) this.#forget(feed);
     }
+  }
+
+  #forget(feed: ChangeFeed): void {
+    this.#shares.give(feed.owner, FEED_BYTES + feed.grantedBytes);
+    this.#feeds.delete(idOf(feed.range));
+    this.#ranges.remove(feed);
+    if (feed === this.#recall) this.#recall = undefined;
   }
 }
 

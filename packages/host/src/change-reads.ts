@@ -120,6 +120,7 @@ export class ChangeReads {
         if (isTold) this.#tell(feed, one);
       }
     }
+    this.#follow();
     this.#spreadNews();
   }
 
