@@ -76,7 +76,7 @@ export function setMayCampaign(state: RaftState, may: boolean): void {
 }
 
 /**
- * The leader is certainly gone (R7). The campaign comes within two heartbeats: not at once, since
+ * The leader is certainly gone (R7). The campaign comes within a heartbeat: not at once, since
  * every follower learns this at the same time, and not much later, since all wait for it.
  */
 export function forgetLeader(state: RaftState, leaderId: ReplicaId): void {
@@ -98,7 +98,7 @@ export function giveUpLeadership(state: RaftState): void {
 }
 
 function campaignSoon(state: RaftState): void {
-  const soon = state.promisedTicks + state.random.between(1, 2 * state.config.heartbeatTicks);
+  const soon = state.promisedTicks + state.random.between(1, state.config.heartbeatTicks);
   state.electionTimeout = Math.min(state.electionTimeout, state.electionElapsed + soon);
 }
 
@@ -150,7 +150,23 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
     const later = state.electionElapsed + state.config.heartbeatTicks;
     state.electionTimeout = Math.max(state.electionTimeout, later);
   }
+  if (!granted) campaignInstead(state, message);
   answerVote(state, message, granted);
+}
+
+/**
+ * Who asks lacks entries, as a spare follower does (R5), and has no leader any more: a campaign
+ * that is near comes at once, and a first one is repeated, which it may have denied until now.
+ */
+function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
+  const { config, electionElapsed, electionTimeout, log, role } = state;
+  if (state.leaderId !== 0 || message.term <= state.currentTerm) return;
+  if (log.isUpToDate(message.lastLogIndex, message.lastLogTerm)) return;
+  const isPutOff = state.campaignDeferred || state.letOthersLead;
+  const isNear = !isPutOff && electionTimeout - electionElapsed <= config.heartbeatTicks;
+  const isFirst = role === 'preCandidate' && state.preVoteRound === 1;
+  if (!isFirst && !(role === 'follower' && isNear)) return;
+  state.electionTimeout = Math.min(electionTimeout, electionElapsed + 1);
 }
 
 /** Answers a RequestVote of currentTerm: one vote per term, first come, first served. */

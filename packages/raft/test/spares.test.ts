@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Message } from '../src/types.js';
 import { configuration, ofKind, raftConfig, restored, Single } from './support/fixtures.js';
-import { appendSuccess, heartbeatResponse } from './support/messages.js';
+import { appendSuccess, heartbeat, heartbeatResponse } from './support/messages.js';
 
 function leader(voters = [1, 2, 3]): Single {
   const room = { inflightAppendsMax: 99, inflightBytesMax: 1e6, tailBytesMax: 1e6 };
@@ -81,5 +81,25 @@ describe('a follower that no quorum needs (R5)', () => {
     expect(node.tick()).toMatchObject([{ to: 2, readRound: 5 }]);
     node.step(heartbeatResponse(2, 1, 5));
     expect(node.readys.flatMap(({ readStates }) => readStates)).toHaveLength(5);
+  });
+
+  it.each([1, 2, 3, 4, 5])('makes the other one campaign when it cannot win (seed %i)', (seed) => {
+    const entries = [{ term: 1, index: 1, kind: 'noop', data: new Uint8Array(0) } as const];
+    const blank = restored(configuration([1, 2, 3]));
+    const state = { ...blank, entries, hardState: { ...blank.hardState, currentTerm: 1 } };
+    const other = new Single(raftConfig(1, { heartbeatTicks: 4, seed }), state);
+    other.step(heartbeat(1, { from: 2 }));
+    other.raft.forgetLeader(2);
+    const asked = { from: 3, to: 1, term: 2, lastLogIndex: 0, lastLogTerm: 0 };
+    const campaigns = four(() => {
+      other.step({
+        kind: 'requestVoteRequest',
+        preVote: true,
+        leadershipTransfer: false,
+        ...asked,
+      });
+      return receivers(other.tick());
+    });
+    expect(campaigns).toEqual(['23', '23', '', '']);
   });
 });

@@ -23,6 +23,8 @@ const GONE_NOTICE_MS = 15_000;
 /** Longest wait for another leader while stopping. */
 const HAND_OVER_MS = 2_000;
 const HAND_OVER_STEP_MS = 10;
+/** For the new leader's first answers, before it and clients have lost connections to see to. */
+const SUCCESSOR_MS = 50;
 
 /**
  * A restart may have changed the addresses and the zone that group 0 knows, or what formats this
@@ -150,6 +152,9 @@ export async function handOver(host: LeadingHost, options: HandOverOptions): Pro
     step();
   });
   options.log.info('leadership handed over', { complete: led.every(isTaken) });
+  if (!led.some(isTaken)) return;
+  const restMs = Math.min(SUCCESSOR_MS, options.deadlineMs - realClock.nowMs());
+  if (restMs > 0) await new Promise<void>((resolve) => realScheduler.after(restMs, resolve));
 }
 
 /** Another replica leads now. */
