@@ -24,7 +24,8 @@ Grows a cluster from three nodes, and measures the busiest one at each size.
 
 const founders = 3;
 const valueBytes = 64;
-const warmupSeconds = 2;
+/** Each compiles its code on processors that all share, and until it has, that is what it does. */
+const warmupSecondsPerNode = 4;
 /** Entries that each node offers room for. */
 const capacity = 60_000;
 const fillStep = 5_000;
@@ -107,7 +108,7 @@ async function measure(
   { callersPerNode, seconds }: Options,
 ): Promise<Measured> {
   const callers = callersPerNode * nodes.length;
-  await load.run({ op, callers, valueBytes, seconds: warmupSeconds });
+  await load.run({ op, callers, valueBytes, seconds: warmupSecondsPerNode * nodes.length });
   const usages = () => Promise.all(nodes.map((node) => node.usage()));
   const before = await usages();
   const { ops, seconds: took } = await load.run({ op, callers, valueBytes, seconds });
