@@ -76,7 +76,7 @@ export function setMayCampaign(state: RaftState, may: boolean): void {
 }
 
 /**
- * The leader is certainly gone (R7). The campaign comes within a heartbeat: not at once, since
+ * The leader is certainly gone (R7). The campaign comes within two heartbeats: not at once, since
  * every follower learns this at the same time, and not much later, since all wait for it.
  */
 export function forgetLeader(state: RaftState, leaderId: ReplicaId): void {
@@ -98,8 +98,14 @@ export function giveUpLeadership(state: RaftState): void {
 }
 
 function campaignSoon(state: RaftState): void {
-  const soon = state.promisedTicks + state.random.between(1, state.config.heartbeatTicks);
+  const spreadTicks = (hasRivals(state) ? 2 : 1) * state.config.heartbeatTicks;
+  const soon = state.promisedTicks + state.random.between(1, spreadTicks);
   state.electionTimeout = Math.min(state.electionTimeout, state.electionElapsed + soon);
+}
+
+/** Whether two can win their pre-votes at once without the former leader, and split the vote. */
+function hasRivals({ log }: RaftState): boolean {
+  return log.configuration.voters.length > 3;
 }
 
 /** A member of the committed configuration says that this replica is none any more (R8). */
@@ -155,17 +161,15 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
 }
 
 /**
- * Who asks lacks entries, as a spare follower does (R5), and has no leader any more: a campaign
- * that is near comes at once, and a first one is repeated, which it may have denied until now.
+ * Who asks lacks entries, as a spare follower does (R5). If nobody but this replica is left to win,
+ * a campaign that is near comes at once.
  */
 function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
-  const { config, electionElapsed, electionTimeout, log, role } = state;
-  if (state.leaderId !== 0 || message.term <= state.currentTerm) return;
+  const { config, electionElapsed, electionTimeout, log } = state;
+  if (state.role !== 'follower' || state.leaderId !== 0 || hasRivals(state)) return;
+  if (state.campaignDeferred || state.letOthersLead || message.term <= state.currentTerm) return;
   if (log.isUpToDate(message.lastLogIndex, message.lastLogTerm)) return;
-  const isPutOff = state.campaignDeferred || state.letOthersLead;
-  const isNear = !isPutOff && electionTimeout - electionElapsed <= config.heartbeatTicks;
-  const isFirst = role === 'preCandidate' && state.preVoteRound === 1;
-  if (!isFirst && !(role === 'follower' && isNear)) return;
+  if (electionTimeout - electionElapsed > config.heartbeatTicks) return;
   state.electionTimeout = Math.min(electionTimeout, electionElapsed + 1);
 }
 

@@ -59,11 +59,11 @@ export function flushReads(state: RaftState): void {
   confirmReads(state);
 }
 
-/** Once per tick: while reads wait, spare voters are asked, too. */
+/** Once per tick: spare voters get the latest round, which also tells what is committed. */
 export function releaseHeldRound(state: RaftState): void {
   const { reads } = state;
   for (const progress of state.progress.values()) {
-    if (progress.hasHeldRound && reads.sent.length > 0) {
+    if (progress.hasHeldRound) {
       progress.roundsInTick += 1;
       sendHeartbeat(state, progress.replicaId, reads.round);
     }

@@ -19,10 +19,12 @@ export function holdsEntries(state: RaftState, progress: Progress): boolean {
   const { config, log } = state;
   if (progress.appendsInTick < config.spareMessagesMax || !progress.isSpareForCommits) return false;
   if (progress.replicaId === state.transferTarget) return false;
+  // The quorum is another one now, and this follower may be named to lead next.
+  if (log.configurationIndex > log.commitIndex) return false;
   return log.bytesToCommit(progress.nextIndex - 1, HELD_BYTES_MAX) <= HELD_BYTES_MAX;
 }
 
-/** Whether the voter is asked about this round of reads only if it is open at the next tick. */
+/** Whether the voter hears of this round of reads, or of a later one, only at the next tick. */
 export function holdsRound({ config }: RaftState, progress: Progress): boolean {
   return progress.roundsInTick >= config.spareMessagesMax && progress.isSpareForReads;
 }

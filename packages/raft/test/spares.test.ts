@@ -61,6 +61,14 @@ describe('a follower that no quorum needs (R5)', () => {
     expect(write(node, [])).toContain('3');
   });
 
+  it('is not kept waiting while members change', () => {
+    const node = leader();
+    four(() => write(node, [2]));
+    const { configurationIndex } = node.raft.status();
+    node.raft.changeMembership({ kind: 'addLearner', replicaId: 4 }, configurationIndex);
+    expect(receivers(node.settle())).toContain('3');
+  });
+
   it('gets what it lacks at once when it is to lead', () => {
     const node = leader();
     four(() => write(node, [2]));
@@ -68,9 +76,10 @@ describe('a follower that no quorum needs (R5)', () => {
     expect(receivers(node.settle())).toBe('3');
   });
 
-  it('is not asked about reads that others have confirmed', () => {
+  it('hears of the first rounds of reads in a tick, and of the last one at the next', () => {
     const node = leader();
     expect(four(() => read(node, [3]))).toEqual(['23', '23', '3', '3']);
+    expect(node.tick()).toMatchObject([{ to: 2, readRound: 4 }]);
     expect(node.tick()).toEqual([]);
   });
 
@@ -100,6 +109,6 @@ describe('a follower that no quorum needs (R5)', () => {
       });
       return receivers(other.tick());
     });
-    expect(campaigns).toEqual(['23', '23', '', '']);
+    expect(campaigns).toEqual(['23', '', '', '']);
   });
 });
