@@ -152,6 +152,11 @@ export class ChangeReads {
     this.#follow();
   }
 
+  /** A peer may have just started, and under load it does not recall everything for long. */
+  remind(): void {
+    this.#keepers.tick(this.#history.feeds, this.#context.clock.nowMs(), 0);
+  }
+
   /** The state machine is another one: what changed in between nobody knows here. */
   restart(): void {
     this.#history.restart(this.#head());

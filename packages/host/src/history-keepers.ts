@@ -9,7 +9,7 @@ import type { Transport } from './ports.js';
 import { BARRIER } from './reads.js';
 import type { ReplicaView } from './replica-context.js';
 
-/** Between two words about the same range: less than what a replica recalls after its start. */
+/** Between two words about the same range: less than a quiet replica recalls after its start. */
 const KEEP_MS = 5_000;
 /** A range that nobody has read for so long, or wanted kept, is watched no more. */
 export const KEPT_MS: number = 2 * KEEP_MS;
@@ -26,12 +26,12 @@ export class HistoryKeepers {
     this.#transport = transport;
   }
 
-  /** Says again what was read here of late. */
-  tick(feeds: Iterable<ChangeFeed>, nowMs: number): void {
+  /** Says again what was read here of late, unless it has within `everyMs`. */
+  tick(feeds: Iterable<ChangeFeed>, nowMs: number, everyMs: number = KEEP_MS): void {
     const byOwner = new Map<string, ChangeFeed[]>();
     for (const feed of feeds) {
       const isRead = feed.readAtMs + KEPT_MS > nowMs;
-      if (!isRead || (this.#toldAtMs.get(feed) ?? -Infinity) + KEEP_MS > nowMs) continue;
+      if (!isRead || (this.#toldAtMs.get(feed) ?? -Infinity) + everyMs > nowMs) continue;
       this.#toldAtMs.set(feed, nowMs);
       const { principal } = feed.owner;
       const all = byOwner.get(principal) ?? [];

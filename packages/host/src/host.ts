@@ -199,6 +199,13 @@ export class Host {
     return this.#terms.admits(message, group, replica.term) ? replica : undefined;
   }
 
+  /** A connection to a peer is open, for the first time or again. */
+  connected(): void {
+    if (this.#stopped) return;
+    for (const { changes } of this.replicas.values()) changes.remind();
+    this.wake();
+  }
+
   unreachable({ group, replicaId }: ReplicaAddress): void {
     this.#replicas.one(group, ({ raft }) => raft.reportUnreachable(replicaId));
   }

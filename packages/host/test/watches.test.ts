@@ -135,6 +135,18 @@ describe('a watch (R23)', () => {
     expect([watcher.texts, watcher.gaps]).toEqual([['set a=1'], []]);
   });
 
+  it('is made known at once to a node that is back', async () => {
+    const { follower, leader, sim } = await ready();
+    await new Watcher(sim, { prefix: 'a' }).at(leader);
+    follower.crash();
+    await follower.start();
+    await sim.time.run(200);
+    const { bytes } = follower.replica.changes;
+    leader.cluster?.host.connected();
+    await sim.time.run(10);
+    expect(follower.replica.changes.bytes).toBeGreaterThan(bytes);
+  });
+
   it('goes on when the only node has been started again', async () => {
     const { client, leader, sim } = await ready({ nodes: 1 });
     const watcher = new Watcher(sim, { prefix: 'a' });

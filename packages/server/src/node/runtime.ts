@@ -324,7 +324,7 @@ export class NodeRuntime implements RunningNode {
       onMessage: this.#observation.received(host),
       onUnreachable: (replica) => host.unreachable(replica),
       onRefused: (replica) => host.refused(replica),
-      onConnected: () => host.wake(),
+      onConnected: () => host.connected(),
       onSnapshot: (group, message, bytes) => host.receiveSnapshot(group, message, bytes),
       onForwarded: this.#observation.forwarded(this.#calls),
       onPeerHello: (peer) => cluster.onPeerHello(peer),
