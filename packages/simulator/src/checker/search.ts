@@ -8,7 +8,8 @@
 //   to take effect only right before an op that sees it: in any linearization it can be moved
 //   there, or left out if nothing sees it. It is no candidate of its own but a step's helper;
 //   a set and its expiry may help together.
-// - Deletes of unknown outcome that may take effect now are alike, so one of them is tried.
+// - Deletes of unknown outcome that may take effect now are alike, so one of them is tried; but
+//   none where the value there may expire, which helps only now, while they may be needed later.
 import type { Span } from './span.js';
 
 type SearchResult = 'linearizable' | 'violation' | 'inconclusive';
@@ -192,15 +193,18 @@ class Search {
     if (move.sees === undefined) return [];
     const sets = new Map<number | undefined, number>();
     const expiries: number[] = [];
+    let deletion: number | undefined;
     for (let index = 0; index < this.#optional.length; index += 1) {
       const helper = this.#optional[index];
       if (helper === undefined || helper.span.start > limit) break;
       if (this.#used[index] === 1) continue;
       if (helper.kind === 'set') sets.set(helper.value, index);
-      else if (helper.kind === 'expire' && helper.value !== this.#state) expiries.push(index);
+      else if (helper.kind === 'delete') deletion ??= index;
+      else if (helper.value !== this.#state) expiries.push(index);
       else if (!move.sees) return [[index]];
     }
     if (!move.sees) {
+      if (deletion !== undefined) return [[deletion]];
       return expiries.flatMap((expiry) => {
         const writer = sets.get(this.#optional[expiry]?.value);
         return writer === undefined ? [] : [[writer, expiry]];

@@ -156,6 +156,11 @@ describe('the linearizability checker', () => {
     expect(checkLinearizability(ops, limits)).toEqual({ kind: 'linearizable' });
   });
 
+  it('keeps a delete of unknown outcome for later where an expiry explains a miss', () => {
+    const ops = execute({ keys: 2, clients: 6, ops: 40 }, randomOf(2054063986));
+    expect(checkLinearizability(ops)).toEqual({ kind: 'linearizable' });
+  });
+
   it('accepts whatever clients of an atomic map saw', () => {
     const run = fc.record({
       keys: fc.integer({ min: 1, max: 3 }),
