@@ -111,6 +111,12 @@ describe('op bytes', () => {
   });
 });
 
+/** A flag that is stated as false means what one means that is left out. */
+function meant({ kind }: GeneratedOp): unknown {
+  const stated = Object.entries(kind?.value ?? {}).filter(([, value]) => value !== false);
+  return [kind?.$case, Object.fromEntries(stated)];
+}
+
 describe('what a damaged batch still yields', () => {
   // Whatever the strict decoder accepts means the same to every decoder, and to apply.
   it('is what generated code and apply read there', () => {
@@ -127,7 +133,7 @@ describe('what a damaged batch still yields', () => {
           expect(op === undefined).toBe(isRefused);
           // Generated code has no numbers for counts of 64 bits.
           if (op === undefined || found.format >= WIDE_COUNTS_FORMAT) return;
-          expect(GeneratedOp.decode(frames[index]!)).toEqual(generatedOp(op));
+          expect(meant(GeneratedOp.decode(frames[index]!))).toEqual(meant(generatedOp(op)));
         });
         const { ops, verdicts } = found;
         expect(plain(decodeOpsForApply(bytes, ops.length, verdicts))).toEqual(plain(ops));
