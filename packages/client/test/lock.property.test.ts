@@ -87,8 +87,10 @@ it('a lock has one holder at a time, with rising tokens', async () => {
     locks += tokens.length;
     jest.clearAllTimers();
   };
-  await fc.assert(fc.asyncProperty(fc.array(action, { minLength: 20, maxLength: 40 }), holds), {
-    numRuns: 25,
-  });
+  const scripts = fc.array(action, { minLength: 20, maxLength: 40 });
+  // How many locks 25 scripts come to is chance.
+  for (let round = 0; round < 4 && locks <= 40; round++) {
+    await fc.assert(fc.asyncProperty(scripts, holds), { numRuns: 25 });
+  }
   expect(locks).toBeGreaterThan(40);
 });
