@@ -42,8 +42,11 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['host', /^@cashe\/(codec|raft|store)$/],
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
   ['server', /^(?!@cashe\/(?!proto$|codec$|raft$|store$|host$|client(\/core)?$))/],
-  ['cli', /^(?!@cashe\/(?!(client|codec|host|proto)$|server\/(calls|config|operator|process)$))/],
-  ['bench', /^(?!@cashe\/(?!(proto|codec|store|client(\/core)?)$))/],
+  [
+    'cli',
+    /^(?!@cashe\/(?!(client|codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
+  ],
+  ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],
   ['testing', /^(?!@cashe\/(?!(codec|store|client(\/core)?)$))/],
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],

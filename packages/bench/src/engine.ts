@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { runtimeForNode } from '@cashe/server/runtime';
 import { measurePauses } from './engine-pauses.js';
 import { createSubject, type Subject, type SubjectName, subjectNames } from './engine-subjects.js';
 import { describeMachine, machineText } from './machine.js';
@@ -55,19 +56,20 @@ async function run(args: readonly string[]): Promise<number> {
   const rounds = wholeNumber('rounds', values.rounds, 1, 100);
   const subject = subjectNames.find((name) => name === values.subject);
   if (values.help) process.stdout.write(`${usage}\n`);
-  else if (subject !== undefined) process.stdout.write(JSON.stringify(measure(subject, keys)));
-  else {
+  else if (subject === undefined) {
     process.stdout.write(`${machineText(describeMachine(tmpdir()))}\n${keys} keys\n\n`);
-    if (values.pauses) process.stdout.write(`${await measurePauses(keys, randomBelow(keys))}\n`);
+    if (values.pauses) process.stdout.write(await apart('cashe', keys, '--pauses'));
     else await compare(keys, rounds);
-  }
+  } else if (values.pauses) {
+    process.stdout.write(`${await measurePauses(keys, randomBelow(keys))}\n`);
+  } else process.stdout.write(JSON.stringify(measure(subject, keys)));
   return 0;
 }
 
 async function compare(keys: number, rounds: number): Promise<void> {
   const found = new Map<SubjectName, Figures[]>(subjectNames.map((name) => [name, []]));
   for (let round = 0; round < rounds; round++) {
-    for (const name of subjectNames) found.get(name)?.push(await measuredApart(name, keys));
+    for (const name of subjectNames) found.get(name)?.push(JSON.parse(await apart(name, keys)));
   }
   const rows = (Object.keys(caseNames) as (keyof Figures)[]).map((one) => {
     const [ours = 0, theirs = 0] = subjectNames.map((name) => {
@@ -78,16 +80,17 @@ async function compare(keys: number, rounds: number): Promise<void> {
   process.stdout.write(`${table([['', ...subjectNames, 'ratio'], ...rows])}\n`);
 }
 
-async function measuredApart(name: SubjectName, keys: number): Promise<Figures> {
-  const script = fileURLToPath(import.meta.url);
-  // `npm run engine` gives V8 the room for new objects and for inlining that a node gives it.
-  const args = [...process.execArgv, '--expose-gc', '--max-old-space-size=8192', script];
+/** What a process of its own prints. Only the engine's is started as that of a node is. */
+async function apart(name: SubjectName, keys: number, ...more: string[]): Promise<string> {
+  const usual = { execArgv: ['--max-old-space-size=8192'], env: process.env };
+  const { env, execArgv } = name === 'cashe' ? runtimeForNode() : usual;
+  const args = [fileURLToPath(import.meta.url), `--subject=${name}`, `--keys=${keys}`, ...more];
   const { stdout } = await promisify(execFile)(
     process.execPath,
-    [...args, `--subject=${name}`, `--keys=${keys}`],
-    { maxBuffer: outputBytesMax },
+    [...execArgv, '--expose-gc', ...args],
+    { env, maxBuffer: outputBytesMax },
   );
-  return JSON.parse(stdout) as Figures;
+  return stdout;
 }
 
 function measure(name: SubjectName, keys: number): Figures {

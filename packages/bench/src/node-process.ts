@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { runtimeForNode } from '@cashe/server/runtime';
 import type { ProcessUsage } from './node-probe.js';
 import { ProcessCalls } from './process-calls.js';
 import { guardProcess } from './process-guard.js';
@@ -89,8 +90,10 @@ export class NodeProcess {
     if (this.#run !== undefined) throw new Error(`${this.id} runs already`);
     const { logFile, execArgs, args, command = ownCommand } = this.#options;
     const log = openSync(logFile, 'a');
+    const { env, execArgv } = runtimeForNode(execArgs);
     // The IPC channel ends the node when this process is gone, however it went.
-    const child = spawn(process.execPath, [...execArgs, '--import', probeUrl, command, ...args], {
+    const child = spawn(process.execPath, [...execArgv, '--import', probeUrl, command, ...args], {
+      env,
       stdio: ['ignore', log, log, 'ipc'],
     });
     closeSync(log);

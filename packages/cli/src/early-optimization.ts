@@ -10,8 +10,7 @@ import { setFlagsFromString } from 'node:v8';
 export const earlyFlags: ReadonlyMap<string, string> = new Map([
   ['20', '--interrupt-budget=7000'],
   ['22', '--invocation-count-for-turbofan=300'],
-  // The second one lets functions take in more of what they call.
-  ['24', '--invocation-count-for-turbofan=300 --max-inlined-bytecode-size-cumulative=2400'],
+  ['24', '--invocation-count-for-turbofan=300'],
 ]);
 
 /** Holds for functions that are compiled from now on. */

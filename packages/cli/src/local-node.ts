@@ -1,5 +1,6 @@
 /** One node of the local cluster: a child process in its own process group. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { runtimeForNode } from '@cashe/server/runtime';
 import { LineSplitter } from './line-splitter.js';
 
 export interface NodeExit {
@@ -16,9 +17,11 @@ export class LocalProcess {
   /** `command` is the path of cashe.mjs. */
   constructor(command: string, args: readonly string[], onLine: (line: string) => void) {
     const startedMs = performance.now();
+    const { env, execArgv } = runtimeForNode();
     // A group of its own: Ctrl-C in the terminal reaches the launcher alone, which decides the
     // order. The IPC channel is how a node notices that the launcher was killed.
-    this.#child = spawn(process.execPath, [command, ...args], {
+    this.#child = spawn(process.execPath, [...execArgv, command, ...args], {
+      env,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });

@@ -17,12 +17,16 @@ import type { StartNode } from './serve.js';
 import { type TransactionActions, transactionActions } from './transaction-command.js';
 import { type TtlActions, ttlActions } from './ttl-commands.js';
 import { type WatchActions, watchActions } from './watch-command.js';
-import { boundYoungGeneration } from './young-generation.js';
 
 /** Runs the command line and ends the process: what is still dialled would keep it for minutes. */
 export async function main(argv: readonly string[]): Promise<void> {
   const io = processIo();
-  process.exit(await runHere(argv, io));
+  const here = actions(io);
+  const serve: Actions['serve'] = async (...args) => {
+    (await import('./own-runtime.js')).enterOwnRuntime();
+    return here.serve(...args);
+  };
+  process.exit(await runProgram(argv, { ...here, serve }, io, version()));
 }
 
 /** Resolves to the exit code of the command line; only `serve` ends the process. */
@@ -183,10 +187,7 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);
     // Not before: what only the start needs is not worth it.
-    void node.ready.then(() => {
-      optimizeEarly(process.versions.node);
-      boundYoungGeneration(process.versions.node);
-    });
+    void node.ready.then(() => optimizeEarly(process.versions.node));
     return node;
   };
   const code = await serve(loaded, start, logger, host);

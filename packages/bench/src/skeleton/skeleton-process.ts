@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { runtimeForNode } from '@cashe/server/runtime';
 import { freePorts } from '../free-ports.js';
 import type { LoadResult } from '../load.js';
 import type { ProcessUsage } from '../node-probe.js';
@@ -68,7 +69,9 @@ export class SkeletonProcess {
   }
 
   #spawn(...args: readonly string[]): Child {
-    const child = spawn(process.execPath, args, {
+    const { env, execArgv } = runtimeForNode();
+    const child = spawn(process.execPath, [...execArgv, ...args], {
+      env,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
     const entry = { process: child, calls: new ProcessCalls(child, 'a process of the skeleton') };
