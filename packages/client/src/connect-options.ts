@@ -14,6 +14,7 @@ import type { ConnectOptions } from './options.js';
 
 const tuning: ValuesOf<NonNullable<ConnectOptions['tuning']>> = {
   linksMax: 'any',
+  gatherMs: 'any',
   sweepMs: 'any',
   silenceMs: 'any',
   silenceMaxMs: 'any',

@@ -54,6 +54,7 @@ export interface ConnectOptions<F extends ValueFormat = ValueFormat> {
         Pick<
           CoreOptions,
           | 'linksMax'
+          | 'gatherMs'
           | 'sweepMs'
           | 'silenceMs'
           | 'silenceMaxMs'

@@ -5,6 +5,8 @@
 import { utf8Bytes, writeUtf8 } from './utf8.js';
 
 export const SLOT_COUNT = 1024;
+/** The remainder of a number beyond 31 bits would be worked out in floating point. */
+const SLOT_MASK = SLOT_COUNT - 1;
 
 /** `{` and `}`. */
 const OPEN = 0x7b;
@@ -85,7 +87,7 @@ export function hashTag(key: string): string {
 }
 
 export function slotOfKey(key: string): number {
-  return hashText(hashTag(key)) % SLOT_COUNT;
+  return hashText(hashTag(key)) & SLOT_MASK;
 }
 
 /** Of a key that lies in bytes (R50). */
@@ -96,7 +98,7 @@ export function slotOfKeyAt(bytes: Uint8Array, keyStart: number, keyEnd: number)
   while (close < keyEnd && bytes[close] !== CLOSE) close++;
   const hasTag = close < keyEnd && close > open + 1;
   const hash = hasTag ? murmur3(bytes, 0, open + 1, close) : murmur3(bytes, 0, keyStart, keyEnd);
-  return hash % SLOT_COUNT;
+  return hash & SLOT_MASK;
 }
 
 function hashText(text: string): number {

@@ -9,12 +9,13 @@ import {
   type DecodedOps,
   decodeOps,
   type EntryCommand,
-  groupOfKey,
+  groupOfSlot,
   type OpsKind,
   type Origin,
   opRule,
   type ReadAnswer,
   type ReadBatch,
+  slotOfKeyAt,
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
@@ -261,14 +262,16 @@ function decodeInGroup(
   const decoded = decodeOps(bytes, { kind, limits, nodeId });
   const isFounded = groupCount > 1 && !store.slots.isPartial;
   if (decoded.kind === 'refused' || !isFounded) return decoded;
+  const groupOf = (op: DecodedOp): number =>
+    groupOfSlot(slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), groupCount);
   const wrong = decoded.ops.find((op: DecodedOp | undefined) => {
     if (op === undefined) return false;
     const { isForAll, isRange } = opRule(op.kind);
     if (isForAll || isRange) return false;
-    return groupOfKey(op.key, groupCount) !== group;
+    return groupOf(op) !== group;
   });
   if (wrong === undefined) return decoded;
-  const right = groupOfKey(wrong.key, groupCount);
+  const right = groupOf(wrong);
   const message = `a key belongs to group ${right} of ${groupCount}, not to ${group}`;
   return { kind: 'refused', code: Code.WRONG_GROUP, message };
 }

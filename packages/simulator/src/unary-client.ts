@@ -54,6 +54,7 @@ export class UnaryFronts {
         endpoints: ['this node'],
         clientName: 'unary calls',
         linksMax: 1,
+        gatherMs: 0,
         silenceMs: defaultSessionLimits.batchDeadlineMsMax * 2,
         silenceMaxMs: defaultSessionLimits.batchDeadlineMsMax * 2,
       },

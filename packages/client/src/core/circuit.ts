@@ -70,9 +70,12 @@ export class Circuits {
     this.#breakAfterMs = breakAfterMs;
   }
 
-  /** undefined: calls always wait. */
-  of(group: number): Circuit | undefined {
-    if (this.#breakAfterMs === Number.POSITIVE_INFINITY) return undefined;
+  /** False: calls always wait. */
+  get mayBreak(): boolean {
+    return this.#breakAfterMs !== Number.POSITIVE_INFINITY;
+  }
+
+  of(group: number): Circuit {
     this.#circuits[group] ??= new Circuit(this.#breakAfterMs);
     return this.#circuits[group];
   }

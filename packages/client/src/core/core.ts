@@ -12,6 +12,7 @@ import { CallLedger } from './call-ledger.js';
 import { Circuits } from './circuit.js';
 import { askGroups } from './clear-call.js';
 import type { Failure } from './error.js';
+import { Gathering } from './gathering.js';
 import type { GroupLane } from './group-lane.js';
 import type { LaneContext } from './lane-context.js';
 import { Lanes } from './lanes.js';
@@ -86,6 +87,7 @@ class ClientCore implements Core {
   #lastPosition = 0;
   #lastTransmission = 0;
   #isFlushScheduled = false;
+  readonly #gathering: Gathering;
   readonly #sweeper: Sweeper;
   #hasAborted = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
@@ -107,6 +109,7 @@ class ClientCore implements Core {
     this.#ledger = new CallLedger(() => this.#releaseRoom());
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
+    this.#gathering = new Gathering(ports.scheduler, options.gatherMs, () => this.#scheduleFlush());
     this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
       this.#turnstile.run(() => this.#sweep());
     });
@@ -249,8 +252,9 @@ class ClientCore implements Core {
       const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes wait to be sent`;
       return { code: 'RESOURCE_EXHAUSTED', message, outcome };
     }
+    if (!this.#circuits.mayBreak) return undefined;
     call.circuit = this.#circuits.of(this.#lanes.groupFor(call));
-    return call.circuit?.take(this.#ports.clock, this.#lastFailure);
+    return call.circuit.take(this.#ports.clock, this.#lastFailure);
   }
 
   #laneContext(): LaneContext {
@@ -307,6 +311,7 @@ class ClientCore implements Core {
   #flush(): void {
     this.#isFlushScheduled = false;
     if (this.#state === 'closed') return;
+    if (this.#gathering.holds(this.#ledger, this.#lanes.all.length)) return;
     const nowMs = this.#ports.clock.nowMs();
     this.#releaseMoved(nowMs);
     const lanes = this.#woken;
@@ -429,6 +434,7 @@ class ClientCore implements Core {
     this.#state = 'closed';
     const { scheduler } = this.#ports;
     if (this.#closeTimer !== undefined) scheduler.cancel(this.#closeTimer);
+    this.#gathering.end();
     this.#sweeper.stop();
     this.#links.stop();
     this.#onReady = [];

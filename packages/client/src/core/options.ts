@@ -15,6 +15,8 @@ export interface CoreOptions {
    * given, as inside a node, whose own calls go to itself.
    */
   readonly linksMax: number;
+  /** Longest wait of a busy client's calls for more of them, with several groups; 0: none. */
+  readonly gatherMs: number;
   /** How often deadlines and silent links are looked for. */
   readonly sweepMs: number;
   /** A link with an unanswered transmission and silent for this long is avoided. */
@@ -40,6 +42,7 @@ export const coreDefaults: Omit<CoreOptions, 'endpoints'> = {
   waitingOpsMax: 100_000,
   waitingBytesMax: 64 * 1024 * 1024,
   linksMax: 16,
+  gatherMs: 4,
   sweepMs: 10,
   silenceMs: 1_000,
   silenceMaxMs: 5_000,

@@ -62,7 +62,13 @@ export class GrpcCall<T> {
 
   /** False when more should wait for onDrain. */
   send(message: Uint8Array): boolean {
-    return this.#stream.write(framed(message));
+    const stream = this.#stream;
+    // Else the second message of a turn waits until the first has left, in a packet of its own.
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      process.nextTick(() => stream.uncork());
+    }
+    return stream.write(framed(message));
   }
 
   /** Nothing more is received until `resume`, but for what is on its way. */

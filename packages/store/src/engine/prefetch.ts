@@ -13,8 +13,8 @@ import type { Records } from './records.js';
 const PREFETCHED_MAX = REMEMBERED_MAX;
 /** For fewer keys it is not worth its own cost. */
 const PREFETCHED_MIN = 4;
-/** What fewer entries need stays in the caches, whatever a node does between two batches. */
-const ENTRIES_MIN = 1024;
+/** What fewer entries need stays in the caches, also beside a dozen other groups. */
+const ENTRIES_MIN = 64;
 
 export class Prefetch {
   /** What was read last; kept, so that no compiler leaves the reads out. */

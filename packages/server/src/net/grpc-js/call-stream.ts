@@ -3,6 +3,7 @@
  * offer. `call` is the call object that a handler was given; what is found there is checked.
  */
 import { constants } from 'node:http2';
+import { Duplex, type Writable } from 'node:stream';
 
 /** One object for all calls of a connection; undefined when this grpc-js hides it. */
 export function connectionOf(call: object): object | undefined {
@@ -35,6 +36,23 @@ export function resetStream(call: object): boolean {
   if (!isHttp2Stream(stream)) return false;
   stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   return true;
+}
+
+/**
+ * As `call.write`, which hands a message on only when the one before has left: each would have a
+ * packet and a pass of the event loop of its own. Here those of one turn leave together.
+ */
+export function writeTogether(call: Writable, message: Buffer, written: () => void): void {
+  const stream = propertyOf(propertyOf(call, 'call'), 'stream');
+  if (!(stream instanceof Duplex) || call.writableLength > 0) {
+    call.write(message, written);
+    return;
+  }
+  if (stream.writableCorked === 0) {
+    stream.cork();
+    process.nextTick(() => stream.uncork());
+  }
+  call._write(message, 'binary', written);
 }
 
 interface Http2StreamPart {

@@ -9,7 +9,7 @@ import {
   type SessionResponse,
 } from '@cashe/codec';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import { resetStream } from '../../net/grpc-js/call-stream.js';
+import { resetStream, writeTogether } from '../../net/grpc-js/call-stream.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { SessionSink } from '../shared/session-stream.js';
 import { toStatus } from './status.js';
@@ -45,7 +45,9 @@ export class GrpcSessionSink implements SessionSink {
     const { call, pauseBytes } = this.#options;
     const bytes = this.#encode(response);
     this.bufferedBytes += bytes.length;
-    call.write(bytes, () => this.#taken(bytes.length));
+    const taken = (): void => this.#taken(bytes.length);
+    if (this.bufferedBytes <= togetherBytesMax) writeTogether(call, bytes, taken);
+    else call.write(bytes, taken);
     if (this.#isPaused || this.bufferedBytes <= pauseBytes) return;
     this.#isPaused = true;
     call.pause();
@@ -116,6 +118,8 @@ export class GrpcSessionSink implements SessionSink {
   }
 }
 
+/** What leaves together is taken together: beyond this a slow client shows each step it makes. */
+const togetherBytesMax = 128 * 1024;
 /** Every message limit is larger (R20). */
 const largeAnswerBytesMin = 4 * 1024 * 1024;
 

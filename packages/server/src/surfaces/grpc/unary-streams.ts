@@ -131,12 +131,13 @@ class RequestBytes {
   }
 }
 
+/** No more than gRPC demands: each field costs both ends, and clients make metadata of it. */
 const head = {
   [constants.HTTP2_HEADER_STATUS]: 200,
   [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
-  'grpc-accept-encoding': 'identity',
 };
-const trailers = { 'grpc-status': status.OK, 'grpc-message': 'OK' };
+const headOptions = { waitForTrailers: true, sendDate: false };
+const trailers = { 'grpc-status': status.OK };
 
 function succeed(stream: ServerHttp2Stream, answer: Uint8Array): void {
   if (isOver(stream)) return;
@@ -144,7 +145,7 @@ function succeed(stream: ServerHttp2Stream, answer: Uint8Array): void {
   framed.writeUInt8(0, 0);
   framed.writeUInt32BE(answer.length, 1);
   framed.set(answer, prefixBytes);
-  stream.respond(head, { waitForTrailers: true });
+  stream.respond(head, headOptions);
   stream.once('wantTrailers', () => stream.sendTrailers(trailers));
   stream.end(framed);
 }
@@ -160,7 +161,11 @@ const notOneMessage: StatusObject = {
 
 function refuse(stream: ServerHttp2Stream, { code, details, metadata }: StatusObject): void {
   if (isOver(stream)) return;
-  const failed = { 'grpc-status': code, 'grpc-message': encodeURI(details) };
+  const failed = {
+    'grpc-status': code,
+    'grpc-message': encodeURI(details),
+    'grpc-accept-encoding': 'identity',
+  };
   stream.respond({ ...head, ...failed, ...metadata.toHttp2Headers() }, { endStream: true });
   // Nothing more of the request is wanted.
   if (!stream.readableEnded) stream.close(constants.NGHTTP2_NO_ERROR);

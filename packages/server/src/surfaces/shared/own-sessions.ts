@@ -145,6 +145,8 @@ export function createOwnSessions(options: NodeSessionsOptions): OwnSessions {
         endpoints: ['this node'],
         clientName: 'unary calls',
         linksMax: 1,
+        // Its callers have nothing to do with each other.
+        gatherMs: 0,
         // The host answers every batch by its deadline: this link is never silently dead.
         silenceMs: limits.batchDeadlineMsMax * 2,
         silenceMaxMs: limits.batchDeadlineMsMax * 2,

@@ -1,0 +1,53 @@
+/**
+ * Keeps the calls of a busy client together where there are several groups. One group answers all
+ * callers at once, and so they call again at once. Several answer one after the other, and what
+ * follows each answer goes to all of them: batches crumble until each has an op or two, and costs a
+ * message, an entry and a sync all the same. So new calls wait a moment for the answers that are
+ * still to come (docs/performance.md, "What groups of keys cost").
+ */
+import type { CallLedger } from './call-ledger.js';
+import type { Scheduler, TimerHandle } from './ports.js';
+
+/** With fewer calls under way nobody is short of processor time, and none waits. */
+const BUSY_OPS_MIN = 32;
+/** A batch of this size gains nothing by growing. */
+const ENOUGH_BYTES = 32 * 1024;
+
+export class Gathering {
+  readonly #scheduler: Scheduler;
+  readonly #gatherMs: number;
+  readonly #onOver: () => void;
+  #timer: TimerHandle | undefined;
+  #isOver = false;
+  /** Unanswered when the last calls left: a group that is slow or away is waited for once only. */
+  #lateOps = 0;
+
+  constructor(scheduler: Scheduler, gatherMs: number, onOver: () => void) {
+    this.#scheduler = scheduler;
+    this.#gatherMs = gatherMs;
+    this.#onOver = onOver;
+  }
+
+  /** Whether nothing leaves yet. To be asked again after each answer, and at `onOver`. */
+  holds({ openOps, waitingBytes, waitingOps }: CallLedger, groups: number): boolean {
+    if (groups <= 1 || this.#gatherMs === 0) return false;
+    const sentOps = openOps - waitingOps;
+    const isSmall = waitingOps > 0 && waitingBytes < groups * ENOUGH_BYTES;
+    if (isSmall && openOps >= BUSY_OPS_MIN && sentOps > this.#lateOps && !this.#isOver) {
+      this.#timer ??= this.#scheduler.schedule(this.#gatherMs, () => {
+        this.#isOver = true;
+        this.#onOver();
+      });
+      return true;
+    }
+    if (this.#isOver || sentOps < this.#lateOps) this.#lateOps = sentOps;
+    this.end();
+    return false;
+  }
+
+  end(): void {
+    if (this.#timer !== undefined) this.#scheduler.cancel(this.#timer);
+    this.#timer = undefined;
+    this.#isOver = false;
+  }
+}
