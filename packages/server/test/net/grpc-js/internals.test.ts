@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { join } from 'node:path';
-import { Server, type ServerOptions } from '@grpc/grpc-js';
+import { Server, type ServerDuplexStream, type ServerOptions } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { resetStream } from '../../../src/net/grpc-js/call-stream.js';
+import { resetStream, writeTogether } from '../../../src/net/grpc-js/call-stream.js';
 import {
   countStream,
   http2ServersOf,
@@ -126,5 +126,27 @@ describe('resetting a stream', () => {
   it('is reported as impossible when grpc-js is not as known', () => {
     expect(resetStream({ call: { stream: undefined } })).toBe(false);
     expect(resetStream({})).toBe(false);
+  });
+});
+
+describe('messages that are written together', () => {
+  it('wait in no queue of grpc-js, and keep their order among others', async () => {
+    const same = (bytes: Buffer): Buffer => bytes;
+    const queued: number[] = [];
+    const answer = (call: ServerDuplexStream<Buffer, Buffer>): void => {
+      for (const text of 'abcde') {
+        if (text === 'c' || text === 'd') call.write(Buffer.from(text));
+        else writeTogether(call, Buffer.from(text), () => undefined);
+        queued.push(call.writableLength);
+      }
+      call.end();
+    };
+    (await start()).register('/a/b', answer, same, same, 'bidi');
+    const session = connect(`http://127.0.0.1:${listener?.port}`);
+    const head = { ':method': 'POST', ':path': '/a/b', 'content-type': 'application/grpc' };
+    const received = Buffer.concat(await session.request(head).end().toArray());
+    session.destroy();
+    expect(received.toString().replace(/[^a-z]/g, '')).toBe('abcde');
+    expect(queued).toEqual([0, 0, 1, 2, 3]);
   });
 });

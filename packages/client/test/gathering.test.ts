@@ -1,0 +1,58 @@
+// Goal: the calls of a busy client stay together over several groups, and wait for a moment only.
+// Method: the core over a scripted node with two groups of keys, virtual time.
+import { expect, it } from '@jest/globals';
+import { type CoreOptions, coreDefaults } from '../src/core/index.js';
+import { answerWrite, Harness, openOnly } from './support/harness.js';
+
+const { gatherMs } = coreDefaults;
+
+/** With a batch under way in each group. */
+function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {}) {
+  const harness = new Harness();
+  const node = harness.net.add('n1', { groupCount });
+  openOnly(node);
+  harness.start([node.address], options);
+  const sent = (afterMs = 0): number => {
+    harness.time.settle();
+    harness.time.advance(afterMs);
+    return node.of('write').length;
+  };
+  const call = (value = 'v'): void => {
+    for (let at = 0; at < callers; at++) harness.set(`key${at}`, value);
+  };
+  const answer = (batch: number): void => answerWrite(node, node.of('write')[batch]!);
+  call();
+  expect(sent()).toBe(Math.max(1, groupCount - 1));
+  return { answer, call, sent };
+}
+
+it('sends new calls once all groups have answered', () => {
+  const { answer, call, sent } = busy(40);
+  answer(0);
+  call();
+  expect(sent()).toBe(2);
+  answer(1);
+  expect(sent()).toBe(4);
+});
+
+it('waits for a late answer for gatherMs, and not for the same one again', () => {
+  const { answer, call, sent } = busy(40);
+  answer(0);
+  call();
+  expect([sent(gatherMs - 1), sent(1)]).toEqual([2, 4]);
+  answer(2);
+  answer(3);
+  call();
+  expect(sent()).toBe(6);
+});
+
+it.each([
+  ['few callers', () => busy(10), 'v', 4],
+  ['one group', () => busy(40, 1), 'v', 2],
+  ['gatherMs 0', () => busy(40, 3, { gatherMs: 0 }), 'v', 4],
+  ['batches that are large already', () => busy(40), 'v'.repeat(4096), 4],
+])('holds nothing back with %s', (_, start, value, batches) => {
+  const { call, sent } = start();
+  call(value);
+  expect(sent()).toBe(batches);
+});

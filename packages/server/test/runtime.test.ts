@@ -1,0 +1,30 @@
+import { expect, it } from '@jest/globals';
+import { runtimeForNode } from '../src/runtime.js';
+
+const machine = { nodeVersion: '24.1.0', cores: 3, memoryBytes: 2 ** 32 };
+
+it('leaves a core to the loop, and adds nothing a second time', () => {
+  const runtime = runtimeForNode([], {}, machine);
+  expect(runtime.execArgv).toContain('--v8-pool-size=2');
+  expect(runtime.env['GLIBC_TUNABLES']).toContain('hugetlb');
+  expect(runtimeForNode(runtime.execArgv, runtime.env, machine)).toEqual(runtime);
+});
+
+it('contradicts nothing that an operator has stated', () => {
+  const env = { NODE_OPTIONS: '--max_semi_space_size=32', GLIBC_TUNABLES: '' };
+  const stated = ['--flush-bytecode', '--max-old-space-size=100'];
+  const runtime = runtimeForNode(stated, env, machine);
+  expect(runtime.execArgv.filter((option) => /space|flush/.test(option))).toEqual(stated);
+  expect(runtime.env).toEqual(env);
+});
+
+it('spends no memory on speed in a small container', () => {
+  const { env, execArgv } = runtimeForNode([], {}, { ...machine, memoryBytes: 2 ** 29 });
+  expect(env).toEqual({});
+  expect(execArgv.join()).not.toContain('old-space');
+});
+
+it('leaves other releases of Node.js as they are', () => {
+  const runtime = runtimeForNode([], {}, { ...machine, nodeVersion: '26.0.0' });
+  expect(runtime).toEqual({ execArgv: [], env: {} });
+});
