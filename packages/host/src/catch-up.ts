@@ -11,8 +11,11 @@ import type { ReplicaContext } from './replica-context.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
-/** A quarter of the time is its own. */
-const REST_PER_WORK = 3;
+/** An eighth of the time is its own to apply in; to receive and log takes about as much again. */
+const REST_PER_WORK = 7;
+/** A call of another group passes several turns of the node, and waits for a step in each. */
+const PACED_STEP_MS = 1;
+const PACED_STEP_BYTES = 32 * 1024;
 
 export class CatchUp {
   #sinceMs: number | undefined;
@@ -41,7 +44,8 @@ export class CatchUp {
     if (!this.hasWork(committed, context)) return 0;
     const { clock, config } = context;
     const fromMs = clock.nowMs();
-    const isOver = (): boolean => clock.nowMs() >= fromMs + config.applyStepMs;
+    const stepMs = this.#isPaced ? PACED_STEP_MS : config.applyStepMs;
+    const isOver = (): boolean => clock.nowMs() >= fromMs + stepMs;
     const count = committed.apply(config.appliedOpsPerStepMax, isOver, apply);
     const toMs = clock.nowMs();
     this.#restsUntilMs = toMs + REST_PER_WORK * (toMs - fromMs);
@@ -52,13 +56,26 @@ export class CatchUp {
   take(inbox: PeerMessage[], { bytes }: CommittedEntries, context: Context): PeerMessage[] {
     const { inboxPerStepMax: countMax, learnerBytesMax } = context.config;
     const isBehind = this.#isPaced && bytes > learnerBytesMax;
-    if (!isBehind && !this.#rests(context.clock.nowMs())) return inbox.splice(0, countMax);
+    if (!isBehind && !this.#rests(context.clock.nowMs())) {
+      return inbox.splice(0, this.#isPaced ? Math.min(countMax, portionOf(inbox)) : countMax);
+    }
     // All appends keep their order: an empty one asks whether those before it have come.
     const waiting = inbox.filter(isAppend);
     const others = inbox.filter((message) => !isAppend(message));
     inbox.splice(0, inbox.length, ...waiting, ...others.slice(countMax));
     return others.slice(0, countMax);
   }
+}
+
+/** How many of the messages make one step. */
+function portionOf(inbox: readonly PeerMessage[]): number {
+  let bytes = 0;
+  const last = inbox.findIndex((message) => {
+    if (message.kind !== 'appendEntriesRequest') return false;
+    for (const { data } of message.entries) bytes += data.length;
+    return bytes >= PACED_STEP_BYTES;
+  });
+  return last < 0 ? inbox.length : last + 1;
 }
 
 function isAppend({ kind }: PeerMessage): boolean {

@@ -44,23 +44,30 @@ class Replaying {
 }
 
 describe('a replica without a vote (R46)', () => {
-  it('rests for three times as long as it worked, and answers heartbeats meanwhile', () => {
+  it('rests for seven times as long as it worked, and answers heartbeats meanwhile', () => {
     const replica = new Replaying(true, 4);
-    expect(replica.apply()).toBe(2);
-    replica.nowMs += 17;
+    expect(replica.apply()).toBe(1);
+    replica.nowMs += 20;
     expect([replica.apply(), replica.take()]).toEqual([0, ['heartbeatRequest']]);
     expect(replica.catchUp.hasWork(replica.committed, replica.context)).toBe(false);
     replica.nowMs += 1;
     expect(replica.take()).toEqual(['appendEntriesRequest', 'heartbeatRequest']);
-    expect(replica.apply()).toBe(2);
+    expect(replica.apply()).toBe(1);
   });
 
   it('takes no further entries while it has many to apply', () => {
     const replica = new Replaying(true, 6);
     expect(replica.take()).toEqual(['heartbeatRequest']);
     replica.apply();
-    replica.nowMs += 18;
-    expect(replica.take()).toHaveLength(2);
+    replica.nowMs += 21;
+    expect(replica.take()).toEqual(['appendEntriesRequest', 'heartbeatRequest']);
+  });
+
+  it('takes large appends one by one', () => {
+    const { catchUp, committed, context } = new Replaying(true, 0);
+    const entry: Entry = { index: 1, term: 1, kind: 'normal', data: new Uint8Array(64 * 1024) };
+    const large = { ...append, entries: [entry] };
+    expect(catchUp.take([append, large, large], committed, context)).toHaveLength(2);
   });
 
   it('goes on without rest after a minute, and with a vote or on a node without any', () => {

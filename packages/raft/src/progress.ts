@@ -2,6 +2,8 @@ import { Inflights } from './inflights.js';
 import { entryBytes } from './log.js';
 import type { Entry, LogIndex, ProgressState, RaftConfig, ReplicaId, Term } from './types.js';
 
+const LEARNER_MESSAGES = 4;
+
 /**
  * The leader's view of one other member.
  *
@@ -117,6 +119,13 @@ export class Progress {
   boundInflights({ inflightBytesMax, learnerBytesMax, learnerTicksMax }: RaftConfig): void {
     const isPaced = !this.hasVote && this.ticks < learnerTicksMax;
     this.inflights.bytesMax = isPaced ? learnerBytesMax : inflightBytesMax;
+  }
+
+  /** Of one message: several fit into what may be under way, so a learner's are small, too. */
+  appendBytesMax({ appendBytesMax, inflightBytesMax }: RaftConfig): number {
+    const { bytesMax } = this.inflights;
+    if (bytesMax >= inflightBytesMax) return appendBytesMax;
+    return Math.min(appendBytesMax, Math.ceil(bytesMax / LEARNER_MESSAGES));
   }
 
   tick(config: RaftConfig): void {

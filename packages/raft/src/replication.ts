@@ -142,7 +142,7 @@ function sendEntries(state: RaftState, progress: Progress, slices: SliceCache): 
   }
   let entries = slices.get(progress.nextIndex);
   if (entries === undefined) {
-    entries = log.slice(progress.nextIndex, log.lastIndex, config.appendBytesMax);
+    entries = log.slice(progress.nextIndex, log.lastIndex, progress.appendBytesMax(config));
     slices.set(progress.nextIndex, entries);
   }
   sendAppendEntries(state, progress, prevLogTerm, entries);

@@ -23,7 +23,7 @@ export function fetchStored(state: RaftState, progress: Progress): void {
     prevLogTerm: storedTermBefore(progress),
     fromIndex: progress.nextIndex,
     toIndex: log.baseIndex,
-    bytesMax: config.appendBytesMax,
+    bytesMax: progress.appendBytesMax(config),
   });
 }
 

@@ -140,6 +140,7 @@ describe('a member without a vote (R46)', () => {
     const config = raftConfig(1, { learnerBytesMax: 100, learnerTicksMax: 3 });
     const progress = new Progress(2, 1, config);
     progress.boundInflights(config);
+    expect(progress.appendBytesMax(config)).toBe(25);
     progress.inflights.add(1, 100);
     expect(progress.inflights.full).toBe(true);
     progress.tick(config);
@@ -150,6 +151,7 @@ describe('a member without a vote (R46)', () => {
     const voter = new Progress(3, 1, config);
     voter.hasVote = true;
     voter.boundInflights(config);
+    expect(voter.appendBytesMax(config)).toBe(config.appendBytesMax);
     voter.inflights.add(1, 100);
     expect(voter.inflights.full).toBe(false);
   });
