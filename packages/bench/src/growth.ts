@@ -6,10 +6,12 @@
 import { tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
 import { type GroupStatus, Role } from '@cashe/proto';
+import { balanced, balanceMsMax } from './balance.js';
 import { ClusterProcess } from './cluster-process.js';
 import { LoadProcess } from './load-process.js';
 import { describeMachine, machineText } from './machine.js';
 import { parseCommand, runCommand, UsageError, wholeNumber, wholeNumbers } from './options.js';
+import { pause } from './steady-sets.js';
 import { grouped, table } from './table.js';
 import { waitUntil } from './wait-until.js';
 
@@ -18,23 +20,23 @@ const usage = `usage: npm run growth -- [options]
 Grows a cluster from three nodes, and measures the busiest one at each size.
 
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
-  --groups N       groups of keys it is founded with; 2 to 12 (default 12)
-  --callers N      per node, that each wait for an answer before they ask again (default 400)
+  --groups N       groups of keys it is founded with; it splits them as it grows (default 1)
+  --callers N      per group, that each wait for an answer before they ask again (default 400)
+  --warm-up N      seconds per op and node: all compile on the same processors (default 4)
   --seconds N      per op and size (default 4)`;
 
 const founders = 3;
 const valueBytes = 64;
-/** Each compiles its code on processors that all share, and until it has, that is what it does. */
-const warmupSecondsPerNode = 4;
-/** Entries that each node offers room for. */
-const capacity = 60_000;
-const fillStep = 5_000;
-const balanceMs = 120_000;
+/** What each node gives. */
+const maxBytes = 16 * 2 ** 20;
+const fillStep = 2_000;
+const leadersStayMs = 5_000;
 
 interface Options {
   readonly sizes: readonly number[];
   readonly groups: number;
-  readonly callersPerNode: number;
+  readonly callersPerGroup: number;
+  readonly warmupSecondsPerNode: number;
   readonly seconds: number;
 }
 
@@ -52,7 +54,7 @@ async function run(args: readonly string[]): Promise<number> {
   }
   process.stdout.write(`${machineText(describeMachine(tmpdir()))}\n`);
   const cluster = await ClusterProcess.start({
-    args: [`--groups=${options.groups}`, `--capacity=${capacity}`],
+    args: [`--groups=${options.groups}`, `--max-bytes=${maxBytes}`],
   });
   const load = new LoadProcess([]);
   try {
@@ -80,15 +82,17 @@ async function run(args: readonly string[]): Promise<number> {
   return 0;
 }
 
-/** Nodes join one after the other, until replicas and leaders are on all of them alike. */
+/** Until groups are split, replicas have moved, and leaders have been the same for a while. */
 async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
-  while (cluster.nodes.length < size) await cluster.addNode();
-  await waitUntil('replicas and leaders on all nodes alike', balanceMs, async () => {
-    const keyGroups = (await groupsOf(cluster)).map((groups) => {
-      return groups.filter(({ group }) => group > 0);
-    });
-    const led = keyGroups.map((groups) => groups.filter(({ role }) => role === Role.LEADER));
-    return isEven(keyGroups) && isEven(led) ? led : undefined;
+  if (size === founders) return;
+  await cluster.startJoiners(size - cluster.nodes.length);
+  await balanced(cluster, size);
+  const terms = async (): Promise<string> =>
+    (await leadersOf(cluster)).map(({ term }) => term).join();
+  await waitUntil('leaders that stay', balanceMsMax, async () => {
+    const before = await terms();
+    await pause(leadersStayMs);
+    return before === (await terms()) || undefined;
   });
 }
 
@@ -96,18 +100,14 @@ function groupsOf(cluster: ClusterProcess): Promise<readonly (readonly GroupStat
   return Promise.all(cluster.nodes.map(async (_, index) => (await cluster.status(index)).groups));
 }
 
-function isEven(ofNodes: readonly (readonly unknown[])[]): boolean {
-  const counts = ofNodes.map(({ length }) => length);
-  return Math.max(...counts) - Math.min(...counts) <= 1;
-}
-
 async function measure(
-  { nodes }: ClusterProcess,
+  cluster: ClusterProcess,
   load: LoadProcess,
   op: 'set' | 'get',
-  { callersPerNode, seconds }: Options,
+  { callersPerGroup, seconds, warmupSecondsPerNode }: Options,
 ): Promise<Measured> {
-  const callers = callersPerNode * nodes.length;
+  const { nodes } = cluster;
+  const callers = callersPerGroup * (await leadersOf(cluster)).length;
   await load.run({ op, callers, valueBytes, seconds: warmupSecondsPerNode * nodes.length });
   const usages = () => Promise.all(nodes.map((node) => node.usage()));
   const before = await usages();
@@ -118,16 +118,16 @@ async function measure(
   return { opsPerSecond: ops / took, busiest: Math.max(...used), all };
 }
 
-/** Writes new keys until every group evicts. */
+/** Writes new keys until the first one is evicted. */
 async function entriesHeld(cluster: ClusterProcess): Promise<number> {
   const cashe = await connect({ endpoints: cluster.endpoints });
   try {
     const before = evictionsOf(await leadersOf(cluster));
     for (let written = 0; ; written += fillStep) {
       const keys = Array.from({ length: fillStep }, (_, at) => `held:${written + at}`);
-      await cashe.setMany(keys.map((key) => ({ key, value: '' })));
+      await cashe.setMany(keys.map((key) => ({ key, value: 'x'.repeat(valueBytes) })));
       const leaders = await leadersOf(cluster);
-      if (leaders.every(({ group, evictions }) => evictions > (before.get(group) ?? 0))) {
+      if (leaders.some(({ group, evictions }) => evictions > (before.get(group) ?? 0))) {
         return leaders.reduce((sum, { entries }) => sum + entries, 0);
       }
     }
@@ -138,9 +138,8 @@ async function entriesHeld(cluster: ClusterProcess): Promise<number> {
 
 /** The leading replica of each group of keys. */
 async function leadersOf(cluster: ClusterProcess): Promise<readonly GroupStatus[]> {
-  return (await groupsOf(cluster)).flat().filter(({ group, role }) => {
-    return group > 0 && role === Role.LEADER;
-  });
+  const leaders = (await groupsOf(cluster)).flat().filter(({ role }) => role === Role.LEADER);
+  return leaders.filter(({ group }) => group > 0 || leaders.length === 1);
 }
 
 function evictionsOf(groups: readonly GroupStatus[]): ReadonlyMap<number, number> {
@@ -153,7 +152,8 @@ function parseOptions(args: readonly string[]): Options | undefined {
     args: [...args],
     options: {
       nodes: { ...text, default: '3,6,9' },
-      groups: { ...text, default: '12' },
+      groups: { ...text, default: '1' },
+      'warm-up': { ...text, default: '4' },
       callers: { ...text, default: '400' },
       seconds: { ...text, default: '4' },
       help: { type: 'boolean', default: false },
@@ -166,8 +166,9 @@ function parseOptions(args: readonly string[]): Options | undefined {
   }
   return {
     sizes,
-    groups: wholeNumber('groups', values.groups, 2, 12),
-    callersPerNode: wholeNumber('callers', values.callers, 1, 10_000),
+    groups: wholeNumber('groups', values.groups, 1, 12),
+    warmupSecondsPerNode: wholeNumber('warm-up', values['warm-up'], 0, 60),
+    callersPerGroup: wholeNumber('callers', values.callers, 1, 10_000),
     seconds: wholeNumber('seconds', values.seconds, 1, 600),
   };
 }

@@ -1,4 +1,6 @@
 /** @cashe/bench: clusters of real processes, traces and the exact-LRU model, for tests too. */
+
+export { balanced, balanceMsMax, membersOnce } from './balance.js';
 export { CallerProcess } from './caller/caller-process.js';
 export { type CallerOp, callerOps } from './caller/messages.js';
 export {
@@ -17,6 +19,7 @@ export {
   type NodePlace,
 } from './cluster-process.js';
 export { freePorts } from './free-ports.js';
+export { Latencies } from './latencies.js';
 export type { LoadResult } from './load.js';
 export { LruModel } from './lru-model.js';
 export { describeMachine, machineText } from './machine.js';
@@ -25,6 +28,7 @@ export type { ProcessUsage } from './node-probe.js';
 export type { NodeExit, NodeProcess } from './node-process.js';
 export { parseCommand, runCommand, UsageError, wholeNumber, wholeNumbers } from './options.js';
 export { type ReplayClient, replay } from './replay.js';
+export { pause } from './steady-sets.js';
 export { grouped, table } from './table.js';
 export { waitUntil } from './wait-until.js';
 export { zipfKeys } from './zipf.js';

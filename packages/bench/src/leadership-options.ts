@@ -1,7 +1,7 @@
 /** What `npm run leadership` can be told. */
 import { parseCommand, UsageError, wholeNumber } from './options.js';
 
-const faultKinds = ['kill', 'stop', 'term'] as const;
+const faultKinds = ['kill', 'stop', 'term', 'move'] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
 export type LeadershipOptions =
@@ -17,8 +17,8 @@ export const leadershipUsage = `usage: npm run leadership -- [options]
 
 How long a lost leader is felt, and whether a living one is lost, on three server processes.
 
-  --faults LIST    kill (SIGKILL), stop (SIGSTOP) and term (SIGTERM) of the leader, comma-separated;
-                   default all three. Prints the longest time without an acknowledged set
+  --faults LIST    of kill (SIGKILL), stop (SIGSTOP), term (SIGTERM) and move (a hand-over);
+                   default all. Prints the longest time without an acknowledged set
   --rounds N       of each fault (default 10)
   --minutes M      no faults: an almost idle cluster for M minutes. Exits with 1 after an election
   --busy-loops N   processes beside it that only take processor time (default 0)`;

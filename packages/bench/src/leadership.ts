@@ -2,6 +2,7 @@
 import { loadavg, tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
 import { BusyLoops } from './busy-loops.js';
+import { transferLeadership } from './cluster-calls.js';
 import { ClusterProcess } from './cluster-process.js';
 import {
   type FaultKind,
@@ -24,7 +25,7 @@ const restMs = 3_000;
 const callTimeoutMs = 10_000;
 const serveTimeoutMs = 60_000;
 
-const signals = { kill: 'SIGKILL', stop: 'SIGSTOP', term: 'SIGTERM' } as const;
+const signals = { kill: 'SIGKILL', stop: 'SIGSTOP', term: 'SIGTERM', move: 'hand-over' } as const;
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -112,7 +113,7 @@ async function measureFault(
     gaps.push(sets.takeGapMs());
     if (sets.failed > failedBefore) say(`${sets.failed - failedBefore} sets failed`);
     if (fault === 'stop') leader.resume();
-    else leader.start();
+    else if (fault !== 'move') leader.start();
     await cluster.waitUntilServing();
   }
   gaps.sort((a, b) => a - b);
@@ -123,6 +124,7 @@ async function measureFault(
 
 async function begin(leader: NodeProcess, fault: FaultKind): Promise<void> {
   if (fault === 'stop') leader.pause();
+  else if (fault === 'move') await transferLeadership(leader.clientAddress, '', callTimeoutMs);
   else await leader.kill(signals[fault]);
 }
 

@@ -121,7 +121,12 @@ describe('the load', () => {
 
 describe('npm run leadership', () => {
   it('measures faults, or looks on for some minutes, but not both', () => {
-    const faults = { kind: 'faults', faults: ['kill', 'stop', 'term'], rounds: 10, busyLoops: 0 };
+    const faults = {
+      kind: 'faults',
+      faults: ['kill', 'stop', 'term', 'move'],
+      rounds: 10,
+      busyLoops: 0,
+    };
     expect(parseLeadershipOptions([])).toEqual(faults);
     const steady = { kind: 'steady', minutes: 30, busyLoops: 8 };
     expect(parseLeadershipOptions(['--minutes=30', '--busy-loops=8'])).toEqual(steady);

@@ -1,14 +1,15 @@
 /**
- * A cluster of several groups of keys grows and shrinks again under load, while any of its
- * processes may be killed. Replicas move all the time; nothing may be lost, and callers go on.
+ * A cluster grows, splits by itself and shrinks again under load, while any of its processes may be
+ * killed. Slots and replicas move all the time; nothing may be lost, and callers go on.
  */
 import { mkdirSync } from 'node:fs';
 import {
+  balanced,
+  balanceMsMax,
   ClusterProcess,
-  listMembers,
   type NodeProcess,
+  pause,
   removeMember,
-  waitUntil,
 } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { SeededRandom } from '@cashe/simulator';
@@ -37,10 +38,7 @@ export interface MovesFigures {
 }
 
 const founders = 3;
-const groups = 6;
-const balanceMsMax = 600_000;
 const serveMsMax = 120_000;
-const callTimeoutMs = 5_000;
 const fillTimeoutMs = 60_000;
 const opsMax = 600_000;
 /** Logical bytes: key, value, and what an entry counts beside them. */
@@ -50,7 +48,7 @@ const bytesMin = 256 * 2 ** 20;
 export async function runMoves(options: MovesOptions): Promise<MovesFigures> {
   const { keys, dir, command } = options;
   mkdirSync(dir, { recursive: true });
-  const args = [`--groups=${groups}`, `--max-bytes=${bytesMin + keys * bytesPerKey}`];
+  const args = [`--max-bytes=${bytesMin + keys * bytesPerKey}`];
   const cluster = await ClusterProcess.start({
     size: founders,
     dir,
@@ -116,39 +114,25 @@ class MovesRun {
     await pause(calmMs);
     this.#enter('growing');
     for (const node of await cluster.startJoiners(joiners)) this.#watch(node);
-    await this.#balanced(founders + joiners);
+    await balanced(cluster, founders + joiners);
     this.#enter(`${founders + joiners} nodes`);
     await pause(calmMs);
     this.#enter('shrinking');
     await this.#leave(cluster.nodes.slice(founders));
-    await this.#balanced(founders);
+    await balanced(cluster, founders);
     // Whoever is killed while replicas move comes back to what has moved on without it.
     this.#enter('growing, with kills');
     const [again] = await cluster.startJoiners(1);
     if (again !== undefined) this.#watch(again);
     const first = this.#random.below(founders);
     for (const at of [first, (first + 1) % founders]) await this.#killAndStart(cluster.node(at));
-    await this.#balanced(founders + 1);
+    await balanced(cluster, founders + 1);
   }
 
   #enter(name: string): void {
     this.#availability.enter(name);
     this.#begun.push({ name, fromMs: performance.now() });
     this.#options.say(name);
-  }
-
-  /** All members are there with their share, and no replica is still to move. */
-  #balanced(members: number): Promise<unknown> {
-    return waitUntil(`a balanced cluster of ${members}`, balanceMsMax, async () => {
-      const leader = await this.#cluster.leader(serveMsMax);
-      const answer = await listMembers(leader.clientAddress, callTimeoutMs);
-      const shares = answer.members.map(({ nodeId }) => {
-        return answer.replicas.filter((one) => one.group > 0 && one.nodeId === nodeId).length;
-      });
-      const isEven = Math.max(...shares) - Math.min(...shares) <= 1;
-      if (isEven && shares.length === members && answer.waitsFor.length === 0) return answer;
-      throw new Error([`replicas of nodes: ${shares}`, ...answer.waitsFor].join('; '));
-    });
   }
 
   /** One after the other, as an operator does; each ends by itself when nothing counts on it. */
@@ -191,8 +175,4 @@ class MovesRun {
       return { name, lastedMs, ops: took.length, p99Ms: percentile(took, 99), noWriteMs };
     });
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

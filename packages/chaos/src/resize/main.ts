@@ -1,0 +1,133 @@
+/** `npm run resize`: what callers feel while a full cluster doubles and shrinks again. */
+import { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  balanced,
+  balanceMsMax,
+  ClusterProcess,
+  describeMachine,
+  grouped,
+  machineText,
+  membersOnce,
+  parseCommand,
+  pause,
+  removeMember,
+  runCommand,
+  table,
+  wholeNumber,
+} from '@cashe/bench';
+import { connect } from '@cashe/client';
+import { countDamaged, fillKeys } from '../joins/filled-keys.js';
+import { percentile } from '../moves/phases.js';
+import { Writers } from './writers.js';
+
+const usage = `usage: npm run resize -- [options]
+
+Three nodes with default settings grow to six, split by themselves, and shrink to three again.
+
+  --keys N      with values of 300 bytes (default 1000000)
+  --writers N   that each wait for an answer before they set again (default 64)
+  --dir DIR     an empty directory in which data and logs stay`;
+
+const founders = 3;
+const calmMs = 10_000;
+const callTimeoutMs = 30_000;
+const MIB = 2 ** 20;
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+async function run(args: readonly string[]): Promise<number> {
+  const { values } = parseCommand({
+    args: [...args],
+    options: {
+      keys: { type: 'string', default: '1000000' },
+      writers: { type: 'string', default: '64' },
+      dir: { type: 'string' },
+      help: { type: 'boolean', default: false },
+    },
+  });
+  const { dir, help } = values;
+  const keys = wholeNumber('keys', values.keys, 1, 10_000_000);
+  const writers = wholeNumber('writers', values.writers, 1, 10_000);
+  say(help ? usage : machineText(describeMachine(tmpdir())));
+  if (help) return 0;
+  const cluster = await ClusterProcess.start({ logLevel: 'info', ...(dir && { dir }) });
+  try {
+    return (await measure(cluster, keys, writers)) ? 0 : 1;
+  } finally {
+    await cluster.stop('kill');
+  }
+}
+
+/** Whether no call failed and no key is missing. */
+async function measure(cluster: ClusterProcess, keys: number, callers: number): Promise<boolean> {
+  const cashe = await connect({ endpoints: cluster.endpoints, timeoutMs: callTimeoutMs });
+  try {
+    await fillKeys(cashe, keys);
+    const writers = new Writers(cashe, callers);
+    say(await resize(cluster, writers).finally(() => writers.stop()));
+    const held = outOfServiceMs(cluster);
+    say(`slots out of service: ${percentile(held, 50)} ms, ${percentile(held, 100)} at most`);
+    const damaged = await countDamaged(cashe, keys);
+    say(`${writers.failed} sets failed, ${damaged} of ${keys} keys are missing or damaged`);
+    return writers.failed + damaged === 0;
+  } finally {
+    await cashe.close();
+  }
+}
+
+async function resize(cluster: ClusterProcess, writers: Writers): Promise<string> {
+  const rows = [['phase', 's', 'sets/s', 'p50 ms', 'p99 ms', 'longest ms', 'MiB in new replicas']];
+  const seen = new Set<string>();
+  const phase = async (name: string, work: () => Promise<unknown>): Promise<void> => {
+    const startMs = performance.now();
+    await work();
+    const seconds = (performance.now() - startMs) / 1_000;
+    const felt = writers.take();
+    const times = [50, 99, 100].map((percent) => felt.percentileMs(percent).toFixed(1));
+    const moved = (await newBytes(cluster, seen)) / MIB;
+    rows.push([name, grouped(seconds), grouped(felt.count / seconds), ...times, grouped(moved)]);
+  };
+  const splitIs = (isOn: boolean): Promise<unknown> =>
+    membersOnce(cluster, 'a split', ({ progress }) => (progress?.slotsToMove ?? 0) > 0 === isOn);
+  await phase('warming up', () => pause(calmMs));
+  await phase('three nodes, one group', () => pause(calmMs));
+  await phase('three more start', () => cluster.startJoiners(founders).then(() => splitIs(true)));
+  await phase('the group is split', () => splitIs(false));
+  await phase('replicas move to them', () => balanced(cluster, 2 * founders));
+  await phase('leaders move to them', () => pause(calmMs));
+  await phase('six nodes', () => pause(calmMs));
+  for (const { exited, id } of cluster.nodes.slice(founders)) {
+    const { clientAddress } = cluster.node(0);
+    await phase(`${id} leaves`, () =>
+      removeMember(clientAddress, id, balanceMsMax).then(() => exited),
+    );
+  }
+  await phase('three nodes, six groups', () => pause(calmMs));
+  return table(rows);
+}
+
+/** As the limits count them, of replicas that were not seen before. */
+async function newBytes(cluster: ClusterProcess, seen: Set<string>): Promise<number> {
+  let sum = 0;
+  for (const [at, { isRunning }] of cluster.nodes.entries()) {
+    for (const { bytes, group, replicaId } of isRunning ? (await cluster.status(at)).groups : []) {
+      const name = `${group}/${replicaId}`;
+      if (bytes === 0 || seen.has(name)) continue;
+      seen.add(name);
+      sum += bytes;
+    }
+  }
+  return sum;
+}
+
+/** Of each move of slots, as the nodes logged it. */
+function outOfServiceMs({ dir, nodes }: ClusterProcess): number[] {
+  const logs = nodes.map(({ id }) => readFileSync(join(dir, `${id}.log`), 'utf8')).join();
+  return [...logs.matchAll(/"outOfServiceMs":(\d+)/g)].map(([, ms]) => Number(ms));
+}
+
+await runCommand('resize', usage, () => run(process.argv.slice(2)));
