@@ -1,5 +1,6 @@
+import { keyText } from './key-span.js';
 import { alwaysTells, noTags, type Op, type OpKind } from './ops.js';
-import { textAt, utf8Bytes, writeUtf8 } from './utf8.js';
+import { utf8Bytes, writeUtf8 } from './utf8.js';
 
 /**
  * An op where it was received: key and value are places in the batch's bytes, and nothing is copied
@@ -30,7 +31,7 @@ export class DecodedOp implements Op {
   }
 
   get key(): string {
-    return textAt(this.bytes, this.keyStart, this.keyEnd);
+    return keyText(this);
   }
 
   get value(): Uint8Array {

@@ -6,6 +6,7 @@
 import { readCommand, readEnvelope, readStateDigest } from './entry-reader.js';
 import { commandBytesMax, writeCommand, writeEnvelope, writeStateDigest } from './entry-writer.js';
 import { CodecError } from './errors.js';
+import type { KeySpan } from './key-span.js';
 import { ENTRY_OPS_MAX, RECENCY_HINTS_MAX } from './limits.js';
 import { ownedBytes } from './memory.js';
 import { opsFormat } from './ops.js';
@@ -83,8 +84,8 @@ export function envelopeBytesMax(principal: string, verdictCount: number): numbe
 }
 
 /** Bytes that one recency hint adds to its entry, at most. */
-export function recencyHintBytesMax(key: string): number {
-  return STRING_FRAMING_BYTES_MAX + utf8Bytes(key);
+export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
+  return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
 }
 
 /** Size of the encoded entry, at most; what the leader fills an entry by. */
@@ -110,7 +111,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   writer.uint(2, header.clusterTimeMs);
   writer.bool(3, header.restartLeases);
   for (const envelope of header.envelopes) writeEnvelope(writer, 4, envelope);
-  for (const key of header.recencyHints) writer.stringAlways(5, key);
+  for (const key of header.recencyHints) writer.keyAlways(5, key);
   if (header.digest !== undefined) writeStateDigest(writer, 6, header.digest);
   if (header.command !== undefined) writeCommand(writer, header.command);
   writer.end();
@@ -118,7 +119,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   return ownedBytes(writer.finish());
 }
 
-/** Batches are views. Throws a CodecError on anything that encodeEntry would not write. */
+/** Batches and hints are views. Throws a CodecError on anything that encodeEntry would not write. */
 export function decodeEntry(data: Uint8Array): EntryPayload {
   const reader = new WireReader(data);
   const batches: Uint8Array[] = [];
@@ -136,7 +137,7 @@ export function decodeEntry(data: Uint8Array): EntryPayload {
 
 function readHeader(reader: WireReader): EntryHeader {
   const envelopes: BatchEnvelope[] = [];
-  const recencyHints: string[] = [];
+  const recencyHints: KeySpan[] = [];
   let formatVersion = 0;
   let clusterTimeMs = 0;
   let restartLeases = false;
@@ -150,7 +151,7 @@ function readHeader(reader: WireReader): EntryHeader {
     else if (tag === 0x10) clusterTimeMs = reader.uint();
     else if (tag === 0x18) restartLeases = reader.bool();
     else if (tag === 0x22) envelopes.push(readEnvelope(reader));
-    else if (tag === 0x2a) recencyHints.push(reader.string());
+    else if (tag === 0x2a) recencyHints.push(reader.key());
     else if (tag === 0x32) digest = readStateDigest(reader);
     else if (command === undefined) command = readCommand(reader, tag);
     else throw new CodecError('entry: more than one command');

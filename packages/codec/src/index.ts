@@ -73,6 +73,7 @@ export {
   type Origin,
 } from './forward.js';
 export { keyBytesOf, type Refusal, tagsProblem, validateKey } from './key.js';
+export { type KeySpan, keySpanOf, keyText } from './key-span.js';
 export {
   ADDRESS_BYTES_MAX,
   assertLimits,
@@ -257,7 +258,7 @@ export type {
   WriteAnswer,
   WriteBatch,
 } from './types.js';
-export { isUtf8, textAt, utf8Bytes, writeUtf8 } from './utf8.js';
+export { isUtf8, utf8Bytes, writeUtf8 } from './utf8.js';
 export {
   type Change,
   type ChangeKind,

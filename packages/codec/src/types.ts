@@ -4,9 +4,11 @@
  * byte-compatible with the generated ones. uint64 fields are numbers up to 2^53 - 1, checked at
  * decode; counts are int64. `bytes` fields are views on the decoded buffer: copy what outlives it.
  */
+
 import type { AccessPolicy } from './access-policy.js';
 import type { Code, Consistency, Outcome } from './code.js';
 import type { Count } from './count.js';
+import type { KeySpan } from './key-span.js';
 import type { SettingsChanges } from './settings.js';
 
 /** A refusal of one op decided before it is proposed (R13). */
@@ -121,7 +123,7 @@ export interface EntryHeader {
   readonly clusterTimeMs: number;
   readonly restartLeases: boolean;
   readonly envelopes: readonly BatchEnvelope[];
-  readonly recencyHints: readonly string[];
+  readonly recencyHints: readonly KeySpan[];
   readonly digest: StateDigest | undefined;
   readonly command: EntryCommand | undefined;
 }

@@ -1,5 +1,6 @@
 import type { Count } from './count.js';
 import { CodecError } from './errors.js';
+import type { KeySpan } from './key-span.js';
 import { isUtf8, StringReader } from './utf8.js';
 import { type Cursor, readInt64, readLength, readVarint } from './varint.js';
 
@@ -81,12 +82,14 @@ export class WireReader implements Cursor {
 
   string(): string {
     const prefix = this.pos;
-    const length = this.#length();
-    const start = this.pos;
-    this.pos += length;
-    if (!isUtf8(this.bytes, start, this.pos)) throw new CodecError('a string is not UTF-8');
+    this.#textStart();
     this.#strings ??= new StringReader(this.bytes);
     return this.#strings.read(prefix);
+  }
+
+  /** A `string` field, where it lies. */
+  key(): KeySpan {
+    return { bytes: this.bytes, keyStart: this.#textStart(), keyEnd: this.pos };
   }
 
   /** Appends the values of a packed `repeated uint32` or `repeated uint64` field. */
@@ -136,6 +139,12 @@ export class WireReader implements Cursor {
       if (this.bytes[this.pos++]! < 0x80) return;
     }
     throw new CodecError('an integer is cut off');
+  }
+
+  #textStart(): number {
+    const start = this.start();
+    if (!isUtf8(this.bytes, start, this.pos)) throw new CodecError('a string is not UTF-8');
+    return start;
   }
 
   #length(): number {

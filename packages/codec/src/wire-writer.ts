@@ -1,5 +1,6 @@
 import type { Count } from './count.js';
 import { CodecError } from './errors.js';
+import type { KeySpan } from './key-span.js';
 import { INTEGER_MAX } from './limits.js';
 import { allocate } from './memory.js';
 import { utf8Bytes, writeUtf8 } from './utf8.js';
@@ -69,6 +70,17 @@ export class WireWriter {
     this.#tag(field, LENGTH_DELIMITED);
     this.#varint(size);
     this.#pos = writeUtf8(value, this.#bytes, this.#pos);
+  }
+
+  /** As `stringAlways`. Keys are short: a view for the native copy would cost more than the loop. */
+  keyAlways(field: number, { bytes, keyStart, keyEnd }: KeySpan): void {
+    this.#reserve(SCALAR_BYTES_MAX + keyEnd - keyStart);
+    this.#tag(field, LENGTH_DELIMITED);
+    this.#varint(keyEnd - keyStart);
+    const into = this.#bytes;
+    let to = this.#pos;
+    for (let at = keyStart | 0; at < keyEnd; at++) into[to++] = bytes[at]!;
+    this.#pos = to;
   }
 
   /** Copies the value. */

@@ -10,6 +10,8 @@ import {
   encodeEntry,
   entryBytesMax,
   FORMAT_VERSION,
+  keySpanOf,
+  keyText,
   RECENCY_HINTS_MAX,
   settingNumber,
 } from '@cashe/codec';
@@ -32,7 +34,7 @@ function generated({ header, batches }: EntryPayload): Generated {
     header: {
       ...header,
       envelopes: header.envelopes.map((one) => ({ ...one, verdicts: [...one.verdicts] })),
-      recencyHints: [...header.recencyHints],
+      recencyHints: header.recencyHints.map(keyText),
       command: header.command && commandCase(header.command),
     },
     batches: [...batches],
@@ -86,13 +88,18 @@ function commandCase(command: EntryCommand): GeneratedHeader['command'] {
   }
 }
 
+/** Where their bytes lie says nothing. */
+function withHintsAsText({ header, batches }: EntryPayload): object {
+  return { header: { ...header, recencyHints: header.recencyHints.map(keyText) }, batches };
+}
+
 describe('an entry', () => {
   it('has the bytes of generated code, both ways', () => {
     holds(
       fc.property(entryPayload, (payload) => {
         const expected = Generated.encode(generated(payload)).finish();
         expect(hex(encodeEntry(payload))).toBe(hex(expected));
-        expect(decodeEntry(expected)).toEqual(payload);
+        expect(withHintsAsText(decodeEntry(expected))).toEqual(withHintsAsText(payload));
       }),
     );
   });
@@ -209,7 +216,9 @@ describe('broken rules between the parts of an entry', () => {
       {
         header: {
           ...plain,
-          recencyHints: Array.from({ length: RECENCY_HINTS_MAX + 1 }, (_, index) => `${index}`),
+          recencyHints: Array.from({ length: RECENCY_HINTS_MAX + 1 }, (_, at) =>
+            keySpanOf(`${at}`),
+          ),
         },
         batches: [],
       },

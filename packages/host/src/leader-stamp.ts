@@ -2,7 +2,7 @@
  * When a leader proposes, and what it adds to its entries: cluster time, recency hints, now and
  * then its digest (R12, R16, R18); when an entry is due for the clock's sake alone (R16, R17).
  */
-import { recencyHintBytesMax } from '@cashe/codec';
+import { type KeySpan, recencyHintBytesMax } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
 import { RecencyHints } from '@cashe/store';
 import type { LogStamp } from './log-stamp.js';
@@ -115,10 +115,10 @@ export class LeaderStamp {
 }
 
 /** The most recently read keys whose bytes fit; those read longest ago go first (R18). */
-function latestWithin(keys: readonly string[], bytesMax: number): readonly string[] {
+function latestWithin(keys: readonly KeySpan[], bytesMax: number): readonly KeySpan[] {
   let bytes = 0;
   for (let i = keys.length - 1; i >= 0; i -= 1) {
-    bytes += recencyHintBytesMax(keys[i] as string);
+    bytes += recencyHintBytesMax(keys[i] as KeySpan);
     if (bytes > bytesMax) return keys.slice(i + 1);
   }
   return keys;

@@ -10,6 +10,7 @@ import {
   type EntryPayload,
   encodeEntry,
   formatVersionOf,
+  type KeySpan,
   type OpException,
   type Origin,
   Outcome,
@@ -60,7 +61,7 @@ interface QueuedCommand {
 export interface EntryStamp {
   readonly clusterTimeMs: number;
   readonly restartLeases: boolean;
-  readonly recencyHints: readonly string[];
+  readonly recencyHints: readonly KeySpan[];
   readonly digest: StateDigest | undefined;
 }
 

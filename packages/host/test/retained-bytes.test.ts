@@ -6,6 +6,7 @@ import {
   encodeEntry,
   FORMAT_VERSION,
   initialSettings,
+  keySpanOf,
   openPolicy,
 } from '@cashe/codec';
 import { ENTRY_OVERHEAD_BYTES, type Entry } from '@cashe/raft';
@@ -31,7 +32,7 @@ function smallEntry(at: number): Uint8Array {
     clusterTimeMs: at,
     restartLeases: false,
     envelopes: [],
-    recencyHints: [`key${at}`],
+    recencyHints: [`key${at}`].map(keySpanOf),
     digest: undefined,
     command: undefined,
   };

@@ -2,6 +2,7 @@ import {
   deriveLimits,
   encodedOpBytes,
   envelopeBytesMax,
+  keySpanOf,
   opFor,
   RECENCY_HINTS_MAX,
   recencyHintBytesMax,
@@ -25,7 +26,7 @@ function largestEntryBytes({ valueBytes }: Swarm): number {
   return (
     Math.min(batchBytesMax, batchOpsMax * encodedOpBytes(op)) +
     envelopeBytesMax(LONGEST_PRINCIPAL, batchOpsMax) +
-    RECENCY_HINTS_MAX * recencyHintBytesMax(LONGEST_KEY) +
+    RECENCY_HINTS_MAX * recencyHintBytesMax(keySpanOf(LONGEST_KEY)) +
     ENTRY_FRAMING_BYTES
   );
 }

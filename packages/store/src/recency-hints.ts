@@ -1,5 +1,5 @@
 import { RECENCY_HINTS_MAX } from '@cashe/codec';
-import { NONE } from './engine/records.js';
+import { Counter, NONE, type Records } from './engine/records.js';
 
 /** What is read oftener than others is noted again and again: room for that. */
 const NOTES_MAX: number = 4 * RECENCY_HINTS_MAX;
@@ -23,23 +23,29 @@ export class RecencyHints {
     this.revisions[this.count++] = revision;
   }
 
+  get isEmpty(): boolean {
+    return this.count === 0;
+  }
+
   clear(): void {
     this.count = 0;
   }
 
   /**
-   * The keys in order of last read, the latest last; none of them is kept. `keyOf` knows the key of
-   * a record whose value still is of that revision.
+   * The records that still have the value that was read, in order of last read, the latest last.
+   * None of them is kept; valid until the next note.
    */
-  take(keyOf: (record: number, revision: number) => string | undefined): string[] {
+  take(all: Records): Int32Array {
     this.forgetOlder();
-    const taken: string[] = [];
+    const { records, revisions } = this;
+    let taken = 0;
     for (let at = 0; at < this.count; at++) {
-      const key = keyOf(this.records[at]!, this.revisions[at]!);
-      if (key !== undefined) taken.push(key);
+      const record = records[at]!;
+      if (!all.isLive(record) || all.counter(record, Counter.revision) !== revisions[at]) continue;
+      records[taken++] = record;
     }
     this.count = 0;
-    return taken;
+    return records.subarray(0, taken);
   }
 
   /** Keeps the latest note of each of the latest records. */

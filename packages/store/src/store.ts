@@ -11,12 +11,12 @@ import {
   type DecodedOp,
   type EntryCommand,
   type EntryPayload,
+  type KeySpan,
   opRule,
   type ReadResult,
   type ScanPage,
   type Settings,
   type StateDigest,
-  textAt,
   validateSettings,
 } from '@cashe/codec';
 import { AccessTable } from './access-table.js';
@@ -27,9 +27,8 @@ import { DigestRing } from './digest-ring.js';
 import { DigestSum } from './digest-sum.js';
 import { Changes } from './engine/changes.js';
 import { Engine } from './engine/engine.js';
-import { keySpanOf } from './engine/key-span.js';
-import { answerRead } from './engine/ops.js';
-import { Counter, NONE } from './engine/records.js';
+import { answerRead, useAll } from './engine/ops.js';
+import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
 import { groupShare, slotShare } from './group-share.js';
@@ -113,7 +112,7 @@ export class Store implements StateMachine {
     engine.expirePortion(EXPIRE_PER_ENTRY_MAX);
     engine.shrinkPortion(EVICTIONS_PER_ENTRY_MAX);
     this.sessions.trim(engine.nowMs);
-    for (const key of header.recencyHints) engine.use(keySpanOf(key));
+    useAll(engine, header.recencyHints);
     const { command } = header;
     const answer = command === undefined ? undefined : this.execute(command, index, payload);
     const answers = this.applyBatches(decoded);
@@ -136,15 +135,8 @@ export class Store implements StateMachine {
     return slots.isPartial && isRange ? withSlots(op.kind, result, slots) : result;
   }
 
-  keysRead(hints: RecencyHints): string[] {
-    const { pages, records } = this.engine;
-    return hints.take((record, revision) => {
-      const isSame =
-        records.isLive(record) && records.counter(record, Counter.revision) === revision;
-      if (!isSame) return undefined;
-      const { bytes, keyStart, keyEnd } = pages.peek(record);
-      return textAt(bytes, keyStart, keyEnd);
-    });
+  keysRead(hints: RecencyHints): KeySpan[] {
+    return hints.isEmpty ? [] : this.engine.pages.keysOf(hints.take(this.engine.records));
   }
 
   order(): boolean {

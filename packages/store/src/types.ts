@@ -10,6 +10,7 @@ import type {
   CountPage,
   DecodedOp,
   EntryPayload,
+  KeySpan,
   OpException,
   ReadResult,
   ScanPage,
@@ -17,7 +18,6 @@ import type {
   Settings,
   StateDigest,
 } from '@cashe/codec';
-import type { KeySpan } from './engine/pages.js';
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
 
@@ -155,7 +155,7 @@ export interface StateMachine {
    * The keys that `read` told of, in order of last read, and nothing of them is kept there. Those
    * that were written since are left out: that moved them further.
    */
-  keysRead(hints: RecencyHints): string[];
+  keysRead(hints: RecencyHints): KeySpan[];
   /**
    * Does one step towards the order that scans need; true: it is complete, until the next change.
    * It belongs to this replica, and what it takes is no part of `stats`.

@@ -4,6 +4,7 @@ import {
   decodeOps,
   deriveLimits,
   encodeEntry,
+  keySpanOf,
   openPolicy,
   opFor,
   validateSettings,
@@ -194,7 +195,7 @@ describe('digests (R12)', () => {
     note();
     driver.set('a', '1', 5);
     note();
-    driver.entry({ recencyHints: ['a'] });
+    driver.entry({ recencyHints: ['a'].map(keySpanOf) });
     note();
     driver.clock(3);
     note();
@@ -228,10 +229,10 @@ describe('digests (R12)', () => {
     const digests = [
       ['a', 'b'],
       ['b', 'a'],
-    ].map((recencyHints) => {
+    ].map((keys) => {
       const driver = new Driver();
       driver.write([setOp('a', '1'), setOp('b', '1')]);
-      driver.entry({ recencyHints });
+      driver.entry({ recencyHints: keys.map(keySpanOf) });
       return driver.machine.digest();
     });
     expect(digests[0]).not.toEqual(digests[1]);

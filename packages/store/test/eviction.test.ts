@@ -1,5 +1,5 @@
 /** R18: capacity and recency. */
-import { Code, DecodedOp, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
+import { Code, DecodedOp, keySpanOf, keyText, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, RecencyHints } from '../src/index.js';
@@ -125,7 +125,7 @@ describe('recency (R18)', () => {
   it('moves by hints, in their order, before the ops of the entry', () => {
     const driver = new Driver({ entriesMax: 3 });
     driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
-    driver.write([setOp('d', '1')], { recencyHints: ['none', 'b', 'a'] });
+    driver.write([setOp('d', '1')], { recencyHints: ['none', 'b', 'a'].map(keySpanOf) });
     expect(driver.get('c')).toBeUndefined();
     driver.set('e', '1');
     expect(driver.get('b')).toBeUndefined();
@@ -177,8 +177,8 @@ describe('recency hints of the leader (R18)', () => {
         for (const reads of [first, second]) {
           for (const key of reads) driver.machine.read(getOp(key), 0, hints);
           const distinct = [...new Set(reads.toReversed())].slice(0, RECENCY_HINTS_MAX);
-          expect(driver.machine.keysRead(hints)).toEqual(distinct.toReversed());
-          expect(driver.machine.keysRead(hints)).toEqual([]);
+          expect(driver.machine.keysRead(hints).map(keyText)).toEqual(distinct.toReversed());
+          expect(driver.machine.keysRead(hints).map(keyText)).toEqual([]);
         }
       }),
       { numRuns: 30 },
@@ -193,6 +193,6 @@ describe('recency hints of the leader (R18)', () => {
     driver.write([opFor.delete('b'), setOp('c', '2')]);
     // The records of b and of a, which is evicted, are those of others now.
     driver.write([setOp('e', '1'), setOp('f', '1')]);
-    expect(driver.machine.keysRead(hints)).toEqual(['d']);
+    expect(driver.machine.keysRead(hints).map(keyText)).toEqual(['d']);
   });
 });

@@ -5,7 +5,7 @@
  * state of the one at the moment when it gives the slots away against that of the other when it
  * opens them.
  */
-import { Code, DecodedOp, opFor, slotOfKey } from '@cashe/codec';
+import { Code, DecodedOp, keySpanOf, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { checkInvariants, type KeyWalk } from '../src/index.js';
@@ -83,7 +83,7 @@ class Pair {
     const { from, to } = this;
     if (step.do === 'set') from.set(step.key, `v${this.#written++}`, step.ttlMs);
     else if (step.do === 'delete') from.delete(step.key);
-    else if (step.do === 'use') from.entry({ recencyHints: [step.key] });
+    else if (step.do === 'use') from.entry({ recencyHints: [step.key].map(keySpanOf) });
     else if (step.do === 'copy') this.copy(step.amount);
     else if (step.do === 'wait') {
       from.clock(from.clusterTimeMs + step.amount);

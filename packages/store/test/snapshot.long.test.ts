@@ -1,5 +1,5 @@
 /** R38, R34: sealing, scanning and restoring one state. */
-import { DecodedOp, opFor } from '@cashe/codec';
+import { DecodedOp, keySpanOf, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import {
   checkInvariants,
@@ -107,7 +107,7 @@ describe('a restore', () => {
   it('keeps the order of eviction', () => {
     const driver = new Driver({ entriesMax: 3 });
     driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
-    driver.entry({ recencyHints: ['a'] });
+    driver.entry({ recencyHints: ['a'].map(keySpanOf) });
     const { appliedIndex } = driver.machine;
     const bytes = sealed(driver.machine);
     driver.machine = restore([bytes], appliedIndex);

@@ -5,6 +5,7 @@ import {
   DecodedOp,
   decodeTransactionResult,
   encodeTransaction,
+  keySpanOf,
   opFor,
   tagged,
 } from '@cashe/codec';
@@ -68,7 +69,7 @@ describe('a tag that is invalidated (R60)', () => {
     const driver = new Driver();
     for (const key of ['a', 'b', 'c']) driver.write([tagged(setOp(key, '1'), ['x'])]);
     driver.write([opFor.increment('a', {}), opFor.touch('b', 50)]);
-    driver.entry({ recencyHints: ['c'] });
+    driver.entry({ recencyHints: ['c'].map(keySpanOf) });
     invalidate(driver, 'x');
     expect(found(driver, 'a', 'b', 'c')).toEqual([]);
   });

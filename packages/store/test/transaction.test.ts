@@ -5,6 +5,7 @@ import {
   decodeTransactionResult,
   encodeTransaction,
   type KeyCondition,
+  keySpanOf,
   type Op,
   opFor,
   TRANSACTION_VALUE_BYTES_MAX,
@@ -155,7 +156,7 @@ describe('a transaction', () => {
     const { appliedIndex } = driver.machine;
     // Its leases are put into the heap in the order of last use, not in that of the writes.
     const hints = names.map((name) => `${name}.24`).toReversed();
-    driver.entry({ recencyHints: hints });
+    driver.entry({ recencyHints: hints.map(keySpanOf) });
     const restored = restore([sealed(driver.machine)], appliedIndex + 1);
     driver.clock(9);
     restored.apply(appliedIndex + 2, driver.log.at(-1)!, undefined);

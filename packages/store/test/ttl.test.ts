@@ -1,4 +1,4 @@
-import { Code, DecodedOp, opFor } from '@cashe/codec';
+import { Code, DecodedOp, keySpanOf, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, LEASES_PER_ENTRY_MAX } from '../src/index.js';
 import { Driver, restore, scanAll, sealed, setOp } from './support/driver.js';
@@ -169,7 +169,7 @@ describe('a key that is due but not removed yet (R17)', () => {
 
   it('is not touched by a hint', () => {
     const driver = overdue(2);
-    driver.entry({ recencyHints: [last] });
+    driver.entry({ recencyHints: [last].map(keySpanOf) });
     driver.entry({});
     expect(driver.machine.stats().entries).toBe(0);
   });
@@ -242,7 +242,7 @@ describe('restart of leases (R16)', () => {
     const driver = restarted();
     const [kept, given, read, removed] = [1, 2, 3, 4].map((back) => `k${count - back}`);
     const ops = [setOp(kept!, 'w', 0, true), setOp(given!, 'w', 7), opFor.delete(removed!)];
-    driver.write(ops, { recencyHints: [read!, afterNext] });
+    driver.write(ops, { recencyHints: [read!, afterNext].map(keySpanOf) });
     expect(driver.read(kept!).ttlMs).toBe(1000);
     expect(driver.read(given!).ttlMs).toBe(7);
     expect(driver.read(read!).ttlMs).toBe(1000);

@@ -9,6 +9,7 @@ import {
   type EntryCommand,
   encodeEntry,
   encodeTransaction,
+  keySpanOf,
   ofClear,
   opFor,
   provided,
@@ -113,7 +114,7 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
 const entry = fc
   .record({
     ...{ clusterTimeMs: strange, restartLeases: fc.boolean() },
-    ...{ recencyHints: fc.array(key, { maxLength: 2 }), command },
+    ...{ recencyHints: fc.array(key.map(keySpanOf), { maxLength: 2 }), command },
     ...{ batches: fc.array(batch, { maxLength: 2 }), isCommand: fc.boolean() },
   })
   .map(({ batches, isCommand, command: one, ...header }) => {

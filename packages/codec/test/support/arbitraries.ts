@@ -12,6 +12,7 @@ import {
   encodeClearRange,
   encodeTransaction,
   FORMAT_VERSION,
+  keySpanOf,
   MovedKeysWriter,
   type Op,
   Outcome,
@@ -394,7 +395,7 @@ export const entryPayload: fc.Arbitrary<EntryPayload> = fc
     fc.record({
       clusterTimeMs: uint64,
       restartLeases: fc.boolean(),
-      recencyHints: fc.array(key, { maxLength: 5 }),
+      recencyHints: fc.array(key.map(keySpanOf), { maxLength: 5 }),
       digest: fc.option(fc.record({ index: uint64, high: uint32, low: uint32 }), {
         nil: undefined,
       }),

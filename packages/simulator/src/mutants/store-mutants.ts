@@ -55,7 +55,7 @@ export const storeMutants: readonly Mutant[] = [
     breaks: 'reads do not keep a key from being evicted',
     standsFor: 'R18',
     test: 'moves by hints, in their order, before the ops of the entry',
-    find: 'for (const key of header.recencyHints) engine.use(keySpanOf(key));',
+    find: 'useAll(engine, header.recencyHints);',
     put: '',
   },
   {

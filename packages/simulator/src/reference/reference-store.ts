@@ -15,6 +15,7 @@ import {
   deriveLimits,
   type EntryCommand,
   type KeyPlace,
+  keyText,
   type OpException,
   type Previous,
   type Settings,
@@ -103,7 +104,7 @@ export class ReferenceStore {
     cache.expire();
     cache.shrink();
     this.#sessions.trim(cache.nowMs);
-    for (const key of header.recencyHints) cache.use(key);
+    for (const key of header.recencyHints) cache.use(keyText(key));
     const command = this.#execute(header.command, index);
     const answers = header.envelopes.map((envelope, at) => {
       return this.#answer(envelope, batches[at] ?? new Uint8Array(0));

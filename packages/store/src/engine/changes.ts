@@ -2,9 +2,9 @@
  * Tells one who watches what changes in a group, in order (R23). Each change has a place that is
  * the same on every replica: its revision, and how many changes that revision had before.
  */
-import type { Change, ChangeKind } from '@cashe/codec';
+import type { Change, ChangeKind, KeySpan } from '@cashe/codec';
 import type { ChangeObserver } from '../types.js';
-import type { KeySpan, Pages } from './pages.js';
+import type { Pages } from './pages.js';
 import { Counter, NONE, type Records } from './records.js';
 import type { Write } from './written.js';
 

@@ -4,7 +4,7 @@
  * record numbers, where bytes lie, heap layout, ghosts and tables are no part of the replicated
  * state.
  */
-import { type ChangeKind, Code, type Settings } from '@cashe/codec';
+import { type ChangeKind, Code, type KeySpan, type Settings } from '@cashe/codec';
 import type { DigestSum } from '../digest-sum.js';
 import { StateMachineError } from '../error.js';
 import { Hash64 } from '../hash.js';
@@ -18,7 +18,7 @@ import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
 import { LeaseRestart, later } from './lease-restart.js';
 import { Leases } from './leases.js';
-import { type Item, type KeySpan, Pages } from './pages.js';
+import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
 import { RecencyList } from './recency-list.js';
 import { RecordDigests } from './record-digests.js';

@@ -16,6 +16,7 @@ import {
   encodeCountPage,
   encodeScanPage,
   isWide,
+  type KeySpan,
   type ReadKind,
   type ReadResult,
   type Step,
@@ -46,6 +47,14 @@ export function executeWrite(engine: Engine, op: DecodedOp): Code {
       return engine.invalidateTag(op.key);
     default:
       return refuseRead(op.kind);
+  }
+}
+
+/** The keys were read, in this order (R18). */
+export function useAll(engine: Engine, keys: readonly KeySpan[]): void {
+  for (let at = 0, prefetched = 0; at < keys.length; at++) {
+    if (at === prefetched) prefetched = engine.prefetch.next(keys, at, true);
+    engine.use(keys[at]!);
   }
 }
 

@@ -10,6 +10,7 @@
  * An item: two words with the record's number (0 once the record has given it up) and both
  * lengths, the key, the value; behind each up to three bytes, so that what follows begins a word.
  */
+import { allocate, type KeySpan } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
 import type { Hash64 } from '../hash.js';
 import { Copies } from './copies.js';
@@ -50,13 +51,6 @@ interface Page {
   live: number;
   /** Somebody may hold a view of it. */
   isShown: boolean;
-}
-
-/** A key, somewhere in received bytes or in a page. */
-export interface KeySpan {
-  readonly bytes: Uint8Array;
-  readonly keyStart: number;
-  readonly keyEnd: number;
 }
 
 /** A key with its value. */
@@ -172,6 +166,23 @@ export class Pages {
     if (length <= COPIED_BYTES_MAX) return this.copies.of(page.words, valueStart >>> 2, length);
     page.isShown = true;
     return page.bytes.subarray(valueStart, valueStart + length);
+  }
+
+  /** Copies of the records' keys, side by side. */
+  keysOf(records: Int32Array): KeySpan[] {
+    let size = 0;
+    for (let at = 0; at < records.length; at++) {
+      const { keyStart, keyEnd } = this.peek(records[at]!);
+      size += keyEnd - keyStart;
+    }
+    const copies = allocate(size);
+    const keys: KeySpan[] = [];
+    for (let at = 0, to = 0; at < records.length; at++) {
+      const { bytes, keyStart, keyEnd } = this.peek(records[at]!);
+      keys.push({ bytes: copies, keyStart: to, keyEnd: to + keyEnd - keyStart });
+      for (let from = keyStart; from < keyEnd; from++) copies[to++] = bytes[from]!;
+    }
+    return keys;
   }
 
   /** Reads where items begin and end (see prefetch.ts). */

@@ -4,9 +4,10 @@
  * that it has just read. Of different keys these waits overlap, once nothing stands between them.
  * It changes nothing, and whether it guesses right only matters for speed.
  */
+import type { KeySpan } from '@cashe/codec';
 import { type KeyHashes, REMEMBERED_MAX } from './key-hashes.js';
 import type { KeyIndex } from './key-index.js';
-import type { KeySpan, Pages } from './pages.js';
+import type { Pages } from './pages.js';
 import type { Records } from './records.js';
 
 /** Keys at a time: all that is read for them fits into the second-level cache. */

@@ -9,6 +9,8 @@ import {
   decodeTransaction,
   encodeTransactionResult,
   type KeyCondition,
+  type KeySpan,
+  keySpanOf,
   type OpException,
   type OpKind,
   type StepResult,
@@ -19,9 +21,7 @@ import { StateMachineError } from '../error.js';
 import { recordBytes } from '../record-bytes.js';
 import { noRoom, notACount } from '../sessions/answers.js';
 import type { Engine } from './engine.js';
-import { keySpanOf } from './key-span.js';
 import { answerRead, countedBy, countWrite, executeWrite, sumOf } from './ops.js';
-import type { KeySpan } from './pages.js';
 import { Counter, NONE } from './records.js';
 import type { Write } from './written.js';
 

@@ -5,7 +5,8 @@
  * must leave it before it gives up its item. Every row but the topmost is at least half full, which
  * bounds what a key takes.
  */
-import type { KeySpan, Pages } from '../engine/pages.js';
+import type { KeySpan } from '@cashe/codec';
+import type { Pages } from '../engine/pages.js';
 import { NONE } from '../engine/records.js';
 import { LeafNumbers } from './leaf-numbers.js';
 import { NO_ROW, placesOf, Rows } from './rows.js';

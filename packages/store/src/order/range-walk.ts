@@ -1,6 +1,6 @@
 /** Goes over the keys of a range that are present, in order, and knows where it stands (R22). */
+import type { KeySpan } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
-import type { KeySpan } from '../engine/pages.js';
 import { NONE } from '../engine/records.js';
 import { EXAMINED_PER_PAGE_MAX } from '../limits.js';
 import type { KeyRange } from '../types.js';

@@ -1,7 +1,6 @@
 /** Pages of a scan and of a count: what a walk over their range meets (R22). */
-import type { CountPage, ScannedKey, ScanPage } from '@cashe/codec';
+import type { CountPage, KeySpan, ScannedKey, ScanPage } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
-import type { KeySpan } from '../engine/pages.js';
 import { Counter, NONE } from '../engine/records.js';
 import { COUNTED_PER_PAGE_MAX } from '../limits.js';
 import type { KeyRange, ScanQuery } from '../types.js';

@@ -1,5 +1,6 @@
 import {
   encodeTransaction,
+  keySpanOf,
   opFor,
   provided,
   returningPrevious,
@@ -100,7 +101,7 @@ export const stepArbitrary: fc.Arbitrary<Step> = fc.record({
 export function play(driver: Driver, step: Step): ReturnType<Driver['write']> {
   driver.clusterTimeMs += step.elapsedMs;
   const { hints, restartLeases } = step;
-  return driver.write(step.ops.map(toOp), { recencyHints: hints, restartLeases });
+  return driver.write(step.ops.map(toOp), { recencyHints: hints.map(keySpanOf), restartLeases });
 }
 
 function toSet([name, content, terms]: [string, string, { ttlMs: number; keepTtl: boolean }]) {
