@@ -49,6 +49,9 @@ export function runtimeForNode(
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
     // Buffers are freed with the new objects that hold them, so those are collected early.
     '--max-semi-space-size=4',
+    // Once a busy moment made V8 put some arrays among the old objects, all that they ever held
+    // outlives them there: a follower copied every op it received.
+    '--no-allocation-site-pretenuring',
     // Buffers count towards the heap's limit: a low one is reached several times a second.
     ...(isAmple && !/old-space|heap-size/.test(stated) ? ['--initial-old-space-size=128'] : []),
     // What elects and leads may have run last a week ago, and is waited for by everybody.
