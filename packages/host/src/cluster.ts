@@ -2,13 +2,7 @@
  * A node that belongs to a cluster: its replicas, peers and what others may ask of it. Built from
  * stable storage and ports alone, so that the simulator runs exactly this.
  */
-import {
-  deriveLimits,
-  type GroupLeader,
-  packSlots,
-  type Settings,
-  SLOTS_FORMAT,
-} from '@cashe/codec';
+import { type GroupLeader, type Settings, SLOTS_FORMAT } from '@cashe/codec';
 import type { ReplicaId, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import { Admin } from './admin.js';
@@ -18,6 +12,7 @@ import { type HostCondition, replicaCondition } from './condition.js';
 import { groupConfig } from './group-config.js';
 import { GroupNotices } from './group-notices.js';
 import { groupsWith } from './groups-with.js';
+import { Hellos } from './hellos.js';
 import { Host } from './host.js';
 import { hostsOf } from './hosts.js';
 import { Declined, nextLeaderMove } from './leader-spread.js';
@@ -45,6 +40,7 @@ export class Cluster {
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
   readonly #mover: SlotMover;
+  readonly #hellos: Hellos;
   readonly #declined: Declined = new Declined();
   #serving = false;
   #ticks = 0;
@@ -60,6 +56,7 @@ export class Cluster {
     this.#ports = ports;
     this.host = host;
     this.#replicas = replicas;
+    this.#hellos = new Hellos(identity);
     this.#peers = new Peers(identity, this.#meta().store.placement());
     this.#notices = new GroupNotices({
       nowMs: () => ports.clock.nowMs(),
@@ -170,22 +167,7 @@ export class Cluster {
   // ---- views ----
 
   hello(): HelloView {
-    const { clusterId, nodeId, nodeUid, groupCount } = this.#identity;
-    const { store } = this.#meta();
-    const settings = store.settings();
-    const derived = deriveLimits(settings.valueBytesMax);
-    const limits = {
-      valueBytesMax: derived.valueBytesMax,
-      keyBytesMax: derived.keyBytesMax,
-      opBytesMax: derived.opBytesMax,
-      batchBytesMax: derived.batchBytesMax,
-      batchOpsMax: derived.batchOpsMax,
-      sessionWindow: settings.sessionWindow,
-    };
-    const groups = store.groups();
-    const slots = groups.count === groupCount ? [] : packSlots(groups.slots);
-    const settingsHash = store.settingsHash();
-    return { clusterId, nodeId, nodeUid, groupCount, limits, settingsHash, slots };
+    return this.#hellos.of(this.#meta().store);
   }
 
   topology(): TopologyView {

@@ -1,5 +1,6 @@
 /** Bodies as they are sent, bounded one by one and all together. */
 import type { IncomingMessage } from 'node:http';
+import { promisify } from 'node:util';
 import type { Shares } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -24,7 +25,7 @@ interface BodyOptions {
 export function takeRawBodies(scope: FastifyInstance, options: BodyOptions): void {
   anyContentType(scope);
   scope.addContentTypeParser('*', (_request, payload, done) => {
-    readBody(payload as IncomingMessage, options).then((body) => done(null, body), done);
+    readBody(payload as IncomingMessage, options, done);
   });
 }
 
@@ -32,7 +33,7 @@ export function takeRawBodies(scope: FastifyInstance, options: BodyOptions): voi
 export function takeJsonBodies(scope: FastifyInstance, options: BodyOptions): void {
   scope.removeAllContentTypeParsers();
   scope.addContentTypeParser('application/json', (_request, payload, done) => {
-    readBody(payload as IncomingMessage, options)
+    promisify(readBody)(payload as IncomingMessage, options)
       .then((body) => (body.length === 0 ? undefined : parseJson(body)))
       .then((body) => done(null, body), done);
   });
@@ -47,53 +48,65 @@ function anyContentType(scope: FastifyInstance): void {
   });
 }
 
-/** A stored encoding would have to be told to readers; there is no place to keep it. */
-function refuseEncodings({ headers }: IncomingMessage): void {
+/** What the head alone says against the body. */
+function refusalOf({ headers }: IncomingMessage, bytesMax: number): Error | undefined {
   const encoding = headers['content-encoding'];
+  // A stored encoding would have to be told to readers; there is no place to keep it.
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
-    const message = 'bodies are taken without Content-Encoding';
-    throw refusedByHttp('UNSUPPORTED_MEDIA_TYPE', message);
+    return refusedByHttp('UNSUPPORTED_MEDIA_TYPE', 'bodies are taken without Content-Encoding');
   }
+  return Number(headers['content-length'] ?? 0) > bytesMax ? tooLarge(bytesMax) : undefined;
 }
 
+function tooLarge(bytesMax: number): Error {
+  return refused('TOO_LARGE', `the body has more than ${bytesMax} bytes`);
+}
+
+const noBody = Buffer.alloc(0);
+
 /** With listeners: an iterator over the stream costs a request more than all else it does here. */
-function readBody(stream: IncomingMessage, options: BodyOptions): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    refuseEncodings(stream);
-    const { shares, originOf } = options.budget;
-    const origin = originOf(stream.socket);
-    const limit = options.bytesMax();
-    const tooLarge = (): Error => refused('TOO_LARGE', `the body has more than ${limit} bytes`);
-    if (Number(stream.headers['content-length'] ?? 0) > limit) throw tooLarge();
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    let isOver = false;
-    const end = (failure?: Error): void => {
-      isOver = true;
-      shares.give(origin, bytes + chunks.length * PIECE_BYTES);
-      if (failure === undefined) {
-        resolve(Buffer.concat(chunks, bytes));
-        return;
-      }
-      // The rest stays where it is, until the connection ends.
-      stream.off('data', take).pause();
-      reject(failure);
-    };
-    const take = (chunk: Buffer): void => {
-      if (bytes + chunk.length > limit) {
-        end(tooLarge());
-      } else if (!shares.take(origin, chunk.length + PIECE_BYTES)) {
-        end(refused('RESOURCE_EXHAUSTED', `${shares.refusal}: wait, or use another node`));
-      } else {
-        bytes += chunk.length;
-        chunks.push(chunk);
-      }
-    };
-    stream.on('data', take).once('end', () => end());
-    // Without an end: the connection broke, and nobody is left to read this.
-    stream.once('close', () => {
-      if (!isOver) end(refused('ABORTED', 'the upload was given up'));
-    });
+function readBody(
+  stream: IncomingMessage,
+  options: BodyOptions,
+  done: (failure: Error | null, body: Buffer) => void,
+): void {
+  const limit = options.bytesMax();
+  const refusal = refusalOf(stream, limit);
+  if (refusal !== undefined) {
+    done(refusal, noBody);
+    return;
+  }
+  const { shares, originOf } = options.budget;
+  const origin = originOf(stream.socket);
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  let isOver = false;
+  const end = (failure?: Error): void => {
+    if (isOver) return;
+    isOver = true;
+    shares.give(origin, bytes + chunks.length * PIECE_BYTES);
+    if (failure === undefined) {
+      done(null, Buffer.concat(chunks, bytes));
+      return;
+    }
+    // The rest stays where it is, until the connection ends.
+    stream.off('data', take).pause();
+    done(failure, noBody);
+  };
+  const take = (chunk: Buffer): void => {
+    if (bytes + chunk.length > limit) {
+      end(tooLarge(limit));
+    } else if (!shares.take(origin, chunk.length + PIECE_BYTES)) {
+      end(refused('RESOURCE_EXHAUSTED', `${shares.refusal}: wait, or use another node`));
+    } else {
+      bytes += chunk.length;
+      chunks.push(chunk);
+    }
+  };
+  stream.on('data', take).on('end', end);
+  // Without an end: the connection broke, and nobody is left to read this.
+  stream.on('close', () => {
+    if (!isOver) end(refused('ABORTED', 'the upload was given up'));
   });
 }
 

@@ -6,19 +6,14 @@ import { errorBody } from './error-replies.js';
 import type { HttpLimits } from './limits.js';
 import { type HttpFailure, publicFailure } from './status.js';
 
-interface Exchange {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-}
-
 interface Connection {
   readonly openedMs: number;
   requestCount: number;
   /** Nothing more is read from it: the next answer is the last. */
   isEnding: boolean;
   newest: IncomingMessage | undefined;
-  /** Requests without a whole answer, in their order: HTTP/1.1 may be pipelined. */
-  readonly exchanges: Set<Exchange>;
+  /** Answers that have not left whole, in their order: HTTP/1.1 may be pipelined. */
+  readonly owed: ServerResponse[];
 }
 
 export class HttpConnections {
@@ -57,12 +52,15 @@ export class HttpConnections {
   /** False when the connection has too many requests without an answer. */
   onRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const connection = this.#of(request.socket);
-    const exchange = { request, response };
     connection.requestCount += 1;
     connection.newest = request;
-    connection.exchanges.add(exchange);
-    response.once('close', () => connection.exchanges.delete(exchange));
-    return connection.exchanges.size <= this.#limits.pipelinedMax;
+    const { owed } = connection;
+    owed.push(response);
+    response.on('close', () => {
+      const at = owed.indexOf(response);
+      if (at >= 0) owed.splice(at, 1);
+    });
+    return owed.length <= this.#limits.pipelinedMax;
   }
 
   /** Whether the answer is to say `Connection: close`; never while another one is owed after it. */
@@ -104,22 +102,21 @@ export class HttpConnections {
       return;
     }
     const connection = this.#of(socket);
-    const pending = [...connection.exchanges];
-    const [first] = pending;
-    if (first?.request.complete === true) {
+    const [first] = connection.owed;
+    if (first?.req.complete === true) {
       // It is the bytes after a whole request: that one still gets its answer.
       connection.isEnding = true;
       return;
     }
-    const mayAnswer = pending.length <= 1 && first?.response.headersSent !== true;
+    const mayAnswer = connection.owed.length <= 1 && first?.headersSent !== true;
     if (mayAnswer) socket.end(rawAnswer(clientFailure(code, error.message)));
     else socket.destroy();
   }
 
   /** Neither side moved for a long time: it is over, unless it is we who owe an answer. */
   #onStall(socket: Socket): void {
-    const [oldest] = this.#of(socket).exchanges;
-    const isOurs = oldest?.request.complete === true && !oldest.response.headersSent;
+    const [oldest] = this.#of(socket).owed;
+    const isOurs = oldest?.req.complete === true && !oldest.headersSent;
     if (!isOurs) socket.destroy();
   }
 
@@ -131,7 +128,7 @@ export class HttpConnections {
         requestCount: 0,
         isEnding: false,
         newest: undefined,
-        exchanges: new Set(),
+        owed: [],
       };
       this.#connections.set(socket, connection);
     }

@@ -77,7 +77,7 @@ function callerOf({ caller, url }: ServedRequest): Caller {
 
 function onCancelled({ raw }: FastifyReply, listener: () => void): void {
   if (raw.destroyed) listener();
-  else raw.once('close', () => (raw.writableFinished ? undefined : listener()));
+  else raw.on('close', () => (raw.writableFinished ? undefined : listener()));
 }
 
 const timeoutPattern = /^[1-9][0-9]{0,15}$/;

@@ -120,13 +120,13 @@ export class Front {
     );
     const call = new ServedCall(received, remainingMs, span, { calls, sessions });
     let end: (failure: CallFailure) => void = () => undefined;
-    const ended = new Promise<never>((_resolve, reject) => {
-      end = (failure) => reject(new CallError(failure));
-    });
-    this.#open.add(end);
     let code = 'OK';
     try {
-      return await Promise.race([work(call), ended]);
+      return await new Promise<Answer>((resolve, reject) => {
+        end = (failure) => reject(new CallError(failure));
+        this.#open.add(end);
+        work(call).then(resolve, reject);
+      });
     } catch (error) {
       code = failureOf(error)?.code ?? 'INTERNAL';
       throw error;
