@@ -31,7 +31,7 @@ interface Progress {
  * Nodes are the same ones for so long before a group is split for them: several that join one after
  * the other are one reason.
  */
-const SETTLED_MS = 60_000;
+const SETTLED_MS = 10_000;
 
 export class Splits {
   readonly #parts: SplitParts;
@@ -47,10 +47,13 @@ export class Splits {
     this.#meta = meta;
   }
 
-  /** A sentence for people while a group is being split. */
+  /** A sentence for people while a group is being split, or is about to be. */
   get waitsFor(): readonly string[] {
     const { split } = this.#meta.store.groups();
-    if (split === undefined) return [];
+    if (split === undefined) {
+      const next = this.#nextGroup();
+      return next === undefined ? [] : [`group ${next} is to be split for the nodes that came`];
+    }
     const { all, moved } = this.#progress(split);
     return [`group ${split.group} is being split: ${moved} of ${all} slots have moved`];
   }
@@ -73,24 +76,40 @@ export class Splits {
 
   /** A cluster of more nodes than copies has as many groups as nodes, or more (R46). */
   #grow(isBusy: boolean): void {
-    const { clock, growsByItself, log } = this.#parts;
-    const hosts = this.#ableNodes().filter(({ cordoned }) => !cordoned);
-    const known = hosts.map(({ nodeUid }) => nodeUid).join();
+    const { clock, log } = this.#parts;
+    const known = this.#bearers()
+      .map(({ nodeUid }) => nodeUid)
+      .join();
     const nowMs = clock.nowMs();
-    if (isBusy || known !== this.#hosts) {
+    if (known !== this.#hosts) {
       this.#hosts = known;
       this.#sinceMs = nowMs;
     }
-    if (!growsByItself || nowMs - this.#sinceMs < SETTLED_MS) return;
-    this.#sinceMs = nowMs;
-    const { store } = this.#meta;
-    const { replicationFactor } = store.settings();
-    const group = groupToSplit(store.groups().slots, hosts.length, replicationFactor);
+    if (isBusy || nowMs - this.#sinceMs < SETTLED_MS) return;
+    const group = this.#nextGroup();
     if (group === undefined) return;
+    this.#sinceMs = nowMs;
     this.start({ kind: 'splitGroup', group, into: 0 }, nowMs + SETTLED_MS, (answer) => {
-      if (answer.result !== 'refused') return;
-      log.info('a group is not split for more nodes', { group, reason: answer.message });
+      if (answer.result === 'refused') {
+        log.info('a group is not split for more nodes', { group, reason: answer.message });
+      } else if (known === this.#hosts) {
+        // The next split for the same nodes need not wait for them again.
+        this.#sinceMs = nowMs - SETTLED_MS;
+      }
     });
+  }
+
+  #nextGroup(): number | undefined {
+    const { isSettled, store } = this.#meta;
+    if (!isSettled || !this.#parts.growsByItself) return undefined;
+    const { replicationFactor } = store.settings();
+    const nodes = this.#bearers().length;
+    if (nodes <= replicationFactor) return undefined;
+    return groupToSplit(store.groups().slots, nodes, replicationFactor);
+  }
+
+  #bearers(): readonly NodeRecord[] {
+    return this.#ableNodes().filter(({ cordoned }) => !cordoned);
   }
 
   /** Records the end of a split once all groups have told that it has come about. */

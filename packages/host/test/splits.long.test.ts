@@ -92,18 +92,21 @@ describe('a watch of keys whose group is split (R41)', () => {
 });
 
 describe('a cluster with more nodes than copies (R46)', () => {
-  it('makes as many groups as nodes once these have been the same for a minute', async () => {
+  it('makes as many groups as nodes once these have been the same for ten seconds', async () => {
     const sim = await filled({ joiners: 2, settings: { replicationFactor: 3 } });
-    await sim.time.run(70_000);
+    await sim.time.run(20_000);
     expect(groupsOf(sim).count).toBe(1);
     await sim.join(sim.nodes[3]!);
-    await sim.time.run(30_000);
+    await sim.time.run(5_000);
     await sim.join(sim.nodes[4]!);
-    await sim.time.run(50_000);
+    await sim.time.run(8_000);
     expect(groupsOf(sim).count).toBe(1);
+    expect((await listed(sim, sim.nodes[0]!)).waitsFor).toEqual([
+      'group 0 is to be split for the nodes that came',
+    ]);
     await untilSplit(sim, 6);
     await untilSpread(sim, sim.nodes, 5);
-    await sim.time.run(130_000);
+    await sim.time.run(30_000);
     expect(groupsOf(sim).count).toBe(6);
     expect(await found(sim, KEYS)).toEqual(KEYS.map((key) => `of ${key}`));
     // Each node bears three of five equal groups, and each group has a third of what a node gives.
