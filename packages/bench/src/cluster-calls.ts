@@ -4,6 +4,8 @@ import {
   type ChangeSettingsResponse,
   ClusterClient,
   type ListMembersResponse,
+  type MoveReplicaRequest,
+  type MoveReplicaResponse,
   type RemoveMemberResponse,
   type SetAccessResponse,
   SettingsChanges,
@@ -51,6 +53,15 @@ export function removeMember(
 ): Promise<RemoveMemberResponse> {
   const request = { nodeId, replace: true };
   return call(address, timeoutMs, (client, ...rest) => client.removeMember(request, ...rest));
+}
+
+/** Resolves once the move has begun. */
+export function moveReplica(
+  address: string,
+  move: MoveReplicaRequest,
+  timeoutMs: number,
+): Promise<MoveReplicaResponse> {
+  return call(address, timeoutMs, (client, ...rest) => client.moveReplica(move, ...rest));
 }
 
 /** Hands group 0 to a voter. */

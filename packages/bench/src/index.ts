@@ -6,6 +6,7 @@ export { type CallerOp, callerOps } from './caller/messages.js';
 export {
   changeSettings,
   listMembers,
+  moveReplica,
   nodeStatus,
   removeMember,
   setFirstAccess,

@@ -1,5 +1,5 @@
 /** `npm run resize`: what callers feel while a full cluster doubles and shrinks again. */
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -10,6 +10,7 @@ import {
   grouped,
   machineText,
   membersOnce,
+  moveReplica,
   parseCommand,
   pause,
   removeMember,
@@ -24,7 +25,8 @@ import { Writers } from './writers.js';
 
 const usage = `usage: npm run resize -- [options]
 
-Three nodes with default settings grow to six, split by themselves, and shrink to three again.
+Three nodes with default settings grow to six, split by themselves, and shrink to three again. At
+five, where some have a replica more than others, one replica at a time is moved by hand.
 
   --keys N      with values of 300 bytes (default 1000000)
   --writers N   that each wait for an answer before they set again (default 64)
@@ -32,6 +34,7 @@ Three nodes with default settings grow to six, split by themselves, and shrink t
 
 const founders = 3;
 const calmMs = 10_000;
+const singleMoves = 3;
 const callTimeoutMs = 30_000;
 const MIB = 2 ** 20;
 
@@ -54,6 +57,7 @@ async function run(args: readonly string[]): Promise<number> {
   const writers = wholeNumber('writers', values.writers, 1, 10_000);
   say(help ? usage : machineText(describeMachine(tmpdir())));
   if (help) return 0;
+  if (dir !== undefined) mkdirSync(dir, { recursive: true });
   const cluster = await ClusterProcess.start({ logLevel: 'info', ...(dir && { dir }) });
   try {
     return (await measure(cluster, keys, writers)) ? 0 : 1;
@@ -105,9 +109,29 @@ async function resize(cluster: ClusterProcess, writers: Writers): Promise<string
     await phase(`${id} leaves`, () =>
       removeMember(clientAddress, id, balanceMsMax).then(() => exited),
     );
+    if (cluster.endpoints.length !== 2 * founders - 1) continue;
+    await phase('leaders move', () => pause(calmMs));
+    await phase('five nodes', () => pause(calmMs));
+    for (let moved = 0; moved < singleMoves; moved++) {
+      await phase('one replica moves', () => moveOne(cluster));
+    }
   }
   await phase('three nodes, six groups', () => pause(calmMs));
   return table(rows);
+}
+
+/** From a node with most replicas to one with fewest, which balancing lets be. */
+async function moveOne(cluster: ClusterProcess): Promise<void> {
+  const size = cluster.endpoints.length;
+  const { members, replicas } = await balanced(cluster, size);
+  const groupsOn = (nodeId: string): number[] =>
+    replicas.filter((one) => one.nodeId === nodeId).map(({ group }) => group);
+  const ids = members.map(({ nodeId }) => nodeId);
+  const byLoad = ids.toSorted((a, b) => groupsOn(a).length - groupsOn(b).length);
+  const [to = '', from = ''] = [byLoad[0], byLoad.at(-1)];
+  const group = groupsOn(from).find((one) => !groupsOn(to).includes(one)) ?? 0;
+  await moveReplica(cluster.node(0).clientAddress, { group, from, to }, callTimeoutMs);
+  await balanced(cluster, size);
 }
 
 /** As the limits count them, of replicas that were not seen before. */
