@@ -26,6 +26,8 @@ export { NodeCalls } from './node-calls.js';
 export { notServed, transmissionOf } from './not-served.js';
 export type { HostObserver, SnapshotKind } from './observer.js';
 export { knowZones } from './older-members.js';
+export { type PlacementStep, planPlacement } from './placement-plan.js';
+export type { PlacementInput } from './placement-view.js';
 export type {
   AdminAnswer,
   AdminCall,

@@ -14,6 +14,7 @@ import { Progress } from './progress.js';
 import { replayOptions } from './run-plan.js';
 import { type Runner, type RunReport, runAndReport } from './run-report.js';
 import { search, seedsOf } from './search.js';
+import { measureSize } from './size/size.js';
 import { measureSpeed } from './speed.js';
 import { ThreadRunner } from './thread-runner.js';
 
@@ -32,6 +33,9 @@ async function main(command: Command): Promise<number> {
       return searchSeeds(command);
     case 'speed':
       return (await measureSpeed(runHere, say)) ? 0 : 1;
+    case 'size':
+      await measureSize(say);
+      return 0;
     case 'help':
       say(usage);
       return 0;

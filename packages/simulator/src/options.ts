@@ -6,7 +6,8 @@ export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 
            [--clients N] [--callers N] [--safety-ms N] [--steady]     replays one run
        sim --seeds A..B [--jobs J] [--keep-going]       runs these
        sim --minutes M [--from N] [--jobs J] [--keep-going]   runs fresh ones
-       sim --speed                                      measures
+       sim --speed                                      measures the simulator
+       sim --size                                       measures planner and messages of many nodes
    --groups N   so many groups of keys, whatever the seed draws
        --minimise-runs R   runs spent on making a failing one smaller (80; 0: none)`;
 
@@ -44,13 +45,14 @@ export interface ReplayCommand {
   readonly minimiseRuns: number;
 }
 
-export type Command = SearchCommand | ReplayCommand | { readonly kind: 'speed' | 'help' };
+export type Command = SearchCommand | ReplayCommand | { readonly kind: 'speed' | 'size' | 'help' };
 
 const OPTIONS = {
   seed: { type: 'string' },
   seeds: { type: 'string' },
   minutes: { type: 'string' },
   speed: { type: 'boolean' },
+  size: { type: 'boolean' },
   help: { type: 'boolean' },
   trace: { type: 'boolean' },
   minimise: { type: 'boolean' },
@@ -79,6 +81,7 @@ const TAKES: Readonly<Record<string, readonly Name[]>> = {
   seeds: SEARCH,
   minutes: [...SEARCH, 'from'],
   speed: [],
+  size: [],
   help: [],
 };
 
@@ -88,7 +91,7 @@ export function parseCommand(args: readonly string[]): Command {
   const ways = given.filter((name) => name in TAKES);
   const [way] = ways;
   if (way === undefined || ways.length > 1) {
-    throw new UsageError('give one of --seed, --seeds, --minutes, --speed');
+    throw new UsageError('give one of --seed, --seeds, --minutes, --speed, --size');
   }
   const other = given.find((name) => name !== way && !TAKES[way]?.includes(name as Name));
   if (other !== undefined) throw new UsageError(`--${other} does not go with --${way}`);
@@ -99,7 +102,8 @@ export function parseCommand(args: readonly string[]): Command {
     case 'minutes':
       return searchOf(values);
     case 'speed':
-      return { kind: 'speed' };
+    case 'size':
+      return { kind: way };
     default:
       return { kind: 'help' };
   }
@@ -170,7 +174,7 @@ function rangesOf(name: Name, words: string): Set<number> {
   return numbers;
 }
 
-type Numbered = Exclude<Name, 'speed' | 'help' | 'trace' | 'minimise' | 'steady' | 'keep-going'>;
+type Numbered = { [One in Name]: Values[One] extends string | undefined ? One : never }[Name];
 
 function whole(values: Values, name: Numbered, min: number, max: number): number | undefined {
   const word = values[name];
