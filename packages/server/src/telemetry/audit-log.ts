@@ -14,7 +14,7 @@ interface AuditLimits {
   readonly windowMs: number;
   /** Lines of one principal and class per window. */
   readonly linesMax: number;
-  /** All lines per window. */
+  /** All lines of one class per window. */
   readonly totalLinesMax: number;
   /** Principals counted apart; further ones share one count. */
   readonly principalsMax: number;
@@ -51,7 +51,7 @@ export class AuditLog implements AccessAudit {
   readonly #options: AuditLogOptions;
   readonly #limits: AuditLimits;
   readonly #counts: Map<string, Count> = new Map();
-  #totalLines = 0;
+  readonly #totalLines: Map<AuditClass, number> = new Map();
   #windowEndMs = 0;
   #timer: TimerHandle | undefined;
 
@@ -69,13 +69,14 @@ export class AuditLog implements AccessAudit {
     if (clock.nowMs() >= this.#windowEndMs) this.#startWindow();
     const count = this.#countOf(kind, event.origin.principal);
     const { linesMax, totalLinesMax } = this.#limits;
-    if (count.lines >= linesMax || this.#totalLines >= totalLinesMax) {
+    const totalLines = this.#totalLines.get(kind) ?? 0;
+    if (count.lines >= linesMax || totalLines >= totalLinesMax) {
       count.leftOut += 1;
       this.#timer ??= this.#tellAtWindowEnd();
       return;
     }
     count.lines += 1;
-    this.#totalLines += 1;
+    this.#totalLines.set(kind, totalLines + 1);
     this.#write(event);
   }
 
@@ -111,7 +112,7 @@ export class AuditLog implements AccessAudit {
   #startWindow(): void {
     this.#tellLeftOut();
     this.#counts.clear();
-    this.#totalLines = 0;
+    this.#totalLines.clear();
     this.#windowEndMs = this.#options.clock.nowMs() + this.#limits.windowMs;
   }
 

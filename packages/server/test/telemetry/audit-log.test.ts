@@ -139,6 +139,13 @@ describe('the audit log', () => {
     expect(lines.map(({ action }) => action)).toEqual(['write', 'removeMember']);
   });
 
+  it('keeps room for changes of the cluster however many principals are denied', () => {
+    const { audit, lines } = new Bench('denials', 10, 4);
+    for (let i = 0; i < 10; i++) audit.record({ ...denied, origin: originOf(`client/${i}`) });
+    audit.record(change);
+    expect(lines.at(-1)?.['action']).toBe('removeMember');
+  });
+
   it('counts principals beyond its bound together, and has a bound for all lines', () => {
     const many = new Bench('denials', 2, 1000, 3);
     for (let i = 0; i < 10; i++) many.audit.record({ ...denied, origin: originOf(`client/${i}`) });
