@@ -49,6 +49,8 @@ export interface GroupView {
   readonly misses: number;
   /** Of changes remembered for watches. */
   readonly watchedBytes: number;
+  /** How many the group serves, as this replica has applied. */
+  readonly slots: number;
 }
 
 export interface NodeView {

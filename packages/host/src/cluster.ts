@@ -207,6 +207,7 @@ export class Cluster {
       stats: replica.store.stats(),
       ...replica.lookups,
       watchedBytes: replica.changes.bytes,
+      slots: replica.store.slots.count,
     }));
   }
 

@@ -456,4 +456,5 @@ const groupView: GroupView = {
   hits: 10,
   misses: 11,
   watchedBytes: 12,
+  slots: 1_024,
 };

@@ -28,6 +28,7 @@ const gauges: readonly GroupSeries[] = [
     help: 'Logical bytes of keys and values held, as counted against the capacity',
     read: ({ stats }) => stats.bytes,
   },
+  { name: 'cashe_slots', help: 'Slots that the group serves', read: ({ slots }) => slots },
   { name: 'cashe_sessions', help: 'Open client sessions', read: ({ stats }) => stats.sessions },
   {
     name: 'cashe_session_bytes',

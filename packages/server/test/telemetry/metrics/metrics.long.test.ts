@@ -50,6 +50,7 @@ describe('the metrics of a cluster', () => {
     const series = await leaderSeries((all) => all.get('cashe_hits_total{group="0"}') === 2);
     expect(series.get('cashe_misses_total{group="0"}')).toBe(1);
     expect(series.get('cashe_keys{group="0"}')).toBe(3);
+    expect(series.get('cashe_slots{group="0"}')).toBe(1_024);
     expect(series.get('cashe_batch_ops_sum{kind="write"}')).toBe(3);
     expect(series.get('cashe_batch_ops_sum{kind="read"}')).toBe(3);
     const session = 'surface="session"';
