@@ -1,12 +1,13 @@
 // Goal: what `cashe backup` saves under load, `cashe restore` brings back, with its times to live,
 // also into a cluster with another number of groups; a file that is damaged changes nothing.
+// At full size: BACKUP_KEYS=1000000 npx jest test/processes/backup
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/cli/test/support/command.js';
 
-const KEYS = 5_000;
+const KEYS = Number(process.env['BACKUP_KEYS'] ?? 5_000);
 const HOUR_MS = 3_600_000;
 const started: { stop(how: 'kill'): Promise<void> }[] = [];
 afterAll(async () => {
@@ -17,6 +18,17 @@ async function start(size: number, groups: number): Promise<ClusterProcess> {
   const cluster = await ClusterProcess.start({ size, args: [`--groups=${groups}`] });
   started.push(cluster);
   return cluster;
+}
+
+interface Valued {
+  readonly value: string;
+  readonly ttlMs?: number | null | undefined;
+}
+
+function isAsWritten(found: Valued | undefined, { value, ttlMs }: Valued): boolean {
+  if (found?.value !== value) return false;
+  const leftMs = found.ttlMs ?? 0;
+  return ttlMs ? leftMs > ttlMs / 2 && leftMs <= ttlMs : leftMs === 0;
 }
 
 describe('a backup', () => {
@@ -49,14 +61,12 @@ describe('a backup', () => {
     const restored = await command(['restore', file, `--endpoint=${to.endpoints[0]}`]);
     expect(restored.text).toMatch(/^\d+ entries restored\n$/);
     await using other = await connect({ endpoints: to.endpoints, timeoutMs: 100_000 });
-    const values = await other.getMany(entries.map(({ key }) => key));
-    expect(entries.filter(({ value }, at) => values[at] !== value)).toEqual([]);
+    for (let at = 0; at < KEYS; at += 1_000) {
+      const written = entries.slice(at, at + 1_000);
+      const found = await Promise.all(written.map(({ key }) => other.getEntry(key)));
+      expect(written.filter((entry, place) => !isAsWritten(found[place], entry))).toEqual([]);
+    }
     expect(await other.get('soon')).toBeUndefined();
-    const lasting = await other.getEntry('k1');
-    const leaving = await other.getEntry('k0');
-    expect(lasting?.ttlMs).toBeUndefined();
-    expect(leaving?.ttlMs).toBeGreaterThan(HOUR_MS / 2);
-    expect(leaving?.ttlMs).toBeLessThanOrEqual(HOUR_MS);
 
     const bytes = readFileSync(file);
     bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] ?? 0) ^ 1;

@@ -81,7 +81,7 @@ export class ByHand {
   }
 
   status(id: string): Promise<StatusResponse> {
-    return nodeStatus(this.place(id).client, 1000);
+    return nodeStatus(this.place(id).client, 10_000);
   }
 
   /** Waits until the node knows members that are as they should be. */

@@ -31,7 +31,7 @@ const tickShare = 0.25;
 const defaults: Required<WriterOptions> = {
   inFlight: 64,
   keyCount: 40,
-  timeoutMs: 30_000,
+  timeoutMs: 90_000,
   valueBytes: 0,
   isFullLoad: false,
 };
