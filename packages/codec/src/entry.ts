@@ -119,7 +119,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   return ownedBytes(writer.finish());
 }
 
-/** Batches and hints are views. Throws a CodecError on anything that encodeEntry would not write. */
+/** Batches and hints are views. Throws a CodecError on what encodeEntry would not write. */
 export function decodeEntry(data: Uint8Array): EntryPayload {
   const reader = new WireReader(data);
   const batches: Uint8Array[] = [];

@@ -72,7 +72,7 @@ export class WireWriter {
     this.#pos = writeUtf8(value, this.#bytes, this.#pos);
   }
 
-  /** As `stringAlways`. Keys are short: a view for the native copy would cost more than the loop. */
+  /** As `stringAlways`. Keys are short: a view for the native copy costs more than the loop. */
   keyAlways(field: number, { bytes, keyStart, keyEnd }: KeySpan): void {
     this.#reserve(SCALAR_BYTES_MAX + keyEnd - keyStart);
     this.#tag(field, LENGTH_DELIMITED);

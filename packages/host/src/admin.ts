@@ -3,6 +3,7 @@
  * are handed on. What takes more than one entry is recorded in group 0 and driven by `tick`, so
  * that a new leader goes on with it; callers wait here for the result, bounded in number and time.
  */
+
 import { Code, packSlots } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
@@ -19,11 +20,13 @@ import { nextMembershipStep, takeMembershipStep } from './membership.js';
 import { nodeToDrop } from './membership-plan.js';
 import { Placement } from './placement.js';
 import type { AdminAnswer, AdminCall, Clock, Logger, MoveProgress, ReplicaPlace } from './ports.js';
+import type { BarrierDone } from './reads.js';
 import { refusal, unknown } from './refusal.js';
 import { Repair } from './repair.js';
 import { untilLeft } from './repeated-admin.js';
 import type { Replica } from './replica.js';
 import type { Room } from './rooms.js';
+import { Shares } from './shares.js';
 import { Splits } from './splits.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
@@ -78,6 +81,7 @@ export class Admin {
   readonly #repair: Repair;
   readonly #splits: Splits;
   #waits: Wait[] = [];
+  readonly #waitShares = new Shares('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
   /** The command that drops a node's record is on its way. */
   #dropping = false;
@@ -118,7 +122,7 @@ export class Admin {
     } else if (!this.#meta.leads) {
       done(refusal(Code.NOT_LEADER, 'this node does not lead group 0'));
     } else if (call.kind === 'listMembers') {
-      this.#listMembers(deadlineMs, done);
+      this.#listMembers(caller, done);
     } else if (call.kind === 'addMember') {
       this.#admission.addMember(call, caller, done);
     } else if (call.kind === 'removeMember') {
@@ -161,8 +165,12 @@ export class Admin {
     const nowMs = this.#parts.clock.nowMs();
     for (const wait of waits) {
       const answer = wait.check() ?? this.#expired(wait, nowMs);
-      if (answer === undefined) this.#waits.push(wait);
-      else wait.done(answer);
+      if (answer === undefined) {
+        this.#waits.push(wait);
+        continue;
+      }
+      this.#waitShares.give(wait.caller.origin, 1);
+      wait.done(answer);
     }
   }
 
@@ -217,12 +225,12 @@ export class Admin {
   #wait(wait: Wait): void {
     const answer = wait.check();
     if (answer !== undefined) wait.done(answer);
-    else if (this.#waits.length < WAITS_MAX) this.#waits.push(wait);
-    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, 'too many membership calls are waiting'));
+    else if (this.#waitShares.take(wait.caller.origin, 1)) this.#waits.push(wait);
+    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, this.#waitShares.refusal));
   }
 
-  #listMembers(deadlineMs: number, done: Done): void {
-    const queued = this.#meta.barrier(deadlineMs, (code, message) => {
+  #listMembers({ deadlineMs, origin }: Caller, done: Done): void {
+    const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) {
         done(refusal(code, message));
         return;
@@ -235,8 +243,9 @@ export class Admin {
       const groups = { replicas: this.#parts.places(), slots, splitting: split?.group };
       const moves = { waitsFor: this.waitsFor, progress: this.#progress };
       done({ kind: 'admin', result: 'members', members, ...groups, ...moves });
-    });
-    if (!queued) done(refusal(Code.BUSY, 'too many reads are waiting'));
+    };
+    if (this.#meta.barrier(deadlineMs, confirmed, origin)) return;
+    done(refusal(Code.BUSY, this.#meta.readRefusal));
   }
 
   // ---- removal ----

@@ -79,7 +79,7 @@ export class Admission {
    * may. A node that leaves by itself cannot undo what an admin said.
    */
   settleId({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
-    const isOwnCall = caller.principal === `node/${nodeId}`;
+    const isOwnCall = caller.origin.principal === `node/${nodeId}`;
     if (replace && isOwnCall) next();
     else this.#bar(nodeId, !replace, caller.deadlineMs, done, next);
   }

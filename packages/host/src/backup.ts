@@ -47,7 +47,7 @@ export function openBackup(
       else begin(reader, { group, timeMs }, done);
     });
   });
-  if (!isQueued) refuse(Code.BUSY, 'too many reads are waiting');
+  if (!isQueued) refuse(Code.BUSY, replica.readRefusal);
   return () => {
     isLeft = true;
     giveUp();

@@ -13,6 +13,7 @@ import {
   decodeChangesQuery,
   encodeWatchPart,
   type GapReason,
+  type Origin,
   type ReadResult,
 } from '@cashe/codec';
 import type { SlotState, StateMachine } from '@cashe/store';
@@ -20,14 +21,15 @@ import type { AccessGuard } from './access-guard.js';
 import { type ChangeFeed, isBefore } from './change-feed.js';
 import { ChangeHistory } from './change-history.js';
 import { HistoryKeepers, KEPT_MS } from './history-keepers.js';
-import { type QueuedRead, refusedRead } from './reads.js';
+import { type BarrierDone, type QueuedRead, refusedRead } from './reads.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
 /** The replica, as far as watches go. */
 interface WatchedReplica extends ReplicaView {
   readonly access: Pick<AccessGuard, 'checkOps'>;
   ageMs(): number | undefined;
-  barrier(deadlineMs: number, done: (code: Code, message: string) => void): boolean;
+  barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean;
+  readonly readRefusal: string;
 }
 
 interface Waiting {
@@ -207,15 +209,16 @@ export class ChangeReads {
       this.#refuse(read, Code.NOT_LEADER, GONE);
       return;
     }
-    const isQueued = this.#replica.barrier(read.deadlineMs, (code, message) => {
+    const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) {
         this.#refuse(read, code, message);
         return;
       }
       this.#history.leave(read.origin);
       this.#answer(read, [this.#partAt(this.#head())]);
-    });
-    if (!isQueued) this.#refuse(read, Code.BUSY, 'too many reads are waiting');
+    };
+    if (this.#replica.barrier(read.deadlineMs, confirmed, read.origin)) return;
+    this.#refuse(read, Code.BUSY, this.#replica.readRefusal);
   }
 
   #readAfter(read: QueuedRead, feed: ChangeFeed, after: ChangePosition, waitMs = 0): void {

@@ -11,7 +11,6 @@ const EVICTION_MS = 1000;
 export class GroupShares {
   readonly writeBatches: Shares;
   readonly writeBytes: Shares;
-  readonly readBatches: Shares;
   readonly sessionCalls: Shares;
   readonly #replica: Replica;
   readonly #nowMs: () => number;
@@ -24,7 +23,6 @@ export class GroupShares {
     this.#nowMs = nowMs;
     this.writeBatches = new Shares('writeBatches', () => config.proposalsMax);
     this.writeBytes = new Shares('writeBytes', () => config.proposalBytesMax);
-    this.readBatches = new Shares('readBatches', () => config.readBatchesMax);
     this.sessionCalls = new Shares('sessionCalls', () => config.sessionCallsMax);
   }
 

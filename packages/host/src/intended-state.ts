@@ -13,6 +13,7 @@ import {
   type EntryCommand,
   encodeAccessPolicy,
   FORMAT_VERSION,
+  type Origin,
   rightsOf,
   type Settings,
   type SettingsChanges,
@@ -21,12 +22,16 @@ import {
 } from '@cashe/codec';
 import { runCommand } from './admin-command.js';
 import type { AdminAnswer, AdminCall, Clock, GroupState, LeaveSignal, Logger } from './ports.js';
+import type { BarrierDone } from './reads.js';
 import { refusal } from './refusal.js';
 import type { Replica } from './replica.js';
 import { type Room, roomProblem, takenBytes } from './rooms.js';
 
 /** A replica as far as it matters here. */
-export type StateReplica = Pick<Replica, 'group' | 'leads' | 'store' | 'barrier' | 'command'>;
+export type StateReplica = Pick<
+  Replica,
+  'group' | 'leads' | 'store' | 'barrier' | 'readRefusal' | 'command'
+>;
 
 type IntendedCall = Extract<
   AdminCall,
@@ -56,7 +61,7 @@ export type SettingsRule = (stated: SettingsChanges) => string | undefined;
 
 /** Who asks, and how long they wait: until the deadline, or until they leave. */
 export interface Caller {
-  readonly principal: string;
+  readonly origin: Origin;
   readonly deadlineMs: number;
   readonly signal?: LeaveSignal | undefined;
 }
@@ -88,11 +93,12 @@ export class IntendedState {
 
   /** On the leader of group 0. What is read, and what a change starts from, is linearizable. */
   execute(call: IntendedCall, caller: Caller, done: Done): void {
-    const queued = this.#meta.barrier(caller.deadlineMs, (code, message) => {
+    const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) done(refusal(code, message));
       else if (caller.signal?.aborted !== true) this.#executeNow(call, caller, done);
-    });
-    if (!queued) done(refusal(Code.BUSY, 'too many reads are waiting'));
+    };
+    if (this.#meta.barrier(caller.deadlineMs, confirmed, caller.origin)) return;
+    done(refusal(Code.BUSY, this.#meta.readRefusal));
   }
 
   /** Brings a group that this node leads to what group 0 has. */
@@ -187,7 +193,7 @@ export class IntendedState {
       done(refusal(Code.INVALID_ARGUMENT, policy));
       return;
     }
-    const problem = validateAccessPolicy(policy) ?? this.#lockOut(policy, caller.principal);
+    const problem = validateAccessPolicy(policy) ?? this.#lockOut(policy, caller.origin.principal);
     if (problem !== undefined) {
       done(refusal(Code.INVALID_ARGUMENT, problem));
       return;
@@ -202,7 +208,7 @@ export class IntendedState {
     this.#command({ kind: 'setAccess', policy, expectedRevision }, caller, done, () => {
       this.#parts.log.info('access policy set', {
         revision: expectedRevision + 1,
-        by: caller.principal,
+        by: caller.origin.principal,
       });
       return accessSet(expectedRevision + 1);
     });
@@ -231,7 +237,7 @@ export class IntendedState {
     }
     this.#command({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
       const changed = differences(before, settings);
-      this.#parts.log.info('settings changed', { ...changed, by: caller.principal });
+      this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
       return this.#settingsAnswer();
     });
   }

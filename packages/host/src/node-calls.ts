@@ -377,8 +377,7 @@ export class NodeCalls implements Calls {
     }
     const deadlineMs = this.#ports.clock.nowMs() + remainingMs;
     const changes = leads ? changesOf(call, replica.store) : undefined;
-    const { principal } = origin;
-    cluster.admin.execute(call, { principal, deadlineMs, signal }, (answer) => {
+    cluster.admin.execute(call, { origin, deadlineMs, signal }, (answer) => {
       const outcome = answer.result === 'refused' ? 'failed' : 'done';
       if (leads) guard.adminEnded(origin, call, outcome, changes);
       done(answer);

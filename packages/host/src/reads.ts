@@ -21,6 +21,7 @@ import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from './access-guard.js';
 import { Deadlines } from './deadlines.js';
 import type { HostConfig } from './host-config.js';
+import { Shares } from './shares.js';
 
 export interface QueuedRead {
   readonly batch: ReadBatch;
@@ -87,11 +88,18 @@ export class Reads {
   readonly #rounds: Map<number, QueuedRead[]> = new Map();
   #waiting: WaitingRead[] = [];
   #context = 0;
-  #count = 0;
+  /** Whatever waits here is somebody's, barriers too (R35). */
+  readonly #shares: Shares;
   readonly #deadlines = new Deadlines();
 
   constructor(config: HostConfig) {
     this.#config = config;
+    this.#shares = new Shares('readBatches', () => config.readBatchesMax);
+  }
+
+  /** Why `push` took none. */
+  get refusal(): string {
+    return this.#shares.refusal;
   }
 
   get hasQueued(): boolean {
@@ -103,8 +111,7 @@ export class Reads {
   }
 
   push(read: QueuedRead): boolean {
-    if (this.#count >= this.#config.readBatchesMax) return false;
-    this.#count += 1;
+    if (!this.#shares.take(read.origin, 1)) return false;
     this.#queued.push(read);
     this.#deadlines.note(read.deadlineMs);
     return true;
@@ -189,7 +196,7 @@ export class Reads {
           continue;
         }
         opsLeft -= read.ops.length + read.scans * OPS_PER_SCAN;
-        this.#count -= 1;
+        this.#shares.give(read.origin, 1);
         read.done(answerRead(read, seen, this.#config.readAnswerBytesMax));
       }
     }
@@ -206,7 +213,7 @@ export class Reads {
   }
 
   #refuse(read: QueuedRead, code: Code, message: string): void {
-    this.#count -= 1;
+    this.#shares.give(read.origin, 1);
     read.done(refusedRead(read.batch, code, message));
   }
 }
@@ -300,7 +307,21 @@ export function refusedRead(batch: ReadBatch, code: Code, message: string): Read
   };
 }
 
+/** Who is charged for what a node asks for itself. */
+const THIS_NODE: Origin = { principal: '', address: '' };
+
+export type BarrierDone = (code: Code, message: string) => void;
+
 /** A read of nothing. */
+export function barrierRead(
+  deadlineMs: number,
+  done: BarrierDone,
+  origin: Origin = THIS_NODE,
+): QueuedRead {
+  const answered = ({ code, message }: ReadAnswer): void => done(code, message);
+  return { batch: BARRIER, origin, ops: [], verdicts: [], deadlineMs, done: answered };
+}
+
 export const BARRIER: ReadBatch = {
   kind: 'read',
   transmission: 0,

@@ -2,7 +2,13 @@
  * One replica of a group on this node: the consensus core, the state machine, and what waits
  * between them. The host calls its steps in the order of a turn; nothing here runs on its own.
  */
-import { Code, type DerivedLimits, deriveLimits, type EntryCommand } from '@cashe/codec';
+import {
+  Code,
+  type DerivedLimits,
+  deriveLimits,
+  type EntryCommand,
+  type Origin,
+} from '@cashe/codec';
 import type {
   Entry,
   InstallSnapshotRequest,
@@ -28,7 +34,7 @@ import type { LogStamp } from './log-stamp.js';
 import { knownToAll } from './older-members.js';
 import { Outbox } from './outbox.js';
 import type { PeerMessage, SnapshotSink } from './ports.js';
-import { BARRIER, type QueuedRead, Reads } from './reads.js';
+import { type BarrierDone, barrierRead, type QueuedRead, Reads } from './reads.js';
 import { takeDecoded } from './received-entries.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 import { ReplicaDigests } from './replica-digests.js';
@@ -168,15 +174,13 @@ export class Replica implements ReplicaView {
   }
 
   /** Answers once everything committed before now is applied here (leader only). */
-  barrier(deadlineMs: number, done: (code: Code, message: string) => void): boolean {
-    return this.read({
-      batch: BARRIER,
-      origin: { principal: '', address: '' },
-      ops: [],
-      verdicts: [],
-      deadlineMs,
-      done: (answer) => done(answer.code, answer.message),
-    });
+  barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean {
+    return this.read(barrierRead(deadlineMs, done, origin));
+  }
+
+  /** Why a read or a barrier was not taken. */
+  get readRefusal(): string {
+    return this.#reads.refusal;
   }
 
   command(

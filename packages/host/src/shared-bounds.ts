@@ -20,6 +20,7 @@ export const sharedBounds = {
   writeBatches: 'write batches in flight, per group',
   writeBytes: 'bytes of write batches in flight, per group',
   readBatches: 'read batches in flight, per group',
+  clusterWaits: 'calls that wait for a change of the cluster',
   sessionCalls: 'sessions being opened or closed, per group',
   sessions: 'sessions per group',
   sessionBytes: 'bytes of sessions and their remembered answers, per group',

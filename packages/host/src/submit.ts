@@ -20,7 +20,7 @@ import {
   type WriteBatch,
 } from '@cashe/codec';
 import type { GroupShares } from './group-shares.js';
-import { answerRead, refusedRead } from './reads.js';
+import { answerRead, type BarrierDone, refusedRead } from './reads.js';
 import type { Replica } from './replica.js';
 import { answerBytesMax } from './session-shares.js';
 import {
@@ -106,17 +106,11 @@ function queueWrite(
  */
 function refuseForbidden(replica: Replica, shares: GroupShares, write: QueuedWrite): void {
   const { batch, origin, deadlineMs } = write;
-  const { readBatches } = shares;
   const answer = (answered: WriteAnswer): void => {
     write.released();
     write.done(answered);
   };
-  if (!readBatches.take(origin, 1)) {
-    answer(refusedWrite(write, Code.BUSY, readBatches.refusal));
-    return;
-  }
-  const isQueued = replica.barrier(deadlineMs, (code, message) => {
-    readBatches.give(origin, 1);
+  const confirmed: BarrierDone = (code, message) => {
     if (code !== Code.OK) {
       answer(refusedWrite(write, code, message));
       return;
@@ -131,10 +125,9 @@ function refuseForbidden(replica: Replica, shares: GroupShares, write: QueuedWri
     const refusedCount = judged.verdicts.length;
     if (refusedCount === judged.ops.length) answer(refusalOf(judged));
     else queueWrite(replica, shares, judged, refusedCount);
-  });
-  if (isQueued) return;
-  readBatches.give(origin, 1);
-  answer(refusedWrite(write, Code.BUSY, 'too many reads are waiting'));
+  };
+  if (replica.barrier(deadlineMs, confirmed, origin)) return;
+  answer(refusedWrite(write, Code.BUSY, replica.readRefusal));
 }
 
 /** Each op has its own reason; the first one speaks for the batch. */
@@ -167,18 +160,7 @@ export function submitRead(
     done(answerStale(replica, context, read));
     return;
   }
-  const { readBatches } = context.shares;
-  if (!readBatches.take(origin, 1)) {
-    done(refusedRead(batch, Code.BUSY, readBatches.refusal));
-    return;
-  }
-  const ended = (answer: ReadAnswer): void => {
-    readBatches.give(origin, 1);
-    done(answer);
-  };
-  if (!replica.read({ ...read, done: ended })) {
-    ended(refusedRead(batch, Code.BUSY, 'too many reads are waiting'));
-  }
+  if (!replica.read(read)) done(refusedRead(batch, Code.BUSY, replica.readRefusal));
 }
 
 /** Opens a session, whose number is the index of its entry. */

@@ -1,5 +1,6 @@
 // Settings of other groups than group 0 (R11): whoever leads one brings it to what group 0 has, by
 // an entry of that group, one at a time, and no further once they are the same.
+
 import {
   Code,
   type EntryCommand,
@@ -12,6 +13,7 @@ import {
 import { createStore, type NodeRecord, type StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { fakeLogger } from '../../server/test/support/fake-logger.js';
+import { originOf } from '../../server/test/support/origins.js';
 import { IntendedState, type StateReplica, type ToldRevisions } from '../src/intended-state.js';
 import { olderLeader } from '../src/older-members.js';
 import type { AdminAnswer } from '../src/ports.js';
@@ -37,6 +39,8 @@ class Double implements StateReplica {
     if (!this.isFull) this.queued.push({ command, done });
     return !this.isFull;
   }
+
+  readonly readRefusal = 'never';
 
   barrier(_deadlineMs: number, done: (code: Code, message: string) => void): boolean {
     done(Code.OK, '');
@@ -84,7 +88,7 @@ describe('settings that let in more than there is room for (R51)', () => {
     const answers: AdminAnswer[] = [];
     const { bytesMax } = initialSettings;
     for (const changes of [{ bytesMax: 2 * bytesMax }, { bytesMax: bytesMax / 2 }]) {
-      const caller = { principal: 'client/a', deadlineMs: 9 };
+      const caller = { origin: originOf('client/a'), deadlineMs: 9 };
       const call = { kind: 'changeSettings', changes } as const;
       intended(meta, bytesMax / 4).execute(call, caller, (answer) => answers.push(answer));
     }
@@ -105,7 +109,7 @@ describe('settings that a member does not know yet', () => {
   it('are refused with its name, and nothing is logged (R12)', () => {
     const meta = new Double(0, [older]);
     const answers: AdminAnswer[] = [];
-    const caller = { principal: 'client/a', deadlineMs: 9 };
+    const caller = { origin: originOf('client/a'), deadlineMs: 9 };
     intended(meta).execute(call, caller, (answer) => answers.push(answer));
     const message = 'node old runs a release that does not know this: upgrade it first';
     expect(answers).toMatchObject([{ result: 'refused', code: Code.INVALID_ARGUMENT, message }]);
@@ -196,7 +200,7 @@ describe('the permissions of another group (R49)', () => {
   it('are waited for by who changes them, and the groups behind are named', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const answers: AdminAnswer[] = [];
-    const caller = { principal: 'admin/a', deadlineMs: 9 };
+    const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const changes = { entriesMax: 7 };
     const call = { kind: 'changeSettings', changes } as const;
     const done = (answer: AdminAnswer): void => void answers.push(answer);
@@ -210,7 +214,7 @@ describe('the permissions of another group (R49)', () => {
     meta.command({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     meta.apply();
     const answers: AdminAnswer[] = [];
-    const caller = { principal: 'admin/a', deadlineMs: 9 };
+    const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const call = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
     intended(meta, 0, [other]).execute(call, caller, (answer) => answers.push(answer));
     expect(answers).toMatchObject([{ message: 'done, but not yet by groups 1' }]);

@@ -11,6 +11,22 @@ export const edgeMutants: readonly Mutant[] = [
     put: 'if (guard.take(socket) !== undefined) return;',
   },
   {
+    name: 'sessions-without-room',
+    breaks: 'an operator may leave sessions so few bytes that no write is taken any more',
+    standsFor: 'I16, R11',
+    test: 'is refused where it would stop writes',
+    find: 'const problem = rangeProblem(name, value, askedMin, askedMax);',
+    put: 'const problem = rangeProblem(name, value, Math.min(min, askedMin), askedMax);',
+  },
+  {
+    name: 'denials-hide-changes',
+    breaks: 'many callers who are denied keep a change of the cluster out of the audit log',
+    standsFor: 'R35, R40',
+    test: 'keeps room for changes of the cluster however many principals are denied',
+    find: 'const totalLines = this.#totalLines.get(kind) ?? 0;',
+    put: 'const totalLines = Math.max(0, ...this.#totalLines.values());',
+  },
+  {
     name: 'revoked-at-grpc',
     breaks: 'the ports of clients and peers take certificates that are revoked',
     standsFor: 'R40',

@@ -18,7 +18,7 @@ export class KeyHashes {
   private readonly hash: Hash64 = new Hash64();
   /** Of the keys that are remembered, as `of` returns them. */
   readonly remembered: Int32Array = new Int32Array(REMEMBERED_MAX);
-  /** Those from `first` on are remembered. Not a copy: V8 has to note each object that is stored. */
+  /** Those from `first` on are remembered. Not a copy: V8 notes each object that is stored. */
   private keys: readonly (KeySpan | undefined)[] = noKeys;
   private first = 0;
   private readonly highs: Int32Array = new Int32Array(REMEMBERED_MAX);

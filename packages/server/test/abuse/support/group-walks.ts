@@ -1,6 +1,7 @@
 /** The bounds of a group's leader: somebody greedy fills them, somebody honest calls (R35). */
+
 import { Code } from '@cashe/codec';
-import { Shares } from '@cashe/host';
+import { type AdminAnswer, type AdminCall, Shares } from '@cashe/host';
 import { expect } from '@jest/globals';
 import {
   BOUND,
@@ -11,6 +12,7 @@ import {
   succeeds,
 } from '../../../../host/test/support/bounded-group.js';
 import { set } from '../../../../host/test/support/host-client.js';
+import { HostCluster } from '../../../../host/test/support/host-cluster.js';
 import { Watcher } from '../../../../host/test/support/watcher.js';
 import { originOf } from '../../support/origins.js';
 
@@ -59,7 +61,40 @@ export async function readBatches(): Promise<void> {
   const { greedy, leader } = here;
   await callsBetween(here, [
     (refused) => greedy.sendRead(leader, ['a'], ({ code }) => refused(code)),
+    asking(here, { kind: 'listMembers' }),
+    asking(here, { kind: 'getSettings' }),
   ]);
+}
+
+/** As another node forwards it: the node that a caller reaches would ask again when refused. */
+function asking({ leader }: Place, call: AdminCall): Send {
+  const origin = originOf('client/greedy');
+  return (refused) => {
+    const asked = { kind: 'admin', call, origin, remainingMs: 5_000 } as const;
+    leader.calls?.forwarded(asked, leader, (answer) => {
+      if (answer.kind === 'admin' && answer.result === 'refused') refused(answer.code);
+    });
+  };
+}
+
+/** One operator asks again and again that a node leaves which the others cannot do without. */
+export async function clusterWaits(): Promise<void> {
+  const sim = await HostCluster.start({ nodes: 3 });
+  const leader = await sim.waitForLeader();
+  const [lost, needed] = sim.nodes.filter((node) => node !== leader);
+  lost?.crash();
+  const remove = (principal: string, nodeId = ''): AdminAnswer[] => {
+    const answers: AdminAnswer[] = [];
+    const call = { kind: 'removeMember', nodeId, replace: true } as const;
+    leader.calls?.admin(call, originOf(principal), 20_000, (answer) => answers.push(answer));
+    return answers;
+  };
+  const greedy = Array.from({ length: BOUND }, () => remove('admin/greedy', needed?.nodeId));
+  await sim.time.until(() => greedy.at(-1)?.length === 1, 5_000, 'the last answer');
+  expect(greedy.at(-1)).toMatchObject([{ code: Code.RESOURCE_EXHAUSTED }]);
+  const honest = remove('admin/honest', lost?.nodeId);
+  await sim.time.until(() => honest.length > 0, 10_000, 'the answer');
+  expect(honest[0]?.result).toBe('removed');
 }
 
 export async function sessionCalls(): Promise<void> {

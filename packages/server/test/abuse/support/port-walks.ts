@@ -168,7 +168,24 @@ export function sessionStreams(): Promise<void> {
   });
 }
 
-export function watchStreams(): Promise<void> {
+/** Every kind of gRPC stream has a guard of the same class; REST counts by itself. */
+export async function watchStreams(): Promise<void> {
+  await grpcWatches();
+  await withRest({ watchesMax: 20 }, async (rest) => {
+    const watch = 'GET /v1/watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n';
+    rest.calls.hold();
+    rest.principal = 'client/greedy';
+    const greedy = await Promise.all(Array.from({ length: 30 }, () => rest.connect()));
+    for (const connection of greedy) connection.send(watch);
+    await until(() => rest.credentials.length === greedy.length);
+    await Promise.race(greedy.map((connection) => connection.answers(1)));
+    rest.principal = 'client/honest';
+    (await rest.connect()).send(watch);
+    await until(() => rest.calls.principals.has('client/honest'));
+  });
+}
+
+function grpcWatches(): Promise<void> {
   return attacked({}, { watchStreamsMax: BOUND }, async (port) => {
     const greedy = port.fixture.health();
     const watches = Array.from({ length: BOUND }, () => greedy.watch({ service: '' }));

@@ -8,6 +8,7 @@ import {
   defaultHttpLimits,
   defaultRestLimits,
   type HttpLimits,
+  type RestLimits,
 } from '../../../../src/surfaces/rest/limits.js';
 import { createRestServer } from '../../../../src/surfaces/rest/rest-server.js';
 import {
@@ -44,7 +45,7 @@ export class RestFixture {
 
   readonly front: Front = this.#newFront();
 
-  async start(limits: Partial<HttpLimits> = {}, compat = false): Promise<void> {
+  async start(limits: Partial<HttpLimits & RestLimits> = {}, compat = false): Promise<void> {
     const log = (message: string): void => {
       this.logged.push(message);
     };
@@ -56,7 +57,7 @@ export class RestFixture {
         addByAddress: () => Promise.resolve(added),
       },
       httpLimits: { ...defaultHttpLimits, ...limits },
-      limits: defaultRestLimits,
+      limits: { ...defaultRestLimits, ...limits },
       tls: undefined,
       compat,
     });
