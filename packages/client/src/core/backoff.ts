@@ -35,6 +35,7 @@ export class ResendPause {
   readonly #backoff: Backoff;
   readonly #onEnd: () => void;
   #timer: TimerHandle | undefined;
+  #reason = '';
 
   constructor(
     ports: PausePorts,
@@ -50,7 +51,13 @@ export class ResendPause {
     return this.#timer !== undefined;
   }
 
-  begin(): void {
+  /** The last refusal, for calls that end without one of their own; empty once it is over. */
+  get reason(): string {
+    return this.#reason;
+  }
+
+  begin(reason: string): void {
+    this.#reason = reason;
     if (this.#timer !== undefined) return;
     this.#timer = this.#scheduler.schedule(this.#backoff.nextMs(), () => {
       this.#timer = undefined;
@@ -60,11 +67,13 @@ export class ResendPause {
 
   /** Something was answered well: the next refusal starts with the shortest pause. */
   succeeded(): void {
+    this.#reason = '';
     this.#backoff.reset();
   }
 
   /** Ends the pause now, without calling onEnd. */
   end(): void {
+    this.#reason = '';
     if (this.#timer !== undefined) this.#scheduler.cancel(this.#timer);
     this.#timer = undefined;
   }

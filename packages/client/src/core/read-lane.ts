@@ -157,7 +157,7 @@ export class ReadLane implements TransmissionOwner {
     if (transmission.id !== batch.transmission) return;
     batch.needsSend = true;
     batch.refusals += 1;
-    if (next !== 'resend' || batch.refusals > immediateResendsMax) this.#pause.begin();
+    if (next !== 'resend' || batch.refusals > immediateResendsMax) this.#pause.begin(batch.refusal);
   }
 
   /** An op answered RETRY or BUSY alone (the answer would be too large) is read again. */
@@ -185,7 +185,7 @@ export class ReadLane implements TransmissionOwner {
       }
     }
     if (again.length === 0) return;
-    if (again.length === batch.calls.length) this.#pause.begin();
+    if (again.length === batch.calls.length) this.#pause.begin('');
     for (const call of again) ledger.unsealed(call);
     this.#queue.unshift(again);
   }
@@ -209,7 +209,9 @@ export class ReadLane implements TransmissionOwner {
     }
   }
 
-  #expire(call: OpCall, reason: string): void {
+  /** A call that was not refused itself has waited behind reads or writes that were. */
+  #expire(call: OpCall, refusal: string): void {
+    const reason = refusal || this.#pause.reason || (this.#writes?.refusal ?? '');
     const message = `no answer before the deadline${reason === '' ? '' : ` (${reason})`}`;
     this.#context.ledger.failed(call, {
       code: 'DEADLINE_EXCEEDED',

@@ -28,7 +28,6 @@ export class WriteLane implements TransmissionOwner {
   /** The latest OpenSession or CloseSession under way. */
   #opening: Transmission | undefined;
   #closing: Transmission | undefined;
-  #openRefusal = '';
   #isClosing = false;
 
   constructor(context: LaneContext, group: number) {
@@ -67,6 +66,11 @@ export class WriteLane implements TransmissionOwner {
   numberedBefore(): number {
     if (this.#carried.length > 0 || this.#session?.isEvicted === true) return 0;
     return this.#queue.peek()?.position ?? Infinity;
+  }
+
+  /** Why the group takes no writes at the moment; empty: nothing is known against it. */
+  get refusal(): string {
+    return this.#pause.reason;
   }
 
   /** The last numbered write: what reads sealed now were called after. */
@@ -230,9 +234,9 @@ export class WriteLane implements TransmissionOwner {
       this.#pause.succeeded();
       if (this.#session === undefined) this.#session = new WriteSession(answer.session);
     } else if (isLatest) {
-      this.#openRefusal = describeAnswer(answer.code, answer.message);
-      if (decision === 'fail') this.#failAll(errorCodeOf(answer.code), this.#openRefusal);
-      else this.#pause.begin();
+      const refusal = describeAnswer(answer.code, answer.message);
+      if (decision === 'fail') this.#failAll(errorCodeOf(answer.code), refusal);
+      else this.#pause.begin(refusal);
     }
   }
 
@@ -283,7 +287,9 @@ export class WriteLane implements TransmissionOwner {
       }
     }
     const isPatient = next === 'resendLater' || next === 'fail';
-    if (isLatest && (isPatient || batch.refusals > immediateResendsMax)) this.#pause.begin();
+    if (isLatest && (isPatient || batch.refusals > immediateResendsMax)) {
+      this.#pause.begin(batch.refusal);
+    }
   }
 
   /** Every caller of the batch that still waits gets the one outcome that is known. */
@@ -327,10 +333,7 @@ export class WriteLane implements TransmissionOwner {
 
   sweep(nowMs: number, hasAborted: boolean): void {
     this.#queue.sweep(nowMs, hasAborted, (call) => {
-      const message = withReason(
-        'the deadline passed before the write was sent',
-        this.#openRefusal,
-      );
+      const message = withReason('the deadline passed before the write was sent', this.refusal);
       this.#context.ledger.failed(call, {
         code: 'DEADLINE_EXCEEDED',
         message,
@@ -359,7 +362,7 @@ export class WriteLane implements TransmissionOwner {
     const isWaitedFor = batch.calls.some(
       ({ isSettled, caller }) => !isSettled && caller.deadlineMs > nowMs,
     );
-    const message = withReason('no answer before the deadline', batch.refusal);
+    const message = withReason('no answer before the deadline', batch.refusal || this.refusal);
     if (!isWaitedFor) {
       this.#giveUp(batch, 'DEADLINE_EXCEEDED', message);
       return;
