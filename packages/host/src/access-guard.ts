@@ -120,13 +120,17 @@ export class AccessGuard {
 
   /** Why the caller may not see the members and the state of the cluster. */
   checkView(origin: Origin, action: string): AccessRefusal | undefined {
-    const { principal } = origin;
-    if (principal !== 'anonymous') return undefined;
-    const rights = this.#rightsOf(principal);
-    if (VIEWING.some((right) => rights.allowsSome(right))) return undefined;
+    if (this.mayView(origin)) return undefined;
     this.#audit.record({ origin, action, target: '', ops: 0, outcome: 'denied' });
     const message = 'anonymous callers may not see this cluster: use a certificate or a token';
     return { code: Code.PERMISSION_DENIED, message };
+  }
+
+  /** As `checkView`, for what nobody asked to see: the audit log hears nothing of it. */
+  mayView({ principal }: Origin): boolean {
+    if (principal !== 'anonymous') return true;
+    const rights = this.#rightsOf(principal);
+    return VIEWING.some((right) => rights.allowsSome(right));
   }
 
   /** Why the caller may not ask for a change of members, leadership, settings or access. */

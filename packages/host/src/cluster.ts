@@ -16,6 +16,7 @@ import { Hellos } from './hellos.js';
 import { Host } from './host.js';
 import { hostsOf } from './hosts.js';
 import { Declined, nextLeaderMove } from './leader-spread.js';
+import { Leaderless } from './leaderless.js';
 import { LeadershipLog } from './leadership-log.js';
 import { LocalReplicas } from './local-replicas.js';
 import { memberViews } from './member-views.js';
@@ -120,7 +121,7 @@ export class Cluster {
 
   /** The transport must be attached. */
   start(): void {
-    const { calls, transport } = this.#ports;
+    const { calls, clock, transport } = this.#ports;
     const groupCount = (): number => this.#groupCount;
     calls.attach({
       nodeId: this.#identity.nodeId,
@@ -132,6 +133,13 @@ export class Cluster {
       admin: this.#admin,
       guard: this.#meta().access,
       transport,
+      leaderless: new Leaderless({
+        nodeId: this.#identity.nodeId,
+        nowMs: () => clock.nowMs(),
+        placesOf: (group) => this.#places().filter((place) => place.group === group),
+        isConnected: (place) => transport.isConnected(place),
+        mayView: (origin) => this.#meta().access.mayView(origin),
+      }),
       hello: () => this.hello(),
       groupsWith: (key) => groupsWith(this.#meta().store.groups(), key),
       topology: () => this.topology(),

@@ -17,11 +17,11 @@ import {
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
-import type { AccessGuard, AccessRefusal } from './access-guard.js';
-import type { Admin } from './admin.js';
+import type { AccessRefusal } from './access-guard.js';
 import { type Changes, changesOf } from './audited-changes.js';
 import { type BackupAnswer, openBackup } from './backup.js';
 import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
+import type { ClusterParts } from './cluster-parts.js';
 import { strangerProblem } from './forwarders.js';
 import { GroupShares } from './group-shares.js';
 import { Listeners } from './listeners.js';
@@ -36,9 +36,7 @@ import type {
   ForwardedCall,
   ForwardingNode,
   LeaveSignal,
-  ReplicaAddress,
   Scheduler,
-  Transport,
 } from './ports.js';
 import { refusedRead } from './reads.js';
 import { askRepeatedly, RETRYABLE } from './repeated-admin.js';
@@ -54,24 +52,6 @@ import {
 import type { CommandResult } from './writes.js';
 import { refusedWrite } from './writes.js';
 
-/** What exists once the node belongs to a cluster. */
-interface ClusterParts {
-  readonly nodeId: string;
-  readonly foundedGroupCount: number;
-  readonly groupCount: number;
-  readonly replicas: ReadonlyMap<number, Replica>;
-  readonly admin: Admin;
-  readonly guard: AccessGuard;
-  readonly transport: Transport;
-  hello(): HelloView;
-  groupsWith(key: string | undefined): readonly number[];
-  topology(): TopologyView;
-  leaders(): readonly GroupLeader[];
-  /** Undefined: no other node is known to lead the group. */
-  leaderOf(group: number): ReplicaAddress | undefined;
-  serving(): boolean;
-}
-
 interface NodeCallsPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -81,7 +61,6 @@ interface NodeCallsPorts {
 }
 
 const NO_CLUSTER = 'this node does not belong to a cluster yet';
-const NO_LEADER = 'no leader is known';
 const NOT_SETTLED = 'the leader has not applied all that was committed before it';
 
 export class NodeCalls implements Calls {
@@ -157,7 +136,7 @@ export class NodeCalls implements Calls {
     hop: number,
     done: (answer: WriteAnswer) => void,
   ): void {
-    const target = this.#route(batch.group, hop);
+    const target = this.#route(batch.group, origin, hop);
     if (target.kind === 'refused') {
       done(refusedWrite({ batch }, target.code, target.message));
     } else if (target.kind === 'local') {
@@ -176,7 +155,8 @@ export class NodeCalls implements Calls {
 
   #read(batch: ReadBatch, origin: Origin, hop: number, done: (answer: ReadAnswer) => void): void {
     const stale = batch.consistency === Consistency.STALE;
-    const target = (stale && this.#here(batch.group, hop)) || this.#route(batch.group, hop);
+    const here = stale ? this.#here(batch.group, origin, hop) : undefined;
+    const target = here ?? this.#route(batch.group, origin, hop);
     if (target.kind === 'refused') {
       done(refusedRead(batch, target.code, target.message));
     } else if (target.kind === 'local') {
@@ -189,11 +169,12 @@ export class NodeCalls implements Calls {
   }
 
   /** For stale reads; not one that has yet to catch up, if another node can answer. */
-  #here(group: number, hop: number): Target | undefined {
+  #here(group: number, origin: Origin, hop: number): Target | undefined {
     const replica = this.#cluster?.replicas.get(group);
     if (replica === undefined) return undefined;
-    const isBlank = replica.ageMs() === undefined && this.#route(group, hop).kind === 'remote';
-    return isBlank ? undefined : { kind: 'local', replica };
+    const isBlank = replica.ageMs() === undefined;
+    if (isBlank && this.#route(group, origin, hop).kind === 'remote') return undefined;
+    return { kind: 'local', replica };
   }
 
   open(open: OpenSession, origin: Origin, done: (answer: SessionAnswer) => void): void {
@@ -243,7 +224,7 @@ export class NodeCalls implements Calls {
     const { transmission } = request;
     const answer = (code: Code, message: string, session: number): void =>
       done({ kind: 'session', transmission, code, message, session });
-    const target = this.#route(request.group, hop);
+    const target = this.#route(request.group, call.origin, hop);
     if (target.kind === 'refused') {
       answer(target.code, target.message, 0);
     } else if (target.kind === 'local') {
@@ -281,7 +262,7 @@ export class NodeCalls implements Calls {
     remainingMs: number,
     done: (answer: BackupAnswer) => void,
   ): () => void {
-    const target = this.#route(group, 0);
+    const target = this.#route(group, origin, 0);
     const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
     const refused = target.kind === 'refused' ? target : denied;
     if (refused !== undefined) done({ ...refused, kind: 'refused' });
@@ -302,7 +283,7 @@ export class NodeCalls implements Calls {
   }
 
   #adminOnce(call: AdminCall, asker: Asker, done: (answer: AdminAnswer) => void): void {
-    const target = this.#route(groupOfCall(call), 0);
+    const target = this.#route(groupOfCall(call), asker.origin, 0);
     const older = olderLeader(call, this.#cluster?.replicas.get(0));
     if (older !== undefined) {
       done(adminRefusal(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
@@ -402,7 +383,7 @@ export class NodeCalls implements Calls {
     };
   }
 
-  #route(group: number, hop: number): Target {
+  #route(group: number, origin: Origin, hop: number): Target {
     const cluster = this.#cluster;
     if (cluster === undefined) return refused(Code.UNAVAILABLE, NO_CLUSTER);
     if (group >= cluster.groupCount) {
@@ -414,11 +395,15 @@ export class NodeCalls implements Calls {
     const replica = cluster.replicas.get(group);
     if (replica?.leads === true) return { kind: 'local', replica };
     const leader = cluster.leaderOf(group);
-    if (leader === undefined) return refused(Code.NOT_LEADER, NO_LEADER);
+    const { leaderless, transport } = cluster;
+    if (leader === undefined) return refused(Code.NOT_LEADER, leaderless.message(group, origin));
     if (hop > 0) return refused(Code.NOT_LEADER, 'this node does not lead the group');
     return {
       kind: 'remote',
-      forward: (call, done) => cluster.transport.forward(leader, call, done),
+      forward: (call, done) =>
+        transport.forward(leader, call, (answer) => {
+          done(answer && leaderless.explained(answer, group, origin));
+        }),
     };
   }
 }

@@ -169,6 +169,8 @@ export interface Transport {
   /** Queues a message for `message.to`. Sent by `flush`, at most one batch per peer. */
   send(group: number, message: PeerMessage): void;
   flush(): void;
+  /** Whether messages to the replica can leave now. */
+  isConnected(replica: ReplicaAddress): boolean;
   /** Streams a snapshot on a channel of its own; `done(false)` when it did not arrive whole. */
   sendSnapshot(
     group: number,

@@ -52,6 +52,13 @@ export class SimTransport implements Transport {
     }
   }
 
+  isConnected(replica: ReplicaAddress): boolean {
+    const peer = this.#peers.get(replica);
+    const target = peer && this.#nodeAt(peer);
+    if (target === undefined || !this.#isAdmittedBy(target, peer)) return false;
+    return !this.#world.network.isCut(this.#node.nodeId, target.nodeId);
+  }
+
   send(group: number, message: PeerMessage): void {
     this.#world.groups.watch(group).canon.sent(this.#node, message);
     this.#queue.push({ group, message });

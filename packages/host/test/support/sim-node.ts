@@ -240,6 +240,7 @@ export class SimNode {
     const queue: { group: number; message: PeerMessage }[] = [];
     return {
       setPeers: () => undefined,
+      isConnected: (replica) => this.sim.connected(this, this.sim.nodeOf(replica)),
       send: (group, message) => void queue.push({ group, message }),
       flush: () => {
         for (const { group, message } of queue.splice(0)) {

@@ -278,7 +278,6 @@ export class PeerTransport implements Transport {
     return { ...this.#drops };
   }
 
-  /** Whether messages to the replica can leave now. */
   isConnected(replica: ReplicaAddress): boolean {
     return this.#registry.node(replica)?.link.isOpen === true;
   }

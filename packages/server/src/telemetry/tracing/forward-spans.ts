@@ -21,6 +21,7 @@ export function tracedTransport(transport: Transport, spans: Spans): Transport {
   const { tracing, replicated, appends } = spans;
   return {
     setPeers: (peers) => transport.setPeers(peers),
+    isConnected: (replica) => transport.isConnected(replica),
     send: (group, message) => {
       appends.answered(group, message);
       transport.send(group, replicated.beside(group, message));
