@@ -19,6 +19,7 @@ export {
   type NodeStatus,
   type ReplicaRole,
   type ReplicaStatus,
+  type SlotRange,
   type StatusEvent,
 } from './core/index.js';
 export type { TlsOptions } from './grpc/tls-source.js';

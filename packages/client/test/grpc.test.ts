@@ -75,6 +75,7 @@ it('a topology is read as the generated code writes it', () => {
     members,
     leaders,
     replicas,
+    slots: [512, 1, 1_024, 300],
   };
   const bytes = WatchTopologyResponse.encode(picture).finish();
   expect(decodeTopology(bytes)).toEqual({
@@ -93,6 +94,7 @@ it('a topology is read as the generated code writes it', () => {
       { group: 300, nodeId: 'n1', role: 'learner', leaving: true, leader: false },
       { group: 1, nodeId: 'n1', role: 'none', leaving: false, leader: true },
     ],
+    slots: [512, 1, 1_024, 300],
   });
 });
 

@@ -191,6 +191,7 @@ const topology = (...members: readonly FakeNode[]) => ({
   })),
   leaders: [],
   replicas: [],
+  slots: [],
 });
 
 describe('the nodes of a cluster', () => {
@@ -316,9 +317,27 @@ describe('status events', () => {
       leaders,
       members,
       replicas,
+      slots: [],
     });
     expect(pictures).toEqual([shown({ ...moved, replicas: [] }), shown(moved)]);
     expect(harness.core.status().topology).toEqual(shown(moved));
+  });
+
+  it('have which group has which slots, and a new picture when only that changes', () => {
+    harness.start([nodes[0].address]);
+    nodes[0].links[0]?.topology({ ...topology(nodes[0]), slots: [1_024, 0] });
+    nodes[0].links[0]?.topology({ ...topology(nodes[0]), slots: [512, 2, 1_024, 1] });
+    harness.time.settle();
+    const told = harness.events.flatMap((event) => {
+      return event.kind === 'topology' ? [event.topology.slots] : [];
+    });
+    expect(told).toEqual([
+      [{ group: 0, first: 0, end: 1_024 }],
+      [
+        { group: 2, first: 0, end: 512 },
+        { group: 1, first: 512, end: 1_024 },
+      ],
+    ]);
   });
 });
 

@@ -93,6 +93,8 @@ export interface TopologyView {
   readonly leaders: readonly GroupLeader[];
   /** By group, then by node. */
   readonly replicas: readonly ReplicaPlace[];
+  /** Packed, also when they are as founded: `groupCount` is not that of the founding. */
+  readonly slots: readonly number[];
 }
 
 export interface Calls {

@@ -2,7 +2,7 @@
  * A node that belongs to a cluster: its replicas, peers and what others may ask of it. Built from
  * stable storage and ports alone, so that the simulator runs exactly this.
  */
-import { type GroupLeader, type Settings, SLOTS_FORMAT } from '@cashe/codec';
+import { type GroupLeader, packSlots, type Settings, SLOTS_FORMAT } from '@cashe/codec';
 import type { ReplicaId, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import { Admin } from './admin.js';
@@ -188,6 +188,7 @@ export class Cluster {
       members: memberViews(meta),
       leaders: this.leaders(),
       replicas: this.#places(),
+      slots: packSlots(meta.store.groups().slots),
     };
   }
 

@@ -106,7 +106,7 @@ export class NodeCalls implements Calls {
     return this.#ports.status();
   }
   topology(): TopologyView {
-    const nobody = { members: [], leaders: [], replicas: [] };
+    const nobody = { members: [], leaders: [], replicas: [], slots: [] };
     const none = { clusterId: '', appliedIndex: 0, groupCount: 0, ...nobody };
     return this.#cluster?.topology() ?? none;
   }

@@ -44,6 +44,22 @@ async function found(sim: HostCluster, keys: readonly string[]): Promise<readonl
 }
 
 describe('a cluster of one group that is split (R41)', () => {
+  it('tells who watches the topology whose the slots are, once the split has ended', async () => {
+    const sim = await HostCluster.start();
+    const leader = await sim.waitForLeader();
+    const calls = sim.nodes.find((node) => node !== leader)!.calls!;
+    const told = new Set<string>();
+    calls.onTopology(() => {
+      const { groupCount, slots } = calls.topology();
+      told.add(`${groupCount} groups: ${slots}`);
+    });
+    expect(calls.topology().slots).toEqual([1_024, 0]);
+    await split(sim, leader, 0, 2);
+    await untilSplit(sim, 3);
+    await sim.time.run(100);
+    expect([...told].slice(-2)).toEqual(['3 groups: 1024,0', '3 groups: 512,1,1024,2']);
+  });
+
   it('has all keys in new groups then, and group 0 has the members alone', async () => {
     const sim = await filled();
     const answer = await split(sim, sim.nodes[1]!, 0, 3);

@@ -24,6 +24,7 @@ import type { CoreOptions } from './options.js';
 import type { LinkFailure, Ports, TimerHandle, Topology } from './ports.js';
 import { RoomWaiters } from './room.js';
 import { LeaderTable } from './routing.js';
+import { slotRanges } from './slot-routes.js';
 import type { ClientStatus, ClusterTopology, StatusEvent } from './status.js';
 import { Sweeper } from './sweeper.js';
 import { Turnstile } from './turnstile.js';
@@ -383,10 +384,10 @@ class ClientCore implements Core {
   }
 
   /** Told by one node after the other: the next may have yet to hear what the last one knew. */
-  #onTopology({ appliedIndex, leaders, members, replicas }: Topology): void {
+  #onTopology({ appliedIndex, leaders, members, replicas, slots }: Topology): void {
     if (appliedIndex < this.#topologyIndex) return;
     this.#topologyIndex = appliedIndex;
-    const topology = { members, leaders, replicas };
+    const topology = { members, leaders, replicas, slots: slotRanges(slots) };
     if (JSON.stringify(topology) === JSON.stringify(this.#topology)) return;
     this.#topology = topology;
     this.#emit({ kind: 'topology', topology });

@@ -32,5 +32,6 @@ export type {
   NodeStatus,
   ReplicaRole,
   ReplicaStatus,
+  SlotRange,
   StatusEvent,
 } from './status.js';

@@ -35,10 +35,12 @@ export interface LinkFailure {
   readonly message: string;
 }
 
-export interface Topology extends ClusterTopology {
+export interface Topology extends Omit<ClusterTopology, 'slots'> {
   readonly clusterId: string;
   /** Of group 0, by the node that tells: the higher, the newer. */
   readonly appliedIndex: number;
+  /** Packed, as in a hello. */
+  readonly slots: readonly number[];
 }
 
 /** One Session stream to one node. */

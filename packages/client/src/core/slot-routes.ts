@@ -8,6 +8,17 @@ import {
   slotOfKey,
   unpackSlots,
 } from '@cashe/codec';
+import type { SlotRange } from './status.js';
+
+/** What is packed as in a hello, for programs to read. */
+export function slotRanges(packed: readonly number[]): SlotRange[] {
+  const ranges: SlotRange[] = [];
+  for (let at = 0; at < packed.length; at += 2) {
+    const [end = 0, group = 0] = packed.slice(at, at + 2);
+    ranges.push({ group, first: ranges.at(-1)?.end ?? 0, end });
+  }
+  return ranges;
+}
 
 /**
  * Which group has a key's slot, as far as this client knows. As the cluster was founded, until a

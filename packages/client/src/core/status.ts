@@ -15,7 +15,7 @@ export type StatusEvent =
       readonly term: number;
       readonly nodeId: string;
     }
-  /** Members, leaders or replicas are others than they were; `topology` is the whole picture. */
+  /** Members, leaders, replicas or slots have changed; `topology` is the whole picture. */
   | { readonly kind: 'topology'; readonly topology: ClusterTopology };
 
 /** What a node or replica is in its group; `none`: it has yet to be taken in. */
@@ -46,12 +46,22 @@ export interface ReplicaStatus {
   readonly leader: boolean;
 }
 
+/** Slots that follow each other and belong to one group. */
+export interface SlotRange {
+  readonly group: number;
+  readonly first: number;
+  /** The slot behind the last one. */
+  readonly end: number;
+}
+
 /** Who belongs to the cluster, and which node has which group, as far as one node knows. */
 export interface ClusterTopology {
   readonly members: readonly MemberStatus[];
   readonly leaders: readonly LeaderStatus[];
   /** By group, then by node. */
   readonly replicas: readonly ReplicaStatus[];
+  /** All 1,024 in order; they change when a split ends. Empty: a node of an older release told. */
+  readonly slots: readonly SlotRange[];
 }
 
 export interface NodeStatus {

@@ -17,15 +17,17 @@ export function decodeTopology(bytes: Uint8Array): Topology {
   const members: MemberStatus[] = [];
   const leaders: LeaderStatus[] = [];
   const replicas: ReplicaStatus[] = [];
+  const slots: number[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) clusterId = reader.string();
     else if (tag === 0x10) appliedIndex = reader.uint();
     else if (tag === 0x22) members.push(readMember(reader));
     else if (tag === 0x2a) leaders.push(readLeader(reader));
     else if (tag === 0x32) replicas.push(readReplica(reader));
+    else if (tag === 0x3a) reader.packed(slots);
     else reader.skip(tag);
   }
-  return { clusterId, appliedIndex, members, leaders, replicas };
+  return { clusterId, appliedIndex, members, leaders, replicas, slots };
 }
 
 /** A cashe.v1.Member. */

@@ -101,6 +101,7 @@ export class SocketServer {
       groupCount: 1,
       leaders: [],
       replicas: [],
+      slots: [],
       members: this.topology.map((node) => memberOf(node)),
     };
   }

@@ -149,7 +149,14 @@ describe('a node whose addresses or release changed', () => {
     ...{ nodeId: 'n0', nodeUid: 'uid', ...before, replicaId: 1 },
     ...{ formatVersionMax: FORMAT_VERSION, leaving: false, cordoned: false, zone: '' },
   };
-  const topology = { clusterId: 'c1', appliedIndex: 1, groupCount: 1, members: [], replicas: [] };
+  const topology = {
+    clusterId: 'c1',
+    appliedIndex: 1,
+    groupCount: 1,
+    members: [],
+    replicas: [],
+    slots: [],
+  };
 
   it('tells its zone once all members know what that is', () => {
     const current = { ...record, ...own, formatVersionMax: FORMAT_VERSION, zone: 'east' };

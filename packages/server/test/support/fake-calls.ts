@@ -117,6 +117,7 @@ export class FakeCalls implements Calls {
     members: [member],
     leaders: [leader],
     replicas: [place],
+    slots: [1_024, 0],
   };
   policy: AccessPolicy = openPolicy;
   readonly stored: Map<string, Stored> = new Map();

@@ -47,6 +47,7 @@ export function topologyResponse(topology: TopologyView): WatchTopologyResponse 
     members: topology.members.map(memberMessage),
     leaders: topology.leaders.map(leaderMessage),
     replicas: topology.replicas.map(placeMessage),
+    slots: [...topology.slots],
   };
 }
 

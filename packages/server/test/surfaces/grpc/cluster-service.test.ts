@@ -244,6 +244,7 @@ describe('WatchTopology', () => {
     expect(first).toMatchObject({ clusterId, appliedIndex: 17, members: [memberMessage] });
     expect(first.leaders).toHaveLength(1);
     expect(first.replicas).toEqual([placeMessage]);
+    expect(first.slots).toEqual([1_024, 0]);
     fixture.calls.setTopology({ ...fixture.calls.topologyView, appliedIndex: 18, leaders: [] });
     expect(await messages.next()).toMatchObject({ appliedIndex: 18, leaders: [] });
   });

@@ -765,6 +765,12 @@ export interface WatchTopologyResponse {
   leaders: GroupLeader[];
   /** All replicas, by group and node id, as far as this node knows. */
   replicas: ReplicaPlace[];
+  /**
+   * Which group has which slot, packed as in a ServerHello, but also where no group was split; only
+   * nodes of older releases leave it empty. Slots count for the group they leave until the whole
+   * split has ended.
+   */
+  slots: number[];
 }
 
 /** AccessGrant is a right on every key that begins with a prefix. */
@@ -4945,7 +4951,7 @@ export const WatchTopologyRequest: MessageFns<WatchTopologyRequest> = {
 };
 
 function createBaseWatchTopologyResponse(): WatchTopologyResponse {
-  return { clusterId: "", appliedIndex: 0, groupCount: 0, members: [], leaders: [], replicas: [] };
+  return { clusterId: "", appliedIndex: 0, groupCount: 0, members: [], leaders: [], replicas: [], slots: [] };
 }
 
 export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
@@ -4967,6 +4973,13 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     }
     for (const v of message.replicas) {
       ReplicaPlace.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.slots.length !== 0) {
+      writer.uint32(58).fork();
+      for (const v of message.slots) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -5032,6 +5045,24 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
             message.replicas.push(ReplicaPlace.decode(reader, reader.uint32()));
             continue;
           }
+          case 7: {
+            if (tag === 56) {
+              message.slots.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 58) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.slots.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5066,6 +5097,7 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
       replicas: globalThis.Array.isArray(object?.replicas)
         ? object.replicas.map((e: any) => ReplicaPlace.fromJSON(e))
         : [],
+      slots: globalThis.Array.isArray(object?.slots) ? object.slots.map((e: any) => globalThis.Number(e)) : [],
     };
   },
 
@@ -5089,6 +5121,9 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     if (message.replicas?.length) {
       obj.replicas = message.replicas.map((e) => ReplicaPlace.toJSON(e));
     }
+    if (message.slots?.length) {
+      obj.slots = message.slots.map((e) => Math.round(e));
+    }
     return obj;
   },
 
@@ -5103,6 +5138,7 @@ export const WatchTopologyResponse: MessageFns<WatchTopologyResponse> = {
     message.members = object.members?.map((e) => Member.fromPartial(e)) || [];
     message.leaders = object.leaders?.map((e) => GroupLeader.fromPartial(e)) || [];
     message.replicas = object.replicas?.map((e) => ReplicaPlace.fromPartial(e)) || [];
+    message.slots = object.slots?.map((e) => e) || [];
     return message;
   },
 };
