@@ -1,4 +1,6 @@
 // The hash, the tag rule and these vectors are public protocol (R24): a change breaks every client.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import {
   groupOfKey,
   groupOfSlot,
@@ -44,36 +46,25 @@ describe('murmur3', () => {
   });
 });
 
-describe('hashTag', () => {
-  it.each([
-    ['foo', 'foo'],
-    ['{user1000}.following', 'user1000'],
-    ['foo{}{bar}', 'foo{}{bar}'],
-    ['foo{{bar}}zap', '{bar'],
-    ['foo{bar}{zap}', 'bar'],
-    ['foo}bar{zap}', 'zap'],
-    ['foo{bar', 'foo{bar'],
-    ['{', '{'],
-    ['}{', '}{'],
-  ])('of %s is %s', (key, tag) => {
-    expect(hashTag(key)).toBe(tag);
+describe('the vectors of docs/semantics.md', () => {
+  const page = readFileSync(join(__dirname, '../../../docs/semantics.md'), 'utf8');
+  const section = page.split(/^#+ /m).find((text) => text.startsWith('The home of a key\n')) ?? '';
+  const rows = section.split('\n').filter((line) => line.startsWith('| `'));
+  const vectors = rows.map((row) => row.replaceAll('`', '').slice(2, -2).split(' | '));
+
+  it('are there', () => {
+    expect(vectors.length).toBeGreaterThanOrEqual(17);
+  });
+
+  it.each(vectors)('hold for %s', (key = '', ...told) => {
+    const tag = hashTag(key);
+    const hash = murmur3(Buffer.from(tag), 0).toString(16).padStart(8, '0');
+    const numbers = [slotOfKey(key), groupOfKey(key, 3), groupOfKey(key, 7)];
+    expect([tag, hash, ...numbers.map(String)]).toEqual(told);
   });
 });
 
 describe('slotOfKey (R24)', () => {
-  it.each([
-    ['a', 434],
-    ['user:1', 63],
-    ['user:session:0000012345', 478],
-    ['{user1000}.following', 915],
-    ['{user1000}.followers', 915],
-    ['ключ', 66],
-    ['键', 178],
-    ['🔑', 773],
-  ])('of %s is %d', (key, slot) => {
-    expect(slotOfKey(key)).toBe(slot);
-  });
-
   it('is the hash of the UTF-8 of the tag, whatever the key', () => {
     const latin1 = fc.array(fc.nat(0xff)).map((codes) => String.fromCharCode(...codes));
     const key = fc.oneof(
