@@ -58,7 +58,8 @@ cluster:
   # join_addr: "127.0.0.1:3001"
   # --groups, CASHE_CLUSTER_GROUPS: groups that a new cluster deals its keys to, each with a
   # leader of its own; more than one pays when one node is too little for all writes or all keys.
-  # Read when the cluster is founded only; every founder states the same.
+  # Read when the cluster is founded only; every founder states the same. A cluster that grows
+  # splits its groups by itself.
   groups: 1
   # --wait-for-join, CASHE_CLUSTER_WAIT_FOR_JOIN: start blank and wait until a member adds this
   # node, instead of founding or joining.
@@ -76,12 +77,13 @@ cluster:
   repair_after_ms: none
 
 cache:
-  # --capacity, CASHE_CACHE_CAPACITY: entries kept at most; 0 or none: no limit but that of bytes;
-  # replicated: stated when the cluster is founded.
+  # --capacity, CASHE_CACHE_CAPACITY: entries that one node keeps at most, so more nodes than
+  # copies hold more; 0 or none: no limit but that of bytes; replicated: stated when the cluster
+  # is founded.
   capacity: none
-  # --max-bytes, CASHE_CACHE_MAX_BYTES: memory that entries may take, such as 268435456 or 256MiB;
-  # replicated: stated when the cluster is founded. Default: what the memory of every founder has
-  # room for.
+  # --max-bytes, CASHE_CACHE_MAX_BYTES: memory that one node gives to entries, such as 268435456
+  # or 256MiB, so more nodes than copies hold more; replicated: stated when the cluster is
+  # founded. Default: what the memory of every founder has room for.
   # max_bytes: 256MiB
   # --eviction, CASHE_CACHE_EVICTION: when full: lru (least recently used keys go) or noeviction
   # (writes are refused); replicated: stated when the cluster is founded.

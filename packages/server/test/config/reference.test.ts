@@ -63,6 +63,13 @@ describe('the example file', () => {
 });
 
 describe('the table', () => {
+  it('tells a newcomer what more nodes bring', () => {
+    for (const key of ['cache.capacity', 'cache.max_bytes'] as const) {
+      expect(optionSpecs[key].help).toMatch(/one node.*more nodes than copies hold more/);
+    }
+    expect(optionSpecs['cluster.groups'].help).toContain('splits its groups by itself');
+  });
+
   it('has a title for every section, and a default in value or words for every option', () => {
     expect(new Set(optionKeys.map(sectionOf))).toEqual(new Set(sectionTitles.keys()));
     for (const key of optionKeys) {

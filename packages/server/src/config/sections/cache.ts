@@ -11,12 +11,16 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.capacity': {
     ...settingOption('entriesMax'),
     flag: { name: '--capacity', argument: 'ENTRIES' },
-    help: 'entries kept at most; 0 or none: no limit but that of bytes',
+    help:
+      'entries that one node keeps at most, so more nodes than copies hold more; ' +
+      '0 or none: no limit but that of bytes',
   },
   'cache.max_bytes': {
     ...maxBytes,
     flag: { name: '--max-bytes', argument: 'BYTES' },
-    help: 'memory that entries may take, such as 268435456 or 256MiB',
+    help:
+      'memory that one node gives to entries, such as 268435456 or 256MiB, ' +
+      'so more nodes than copies hold more',
     defaultText: 'what the memory of every founder has room for',
     example: '256MiB',
   },

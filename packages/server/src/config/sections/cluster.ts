@@ -85,7 +85,8 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
     help:
       'groups that a new cluster deals its keys to, each with a leader of its own; more than one ' +
       'pays when one node is too little for all writes or all keys. Read when the cluster is ' +
-      'founded only; every founder states the same',
+      'founded only; every founder states the same. A cluster that grows splits its groups ' +
+      'by itself',
     fallback: 1,
   },
   'cluster.wait_for_join': {
