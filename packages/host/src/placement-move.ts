@@ -49,7 +49,8 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   );
   const { step } = planPlacement({ ...input, replicas: moved });
   if (step !== undefined && step.kind !== 'share') {
-    const wayOut = `choose one that has fewer groups than ${from}; zones count, too`;
+    const unit = input.slots === undefined ? 'groups' : 'slots';
+    const wayOut = `choose one that has fewer ${unit} than ${from}; zones count, too`;
     return invalid(`the cluster would move replicas again at once, to even things out: ${wayOut}`);
   }
   const { nodeUid } = target;

@@ -5,7 +5,7 @@
  */
 import { isGone, type ReplicaId } from '@cashe/raft';
 import { type Move, NOWHERE, PlacementSketch } from './placement-sketch.js';
-import { type PlacementInput, PlacementView } from './placement-view.js';
+import { evensOut, type PlacementInput, PlacementView } from './placement-view.js';
 
 export type PlacementStep =
   /** Its group will never have this replica again. */
@@ -89,14 +89,14 @@ function planMove(view: PlacementView): Plan {
 }
 
 function holdUp(view: PlacementView, sketch: PlacementSketch, move: Move): Held {
-  const { isChanging, observed, replicas } = view.groups[move.group]!;
+  const { isChanging, load, observed, replicas } = view.groups[move.group]!;
   // Those that leave stay until another has come: so it is when one went on alone (R47).
   const isAbandoned = replicas.every(({ leaving }) => leaving);
   const needNotWait = observed !== undefined && (isAbandoned || view.isLost(move.from));
   if (isChanging && !needNotWait) return { by: whatChanges(view, move.group) };
   if (move.to === NOWHERE) return undefined;
   // Evening out what is to be, it must even out what is, too: so no move is ever taken back.
-  if (move.levels && view.load[move.from]! - view.load[move.to]! < 2) return 'before';
+  if (move.levels && !evensOut(view.load[move.from]! - view.load[move.to]!, load)) return 'before';
   if (view.receiving.has(move.to) && !(move.from === NOWHERE && view.isSmall)) {
     return { by: whatArrives(view, move.to) };
   }

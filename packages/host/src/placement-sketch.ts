@@ -2,13 +2,19 @@
  * Where the replicas will be when all that was decided has come about, and then what would come
  * next: first nodes that leave are drained, then groups that have too few replicas get more, then
  * those that have too many give some up, then replicas of one group leave the zone they share, and
- * then the fullest node gives to the emptiest while they differ by two or more (R46). Each of these
- * lowers what it is there for and raises nothing that came before it: the last lowers the sum of
- * the squares of what nodes hold. So it ends, and with as few moves as can be.
+ * then the fullest node gives to the emptiest while they differ by more than the replica that moves
+ * (R46), in slots where groups were split. Each of these lowers what it is there for and raises
+ * nothing that came before it: the last lowers the sum of the squares of what nodes bear. So it
+ * ends, and among equal groups with as few moves as can be.
  */
-import type { PlacementView } from './placement-view.js';
+import { evensOut, type PlacementView } from './placement-view.js';
 
 export const NOWHERE = -1;
+
+/** How much a move helps is told in so many grades: a slot more or less should decide nothing. */
+const GRADES = 16;
+/** A replica may be so much larger than what its node is to give, and still count as no more. */
+const DUE_MAX = 9 / 8;
 
 /** By place in the view. From nowhere: one more; to nowhere: one less. */
 export interface Move {
@@ -20,9 +26,9 @@ export interface Move {
 }
 
 export class PlacementSketch {
-  /** Replicas per node. */
+  /** What each node bears: replicas, or their slots where groups were split. */
   readonly load: number[];
-  /** What they take of the room that the limits leave. */
+  /** What its replicas take of the room that the limits leave. */
   readonly taken: number[];
   readonly #view: PlacementView;
   /** Per group and node: whether it has a replica there. */
@@ -35,6 +41,9 @@ export class PlacementSketch {
   readonly #inZone: Uint8Array;
   readonly #isIdle: boolean[];
   readonly #byLoad: number[];
+  /** The loads that groups have, each once: after halving there are few. */
+  readonly #sizes: readonly number[];
+  readonly #lightest: number;
   /** Lost ones first: a group may be waiting for what will never answer. */
   readonly #leaving: readonly number[];
   #trimmed: Move[] | undefined;
@@ -51,6 +60,8 @@ export class PlacementSketch {
     this.#staying = groups.map(() => []);
     this.#counts = groups.map(() => 0);
     this.#isIdle = groups.map(({ isChanging }) => !isChanging);
+    this.#sizes = [...new Set(groups.map(({ load }) => load))];
+    this.#lightest = Math.min(...this.#sizes);
     const leaving = [...hosts.keys()].filter((host) => hosts[host]?.leaving);
     const isLost = (host: number): boolean => view.isLost(host);
     this.#leaving = [...leaving.filter(isLost), ...leaving.filter((host) => !isLost(host))];
@@ -95,7 +106,7 @@ export class PlacementSketch {
   /** While nodes are evened out: whether one of these may have its turn yet. */
   mayReach(hosts: readonly number[]): boolean {
     const most = Math.max(...this.load);
-    return hosts.some((host) => most - this.load[host]! >= 2);
+    return hosts.some((host) => evensOut(most - this.load[host]!, this.#lightest));
   }
 
   /** What is not as it should be and cannot be helped now, in words. */
@@ -184,7 +195,7 @@ export class PlacementSketch {
    * done.
    */
   #trims(): Move[] {
-    const { hosts, wanted } = this.#view;
+    const { groups, hosts, wanted } = this.#view;
     const kept = hosts.map(() => 0);
     const moves: Move[] = [];
     if (!this.#staying.some(({ length }) => length > wanted)) return moves;
@@ -196,7 +207,7 @@ export class PlacementSketch {
           moves.push({ group, from, to: NOWHERE });
           surplus -= 1;
         } else {
-          kept[from]! += 1;
+          kept[from]! += groups[group]!.load;
         }
       }
     }
@@ -246,7 +257,7 @@ export class PlacementSketch {
       if (!this.#view.receivers.has(to)) continue;
       for (let at = this.#byLoad.length - 1; at >= 0; at--) {
         const from = this.#byLoad[at]!;
-        if (this.load[from]! - this.load[to]! < 2) break;
+        if (!evensOut(this.load[from]! - this.load[to]!, this.#lightest)) break;
         const group = this.#best(from, to);
         if (group !== undefined) return { group, from, to, levels: true };
       }
@@ -254,17 +265,30 @@ export class PlacementSketch {
     return undefined;
   }
 
-  /** The group to move: rather one that need not be waited for, then one that is led elsewhere. */
+  /**
+   * The group to move: rather one that need not be waited for, then one that helps most, then one
+   * that is led elsewhere.
+   */
   #best(from: number, to: number): number | undefined {
     const { groups, hosts } = this.#view;
     const { nodeUid } = hosts[from]!;
+    const difference = this.load[from]! - this.load[to]!;
+    const total = this.load.reduce((sum, load) => sum + load);
+    const fair = total / (hosts.length - this.#leaving.length);
+    const due = Math.max(1, Math.min(difference / 2, this.load[from]! - fair));
+    const helpMax = Math.max(...this.#sizes.map((load) => helpOf(load, due)));
+    const rankOf = (isIdle: boolean, grade: number, isLedElsewhere: boolean): number => {
+      return 2 * ((isIdle ? GRADES + 1 : 0) + grade) + (isLedElsewhere ? 1 : 0);
+    };
+    const rankMax = rankOf(true, GRADES, true);
     let best: number | undefined;
-    let bestRank = 0;
-    for (let group = 0; group < groups.length && bestRank < 4; group++) {
+    let bestRank = -1;
+    for (let group = 0; group < groups.length && bestRank < rankMax; group++) {
       if (!this.has(group, from) || !this.#isFree(group, to)) continue;
-      if (!this.#mayCross(group, from, to)) continue;
-      const isLedElsewhere = groups[group]!.observed?.leaderUid !== nodeUid;
-      const rank = 1 + (this.#isIdle[group] ? 2 : 0) + (isLedElsewhere ? 1 : 0);
+      const { load, observed } = groups[group]!;
+      if (!evensOut(difference, load) || !this.#mayCross(group, from, to)) continue;
+      const grade = Math.round((GRADES * helpOf(load, due)) / helpMax);
+      const rank = rankOf(this.#isIdle[group]!, grade, observed?.leaderUid !== nodeUid);
       if (rank <= bestRank) continue;
       best = group;
       bestRank = rank;
@@ -291,7 +315,7 @@ export class PlacementSketch {
   #set(group: number, host: number, has: boolean): void {
     this.#holds[group * this.#view.hosts.length + host] = has ? 1 : 0;
     const change = has ? 1 : -1;
-    this.load[host]! += change;
+    this.load[host]! += change * this.#view.groups[group]!.load;
     this.taken[host]! += change * this.#view.groups[group]!.weight;
     this.#counts[group]! += change;
     if (this.#view.hosts[host]?.leaving) return;
@@ -307,4 +331,12 @@ export class PlacementSketch {
     const rank = (place: number): number => 2 * load[place]! + (hosts[place]!.cordoned ? 1 : 0);
     places.sort((a, b) => rank(a) - rank(b) || a - b);
   }
+}
+
+/**
+ * The nearer a replica comes to what its node is to give, the more it helps. One that is larger
+ * helps less than any that is not: its node would fall below its share, and others would refill it.
+ */
+function helpOf(load: number, due: number): number {
+  return load <= due * DUE_MAX ? 1 + Math.min(1, load / due) : due / load;
 }

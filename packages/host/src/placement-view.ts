@@ -63,8 +63,21 @@ interface GroupView {
   readonly observed: ObservedGroup | undefined;
   /** What it takes of `groupsPerNode`. */
   readonly weight: number;
+  /** What a node bears with it: its weight, but something even while its slots have yet to come. */
+  readonly load: number;
   /** It is not yet what was decided last, or nobody says what it is. */
   isChanging: boolean;
+}
+
+/**
+ * The fuller of two nodes must bear less after a move by this part of what is copied. Groups that
+ * are meant to be equal differ by a slot, and that is no reason to move one.
+ */
+const WORTH_MOVING = 1 / 8;
+
+/** Whether a replica of this load is to go to a node that bears so much less than its own. */
+export function evensOut(difference: number, load: number): boolean {
+  return difference - load > load * WORTH_MOVING;
 }
 
 export class PlacementView {
@@ -79,7 +92,7 @@ export class PlacementView {
   readonly splitting: number | undefined;
   /** What the replicas on each node take of `groupsPerNode`, those that leave included. */
   readonly hosted: number[];
-  /** Replicas per node, without those that leave. */
+  /** What each node bears, without the replicas that leave. */
   readonly load: number[];
   /** Nodes that may be given replicas. */
   readonly receivers: ReadonlySet<number>;
@@ -103,7 +116,8 @@ export class PlacementView {
     this.groups = Array.from({ length: input.groupCount - 1 }, (_, at) => {
       const observed = input.groups.get(at + 1);
       const weight = input.slots === undefined ? 1 : (input.slots.get(at + 1) ?? 0);
-      return { number: at + 1, replicas: [], observed, weight, isChanging: true };
+      const load = Math.max(1, weight);
+      return { number: at + 1, replicas: [], observed, weight, load, isChanging: true };
     });
     this.receivers = new Set(
       [...this.hosts.entries()].flatMap(([at, { isAble, cordoned, leaving }]) => {
@@ -116,7 +130,7 @@ export class PlacementView {
       if (host === undefined) continue;
       this.groups[group - 1]?.replicas.push({ host, replicaId, leaving });
       this.hosted[host]! += this.groups[group - 1]?.weight ?? 0;
-      if (!leaving) this.load[host]! += 1;
+      if (!leaving) this.load[host]! += this.groups[group - 1]?.load ?? 1;
     }
     const receiving = new Set<number>();
     for (const group of this.groups) group.isChanging = isChanging(group, receiving);

@@ -7,7 +7,7 @@ import { groupToSplit } from '../src/splits.js';
 import { leaderOf, replicaOf } from './support/groups.js';
 import { HostClient, set } from './support/host-client.js';
 import { HostCluster } from './support/host-cluster.js';
-import { listed, untilSpread } from './support/moves.js';
+import { groupsAt, listed, untilSpread } from './support/moves.js';
 import { checkSlots, groupsOf, split, untilSplit } from './support/splits.js';
 import { Watcher } from './support/watcher.js';
 
@@ -129,6 +129,25 @@ describe('a cluster with more nodes than copies (R46)', () => {
     const store = sim.nodes[0]!.replica.store;
     expect(store.settings().slotsPerNode).toBeGreaterThan(600);
     expect(store.settings().slotsPerNode).toBeLessThan(620);
+  });
+
+  it('has a third of the slots on every node after it grew to six nodes and to nine', async () => {
+    const sim = await filled({ joiners: 6, settings: { replicationFactor: 3 } });
+    for (const size of [6, 9]) {
+      for (const node of sim.nodes.slice(size - 3, size)) await sim.join(node);
+      await untilSplit(sim, size + 1);
+      await sim.time.run(15_000);
+      expect((await listed(sim, sim.nodes[0]!)).waitsFor).toEqual([]);
+      const { slots } = groupsOf(sim);
+      const borne = sim.nodes.slice(0, size).map((node) => {
+        const groups = groupsAt(node);
+        return slots.filter((group) => groups.includes(group)).length;
+      });
+      const fair = (3 * slots.length) / size;
+      expect(borne.filter((count) => Math.abs(count - fair) > 3)).toEqual([]);
+      expect(sim.nodes[0]!.replica.store.settings().slotsPerNode).toBe(Math.max(...borne));
+    }
+    expect(await found(sim, KEYS)).toEqual(KEYS.map((key) => `of ${key}`));
   });
 });
 

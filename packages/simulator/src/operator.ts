@@ -201,14 +201,28 @@ function cordonedProblem(
   return undefined;
 }
 
-/** Every node that gets any has its share of the replicas of groups of keys (R46). */
+/**
+ * Every node that gets any has its share (R46): none has a replica that another could take which
+ * bears less by more than that replica and an eighth of it. Slots count once a group was split.
+ */
 function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
-  const placed = replica?.store.placement() ?? [];
+  if (replica === undefined) return true;
+  const placed = replica.store.placement();
+  const { later, slots } = replica.store.groups();
+  const weigh = (group: number): number => {
+    return later.length === 0 ? 1 : Math.max(1, slots.filter((one) => one === group).length);
+  };
   const takers = records.filter(({ cordoned }) => !cordoned);
-  const counts = takers.map(({ nodeUid }) => {
-    return placed.filter((one) => one.nodeUid === nodeUid).length;
+  const borne = takers.map(({ nodeUid }) => {
+    const groups = placed.filter((one) => one.nodeUid === nodeUid).map(({ group }) => group);
+    const weights = new Map(groups.map((group) => [group, weigh(group)]));
+    return { weights, load: [...weights.values()].reduce((sum, weight) => sum + weight, 0) };
   });
-  return counts.length < 2 || Math.max(...counts) - Math.min(...counts) <= 1;
+  return borne.every((from) => {
+    return [...from.weights].every(([group, weight]) => {
+      return borne.every((to) => to.weights.has(group) || from.load - to.load <= (weight * 9) / 8);
+    });
+  });
 }
 
 /** Its directory is retired and nobody counts on it. */

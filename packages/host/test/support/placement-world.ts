@@ -35,6 +35,8 @@ interface Report {
 interface WorldOptions {
   readonly nodes: number;
   readonly keyGroups: number;
+  /** Of the groups, in turn, as after splits; unless stated, groups are counted. */
+  readonly slots?: readonly number[];
   readonly factor?: number;
   /** Of the founders, in turn; none unless stated. */
   readonly zones?: readonly string[];
@@ -51,6 +53,7 @@ export class PlacementWorld {
   factor: number;
   limits: Limits;
   readonly #reports: Map<number, Report> = new Map();
+  readonly #slots: Map<number, number> | undefined;
   readonly #pace: number;
   #random: number;
   #nodes = 0;
@@ -64,9 +67,12 @@ export class PlacementWorld {
     this.factor = factor;
     this.#pace = pace;
     this.#random = seed * 2 + 1;
-    this.limits = { groupsPerNode: keyGroups, version: 0 };
+    const { slots } = options;
+    const numbers = Array.from({ length: keyGroups }, (_, at) => at + 1);
+    this.#slots = slots && new Map(numbers.map((one, at) => [one, slots[at % slots.length]!]));
+    this.limits = { groupsPerNode: this.#weigh(numbers.map((group) => ({ group }))), version: 0 };
     for (let node = 0; node < nodes; node++) this.join(zones[node % zones.length]);
-    for (let number = 1; number <= keyGroups; number++) {
+    for (const number of numbers) {
       const voters = this.hosts.map(({ nodeUid }) => this.#addReplica(number, nodeUid));
       this.groups.set(number, {
         configuration: configurationOf(voters, [], this.#replicaId),
@@ -105,7 +111,31 @@ export class PlacementWorld {
       groupCount: this.groups.size + 1,
       replicationFactor: factor,
       groupsPerNode: limits.groupsPerNode,
+      slots: this.#slots,
     };
+  }
+
+  weightOf(group: number): number {
+    return this.#slots?.get(group) ?? 1;
+  }
+
+  #weigh(replicas: readonly Pick<Replica, 'group'>[]): number {
+    return replicas.reduce((total, { group }) => total + this.weightOf(group), 0);
+  }
+
+  /** Half of its slots go to a new group on the same nodes, at once; only in a settled world. */
+  halve(group: number): void {
+    const number = this.groups.size + 1;
+    const slots = this.weightOf(group);
+    this.#slots?.set(group, Math.ceil(slots / 2)).set(number, Math.floor(slots / 2));
+    const own = this.replicas.filter((replica) => replica.group === group);
+    const voters = own.map(({ nodeUid }) => this.#addReplica(number, nodeUid));
+    this.groups.set(number, {
+      configuration: configurationOf(voters, [], this.#replicaId),
+      leader: voters[0],
+      caughtUp: new Set(voters),
+      limits: this.limits,
+    });
   }
 
   /** From now on every group holds all it may, and evicts nothing. */
@@ -117,11 +147,11 @@ export class PlacementWorld {
     return this.#filledFor === 0 || groupsPerNode <= this.#filledFor;
   }
 
-  /** Wanted replicas of each node that stays. */
+  /** Wanted replicas of each node that stays, or their slots. */
   loads(): number[] {
     const staying = this.hosts.filter(({ leaving }) => !leaving);
     return staying.map(({ nodeUid }) => {
-      return this.replicas.filter((one) => one.nodeUid === nodeUid && !one.leaving).length;
+      return this.#weigh(this.replicas.filter((one) => one.nodeUid === nodeUid && !one.leaving));
     });
   }
 
@@ -236,7 +266,9 @@ export class PlacementWorld {
     if (there.some((replica) => replica.group === group)) {
       throw new Error(`group ${group} is on ${nodeUid} twice`);
     }
-    if (there.length >= this.limits.groupsPerNode) throw new Error(`${nodeUid} has no room`);
+    if (this.#weigh([...there, { group }]) > this.limits.groupsPerNode) {
+      throw new Error(`${nodeUid} has no room`);
+    }
     this.#addReplica(group, nodeUid);
   }
 
@@ -251,7 +283,7 @@ export class PlacementWorld {
     for (const { nodeUid } of this.hosts) {
       const there = this.replicas.filter((replica) => replica.nodeUid === nodeUid);
       const parts = there.map(({ group }) => {
-        return 1 / (this.groups.get(group)?.limits.groupsPerNode ?? 0);
+        return this.weightOf(group) / (this.groups.get(group)?.limits.groupsPerNode ?? 0);
       });
       const sum = parts.reduce((total, part) => total + part, 0);
       if (sum > 1.000_001) throw new Error(`${nodeUid} holds ${sum} times what it offers`);
