@@ -382,11 +382,16 @@ export class Cluster {
     };
     // Beside others group 0 has no keys, and hardly anything to do.
     const isCordoned = nodeAt(0, this.#identity.replicaId)?.cordoned === true;
-    const { count, split } = this.#meta().store.groups();
+    const { count, later, slots, split } = this.#meta().store.groups();
     const gathered = split === undefined ? [] : [split, ...split.parts].map(({ group }) => group);
     const groups = Array.from({ length: count }, (_, group) => group).filter((group) => {
       return (group > 0 || count === 1 || isCordoned) && !gathered.includes(group);
     });
+    const slotsOf = (group: number): number | undefined => {
+      // A cordoned node hands over group 0 as well, which has no slots.
+      if (later.length === 0 || isCordoned) return undefined;
+      return slots.filter((one) => one === group).length;
+    };
     this.#declined.look((group) => this.host.replicas.get(group)?.leads === true);
     const isWilling = ({ cordoned, leaving, nodeUid }: NodeRecord): boolean => {
       return !cordoned && !leaving && !this.#declined.has(nodeUid, isCordoned);
@@ -399,7 +404,8 @@ export class Cluster {
         const nodes = peers.flatMap((peer) => nodeAt(group, peer.replicaId) ?? []);
         const willing = nodes.filter(isWilling).map(({ nodeUid }) => nodeUid);
         const { leaderId } = this.#leadership(group);
-        return { group, nodeUid: nodeAt(group, leaderId)?.nodeUid, able: willing };
+        const nodeUid = nodeAt(group, leaderId)?.nodeUid;
+        return { group, slots: slotsOf(group), nodeUid, able: willing };
       }),
       isCordoned,
     );

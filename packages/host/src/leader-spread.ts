@@ -1,10 +1,15 @@
 /**
- * Leaders are spread over the nodes that vote (R46): whoever leads most groups, and at least two
- * more than another voter, hands one over. Each step lowers the sum of the squares, so this ends. A
- * cluster of one group never moves its leader, unless its node is cordoned.
+ * Leaders are spread over the nodes that vote (R46): whoever leads most hands a group over to a
+ * voter that leads less by more than that group, in slots where groups were split. Each step lowers
+ * the sum of the squares, so this ends. A cluster of one group never moves its leader, unless its
+ * node is cordoned.
  */
+import { evensOut } from './placement-view.js';
+
 interface LedGroup {
   readonly group: number;
+  /** undefined: all groups count the same. */
+  readonly slots?: number | undefined;
   /** Where its leader is; undefined: none is known. */
   readonly nodeUid: string | undefined;
   /** Nodes that could take over now; none unless this node leads. */
@@ -62,15 +67,21 @@ export function nextLeaderMove(
   isCordoned: boolean = false,
 ): LeaderMove | undefined {
   if (!isCordoned && groups.some(({ nodeUid }) => nodeUid === undefined)) return undefined;
-  const led = (node: string | undefined): number => {
-    return groups.filter(({ nodeUid }) => nodeUid === node).length;
+  const own = (node: string | undefined): readonly LedGroup[] => {
+    return groups.filter(({ nodeUid }) => nodeUid === node);
   };
-  const most = isCordoned ? Infinity : Math.max(...groups.map(({ nodeUid }) => led(nodeUid)));
+  const led = (node: string | undefined): number => {
+    return own(node).reduce((sum, { slots = 1 }) => sum + slots, 0);
+  };
+  const most = Math.max(...groups.map(({ nodeUid }) => led(nodeUid)));
+  // Who leads most slots may have them in one group, and must not keep the others waiting then.
+  const mostGroups = Math.max(...groups.map(({ nodeUid }) => own(nodeUid).length));
   let best: LeaderMove | undefined;
-  for (const { group, nodeUid, able } of groups) {
-    if (!isCordoned && led(nodeUid) < most) continue;
+  for (const { group, nodeUid, able, slots = 1 } of groups) {
+    const here = led(nodeUid);
+    if (!isCordoned && here < most && own(nodeUid).length < mostGroups) continue;
     for (const to of able) {
-      const isUneven = most - led(to) >= 2;
+      const isUneven = isCordoned || evensOut(here - led(to), slots);
       if (isUneven && (best === undefined || led(to) < led(best.to))) best = { group, to };
     }
   }

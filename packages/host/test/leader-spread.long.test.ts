@@ -45,6 +45,43 @@ describe('spreading leaders', () => {
     );
   });
 
+  it('ends with unequal groups too, where who leads most has nothing to hand over', () => {
+    const group = fc.record({ at: fc.nat(6), slots: fc.constantFrom(42, 43, 85, 86, 170, 171) });
+    const groups = fc.array(group, { minLength: 1, maxLength: 24 });
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 7 }), groups, (count, dealt) => {
+        const nodes = Array.from({ length: count }, (_, at) => `n${at}`);
+        const leaders = dealt.map(({ at }) => `n${at % count}`);
+        const own = (node: string) => {
+          return dealt.filter((_, at) => leaders[at] === node).map(({ slots }) => slots);
+        };
+        const led = (node: string) => own(node).reduce((sum, slots) => sum + slots, 0);
+        const squares = () => nodes.reduce((sum, node) => sum + led(node) ** 2, 0);
+        for (;;) {
+          const next = nodes.map((node) => {
+            const seen = view(node, leaders, nodes);
+            return nextLeaderMove(seen.map((one, at) => ({ ...one, slots: dealt[at]!.slots })));
+          });
+          const move = next.find((one) => one !== undefined);
+          if (move === undefined) break;
+          const before = squares();
+          leaders[move.group] = move.to;
+          expect(squares()).toBeLessThan(before);
+        }
+        const ranked = nodes.toSorted((a, b) => led(b) - led(a));
+        const lightest = Math.min(...own(ranked[0]!));
+        expect(led(ranked[0]!) - led(ranked.at(-1)!)).toBeLessThanOrEqual((lightest * 9) / 8);
+      }),
+    );
+  });
+
+  it('goes on beside a node that leads most slots in a single group', () => {
+    const slots = [171, 85, 85];
+    const groups = view('b', ['a', 'b', 'b'], ['a', 'b', 'c']);
+    const weighed = groups.map((one, at) => ({ ...one, slots: slots[at] }));
+    expect(nextLeaderMove(weighed)).toEqual({ group: 1, to: 'c' });
+  });
+
   it('waits while a group has no leader, and leaves a single group alone', () => {
     const groups = view('a', ['a', 'a', 'a'], ['a', 'b']);
     expect(nextLeaderMove(groups)).toEqual({ group: 0, to: 'b' });

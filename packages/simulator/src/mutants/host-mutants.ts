@@ -142,8 +142,8 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'a cordoned node goes on leading though others could',
     standsFor: 'R46',
     test: 'hands over, and is not led back to while another could lead',
-    find: 'const most = isCordoned ? Infinity : Math.max(',
-    put: 'const most = Math.max(',
+    find: 'const isUneven = isCordoned || evensOut(',
+    put: 'const isUneven = evensOut(',
   },
   {
     name: 'own-answer-lost',
