@@ -77,6 +77,7 @@ export class Cluster {
         clusterId: identity.clusterId,
         genesisRecord: identity.genesisRecord,
         membershipMs: ports.config.membershipMs,
+        splitAfterMs: ports.config.splitAfterMs,
         tickMs: ports.config.tickMs,
         tlsOn: ports.access.tlsOn,
         settingsProblem: ports.settingsProblem,

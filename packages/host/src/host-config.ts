@@ -47,6 +47,11 @@ export interface HostConfig extends CoreConfig {
   readonly followerLogBytesMax: number;
   /** Members are looked at, and moved on, this often (R26). */
   readonly membershipMs: number;
+  /**
+   * Nodes are the same ones for so long before a group is split for them: several that join one
+   * after the other are one reason (R41). Infinity: only operators split groups.
+   */
+  readonly splitAfterMs: number;
 }
 
 const MIB = 1024 * 1024;
@@ -99,6 +104,7 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     snapshotPinMs: 60_000,
     followerLogBytesMax: 2048 * MIB,
     membershipMs: 100,
+    splitAfterMs: 10_000,
     ...overrides,
   };
 }

@@ -18,6 +18,7 @@ interface SplitParts {
   readonly log: Logger;
   /** Clients of clusters that an older release founded may not follow slots. */
   readonly growsByItself: boolean;
+  readonly splitAfterMs: number;
   readonly heard: (group: number) => HeardGroup | undefined;
 }
 
@@ -27,11 +28,8 @@ interface Progress {
   readonly isOver: boolean;
 }
 
-/**
- * Nodes are the same ones for so long before a group is split for them: several that join one after
- * the other are one reason.
- */
-const SETTLED_MS = 10_000;
+/** For the record of a split that nobody has asked for. */
+const RECORD_MS = 10_000;
 
 export class Splits {
   readonly #parts: SplitParts;
@@ -76,7 +74,7 @@ export class Splits {
 
   /** A cluster of more nodes than copies has as many groups as nodes, or more (R46). */
   #grow(isBusy: boolean): void {
-    const { clock, log } = this.#parts;
+    const { clock, log, splitAfterMs } = this.#parts;
     const known = this.#bearers()
       .map(({ nodeUid }) => nodeUid)
       .join();
@@ -85,23 +83,24 @@ export class Splits {
       this.#hosts = known;
       this.#sinceMs = nowMs;
     }
-    if (isBusy || nowMs - this.#sinceMs < SETTLED_MS) return;
+    if (isBusy || nowMs - this.#sinceMs < splitAfterMs) return;
     const group = this.#nextGroup();
     if (group === undefined) return;
     this.#sinceMs = nowMs;
-    this.start({ kind: 'splitGroup', group, into: 0 }, nowMs + SETTLED_MS, (answer) => {
+    this.start({ kind: 'splitGroup', group, into: 0 }, nowMs + RECORD_MS, (answer) => {
       if (answer.result === 'refused') {
         log.info('a group is not split for more nodes', { group, reason: answer.message });
       } else if (known === this.#hosts) {
         // The next split for the same nodes need not wait for them again.
-        this.#sinceMs = nowMs - SETTLED_MS;
+        this.#sinceMs = nowMs - splitAfterMs;
       }
     });
   }
 
   #nextGroup(): number | undefined {
     const { isSettled, store } = this.#meta;
-    if (!isSettled || !this.#parts.growsByItself) return undefined;
+    const { growsByItself, splitAfterMs } = this.#parts;
+    if (!isSettled || !growsByItself || splitAfterMs === Infinity) return undefined;
     const { replicationFactor } = store.settings();
     const nodes = this.#bearers().length;
     if (nodes <= replicationFactor) return undefined;

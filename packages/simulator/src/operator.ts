@@ -61,8 +61,20 @@ export class Operator {
     if (groups.count > 1 && !isTooFull && !isEven(leader, records)) {
       return 'replicas are not spread evenly';
     }
+    if (this.#isSplitDue(leader, records)) return 'there are fewer groups than nodes';
     const astray = nodes.find((node) => isAstray(node, records));
     return astray && `${astray.nodeId} is neither a member nor gone`;
+  }
+
+  /** The cluster has yet to split by itself (R41): what is checked later needs groups that stay. */
+  #isSplitDue({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
+    if (replica === undefined || this.#world.swarm.hostConfig.splitAfterMs === Infinity) {
+      return false;
+    }
+    const { store } = replica;
+    const bearers = records.filter(({ cordoned, leaving }) => !cordoned && !leaving).length;
+    const groups = new Set(store.groups().slots).size;
+    return bearers > Math.max(groups, store.settings().replicationFactor);
   }
 
   #unfinishedIn(
@@ -106,6 +118,9 @@ export class Operator {
     const isLate = this.#world.time.nowMs - this.#beganMs > HELP_AFTER_MS;
     if (isLate && records.some(({ leaving }) => leaving)) {
       this.#uncordon(leader, records);
+      this.#letEvict(leader);
+    } else if (isLate && this.#isSplitDue(leader, records)) {
+      // No group is split while replicas wait to move.
       this.#letEvict(leader);
     }
     for (const node of nodes) {

@@ -143,10 +143,7 @@ export class Simulation implements World {
     const leaderMs = LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : FOUNDERS_ASK_MS);
     await this.until(() => this.#hasLeaders(), leaderMs, 'a leader');
     await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'the answers to all calls');
-    const inOrder = (): boolean => operator.unfinished() === undefined;
-    await this.#whileCloser(inOrder, MEMBERS_WITHIN_MS, () => {
-      return `members in order: ${operator.unfinished()}`;
-    });
+    await this.#untilInOrder(operator);
     const haveEnded = (): boolean => !this.#handovers.isUnderWay();
     await this.until(haveEnded, HAND_OVERS_WITHIN_MS, 'the end of all transfers');
     const haveWritten = (): boolean => {
@@ -160,6 +157,20 @@ export class Simulation implements World {
     clients.stopWatching();
     await this.verify(clients.records);
     return { stats: this.stats(), digest: this.#digest() };
+  }
+
+  /**
+   * A cluster that splits by itself does so one group after the other, and moves replicas between:
+   * each split has the whole time. They end, since it makes no more groups than it has nodes (R41).
+   */
+  async #untilInOrder(operator: Operator): Promise<void> {
+    const inOrder = (): boolean => operator.unfinished() === undefined;
+    const what = (): string => `members in order: ${operator.unfinished()}`;
+    while (!inOrder()) {
+      const { count } = this.groups;
+      const hasSplit = (): boolean => count <= this.nodes.length && this.groups.count > count;
+      await this.#whileCloser(() => inOrder() || hasSplit(), MEMBERS_WITHIN_MS, what);
+    }
   }
 
   /**

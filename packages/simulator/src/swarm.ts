@@ -68,7 +68,7 @@ export interface Swarm extends WorkloadSwarm, PacedSwarm {
   /** Mean time between two changes of the settings, and of the access policy; 0: none. */
   readonly settingsGapMs: number;
   readonly accessGapMs: number;
-  /** Between two splits of groups; 0: none. */
+  /** Between two splits that operators ask for; 0: none, and the cluster makes none by itself. */
   readonly splitGapMs: number;
   readonly hostConfig: HostConfig;
   readonly segmentBytes: number;
@@ -130,9 +130,17 @@ export function swarmOf(random: SeededRandom): Swarm {
     ...{ ...hosted, ...timed, keyGroups, ...cordons, watcherCount, ranges, splitGapMs },
     transactorCount: random.pick([0, 1, 2]),
   };
+  return withSplits(random, all);
+}
+
+/** A cluster splits by itself in the runs in which operators split it, and in no others (R41). */
+function withSplits(random: SeededRandom, swarm: Swarm): Swarm {
+  const drawnMs = random.pick(SPLITS_AFTER_MS);
+  const hasSplits = swarm.splitGapMs > 0;
+  const splitAfterMs = hasSplits ? drawnMs : Infinity;
   // These name groups by themselves, or hold what they are told against the log of one.
-  const none = { rogueCount: 0, ranges: false };
-  return splitGapMs > 0 ? { ...all, ...none } : all;
+  const none = hasSplits ? { rogueCount: 0, ranges: false } : {};
+  return { ...swarm, ...none, hostConfig: { ...swarm.hostConfig, splitAfterMs } };
 }
 
 /** In half of the runs that change their members some are cordoned, too: every fourth fault. */
@@ -149,6 +157,9 @@ function cordonsOf(
 const KEY_GROUPS: readonly number[] = [1, 1, 1, 1, 1, 2, 3, 4];
 
 const SPLIT_GAPS_MS: readonly number[] = [0, 0, 0, 500, 2_000];
+
+/** With the time of the product most splits begin when the faults are over. */
+const SPLITS_AFTER_MS: readonly number[] = [1_000, hostConfig().splitAfterMs];
 
 /** One clock may be as much too quick as another is too slow. */
 const LEASE_DRIFT_MAX = 1.1;

@@ -31,6 +31,19 @@ function largestEntryBytes({ valueBytes }: Swarm): number {
   );
 }
 
+describe('a simulated cluster', () => {
+  it('splits by itself in the runs whose clients can follow, and in no others (R41)', () => {
+    const times = new Set<number>();
+    for (let seed = 0; seed < 100; seed += 1) {
+      const { hostConfig, ranges, rogueCount, splitGapMs } = swarmOf(new SeededRandom(seed));
+      times.add(hostConfig.splitAfterMs);
+      expect(hostConfig.splitAfterMs < Infinity).toBe(splitGapMs > 0);
+      if (splitGapMs > 0) expect([ranges, rogueCount]).toEqual([false, 0]);
+    }
+    expect(times).toEqual(new Set([1_000, 10_000, Infinity]));
+  });
+});
+
 describe('the log of a simulated node', () => {
   const drawn = Array.from({ length: 100 }, (_, seed) => swarmOf(new SeededRandom(seed)));
   const swarms = [...drawn, ...drawn.slice(0, 1).map(steadyLoad)];
