@@ -13,7 +13,8 @@ import { ByHand } from './support/by-hand.js';
 import type { ServerProcess } from './support/server-process.js';
 
 const withinMs = 100_000;
-const GROUPS = [1, 2, 3];
+/** As many as nodes: a cluster with fewer would split them by itself, sooner or later (R41). */
+const GROUPS = [1, 2, 3, 4, 5];
 const ids: readonly string[] = ['n0', 'n1', 'n2', 'n3', 'n4'];
 const founders = ids.slice(0, 3);
 const keys = Array.from({ length: 60 }, (_, at) => `key-${at}`);
@@ -92,8 +93,8 @@ async function differing(value: string | undefined): Promise<readonly number[]> 
   return [...new Set(keys.filter((_, at) => found[at] !== value).map(groupOf))].sort();
 }
 
-it('five nodes share the replicas of three groups', async () => {
-  for (const id of founders) start(id, file, '--groups=3');
+it('five nodes share the replicas of five groups', async () => {
+  for (const id of founders) start(id, file, `--groups=${GROUPS.length}`);
   await Promise.all(founders.map((id) => nodes.get(id)?.serves()));
   // Standing still it leaves what a crash would.
   nodes.get('n0')?.signal('SIGSTOP');
@@ -101,7 +102,7 @@ it('five nodes share the replicas of three groups', async () => {
   nodes.get('n0')?.signal('SIGCONT');
   for (const id of ids.slice(3))
     await start(id, `--leaderaddr=${hand.place('n0').client}`).serves();
-  hosted = await placed(ids, 3, 2);
+  hosted = await placed(ids, 3, 3);
   cashe = await connect({ endpoints: hand.endpoints(...ids), timeoutMs: withinMs });
   await writeAll('first');
   // Whoever is left has everything.
@@ -149,7 +150,7 @@ describe('when all nodes but one are lost', () => {
       const dataDir = `--data-dir=${hand.place(id).dataDir}-new`;
       await start(id, dataDir, `--leaderaddr=${hand.place('n0').client}`).serves();
     }
-    await placed(founders, 3, 3);
+    await placed(founders, 3, GROUPS.length);
     await hand.voters('n0', ...founders);
     await waitUntil('all replicas vote', withinMs, async () => {
       const { replicas } = await listMembers(hand.place('n0').client, 1_000);
@@ -223,6 +224,6 @@ it('one group that lost its majority goes on while the others serve', async () =
     const endpoint = `--endpoint=${hand.place(left[0] ?? '').client}`;
     expect(await command(['leave', id, endpoint])).toMatchObject({ code: 0 });
   }
-  await placed(left, 3, 3);
+  await placed(left, 3, GROUPS.length);
   expect(await differing('fourth')).toEqual([]);
 });
