@@ -184,24 +184,40 @@ leader() { # $1: the node to ask
   cli "$1" members 2>/dev/null | awk '/^cashe.*, leader / { print $1 }'
 }
 
+# A line for each replica that answers: GROUP COMMIT APPLIED DIGEST. Four nodes split their group by
+# themselves, at any moment of this run; then the first cell is NODE/GROUP. Cells are counted from
+# the end, since a state may be two words. It ends with 1 when a member did not answer in time.
+replicas() {
+  cli cashe0 status --replicas 2>/dev/null | awk '
+    in_table && NF >= 11 { split($1, name, "/"); print name[2] + 0, $(NF - 6), $(NF - 5), $NF }
+    $1 == "NODE" { in_table = 1 }'
+}
+
 # Every member answers and has applied what is committed by now; the writer goes on meanwhile.
 catches_up() {
-  local target
-  # It ends with 1 when a member did not answer in time.
-  target=$({ cli cashe0 status || true; } |
-    awk '/^cashe[0-9] / && $5 + 0 > max { max = $5 + 0 } END { print max + 0 }')
-  eventually has_applied "$target" || fail "$(cli cashe0 status)"
+  local targets
+  targets=$({ replicas || true; } | awk '{ printf "%s %s ", $1, $2 }')
+  eventually has_applied "$targets" || fail "$(cli cashe0 status --replicas)"
 }
 
-has_applied() { # $1: log position; cells are NODE CLIENTS STATE TERM COMMIT APPLIED ...
-  cli cashe0 status 2>/dev/null |
-    awk -v target="$1" '/^cashe[0-9] / && $6 >= target { n++ } END { exit n != 4 }'
+# Group 0 is on every node. Of a group that began later nothing was committed then.
+has_applied() { # $1: pairs of a group and a position in its log
+  replicas | awk -v targets="$1" '
+    BEGIN { words = split(targets, word, " ") }
+    { for (i = 1; i < words; i += 2) if (word[i] == $1 && $3 < word[i + 1] + 0) behind = 1 }
+    $1 == 0 { n++ }
+    END { exit n != 4 || behind }'
 }
 
-# One state digest on all nodes, once nobody writes.
+# One state digest on all replicas of a group, once nobody writes. Groups of keys have three.
 agrees() {
-  cli cashe0 status 2>/dev/null |
-    awk '/^cashe[0-9] / { n++; seen[$NF] = 1 } END { exit n != 4 || length(seen) != 1 }'
+  replicas | awk '
+    copies[$1]++ && digest[$1] != $4 "" { differs = 1 }
+    { digest[$1] = $4 "" }
+    END {
+      for (group in copies) if (copies[group] < 3) differs = 1
+      exit copies[0] != 4 || differs
+    }'
 }
 
 start_helpers() {
@@ -354,8 +370,8 @@ check_acknowledged() {
   docker kill --signal=TERM "$project-availability" >/dev/null
   [[ $(timeout 60 docker wait "$project-availability") == 0 ]] ||
     fail "$(docker logs "$project-availability" | tail -n 3)"
-  eventually agrees || fail "$(cli cashe0 status)"
-  done_with "$(docker logs "$project-availability" | tail -n 1); one digest on all nodes"
+  eventually agrees || fail "$(cli cashe0 status --replicas)"
+  done_with "$(docker logs "$project-availability" | tail -n 1); one digest in each group"
 }
 
 check_restart() {
