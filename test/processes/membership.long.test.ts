@@ -125,9 +125,13 @@ describe('under load', () => {
     const { members } = await hand.status('raft3');
     await waitUntil('equal digests', 100_000, async () => {
       const all = await Promise.all(members.map(({ nodeId }) => hand.status(nodeId)));
-      const states = all.map(({ groups: [group] }) => `${group?.appliedIndex} ${group?.digest}`);
+      // On a slow machine four nodes were there long enough to split; three have every group.
+      const states = all.map(({ groups }) => {
+        const each = groups.map((one) => `${one.group}: ${one.appliedIndex} ${one.digest}`);
+        return each.sort().join();
+      });
       if (new Set(states).size === 1) return true;
-      throw new Error(states.join());
+      throw new Error(states.join('\n'));
     });
   });
 });
