@@ -130,7 +130,7 @@ export function swarmOf(random: SeededRandom): Swarm {
     ...{ ...hosted, ...timed, keyGroups, ...cordons, watcherCount, ranges, splitGapMs },
     transactorCount: random.pick([0, 1, 2]),
   };
-  return withSplits(random, all);
+  return withManyGroups(random, withSplits(random, all));
 }
 
 /** A cluster splits by itself in the runs in which operators split it, and in no others (R41). */
@@ -141,6 +141,12 @@ function withSplits(random: SeededRandom, swarm: Swarm): Swarm {
   // These name groups by themselves, or hold what they are told against the log of one.
   const none = hasSplits ? { rogueCount: 0, ranges: false } : {};
   return { ...swarm, ...none, hostConfig: { ...swarm.hostConfig, splitAfterMs } };
+}
+
+/** Now and then there are more groups than a cluster of that size would split into. */
+function withManyGroups(random: SeededRandom, swarm: Swarm): Swarm {
+  if (!random.chance(MANY_GROUPS_CHANCE)) return swarm;
+  return { ...swarm, keyGroups: random.pick(MANY_KEY_GROUPS) };
 }
 
 /** In half of the runs that change their members some are cordoned, too: every fourth fault. */
@@ -155,6 +161,8 @@ function cordonsOf(
 
 /** One, in most runs: each further group takes as long to simulate. */
 const KEY_GROUPS: readonly number[] = [1, 1, 1, 1, 1, 2, 3, 4];
+const MANY_KEY_GROUPS: readonly number[] = [5, 6, 8, 12];
+const MANY_GROUPS_CHANCE = 0.02;
 
 const SPLIT_GAPS_MS: readonly number[] = [0, 0, 0, 500, 2_000];
 
