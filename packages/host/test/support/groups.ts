@@ -14,7 +14,9 @@ interface Grouped {
 }
 
 export async function grouped(options: HostClusterOptions = {}): Promise<Grouped> {
-  const sim = await HostCluster.start({ groups: 2, ...options });
+  // They stay two, however many nodes come.
+  const config = { splitAfterMs: Infinity, ...options.config };
+  const sim = await HostCluster.start({ groups: 2, ...options, config });
   const admin = originOf('admin/a');
   const [one, two] = [new HostClient(sim, admin, 1), new HostClient(sim, admin, 2)];
   await one.open(await leaderOf(sim, 1));

@@ -80,8 +80,16 @@ describe('getOrSet', () => {
     const source = new Promise<string>((resolve) => {
       bring = resolve;
     });
-    const late = cashe.getOrSet('slow', () => source, { timeoutMs: 50 });
-    await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED', key: 'slow' });
+    let isLoading = false;
+    const load = (): Promise<string> => {
+      isLoading = true;
+      return source;
+    };
+    // On a busy machine the time may be over before the miss is known.
+    while (!isLoading) {
+      const late = cashe.getOrSet('slow', load, { timeoutMs: 50 });
+      await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED', key: 'slow' });
+    }
     const controller = new AbortController();
     const { signal } = controller;
     const left = cashe.getOrSet('slow', brings('another'), { signal });
