@@ -350,6 +350,7 @@ export class Cluster {
     const others = voters.map(({ replicaId }) => ({ replicaId, nodeUid: uidOf(replicaId) ?? '' }));
     const moves = handedOver({
       ...{ split, placement: store.placement(), selfUid: this.#identity.nodeUid },
+      votersOf: (other) => this.#notices.of(other)?.configuration.voters,
       leaderUid: uidOf(this.#leadership(group).leaderId),
       source: leading?.leads ? { slots: leading.store.slots.state, able: others } : undefined,
     });

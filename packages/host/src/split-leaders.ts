@@ -10,6 +10,8 @@ interface Voter {
 interface Leadership {
   readonly split: Split;
   readonly placement: readonly PlacedReplica[];
+  /** As the group's leader told last; undefined: none has yet. */
+  readonly votersOf: (group: number) => readonly ReplicaId[] | undefined;
   /** This node. */
   readonly selfUid: string;
   /** Where the group leads that is split; undefined: nobody is known to. */
@@ -34,12 +36,15 @@ export function partUnderWay(split: Split, slots: SlotState): SlotPart | undefin
 
 /**
  * What this node hands over, if it leads it. The new groups follow the one that is split, which
- * itself goes to where the next of them has a replica.
+ * itself goes to where the next of them has a voter: a learner may never become one, as the second
+ * of two replicas does not.
  */
 export function handedOver(input: Leadership): readonly HandedOver[] {
-  const { leaderUid, placement, selfUid, source, split } = input;
+  const { leaderUid, placement, selfUid, source, split, votersOf } = input;
   const part = source && partUnderWay(split, source.slots);
-  const hosts = placement.filter((one) => one.group === part?.group && !one.leaving);
+  const hosts = placement.filter(({ group, leaving, replicaId }) => {
+    return group === part?.group && !leaving && votersOf(group)?.includes(replicaId) !== false;
+  });
   const uids = new Set(hosts.map(({ nodeUid }) => nodeUid));
   if (source !== undefined && part !== undefined && !uids.has(selfUid)) {
     const next = source.able.find(({ nodeUid }) => uids.has(nodeUid));
