@@ -59,6 +59,11 @@ interface TrafficOptions {
 
 /** Bytes are counted as they come; what waits in Node's buffers is looked at this often. */
 const sweepMs = 250;
+/**
+ * Streams that one step ends (R34). Each takes Node and grpc-js some 150 µs, and somebody may hold
+ * 17,000 that become late together: at once they would cost a leader its term.
+ */
+export const ENDED_PER_STEP_MAX = 128;
 
 interface Connection {
   readonly session: Http2Session;
@@ -90,6 +95,10 @@ export class TrafficGuard {
   #timer: NodeJS.Timeout | undefined;
   readonly #streams: Shares;
   readonly #bytes: Shares;
+  /** In the order in which they go. */
+  readonly #ending: Connection[] = [];
+  /** Late streams that this sweep may still end; the others wait for the next one. */
+  #lateLeft = 0;
 
   constructor(options: TrafficOptions) {
     this.#options = options;
@@ -203,6 +212,7 @@ export class TrafficGuard {
     }
     const { totalBytesMax } = this.#options.limits;
     let totalBytes = 0;
+    this.#lateLeft = ENDED_PER_STEP_MAX;
     for (const connection of this.#connections.values()) {
       totalBytes += this.#check(connection, nowMs);
     }
@@ -219,7 +229,7 @@ export class TrafficGuard {
     let bytes = 0;
     for (const watched of connection.streams.values()) {
       const reason = this.#lateness(watched, nowMs);
-      if (reason === undefined) bytes += bytesOfStream(watched);
+      if (reason === undefined || this.#lateLeft-- <= 0) bytes += bytesOfStream(watched);
       else this.#end(watched, reason);
     }
     const { connectionBytesMax } = this.#options.limits;
@@ -263,21 +273,27 @@ export class TrafficGuard {
     this.#options.onRefused(reason);
     stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     connection.refusals += 1;
-    if (connection.refusals === this.#options.limits.refusalsPerConnectionMax) {
-      this.#endConnection(connection);
-    }
+    if (connection.refusals !== this.#options.limits.refusalsPerConnectionMax) return;
+    if (this.#ending.push(connection) === 1) this.#endConnections();
   }
 
   /**
    * Each stream is told why. Without that, and when the connection itself ends with an error, gRPC
    * clients take it for a bug of the server (INTERNAL).
    */
-  #endConnection({ session, streams }: Connection): void {
+  #endConnections(): void {
+    const { session, streams } = this.#ending[0] as Connection;
+    let left = ENDED_PER_STEP_MAX;
     for (const watched of streams.values()) {
+      if (left-- === 0) break;
       this.#forget(watched);
       watched.stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
     }
-    session.destroy();
+    if (streams.size === 0) {
+      session.destroy();
+      this.#ending.shift();
+    }
+    if (this.#ending.length > 0) setImmediate(() => this.#endConnections());
   }
 }
 

@@ -27,6 +27,14 @@ export const edgeMutants: readonly Mutant[] = [
     put: 'const totalLines = Math.max(0, ...this.#totalLines.values());',
   },
   {
+    name: 'endings-at-once',
+    breaks: 'thousands of streams that are late together are ended in one step of seconds',
+    standsFor: 'B29, R34',
+    test: 'late streams end in portions',
+    find: 'if (left-- === 0) break;',
+    put: 'left -= 1;',
+  },
+  {
     name: 'revoked-at-grpc',
     breaks: 'the ports of clients and peers take certificates that are revoked',
     standsFor: 'R40',

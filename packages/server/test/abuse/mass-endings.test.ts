@@ -1,0 +1,54 @@
+// Goal: however many streams become late together, ending them is no long step (R34): a client
+// that held 10,000 unfinished calls kept a leader from its heartbeats for seconds.
+// Method: the guard before a real server; endings are counted for each pass of the event loop.
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { expect, it } from '@jest/globals';
+import {
+  defaultTrafficLimits,
+  ENDED_PER_STEP_MAX,
+  TrafficGuard,
+} from '../../src/net/traffic-guard.js';
+import { until } from '../support/api-fixture.js';
+import { originOf } from '../support/origins.js';
+import { Attacker } from './support/attacker.js';
+
+const STREAMS = 900;
+
+it.each([100, Infinity])(
+  'late streams end in portions, their connection after %d (R34)',
+  async (most) => {
+    const limits = { ...defaultTrafficLimits, refusalsPerConnectionMax: most };
+    const server = new Server();
+    const port = await new Promise<number>((resolve) => {
+      server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, at) => resolve(at));
+    });
+    const endedIn: number[] = [0];
+    let opened = 0;
+    new TrafficGuard({
+      ...{ limits, streamingPaths: new Set<string>(), watchPaths: [] },
+      originOf: () => originOf('client/greedy'),
+      onRefused: () => undefined,
+      serve: (stream) => {
+        opened += 1;
+        stream.on('error', () => undefined); // Its end is one.
+        stream.once('aborted', () => endedIn.push((endedIn.pop() ?? 0) + 1));
+        return true;
+      },
+    }).watch(server);
+    const attacker = await Attacker.connect(port);
+    try {
+      for (let at = 0; at < STREAMS; at += 1) attacker.open(2 * at + 1, '/never/Finished');
+      await until(() => opened === STREAMS);
+      limits.messageMsMax = 0;
+      while (endedIn.reduce((sum, count) => sum + count) < STREAMS) {
+        await new Promise(setImmediate);
+        if (endedIn.at(-1) !== 0) endedIn.push(0);
+      }
+      // A sweep, the beginning of the connection's end, and its next step may share a pass.
+      expect(Math.max(...endedIn)).toBeLessThanOrEqual(3 * ENDED_PER_STEP_MAX);
+    } finally {
+      attacker.close();
+      server.forceShutdown();
+    }
+  },
+);
