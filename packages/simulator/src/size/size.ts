@@ -3,7 +3,7 @@ import { idleMessagesPerSecond } from './idle-messages.js';
 import { PlannedCluster, type Settling } from './planned-cluster.js';
 
 const GROUPS = 1_000;
-const IDLE_NODES: readonly number[] = [3, 6, 12, 24];
+const IDLE_NODES: readonly number[] = [3, 6, 12];
 
 export async function measureSize(say: (line: string) => void): Promise<void> {
   const cluster = new PlannedCluster(50, GROUPS);
