@@ -111,8 +111,8 @@ class ClientCore implements Core {
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
     this.#gathering = new Gathering(ports.scheduler, options.gatherMs, () => this.#scheduleFlush());
-    this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
-      this.#turnstile.run(() => this.#sweep());
+    this.#sweeper = new Sweeper(ports, options.sweepMs, (isLate) => {
+      this.#turnstile.run(() => this.#sweep(isLate));
     });
     const base = {
       ports,
@@ -403,7 +403,8 @@ class ClientCore implements Core {
   }
 
   /** R31: deadlines and silence are found by looking, so that no op needs a timer. */
-  #sweep(): void {
+  #sweep(isLate: boolean): void {
+    if (isLate) for (const node of this.#links.all) node.takeAll();
     const nowMs = this.#ports.clock.nowMs();
     const hasAborted = this.#hasAborted;
     this.#hasAborted = false;

@@ -7,6 +7,12 @@ import type { Turnstile } from './turnstile.js';
 
 const PROTOCOL_VERSION = 1;
 const refusalsMin = 2;
+/**
+ * Behind an answer to so many calls the event loop has a pass before the next one. What their
+ * callers ask next is then on its way meanwhile: else thousands of them move as one, and client,
+ * network and nodes take turns instead of working side by side.
+ */
+const MANY_CALLS = 256;
 
 type State =
   | { readonly kind: 'idle' }
@@ -47,6 +53,8 @@ export class NodeLink {
   readonly #backoff: Backoff;
   readonly #inFlight = new Map<number, Transmission>();
   #inFlightBytes = 0;
+  /** What came behind a large answer and waits for the next pass; undefined: nothing has to. */
+  #held: SessionResponse[] | undefined;
   #state: State = { kind: 'idle' };
   /** Handlers of earlier attempts are ignored. */
   #attempt = 0;
@@ -137,6 +145,11 @@ export class NodeLink {
     if (this.#state.kind === 'ready') this.#state.link.watchTopology();
   }
 
+  /** Takes what has arrived without a further pass of the event loop. */
+  takeAll(): void {
+    while (this.#held !== undefined) this.#release();
+  }
+
   /** Looks for silence; `hasAlternative`: another node could serve. */
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
@@ -160,7 +173,7 @@ export class NodeLink {
       onMessage: (response) => this.#enter(attempt, () => this.#receive(response)),
       onDrain: () => this.#enter(attempt, () => this.#context.onRoom()),
       onTopology: (topology) => this.#enter(attempt, () => this.#context.onTopology(topology)),
-      onClosed: (failure) => this.#enter(attempt, () => this.#fail(failure)),
+      onClosed: (failure) => this.#enter(attempt, () => this.#onClosed(failure)),
     };
   }
 
@@ -174,7 +187,8 @@ export class NodeLink {
     this.#receivedMs = this.#context.ports.clock.nowMs();
     this.#isSilent = false;
     this.#isSilenceReported = false;
-    if (response.kind === 'hello') this.#onHello(response);
+    if (this.#held !== undefined) this.#held.push(response);
+    else if (response.kind === 'hello') this.#onHello(response);
     else if (this.#state.kind !== 'ready') this.#violate('a message before the hello');
     else if (response.kind === 'leader') this.#context.onPush(response);
     else this.#onAnswer(response);
@@ -215,8 +229,30 @@ export class NodeLink {
     this.#inFlightBytes -= transmission.bytes;
     const isUnable = answer.code === Code.UNAVAILABLE || answer.code === Code.NOT_LEADER;
     if (isUnable) this.#context.onUnable(this, transmission);
+    if ((transmission.batch?.calls.length ?? 0) >= MANY_CALLS) this.#hold();
     transmission.owner.onAnswer(transmission, answer);
     this.#context.onRoom();
+  }
+
+  #hold(): void {
+    const attempt = this.#attempt;
+    this.#held = [];
+    this.#context.ports.scheduler.defer(() => this.#enter(attempt, () => this.#release()));
+  }
+
+  /** Up to the next large answer. */
+  #release(): void {
+    const attempt = this.#attempt;
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const response of held) if (attempt === this.#attempt) this.#receive(response);
+  }
+
+  /** What has arrived is not lost with the stream. */
+  #onClosed(failure: LinkFailure): void {
+    const attempt = this.#attempt;
+    this.takeAll();
+    if (attempt === this.#attempt) this.#fail(failure);
   }
 
   #violate(what: string): void {
@@ -240,6 +276,7 @@ export class NodeLink {
   #leave(): void {
     const state = this.#state;
     this.#attempt += 1;
+    this.#held = undefined;
     this.#isSilent = false;
     this.#isSilenceReported = false;
     if (state.kind === 'backoff' || state.kind === 'connecting') {
