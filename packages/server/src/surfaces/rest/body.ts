@@ -21,10 +21,13 @@ interface BodyOptions {
   readonly bytesMax: () => number;
 }
 
+const rawType = 'application/octet-stream';
+
 /** `request.body` of this scope is a Buffer, whatever the Content-Type says. */
 export function takeRawBodies(scope: FastifyInstance, options: BodyOptions): void {
   anyContentType(scope);
-  scope.addContentTypeParser('*', (_request, payload, done) => {
+  // By its name: fastify remembers which parser that has, and would look for `*` each time.
+  scope.addContentTypeParser(rawType, (_request, payload, done) => {
     readBody(payload as IncomingMessage, options, done);
   });
 }
@@ -43,7 +46,7 @@ function anyContentType(scope: FastifyInstance): void {
   scope.removeAllContentTypeParsers();
   // Also one that fastify could not read; nothing looks at it.
   scope.addHook('onRequest', (request, _reply, done) => {
-    request.raw.headers['content-type'] = 'application/octet-stream';
+    request.raw.headers['content-type'] = rawType;
     done();
   });
 }
@@ -86,7 +89,7 @@ function readBody(
     isOver = true;
     shares.give(origin, bytes + chunks.length * PIECE_BYTES);
     if (failure === undefined) {
-      done(null, Buffer.concat(chunks, bytes));
+      done(null, chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, bytes));
       return;
     }
     // The rest stays where it is, until the connection ends.

@@ -11,7 +11,6 @@ interface Connection {
   requestCount: number;
   /** Nothing more is read from it: the next answer is the last. */
   isEnding: boolean;
-  newest: IncomingMessage | undefined;
   /** Answers that have not left whole, in their order: HTTP/1.1 may be pipelined. */
   readonly owed: ServerResponse[];
 }
@@ -53,7 +52,6 @@ export class HttpConnections {
   onRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const connection = this.#of(request.socket);
     connection.requestCount += 1;
-    connection.newest = request;
     const { owed } = connection;
     owed.push(response);
     response.on('close', () => {
@@ -65,8 +63,8 @@ export class HttpConnections {
 
   /** Whether the answer is to say `Connection: close`; never while another one is owed after it. */
   isLastAnswer(request: IncomingMessage): boolean {
-    const { requestCount, openedMs, isEnding, newest } = this.#of(request.socket);
-    if (newest !== request) return false;
+    const { requestCount, openedMs, isEnding, owed } = this.#of(request.socket);
+    if (owed.at(-1)?.req !== request) return false;
     const { requestsPerConnectionMax, connectionAgeMsMax } = this.#limits;
     return (
       this.#isStopping ||
@@ -127,7 +125,6 @@ export class HttpConnections {
         openedMs: performance.now(),
         requestCount: 0,
         isEnding: false,
-        newest: undefined,
         owed: [],
       };
       this.#connections.set(socket, connection);

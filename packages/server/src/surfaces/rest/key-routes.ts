@@ -80,14 +80,22 @@ async function putKey(
   reply: FastifyReply,
   call: ServedCall,
 ): Promise<unknown> {
-  const condition = conditionOf(request);
-  const { key } = request.params as KeyParams;
-  const { ttl: ttlMs, keep_ttl: keepTtl, no_ttl: noTtl, ...rest } = request.query as PutQuery;
-  const value = (request.body as Buffer | null | undefined) ?? noBytes;
-  const returnPrevious = rest.return_previous;
-  const tags = keyTagsOf(request);
-  const stated = { key, value, ttlMs, keepTtl, noTtl, ...condition, returnPrevious, tags };
-  const op = opOf({ kind: 'set', ...stated }, { ttlName: 'ttl' });
+  const { ifAbsent, ifPresent, ifRevision } = conditionOf(request);
+  const query = request.query as PutQuery;
+  const stated = {
+    kind: 'set',
+    key: (request.params as KeyParams).key,
+    value: (request.body as Buffer | null | undefined) ?? noBytes,
+    ttlMs: query.ttl,
+    keepTtl: query.keep_ttl,
+    noTtl: query.no_ttl,
+    ifAbsent,
+    ifPresent,
+    ifRevision,
+    returnPrevious: query.return_previous,
+    tags: keyTagsOf(request),
+  } as const;
+  const op = opOf(stated, { ttlName: 'ttl' });
   const { revision, isApplied, previous } = writtenOf((await call.run([op]))[0]);
   if (!isApplied) throw conditionFailed(reply, revision, previous);
   reply.header('etag', etagOf(revision)).header('cashe-outcome', 'committed');

@@ -53,7 +53,7 @@ export class ServedRoutes {
 
   /** The route handler that does `work`; its scope is authenticated. */
   handle(verb: Verb, work: Work): Handler {
-    return async (request: ServedRequest, reply) => {
+    return (request: ServedRequest, reply) => {
       const caller = callerOf(request);
       const statedMs = statedTimeoutMs(request);
       const received = {
@@ -65,7 +65,7 @@ export class ServedRoutes {
         traceparent: request.headers['traceparent'],
         onCancelled: (listener: () => void) => onCancelled(reply, listener),
       };
-      return await this.#front.serve('rest', received, (call) => work(request, reply, call));
+      return this.#front.serve('rest', received, (call) => work(request, reply, call));
     };
   }
 }

@@ -13,8 +13,9 @@ import { type AdminAnswerOf, expectAnswer, throwRefusal } from './admin-calls.js
 import type { Authenticator } from './authenticate.js';
 import { CallError, type CallFailure, failureOf, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
+import { type OpenCall, OpenCalls } from './open-calls.js';
 import { piecesOf, type SettledOp } from './ops.js';
-import { createOwnSessions, type OwnSessions } from './own-sessions.js';
+import { createOwnSessions, type OpRunOptions, type OwnSessions } from './own-sessions.js';
 import { runWithin } from './within-answer.js';
 
 /** Calls for keys, questions about the cluster, and changes of it, which wait for catch-up. */
@@ -80,8 +81,7 @@ export class Front {
   readonly tracing: Tracing | undefined;
   readonly #options: FrontOptions;
   readonly #shares: Shares;
-  /** By how to end it before its answer is there. */
-  readonly #open = new Set<(failure: CallFailure) => void>();
+  readonly #open = new OpenCalls();
   #idleListener: (() => void) | undefined;
 
   constructor(options: FrontOptions) {
@@ -119,19 +119,18 @@ export class Front {
       leftMs,
     );
     const call = new ServedCall(received, remainingMs, span, { calls, sessions });
-    let end: (failure: CallFailure) => void = () => undefined;
+    let open: OpenCall | undefined;
     let code = 'OK';
     try {
       return await new Promise<Answer>((resolve, reject) => {
-        end = (failure) => reject(new CallError(failure));
-        this.#open.add(end);
+        open = this.#open.add(reject);
         work(call).then(resolve, reject);
       });
     } catch (error) {
       code = failureOf(error)?.code ?? 'INTERNAL';
       throw error;
     } finally {
-      this.#open.delete(end);
+      if (open !== undefined) this.#open.remove(open);
       this.#shares.give(origin, 1);
       span?.end(code);
       this.reporters?.calls(surface).answered(verb, code, realClock.nowMs() - startedMs);
@@ -147,7 +146,7 @@ export class Front {
 
   /** Ends every call in flight; what it did or still does is left to `failure` to say. */
   endAll(failure: CallFailure): void {
-    for (const end of [...this.#open]) end(failure);
+    for (const { reject } of this.#open.all) reject(new CallError(failure));
   }
 
   /** Gives back the sessions of calls that brought none; further calls are refused. */
@@ -199,12 +198,22 @@ export class ServedCall {
     this.#node = node;
   }
 
-  /** Runs the ops in the node's own session of the caller (R30); one outcome each, in order. */
-  async run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
+  /**
+   * Runs the ops in the node's own session of the caller (R30); one outcome each, in order. A
+   * refusal may be thrown at once.
+   */
+  run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;
     const options = { deadlineMs: this.#deadlineMs, isStale, trace: this.#trace, onCancelled };
     const pieces = piecesOf(ops);
     if (pieces.length === 1) return this.#node.sessions.run(this.origin, ops, options);
+    return this.#runInTurn(pieces, options);
+  }
+
+  async #runInTurn(
+    pieces: readonly (readonly Op[])[],
+    options: OpRunOptions,
+  ): Promise<readonly SettledOp[]> {
     const settled: SettledOp[] = [];
     for (const piece of pieces) {
       settled.push(...(await this.#node.sessions.run(this.origin, piece, options)));

@@ -76,7 +76,12 @@ export class OwnSessions {
       const message = `${this.#callBytes.refusal}: wait, or use another node`;
       throw refused('RESOURCE_EXHAUSTED', message);
     }
-    return runOps(core, ops, options).finally(() => this.#callBytes.give(origin, bytes));
+    return new Promise((resolve) => {
+      submitOps(core, ops, options, (settled) => {
+        this.#callBytes.give(origin, bytes);
+        resolve(settled);
+      });
+    });
   }
 
   /** Answers what is open and gives the sessions back; the cores' own time limit bounds it. */
@@ -164,19 +169,21 @@ export interface OpRunOptions {
   readonly onCancelled: (listener: () => void) => void;
 }
 
-/** Runs the ops through the node's own session; resolves once all are settled, in their order. */
-export function runOps(
+/** Calls back once all are settled, with their outcomes in their order. */
+function submitOps(
   core: Core,
   ops: readonly Op[],
   options: OpRunOptions,
-): Promise<readonly SettledOp[]> {
-  if (ops.length === 0) return Promise.resolve([]);
-  return new Promise((resolve) => {
-    const caller = new OpsCaller(ops.length, options, resolve);
-    const calls = ops.map((op, index) => core.submit(caller, op, index));
-    options.onCancelled(() => {
-      for (const call of calls) core.abort(call, 'the caller cancelled');
-    });
+  done: (settled: readonly SettledOp[]) => void,
+): void {
+  if (ops.length === 0) {
+    done([]);
+    return;
+  }
+  const caller = new OpsCaller(ops.length, options, done);
+  const calls = ops.map((op, index) => core.submit(caller, op, index));
+  options.onCancelled(() => {
+    for (const call of calls) core.abort(call, 'the caller cancelled');
   });
 }
 
