@@ -23,8 +23,29 @@ function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {
   const answer = (batch: number): void => answerWrite(node, node.of('write')[batch]!);
   call();
   expect(sent()).toBe(Math.max(1, groupCount - 1));
-  return { answer, call, sent };
+  /** Both groups answer after so long, and their callers call again. */
+  const round = (ms: number): void => {
+    const count = sent(ms);
+    answer(count - 2);
+    answer(count - 1);
+    call();
+  };
+  return { answer, call, round, sent };
 }
+
+/** How long new calls wait for a group that is late, after answers that took so long. */
+function waitAfter(answersMs: readonly number[]): number {
+  const { answer, call, round, sent } = busy(40);
+  for (const ms of answersMs) round(ms);
+  const before = sent(answersMs.at(-1));
+  answer(before - 2);
+  call();
+  let waitedMs = 0;
+  while (sent(waitedMs === 0 ? 0 : 1) === before) waitedMs += 1;
+  return waitedMs;
+}
+
+const often = (ms: number): number[] => new Array<number>(30).fill(ms);
 
 it('sends new calls once all groups have answered', () => {
   const { answer, call, sent } = busy(40);
@@ -44,6 +65,15 @@ it('waits for a late answer for gatherMs, and not for the same one again', () =>
   answer(3);
   call();
   expect(sent()).toBe(6);
+});
+
+it.each([
+  ['as long as answers wait in the queues of nodes', [1, ...often(21)], 20],
+  ['ten times gatherMs at most', [1, ...often(200)], 10 * gatherMs],
+  ['no longer for nodes that are far away', often(50), gatherMs],
+  ['no longer once the queues are gone', [1, ...often(21), ...often(1)], gatherMs],
+])('waits %s', (_, answersMs, waitedMs) => {
+  expect(waitAfter(answersMs)).toBe(waitedMs);
 });
 
 it.each([

@@ -120,6 +120,7 @@ class ClientCore implements Core {
       turnstile: this.#turnstile,
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
+      onServed: (queuedMs: number) => this.#gathering.answered(queuedMs),
     };
     this.#links = new NodeLinks(base, this.#leaders, {
       onReady: (node, hello) => this.#onNodeReady(node, hello),

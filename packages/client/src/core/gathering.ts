@@ -3,7 +3,8 @@
  * callers at once, and so they call again at once. Several answer one after the other, and what
  * follows each answer goes to all of them: batches crumble until each has an op or two, and costs a
  * message, an entry and a sync all the same. So new calls wait a moment for the answers that are
- * still to come (docs/performance.md, "What groups of keys cost").
+ * still to come (docs/performance.md, "What groups of keys cost"), and longer where they would only
+ * wait in the queues of busy nodes instead.
  */
 import type { CallLedger } from './call-ledger.js';
 import type { Scheduler, TimerHandle } from './ports.js';
@@ -12,6 +13,10 @@ import type { Scheduler, TimerHandle } from './ports.js';
 const BUSY_OPS_MIN = 32;
 /** A batch of this size gains nothing by growing. */
 const ENOUGH_BYTES = 32 * 1024;
+/** However busy nodes are, calls wait at most so many times `gatherMs`. */
+const STRETCH_MAX = 10;
+/** Of each answer in the mean. */
+const NEWEST_WEIGHT = 1 / 8;
 
 export class Gathering {
   readonly #scheduler: Scheduler;
@@ -21,11 +26,18 @@ export class Gathering {
   #isOver = false;
   /** Unanswered when the last calls left: a group that is slow or away is waited for once only. */
   #lateOps = 0;
+  #queuedMs = 0;
 
   constructor(scheduler: Scheduler, gatherMs: number, onOver: () => void) {
     this.#scheduler = scheduler;
     this.#gatherMs = gatherMs;
     this.#onOver = onOver;
+  }
+
+  /** An answer took so much longer than it has to. */
+  answered(queuedMs: number): void {
+    const boundedMs = Math.min(queuedMs, STRETCH_MAX * this.#gatherMs);
+    this.#queuedMs += NEWEST_WEIGHT * (boundedMs - this.#queuedMs);
   }
 
   /** Whether nothing leaves yet. To be asked again after each answer, and at `onOver`. */
@@ -34,7 +46,7 @@ export class Gathering {
     const sentOps = openOps - waitingOps;
     const isSmall = waitingOps > 0 && waitingBytes < groups * ENOUGH_BYTES;
     if (isSmall && openOps >= BUSY_OPS_MIN && sentOps > this.#lateOps && !this.#isOver) {
-      this.#timer ??= this.#scheduler.schedule(this.#gatherMs, () => {
+      this.#timer ??= this.#scheduler.schedule(Math.max(this.#gatherMs, this.#queuedMs), () => {
         this.#isOver = true;
         this.#onOver();
       });

@@ -2,6 +2,7 @@ import { Code, type ServerHello, type SessionRequest, type SessionResponse } fro
 import { Backoff } from './backoff.js';
 import type { CoreOptions } from './options.js';
 import type { Link, LinkFailure, LinkHandler, Ports, TimerHandle, Topology } from './ports.js';
+import { QueueTimes } from './queue-times.js';
 import type { Transmission } from './transmission.js';
 import type { Turnstile } from './turnstile.js';
 
@@ -33,6 +34,8 @@ export interface NodeLinkContext {
   onPush(response: SessionResponse): void;
   /** The node answered that it cannot serve this now, and may not be able to for long. */
   onUnable(node: NodeLink, transmission: Transmission): void;
+  /** It served a batch, which took so much longer than it has to. */
+  onServed(queuedMs: number): void;
   onTopology(topology: Topology): void;
   /** Something was answered or the stream drained: there may be room to send. */
   onRoom(): void;
@@ -52,6 +55,7 @@ export class NodeLink {
   readonly #context: NodeLinkContext;
   readonly #backoff: Backoff;
   readonly #inFlight = new Map<number, Transmission>();
+  readonly #queueTimes = new QueueTimes();
   #inFlightBytes = 0;
   /** What came behind a large answer and waits for the next pass; undefined: nothing has to. */
   #held: SessionResponse[] | undefined;
@@ -229,7 +233,11 @@ export class NodeLink {
     this.#inFlightBytes -= transmission.bytes;
     const isUnable = answer.code === Code.UNAVAILABLE || answer.code === Code.NOT_LEADER;
     if (isUnable) this.#context.onUnable(this, transmission);
-    if ((transmission.batch?.calls.length ?? 0) >= MANY_CALLS) this.#hold();
+    const { batch, sentMs } = transmission;
+    if (batch !== undefined && answer.code === Code.OK) {
+      this.#context.onServed(this.#queueTimes.queuedMs(batch, sentMs, this.#receivedMs));
+      if (batch.calls.length >= MANY_CALLS) this.#hold();
+    }
     transmission.owner.onAnswer(transmission, answer);
     this.#context.onRoom();
   }

@@ -11,7 +11,7 @@ interface NodeLinksEvents {
   onTopology(topology: Topology): void;
 }
 
-type LinkBase = Pick<NodeLinkContext, 'ports' | 'options' | 'turnstile' | 'onRoom'> & {
+type LinkBase = Pick<NodeLinkContext, 'ports' | 'options' | 'turnstile' | 'onRoom' | 'onServed'> & {
   onPush(push: GroupLeader): void;
 };
 
@@ -57,6 +57,7 @@ export class NodeLinks {
       },
       onTopology: (topology) => this.#onTopology(topology),
       onRoom: base.onRoom,
+      onServed: base.onServed,
     };
   }
 

@@ -15,7 +15,10 @@ export interface CoreOptions {
    * given, as inside a node, whose own calls go to itself.
    */
   readonly linksMax: number;
-  /** Longest wait of a busy client's calls for more of them, with several groups; 0: none. */
+  /**
+   * Longest wait of a busy client's calls for more of them, with several groups; up to ten times as
+   * long while answers wait that long in the nodes' queues. 0: none.
+   */
   readonly gatherMs: number;
   /** How often deadlines and silent links are looked for. */
   readonly sweepMs: number;
