@@ -50,7 +50,7 @@ export class Progress {
   /** Highest read round this member confirmed in this term (R4). */
   readRound = 0;
   /** Until then it elects nobody else, by the clock of the leader's host (R57). */
-  promisedUntilMs = 0;
+  promisedUntilMs: number = Number.NEGATIVE_INFINITY;
   /** The last commit, and the last confirmed read, came about without it (spares.ts). */
   isSpareForCommits = false;
   isSpareForReads = false;

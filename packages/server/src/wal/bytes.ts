@@ -53,6 +53,15 @@ export class ByteWriter {
   }
 }
 
+/**
+ * The same number, as a small integer where it is one. What was computed or kept as a float stays
+ * one to V8, and makes floats of the indexes and terms it meets: the first entry that was read back
+ * had all of Raft compiled anew, on the leader, just when a replica began to move.
+ */
+export function integerOf(value: number): number {
+  return (value | 0) === value ? value | 0 : value;
+}
+
 /** Bytes that are not what their format says. */
 export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes';
@@ -95,7 +104,7 @@ export class ByteReader {
     const at = this.#take(8);
     const value = this.#view.getUint32(at, true) + this.#view.getUint32(at + 4, true) * TWO_32;
     if (!Number.isSafeInteger(value)) throw new MalformedBytes('number above 2^53 - 1');
-    return value;
+    return integerOf(value);
   }
 
   /** A view, not a copy. */

@@ -6,6 +6,7 @@
  * Bounded by the log's bytes on disk: an item belongs to a block of at least one page.
  */
 import type { LogIndex } from '@cashe/raft';
+import { integerOf } from './bytes.js';
 import { assert } from './errors.js';
 
 const ITEMS_MIN = 64;
@@ -29,7 +30,7 @@ export class EntryIndex {
 
   /** Index of the first entry of item `item` (0 is the oldest). */
   firstIndex(item: number): LogIndex {
-    return this.#firstIndexes[this.#at(item)] ?? 0;
+    return integerOf(this.#firstIndexes[this.#at(item)] ?? 0);
   }
 
   /** The group's record bytes logged before item `item`. */
@@ -81,7 +82,7 @@ export class EntryIndex {
     let low = -1;
     let high = this.length - 1;
     while (low < high) {
-      const middle = Math.ceil((low + high) / 2);
+      const middle = (low + high + 1) >> 1;
       if (holds(middle)) low = middle;
       else high = middle - 1;
     }
