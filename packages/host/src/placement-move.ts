@@ -4,7 +4,7 @@
  */
 import { Code } from '@cashe/codec';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
-import type { PlacementInput } from './placement-view.js';
+import { type PlacementInput, PlacementView, WORTH_MOVING } from './placement-view.js';
 
 export interface ReplicaMove {
   readonly group: number;
@@ -48,13 +48,25 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
     one === here ? { ...here, nodeUid: target.nodeUid } : one,
   );
   const { step } = planPlacement({ ...input, replicas: moved });
+  const unit = input.slots === undefined ? 'groups' : 'slots';
   if (step !== undefined && step.kind !== 'share') {
-    const unit = input.slots === undefined ? 'groups' : 'slots';
     const wayOut = `choose one that has fewer ${unit} than ${from}; zones count, too`;
     return invalid(`the cluster would move replicas again at once, to even things out: ${wayOut}`);
   }
   const { nodeUid } = target;
+  if (!hasRoom(new PlacementView(input), group, nodeUid)) {
+    const room = `the limits leave room for ${input.groupsPerNode} ${unit} on each node`;
+    const wayOut = `choose one that has fewer; cashe leave ${from} makes room by itself`;
+    return invalid(`${to} would hold more than it gives, since ${room}: ${wayOut}`);
+  }
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };
+}
+
+/** Groups that are meant to be equal differ by a slot: for that the limits are lowered later. */
+function hasRoom(view: PlacementView, group: number, nodeUid: string): boolean {
+  const { weight } = view.groups[group - 1]!;
+  const hosted = view.hosted[view.hosts.findIndex((host) => host.nodeUid === nodeUid)]!;
+  return hosted + weight - view.groupsPerNode <= weight * WORTH_MOVING;
 }
 
 function invalid(message: string): Decision {

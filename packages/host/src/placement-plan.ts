@@ -155,8 +155,8 @@ function finish(view: PlacementView, sketch: PlacementSketch, waits: Set<string>
   });
   const groupsPerNode = Math.max(1, ...view.hosted);
   const isSettled = waits.size === 0 && view.splitting === undefined;
-  const isFewer = isSettled && groupsPerNode < view.groupsPerNode;
-  return isFewer
+  // More only after a move by hand, by a few slots.
+  return isSettled && groupsPerNode !== view.groupsPerNode
     ? { step: { kind: 'share', groupsPerNode }, waitsFor: [] }
     : { waitsFor: [...waits] };
 }

@@ -5,6 +5,7 @@ import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../server/test/support/origins.js';
 import { Placement } from '../src/placement.js';
 import { decideMove, type ReplicaMove } from '../src/placement-move.js';
+import { planPlacement } from '../src/placement-plan.js';
 import type { AdminAnswer, AdminCall } from '../src/ports.js';
 import { grouped, leaderOf } from './support/groups.js';
 import { PlacementWorld } from './support/placement-world.js';
@@ -60,6 +61,28 @@ describe('a move by hand (R46)', () => {
     const named = Object.entries(change).map(([key, value]) => [key, names[value] ?? value]);
     const decided = decideMove(world.input, { ...move, ...Object.fromEntries(named) });
     expect(decided).toMatchObject({ kind: 'refused', message: expect.stringContaining(reason) });
+  });
+
+  it('fills no node beyond what it gives, also from one that balancing leaves alone (R48)', () => {
+    const world = settled();
+    const loads = new Map(world.hosts.map(({ nodeId }, at) => [nodeId, world.loads()[at]!]));
+    const isFull = (nodeId: string): boolean => loads.get(nodeId) === world.limits.groupsPerNode;
+    const move = moves(world).find(({ from, to }) => isFull(from) && isFull(to)) as ReplicaMove;
+    // Nothing can be moved back to it, nor on to those that have less.
+    for (const host of world.hosts)
+      host.cordoned = host.nodeId === move.from || !isFull(host.nodeId);
+    expect(decideMove(world.input, move)).toMatchObject({
+      kind: 'refused',
+      message: expect.stringContaining(`${move.to} would hold more than it gives`),
+    });
+  });
+
+  it('is followed by lower limits where a node has a slot more than they leave room for', () => {
+    const world = new PlacementWorld({ nodes: 5, keyGroups: 6, slots: [171, 170, 171] });
+    world.settle(1_000);
+    const { groupsPerNode } = world.limits;
+    const { step } = planPlacement({ ...world.input, groupsPerNode: groupsPerNode - 1 });
+    expect(step).toEqual({ kind: 'share', groupsPerNode });
   });
 
   it('waits while others move', () => {
