@@ -5,7 +5,7 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'n
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { brotliDecompressSync } from 'node:zlib';
-import { freePorts } from '@cashe/bench';
+import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/cli/test/support/command.js';
@@ -33,14 +33,15 @@ it('has the state that its own release computed (R11, R12)', async () => {
   expect(text).toMatch(/^ +0 .* 412 +412 +efded84413382125$/m);
 });
 
-it('serves what was written to it, and goes on from there', async () => {
+it('serves what was written to it, goes on from there, and hands it to a cluster that grows', async () => {
   const [client, raft] = (await freePorts(2)) as [number, number];
   const address = `127.0.0.1:${client}`;
   const places = [`--listenaddr=${address}`, `--raftaddr=127.0.0.1:${raft}`];
   const node = new ServerProcess(['--id=old', `--data-dir=${directory}`, ...places]);
   await node.serves();
   const cashe = await connect({ endpoints: [address], timeoutMs: 100_000 });
-  expect(await cashe.getMany(['k7', 'k8', 'k14', 'm49', 'schlüssel-€-😀', 'last'])).toEqual([
+  const keys = ['k7', 'k8', 'k14', 'm49', 'schlüssel-€-😀', 'last'];
+  expect(await cashe.getMany(keys)).toEqual([
     undefined,
     'value 8'.repeat(8),
     'again',
@@ -50,6 +51,24 @@ it('serves what was written to it, and goes on from there', async () => {
   ]);
   await cashe.set('k8', 'new');
   expect(await cashe.get('k8')).toBe('new');
+  const values = await cashe.getMany(keys);
   await cashe.close();
+  const file = join(directory, 'saved');
+  expect((await command(['backup', file, `--endpoint=${address}`])).code).toBe(0);
   expect((await node.stop()).code).toBe(0);
+
+  const cluster = await ClusterProcess.start({ size: 1 });
+  try {
+    const via = `--endpoint=${cluster.endpoints[0]}`;
+    expect((await command(['restore', file, via])).code).toBe(0);
+    expect((await command(['split', '0', '--into=2', via])).code).toBe(0);
+    await waitUntil('keys in the new groups alone', 60_000, async () => {
+      const { groups } = await cluster.status(0);
+      return groups.every(({ entries, group }) => entries > 0 === group > 0) || undefined;
+    });
+    await using grown = await connect({ endpoints: cluster.endpoints, timeoutMs: 100_000 });
+    expect(await grown.getMany(keys)).toEqual(values);
+  } finally {
+    await cluster.stop('kill');
+  }
 });
