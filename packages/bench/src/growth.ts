@@ -8,8 +8,10 @@ import { connect } from '@cashe/client';
 import { type GroupStatus, Role } from '@cashe/proto';
 import { balanced, balanceMsMax } from './balance.js';
 import { ClusterProcess } from './cluster-process.js';
+import type { LoadResult } from './load.js';
 import { LoadProcess } from './load-process.js';
 import { describeMachine, machineText } from './machine.js';
+import { medianRun } from './measure.js';
 import { parseCommand, runCommand, UsageError, wholeNumber, wholeNumbers } from './options.js';
 import { pause } from './steady-sets.js';
 import { grouped, table } from './table.js';
@@ -22,13 +24,14 @@ Grows a cluster from three nodes, and measures the busiest one at each size.
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
   --groups N       groups of keys it is founded with; it splits them as it grows (default 1)
   --callers N      per group, that each wait for an answer before they ask again (default 400)
-  --warm-up N      seconds per op and node: all compile on the same processors (default 4)
-  --seconds N      per op and size (default 4)`;
+  --warm-up N      seconds per op and node: all compile on the same processors (default 6)
+  --seconds N      of each of five rounds per op and size; the median counts (default 2)`;
 
 const founders = 3;
 const valueBytes = 64;
 /** What each node gives. */
 const maxBytes = 16 * 2 ** 20;
+const rounds = 5;
 const fillStep = 2_000;
 const leadersStayMs = 5_000;
 
@@ -109,9 +112,22 @@ async function measure(
   const { nodes } = cluster;
   const callers = callersPerGroup * (await leadersOf(cluster)).length;
   await load.run({ op, callers, valueBytes, seconds: warmupSecondsPerNode * nodes.length });
+  const measured: Measured[] = [];
+  for (let round = 0; round < rounds; round++) {
+    measured.push(
+      await measureRound(cluster, () => load.run({ op, callers, valueBytes, seconds })),
+    );
+  }
+  return medianRun(measured);
+}
+
+async function measureRound(
+  { nodes }: ClusterProcess,
+  run: () => Promise<LoadResult>,
+): Promise<Measured> {
   const usages = () => Promise.all(nodes.map((node) => node.usage()));
   const before = await usages();
-  const { ops, seconds: took } = await load.run({ op, callers, valueBytes, seconds });
+  const { ops, seconds: took } = await run();
   const after = await usages();
   const used = after.map(({ cpuMicros }, at) => (cpuMicros - (before[at]?.cpuMicros ?? 0)) / ops);
   const all = used.reduce((sum, micros) => sum + micros, 0);
@@ -153,9 +169,9 @@ function parseOptions(args: readonly string[]): Options | undefined {
     options: {
       nodes: { ...text, default: '3,6,9' },
       groups: { ...text, default: '1' },
-      'warm-up': { ...text, default: '4' },
+      'warm-up': { ...text, default: '6' },
       callers: { ...text, default: '400' },
-      seconds: { ...text, default: '4' },
+      seconds: { ...text, default: '2' },
       help: { type: 'boolean', default: false },
     },
   });
