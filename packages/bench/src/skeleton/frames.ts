@@ -4,6 +4,8 @@ import { Client, type ClientDuplexStream, credentials, type MethodDefinition } f
 interface Frame {
   /** Whether it is answered only once it is durable. */
   readonly isWrite: boolean;
+  /** From a leader, and not from the client. */
+  readonly isCopy: boolean;
   /** Named by the answer. */
   readonly number: number;
   /** Bytes that the answer is to carry. */
@@ -11,10 +13,13 @@ interface Frame {
 }
 
 const HEAD_BYTES = 9;
+const WRITE = 1;
+const COPY = 2;
 
-export function frameOf({ isWrite, number, answerBytes }: Frame, bodyBytes: number): Buffer {
+export function frameOf(frame: Frame, bodyBytes: number): Buffer {
+  const { isWrite, isCopy, number, answerBytes } = frame;
   const bytes = Buffer.alloc(HEAD_BYTES + bodyBytes, 120);
-  bytes[0] = isWrite ? 1 : 0;
+  bytes[0] = (isWrite ? WRITE : 0) | (isCopy ? COPY : 0);
   bytes.writeUInt32LE(number, 1);
   bytes.writeUInt32LE(answerBytes, 5);
   return bytes;
@@ -22,7 +27,8 @@ export function frameOf({ isWrite, number, answerBytes }: Frame, bodyBytes: numb
 
 export function readFrame(bytes: Buffer): Frame {
   return {
-    isWrite: bytes[0] === 1,
+    isWrite: (bytes.readUInt8(0) & WRITE) !== 0,
+    isCopy: (bytes.readUInt8(0) & COPY) !== 0,
     number: bytes.readUInt32LE(1),
     answerBytes: bytes.readUInt32LE(5),
   };

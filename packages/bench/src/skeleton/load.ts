@@ -1,8 +1,11 @@
-/** The skeleton's load process: `load.js LEADER`. Calls of one turn travel in one message. */
+/**
+ * The skeleton's load process: `load.js LEADER…`. Calls of one turn travel in one message to each
+ * leader, once all before them are answered: there are no fewer messages to be had.
+ */
 import { runLoad } from '../load.js';
 // Here and not by --import: the first to listen gets the messages, and the probe drops these.
 import '../node-probe.js';
-import { frameOf, openStream, readFrame } from './frames.js';
+import { frameOf, openStream } from './frames.js';
 
 /** What the launcher asks for; the answer is a `LoadResult`. */
 export interface SkeletonRun {
@@ -16,19 +19,14 @@ export interface SkeletonRun {
 const opBytes = 24;
 
 class SkeletonClient {
-  readonly #stream: ReturnType<typeof openStream>;
-  readonly #sent: Map<number, (() => void)[]> = new Map();
-  #calls: (() => void)[] = [];
-  #lastNumber = 0;
+  readonly #streams: readonly ReturnType<typeof openStream>[];
+  readonly #sent: (() => void)[] = [];
+  readonly #calls: (() => void)[] = [];
+  #unanswered = 0;
 
-  constructor(leader: string) {
-    this.#stream = openStream(leader);
-    this.#stream.on('data', (answer: Buffer) => {
-      const { number } = readFrame(answer);
-      const calls = this.#sent.get(number) ?? [];
-      this.#sent.delete(number);
-      for (const settle of calls) settle();
-    });
+  constructor(leaders: readonly string[]) {
+    this.#streams = leaders.map(openStream);
+    for (const stream of this.#streams) stream.on('data', () => this.#answered());
   }
 
   call({ op, valueBytes }: SkeletonRun): Promise<void> {
@@ -38,22 +36,25 @@ class SkeletonClient {
     });
   }
 
+  #answered(): void {
+    this.#unanswered -= 1;
+    if (this.#unanswered === 0) for (const settle of this.#sent.splice(0)) settle();
+  }
+
   #send(isWrite: boolean, valueBytes: number): void {
-    const count = this.#calls.length;
-    this.#lastNumber += 1;
-    this.#sent.set(this.#lastNumber, this.#calls);
-    this.#calls = [];
-    const head = {
-      isWrite,
-      number: this.#lastNumber,
-      answerBytes: isWrite ? 0 : count * valueBytes,
-    };
-    this.#stream.write(frameOf(head, count * (opBytes + (isWrite ? valueBytes : 0))));
+    const { length } = this.#calls;
+    const streams = this.#streams.slice(0, length);
+    const count = Math.ceil(length / streams.length);
+    this.#sent.push(...this.#calls.splice(0));
+    this.#unanswered += streams.length;
+    const answerBytes = isWrite ? 0 : count * valueBytes;
+    const head = { isWrite, isCopy: false, number: 0, answerBytes };
+    const frame = frameOf(head, count * (opBytes + (isWrite ? valueBytes : 0)));
+    for (const stream of streams) stream.write(frame);
   }
 }
 
-const [leader = ''] = process.argv.slice(2);
-const client = new SkeletonClient(leader);
+const client = new SkeletonClient(process.argv.slice(2));
 process.on('message', ({ id, run }: { readonly id: number; readonly run?: SkeletonRun }) => {
   if (run === undefined) return;
   runLoad({ ...run, keys: [''] }, () => client.call(run)).then(

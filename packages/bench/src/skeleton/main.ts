@@ -11,7 +11,9 @@ import type { SkeletonRun } from './load.js';
 import { parseSkeletonOptions, type SkeletonOptions, skeletonUsage } from './options.js';
 import { SkeletonProcess } from './skeleton-process.js';
 
-/** One of the two that take turns. */
+type Stop = () => Promise<void>;
+
+/** One of those that take turns. */
 interface Side {
   readonly name: string;
   run(run: SkeletonRun): Promise<LoadResult>;
@@ -40,39 +42,50 @@ async function run(args: readonly string[]): Promise<number> {
     return 0;
   }
   say(machineText(describeMachine(tmpdir())));
-  const cluster = await ClusterProcess.start();
-  const load = new LoadProcess([]);
-  const skeleton = await SkeletonProcess.start();
+  const stops: Stop[] = [];
   try {
-    await load.connect(cluster.endpoints);
-    await load.fill(options.valueBytes);
-    const cashe = await casheSide(cluster, load);
-    const bare = {
-      name: 'skeleton',
-      run: (one: SkeletonRun) => skeleton.run(one),
-      usages: () => skeleton.usages(),
-    };
-    say(table(await measure([cashe, bare], options)));
+    const sides: Side[] = [];
+    for (const groups of new Set([1, options.groups])) {
+      sides.push(await casheSide(groups, options, stops), await skeletonSide(groups > 1, stops));
+    }
+    say(table(await measure(sides, options)));
     const loads = loadavg().map((value) => value.toFixed(1));
     say(`load average after ${loads.join(' ')}`);
   } finally {
-    await load.stop();
-    await skeleton.stop();
-    await cluster.stop('kill');
+    for (const stop of stops.toReversed()) await stop();
   }
   return 0;
 }
 
-async function casheSide(cluster: ClusterProcess, load: LoadProcess): Promise<Side> {
+async function casheSide(groups: number, options: SkeletonOptions, stops: Stop[]): Promise<Side> {
+  const cluster = await ClusterProcess.start({ args: [`--groups=${groups}`] });
+  const load = new LoadProcess([]);
+  stops.push(
+    () => cluster.stop('kill'),
+    () => load.stop(),
+  );
+  await load.connect(cluster.endpoints);
+  await load.fill(options.valueBytes);
   const leader = await cluster.leader();
   const nodes = [leader, ...cluster.nodes.filter((node) => node !== leader)];
   return {
-    name: 'Cashe',
+    name: groups === 1 ? 'Cashe' : `Cashe, ${groups} groups`,
     run: (one) => load.run(one),
     usages: () => Promise.all([load.usage(), ...nodes.map((node) => node.usage())]),
   };
 }
 
+async function skeletonSide(isSpread: boolean, stops: Stop[]): Promise<Side> {
+  const skeleton = await SkeletonProcess.start(isSpread);
+  stops.push(() => skeleton.stop());
+  return {
+    name: isSpread ? 'skeleton, 3 leaders' : 'skeleton',
+    run: (one) => skeleton.run(one),
+    usages: () => skeleton.usages(),
+  };
+}
+
+/** Of the sides each Cashe is followed by its skeleton. */
 async function measure(sides: readonly Side[], options: SkeletonOptions): Promise<string[][]> {
   const { callers, valueBytes, seconds, rounds } = options;
   const cpu = ['client', 'leader', 'follower', 'follower'].map((name) => `${name} µs`);
@@ -88,14 +101,17 @@ async function measure(sides: readonly Side[], options: SkeletonOptions): Promis
     for (let round = 0; round < rounds; round += 1) {
       for (const [i, side] of sides.entries()) all[i]?.push(await figures(side, one));
     }
-    const [ours = [], bare = []] = all;
-    const share = median(ours.map((own, i) => own.opsPerSecond / (bare[i]?.opsPerSecond ?? 0)));
     for (const [i, side] of sides.entries()) {
-      const last = i === 0 ? `${(share * 100).toFixed(0)} %` : '';
+      const last = i % 2 === 0 ? percentOf(all[i] ?? [], all[i + 1] ?? []) : '';
       rows.push([one.op, String(one.callers), side.name, ...cells(all[i] ?? []), last]);
     }
   }
   return rows;
+}
+
+function percentOf(ours: readonly Figures[], bare: readonly Figures[]): string {
+  const share = median(ours.map((own, i) => own.opsPerSecond / (bare[i]?.opsPerSecond ?? 0)));
+  return `${(share * 100).toFixed(0)} %`;
 }
 
 async function figures(side: Side, one: SkeletonRun): Promise<Figures> {

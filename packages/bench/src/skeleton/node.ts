@@ -1,6 +1,6 @@
 /**
- * One node of the skeleton, as a process: `node.js PORT FILE FOLLOWER…`. With followers it leads:
- * it answers a write once its bytes are durable on a majority, a read once a follower answered.
+ * One node of the skeleton, as a process: `node.js PORT FILE PEER…`. It leads what the client sends
+ * it: it answers a write once its bytes are durable on a majority, a read once a peer answered.
  */
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { bodyBytesOf, frameOf, openStream, readFrame, streamMethod } from './frames.js';
@@ -13,14 +13,20 @@ const majority = 2;
 
 class SkeletonNode {
   readonly #log: SkeletonLog;
-  readonly #followers: readonly ReturnType<typeof openStream>[];
+  readonly #peers: readonly string[];
+  /** Opened by the first call, when all peers listen. */
+  #followers: readonly ReturnType<typeof openStream>[] | undefined;
   /** Counts a voice for the call of that number. */
   readonly #open: Map<number, () => void> = new Map();
   #lastNumber = 0;
 
-  constructor(file: string, followers: readonly string[]) {
+  constructor(file: string, peers: readonly string[]) {
     this.#log = new SkeletonLog(file);
-    this.#followers = followers.map((address) => {
+    this.#peers = peers;
+  }
+
+  #connect(): readonly ReturnType<typeof openStream>[] {
+    return this.#peers.map((address) => {
       const stream = openStream(address);
       stream.on('data', (answer: Buffer) => this.#open.get(readFrame(answer).number)?.());
       return stream;
@@ -30,8 +36,8 @@ class SkeletonNode {
   accept(stream: Incoming): void {
     stream.on('error', () => undefined); // Whoever called is gone.
     stream.on('data', (frame: Buffer) => {
-      if (this.#followers.length > 0) this.#lead(stream, frame);
-      else this.#follow(stream, frame);
+      if (readFrame(frame).isCopy) this.#follow(stream, frame);
+      else this.#lead(stream, frame);
     });
     stream.on('end', () => stream.end());
   }
@@ -51,18 +57,22 @@ class SkeletonNode {
     const count = (): void => {
       voices += 1;
       if (voices === majority) stream.write(frameOf(head, head.answerBytes));
-      if (voices > this.#followers.length) this.#open.delete(number);
+      if (voices > this.#peers.length) this.#open.delete(number);
     };
     this.#open.set(number, count);
-    const question = frameOf({ ...head, number }, head.isWrite ? bodyBytesOf(frame) : 0);
+    const question = frameOf(
+      { ...head, isCopy: true, number },
+      head.isWrite ? bodyBytesOf(frame) : 0,
+    );
+    this.#followers ??= this.#connect();
     for (const follower of this.#followers) follower.write(question);
     if (head.isWrite) this.#log.append(question, count);
     else count();
   }
 }
 
-const [port = '', file = '', ...followers] = process.argv.slice(2);
-const node = new SkeletonNode(file, followers);
+const [port = '', file = '', ...peers] = process.argv.slice(2);
+const node = new SkeletonNode(file, peers);
 const server = new Server({ 'grpc.enable_channelz': 0 });
 server.addService({ frames: streamMethod }, { frames: (call: Incoming) => node.accept(call) });
 server.bindAsync(`127.0.0.1:${port}`, ServerCredentials.createInsecure(), (error) => {

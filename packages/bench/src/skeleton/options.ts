@@ -6,6 +6,7 @@ export interface SkeletonOptions {
   readonly valueBytes: number;
   readonly seconds: number;
   readonly rounds: number;
+  readonly groups: number;
 }
 
 export const skeletonUsage = `usage: npm run skeleton -- [options]
@@ -17,7 +18,8 @@ and nothing else. What the skeleton does more is what Cashe's own work costs. Bo
   --callers LIST     calls under way at once; default 1,10
   --value-bytes N    default 64
   --seconds N        of each run; default 1
-  --rounds N         the medians of all rounds are shown; default 7`;
+  --rounds N         the medians of all rounds are shown; default 7
+  --groups N         also Cashe with so many groups, and a skeleton whose three nodes all lead`;
 
 /** undefined: help was asked for. */
 export function parseSkeletonOptions(args: readonly string[]): SkeletonOptions | undefined {
@@ -29,6 +31,7 @@ export function parseSkeletonOptions(args: readonly string[]): SkeletonOptions |
       'value-bytes': { ...text, default: '64' },
       seconds: { ...text, default: '1' },
       rounds: { ...text, default: '7' },
+      groups: { ...text, default: '1' },
       help: { type: 'boolean', default: false },
     },
   });
@@ -38,5 +41,6 @@ export function parseSkeletonOptions(args: readonly string[]): SkeletonOptions |
     valueBytes: wholeNumber('value-bytes', values['value-bytes'], 0, 1_024),
     seconds: wholeNumber('seconds', values.seconds, 1, 60),
     rounds: wholeNumber('rounds', values.rounds, 1, 99),
+    groups: wholeNumber('groups', values.groups, 1, 12),
   };
 }

@@ -31,17 +31,18 @@ export class SkeletonProcess {
     this.#dir = mkdtempSync(join(parentDir, 'cashe-skeleton-'));
   }
 
-  static async start(parentDir: string = tmpdir()): Promise<SkeletonProcess> {
+  /** `isSpread`: each node leads a third of the calls, as with several groups. */
+  static async start(isSpread = false, parentDir: string = tmpdir()): Promise<SkeletonProcess> {
     const skeleton = new SkeletonProcess(parentDir);
     const ports = await freePorts(3);
-    const [leader = '', ...followers] = ports.map((port) => `127.0.0.1:${port}`);
+    const addresses = ports.map((port) => `127.0.0.1:${port}`);
     for (const port of ports.toReversed()) {
       const file = join(skeleton.#dir, String(port));
-      const others = port === ports[0] ? followers : [];
+      const others = addresses.filter((_, at) => ports[at] !== port);
       const child = skeleton.#spawn('--import', probe, nodeFile, String(port), file, ...others);
       await once(child.process, 'message');
     }
-    skeleton.#spawn(loadFile, leader);
+    skeleton.#spawn(loadFile, ...(isSpread ? addresses : addresses.slice(0, 1)));
     return skeleton;
   }
 
