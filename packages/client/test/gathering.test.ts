@@ -2,7 +2,7 @@
 // Method: the core over a scripted node with two groups of keys, virtual time.
 import { expect, it } from '@jest/globals';
 import { type CoreOptions, coreDefaults } from '../src/core/index.js';
-import { answerWrite, Harness, openOnly } from './support/harness.js';
+import { answerWrite, Harness, lead, openOnly } from './support/harness.js';
 
 const { gatherMs } = coreDefaults;
 
@@ -30,16 +30,20 @@ function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {
     answer(count - 1);
     call();
   };
-  return { answer, call, round, sent };
+  return { answer, call, harness, node, round, sent };
 }
 
+type Busy = ReturnType<typeof busy>;
+
 /** How long new calls wait for a group that is late, after answers that took so long. */
-function waitAfter(answersMs: readonly number[]): number {
-  const { answer, call, round, sent } = busy(40);
+function waitAfter(answersMs: readonly number[], meanwhile?: (client: Busy) => void): number {
+  const client = busy(40);
+  const { answer, call, round, sent } = client;
   for (const ms of answersMs) round(ms);
   const before = sent(answersMs.at(-1));
   answer(before - 2);
   call();
+  meanwhile?.(client);
   let waitedMs = 0;
   while (sent(waitedMs === 0 ? 0 : 1) === before) waitedMs += 1;
   return waitedMs;
@@ -74,6 +78,13 @@ it.each([
   ['no longer once the queues are gone', [1, ...often(21), ...often(1)], gatherMs],
 ])('waits %s', (_, answersMs, waitedMs) => {
   expect(waitAfter(answersMs)).toBe(waitedMs);
+});
+
+it.each<[string, (client: Busy) => void]>([
+  ['a call has little time', ({ harness }) => harness.set('soon', 'v', { waitMs: 25 })],
+  ['another node leads', ({ node }) => lead(node, 2, 1)],
+])('waits no longer for busy nodes when %s', (_, meanwhile) => {
+  expect(waitAfter([1, ...often(200)], meanwhile)).toBe(gatherMs);
 });
 
 it.each([

@@ -2,6 +2,7 @@
 // none is lost or late for it. Method: the core over a scripted node, virtual time.
 import { BATCH_OPS_MAX } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
+import { coreDefaults } from '../src/core/index.js';
 import { answerWrite, Harness, openOnly, timeoutMs } from './support/harness.js';
 
 const batches = 4;
@@ -53,5 +54,14 @@ it('keeps those that came before the stream ended', () => {
 it('takes all of them before it looks at deadlines, after the process stood still', () => {
   const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
   time.standStill(2 * timeoutMs, answerAll);
+  expect(written()).toBe(batches);
+});
+
+it('takes all of them before their callers are told that none came', () => {
+  const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
+  time.advance(timeoutMs - 1);
+  answerAll();
+  // The callers of the first need until the deadline, and timers come before the next pass.
+  time.runTimersAfter(coreDefaults.sweepMs);
   expect(written()).toBe(batches);
 });

@@ -4,7 +4,7 @@
  */
 import { Code } from '@cashe/codec';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
-import { type PlacementInput, PlacementView, WORTH_MOVING } from './placement-view.js';
+import type { PlacementInput } from './placement-view.js';
 
 export interface ReplicaMove {
   readonly group: number;
@@ -54,7 +54,7 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
     return invalid(`the cluster would move replicas again at once, to even things out: ${wayOut}`);
   }
   const { nodeUid } = target;
-  if (!hasRoom(new PlacementView(input), group, nodeUid)) {
+  if (!hasRoom(input, group, nodeUid)) {
     const room = `the limits leave room for ${input.groupsPerNode} ${unit} on each node`;
     const wayOut = `choose one that has fewer; cashe leave ${from} makes room by itself`;
     return invalid(`${to} would hold more than it gives, since ${room}: ${wayOut}`);
@@ -62,11 +62,12 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };
 }
 
-/** Groups that are meant to be equal differ by a slot: for that the limits are lowered later. */
-function hasRoom(view: PlacementView, group: number, nodeUid: string): boolean {
-  const { weight } = view.groups[group - 1]!;
-  const hosted = view.hosted[view.hosts.findIndex((host) => host.nodeUid === nodeUid)]!;
-  return hosted + weight - view.groupsPerNode <= weight * WORTH_MOVING;
+/** Groups that are meant to be equal differ by a slot each: for that the limits are lowered later. */
+function hasRoom(input: PlacementInput, group: number, nodeUid: string): boolean {
+  const { groupsPerNode, replicas, slots } = input;
+  const groups = [...replicas.filter((one) => one.nodeUid === nodeUid), { group }];
+  if (slots === undefined) return groups.length <= groupsPerNode;
+  return groups.reduce((sum, one) => sum + (slots.get(one.group) ?? 0) - 1, 0) <= groupsPerNode;
 }
 
 function invalid(message: string): Decision {

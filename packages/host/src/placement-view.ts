@@ -73,7 +73,7 @@ interface GroupView {
  * The fuller of two nodes must bear less after a move by this part of what is copied. Groups that
  * are meant to be equal differ by a slot, and that is no reason to move one.
  */
-export const WORTH_MOVING: number = 1 / 8;
+const WORTH_MOVING = 1 / 8;
 
 /** Whether a replica of this load is to go to a node that bears so much less than its own. */
 export function evensOut(difference: number, load: number): boolean {

@@ -110,9 +110,9 @@ class ClientCore implements Core {
     this.#ledger = new CallLedger(() => this.#releaseRoom());
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
-    this.#gathering = new Gathering(ports.scheduler, options.gatherMs, () => this.#scheduleFlush());
-    this.#sweeper = new Sweeper(ports, options.sweepMs, (isLate) => {
-      this.#turnstile.run(() => this.#sweep(isLate));
+    this.#gathering = new Gathering(ports, options.gatherMs, () => this.#scheduleFlush());
+    this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
+      this.#turnstile.run(() => this.#sweep());
     });
     const base = {
       ports,
@@ -230,6 +230,7 @@ class ClientCore implements Core {
     this.#lastPosition += 1;
     const call = new OpCall(caller, op, index, this.#lastPosition);
     this.#ledger.accept(call);
+    this.#gathering.called(caller.deadlineMs);
     return call;
   }
 
@@ -378,6 +379,7 @@ class ClientCore implements Core {
 
   #onPush(push: GroupLeader): void {
     if (!this.#leaders.observe(push)) return;
+    this.#gathering.forgetQueues();
     this.#links.learnLeader(push);
     this.#lanes.at(push.group)?.onLeader(push.term);
     const { group, term, nodeId } = push;
@@ -404,9 +406,9 @@ class ClientCore implements Core {
   }
 
   /** R31: deadlines and silence are found by looking, so that no op needs a timer. */
-  #sweep(isLate: boolean): void {
-    if (isLate) for (const node of this.#links.all) node.takeAll();
+  #sweep(): void {
     const nowMs = this.#ports.clock.nowMs();
+    for (const node of this.#links.all) node.takeDue(nowMs);
     const hasAborted = this.#hasAborted;
     this.#hasAborted = false;
     this.#lanes.sweep(nowMs, hasAborted, (call) => this.#expireUnrouted(call));
@@ -431,6 +433,7 @@ class ClientCore implements Core {
   }
 
   #finishClose(): void {
+    for (const node of this.#links.all) node.takeDue(Infinity);
     if (this.#state === 'closed') return;
     const message = 'the client was closed before an answer came';
     this.#lanes.failAll('CLOSED', message);

@@ -7,7 +7,7 @@
  * wait in the queues of busy nodes instead.
  */
 import type { CallLedger } from './call-ledger.js';
-import type { Scheduler, TimerHandle } from './ports.js';
+import type { Ports, TimerHandle } from './ports.js';
 
 /** With fewer calls under way nobody is short of processor time, and none waits. */
 const BUSY_OPS_MIN = 32;
@@ -15,11 +15,13 @@ const BUSY_OPS_MIN = 32;
 const ENOUGH_BYTES = 32 * 1024;
 /** However busy nodes are, calls wait at most so many times `gatherMs`. */
 const STRETCH_MAX = 10;
+/** And longer than once only while each has so many times the wait until its deadline. */
+const TIME_TO_SPARE = 10;
 /** Of each answer in the mean. */
 const NEWEST_WEIGHT = 1 / 8;
 
 export class Gathering {
-  readonly #scheduler: Scheduler;
+  readonly #ports: Pick<Ports, 'clock' | 'scheduler'>;
   readonly #gatherMs: number;
   readonly #onOver: () => void;
   #timer: TimerHandle | undefined;
@@ -27,11 +29,22 @@ export class Gathering {
   /** Unanswered when the last calls left: a group that is slow or away is waited for once only. */
   #lateOps = 0;
   #queuedMs = 0;
+  /** Of the calls since the last ones left. */
+  #earliestMs = Infinity;
 
-  constructor(scheduler: Scheduler, gatherMs: number, onOver: () => void) {
-    this.#scheduler = scheduler;
+  constructor(ports: Pick<Ports, 'clock' | 'scheduler'>, gatherMs: number, onOver: () => void) {
+    this.#ports = ports;
     this.#gatherMs = gatherMs;
     this.#onOver = onOver;
+  }
+
+  called(deadlineMs: number): void {
+    if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs;
+  }
+
+  /** Another node leads: what goes there again has waited long enough. */
+  forgetQueues(): void {
+    this.#queuedMs = 0;
   }
 
   /** An answer took so much longer than it has to. */
@@ -46,10 +59,7 @@ export class Gathering {
     const sentOps = openOps - waitingOps;
     const isSmall = waitingOps > 0 && waitingBytes < groups * ENOUGH_BYTES;
     if (isSmall && openOps >= BUSY_OPS_MIN && sentOps > this.#lateOps && !this.#isOver) {
-      this.#timer ??= this.#scheduler.schedule(Math.max(this.#gatherMs, this.#queuedMs), () => {
-        this.#isOver = true;
-        this.#onOver();
-      });
+      if (this.#timer === undefined) this.#wait(this.#gatherMs);
       return true;
     }
     if (this.#isOver || sentOps < this.#lateOps) this.#lateOps = sentOps;
@@ -57,8 +67,20 @@ export class Gathering {
     return false;
   }
 
+  /** For `gatherMs`, after which calls have waited for `waitedMs`. */
+  #wait(waitedMs: number): void {
+    const { clock, scheduler } = this.#ports;
+    this.#timer = scheduler.schedule(this.#gatherMs, () => {
+      const hasTime = this.#earliestMs - clock.nowMs() > TIME_TO_SPARE * this.#queuedMs;
+      this.#isOver = waitedMs >= this.#queuedMs || !hasTime;
+      if (this.#isOver) this.#onOver();
+      else this.#wait(waitedMs + this.#gatherMs);
+    });
+  }
+
   end(): void {
-    if (this.#timer !== undefined) this.#scheduler.cancel(this.#timer);
+    if (this.#timer !== undefined) this.#ports.scheduler.cancel(this.#timer);
+    this.#earliestMs = Infinity;
     this.#timer = undefined;
     this.#isOver = false;
   }

@@ -21,6 +21,11 @@ type State =
   | { readonly kind: 'connecting'; link: Link | undefined; readonly timer: TimerHandle }
   | { readonly kind: 'ready'; readonly link: Link; readonly hello: ServerHello };
 
+interface Arrived {
+  readonly response: SessionResponse;
+  readonly atMs: number;
+}
+
 export interface NodeLinkContext {
   readonly ports: Ports;
   readonly options: CoreOptions;
@@ -58,7 +63,7 @@ export class NodeLink {
   readonly #queueTimes = new QueueTimes();
   #inFlightBytes = 0;
   /** What came behind a large answer and waits for the next pass; undefined: nothing has to. */
-  #held: SessionResponse[] | undefined;
+  #held: Arrived[] | undefined;
   #state: State = { kind: 'idle' };
   /** Handlers of earlier attempts are ignored. */
   #attempt = 0;
@@ -149,9 +154,11 @@ export class NodeLink {
     if (this.#state.kind === 'ready') this.#state.link.watchTopology();
   }
 
-  /** Takes what has arrived without a further pass of the event loop. */
-  takeAll(): void {
-    while (this.#held !== undefined) this.#release();
+  /** Nobody is told at `nowMs` that no answer came, while one waits for the next pass. */
+  takeDue(nowMs: number): void {
+    if (this.#held === undefined) return;
+    const sent = [...this.#inFlight.values()];
+    if (sent.some(({ batch }) => batch !== undefined && batch.earliestMs <= nowMs)) this.#takeAll();
   }
 
   /** Looks for silence; `hasAlternative`: another node could serve. */
@@ -191,11 +198,15 @@ export class NodeLink {
     this.#receivedMs = this.#context.ports.clock.nowMs();
     this.#isSilent = false;
     this.#isSilenceReported = false;
-    if (this.#held !== undefined) this.#held.push(response);
+    this.#take(response, this.#receivedMs);
+  }
+
+  #take(response: SessionResponse, atMs: number): void {
+    if (this.#held !== undefined) this.#held.push({ response, atMs });
     else if (response.kind === 'hello') this.#onHello(response);
     else if (this.#state.kind !== 'ready') this.#violate('a message before the hello');
     else if (response.kind === 'leader') this.#context.onPush(response);
-    else this.#onAnswer(response);
+    else this.#onAnswer(response, atMs);
   }
 
   #onHello(hello: ServerHello): void {
@@ -222,7 +233,7 @@ export class NodeLink {
     }
   }
 
-  #onAnswer(answer: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>): void {
+  #onAnswer(answer: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>, atMs: number): void {
     const transmission = this.#inFlight.get(answer.transmission);
     // The server answers each transmission once; this one was not sent on this stream.
     if (transmission === undefined) {
@@ -234,10 +245,10 @@ export class NodeLink {
     const isUnable = answer.code === Code.UNAVAILABLE || answer.code === Code.NOT_LEADER;
     if (isUnable) this.#context.onUnable(this, transmission);
     const { batch, sentMs } = transmission;
-    if (batch !== undefined && answer.code === Code.OK) {
-      this.#context.onServed(this.#queueTimes.queuedMs(batch, sentMs, this.#receivedMs));
-      if (batch.calls.length >= MANY_CALLS) this.#hold();
-    }
+    const isServed = batch !== undefined && answer.code === Code.OK;
+    const queuedMs = isServed ? this.#queueTimes.queuedMs(batch, sentMs, atMs) : undefined;
+    if (queuedMs !== undefined) this.#context.onServed(queuedMs);
+    if (isServed && batch.calls.length >= MANY_CALLS) this.#hold();
     transmission.owner.onAnswer(transmission, answer);
     this.#context.onRoom();
   }
@@ -253,13 +264,18 @@ export class NodeLink {
     const attempt = this.#attempt;
     const held = this.#held ?? [];
     this.#held = undefined;
-    for (const response of held) if (attempt === this.#attempt) this.#receive(response);
+    for (const { atMs, response } of held)
+      if (attempt === this.#attempt) this.#take(response, atMs);
+  }
+
+  #takeAll(): void {
+    while (this.#held !== undefined) this.#release();
   }
 
   /** What has arrived is not lost with the stream. */
   #onClosed(failure: LinkFailure): void {
     const attempt = this.#attempt;
-    this.takeAll();
+    this.#takeAll();
     if (attempt === this.#attempt) this.#fail(failure);
   }
 

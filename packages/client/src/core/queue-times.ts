@@ -12,7 +12,14 @@ export class QueueTimes {
   readonly #quickestMs = { write: Infinity, read: Infinity, stale: Infinity };
   #lastMs = 0;
 
-  queuedMs(batch: NumberedBatch | ReadBatchCalls, sentMs: number, nowMs: number): number {
+  /** undefined: it cannot be told, since it had more to wait for or to do than others. */
+  queuedMs(
+    batch: NumberedBatch | ReadBatchCalls,
+    sentMs: number,
+    nowMs: number,
+  ): number | undefined {
+    const isBehindWrites = batch instanceof ReadBatchCalls && batch.sentAfterSession !== 0;
+    if (isBehindWrites || batch.calls[0]?.isForAll === true) return undefined;
     const quickestMs = this.#quickestMs;
     const forgottenMs = FORGOTTEN_PER_MS * Math.max(0, nowMs - this.#lastMs);
     this.#lastMs = nowMs;

@@ -14,14 +14,14 @@ export class Sweeper {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #intervalMs: number;
-  readonly #sweep: (isLate: boolean) => void;
+  readonly #sweep: () => void;
   #timer: TimerHandle | undefined;
   #isStopped = false;
 
   constructor(
     { clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler },
     intervalMs: number,
-    sweep: (isLate: boolean) => void,
+    sweep: () => void,
   ) {
     this.#clock = clock;
     this.#scheduler = scheduler;
@@ -34,7 +34,7 @@ export class Sweeper {
     if (this.#timer !== undefined || this.#isStopped) return;
     const lateMs = this.#clock.nowMs() + (1 + LATE_INTERVALS) * this.#intervalMs;
     this.#timer = this.#scheduler.schedule(this.#intervalMs, () => {
-      if (this.#clock.nowMs() < lateMs) this.#run(false);
+      if (this.#clock.nowMs() < lateMs) this.#run();
       else this.#runAfter(READING_TURNS);
     });
   }
@@ -47,13 +47,13 @@ export class Sweeper {
   #runAfter(turns: number): void {
     this.#scheduler.defer(() => {
       if (turns > 1) this.#runAfter(turns - 1);
-      else this.#run(true);
+      else this.#run();
     });
   }
 
-  #run(isLate: boolean): void {
+  #run(): void {
     if (this.#isStopped) return;
     this.#timer = undefined;
-    this.#sweep(isLate);
+    this.#sweep();
   }
 }

@@ -60,13 +60,18 @@ export class VirtualTime implements Clock, Scheduler {
    */
   standStill(ms: number, arrive: () => void): void {
     this.settle();
+    this.runTimersAfter(ms);
+    arrive();
+    this.settle();
+  }
+
+  /** A callback takes so long; then timers run, and nothing yet that was deferred. */
+  runTimersAfter(ms: number): void {
     this.#nowMs += ms;
     for (let next = this.#next(this.#nowMs); next !== undefined; next = this.#next(this.#nowMs)) {
       this.#timers.delete(next);
       next.run();
     }
-    arrive();
-    this.settle();
   }
 
   #runDeferred(): void {

@@ -76,12 +76,7 @@ export class OwnSessions {
       const message = `${this.#callBytes.refusal}: wait, or use another node`;
       throw refused('RESOURCE_EXHAUSTED', message);
     }
-    return new Promise((resolve) => {
-      submitOps(core, ops, options, (settled) => {
-        this.#callBytes.give(origin, bytes);
-        resolve(settled);
-      });
-    });
+    return runOps(core, ops, options).finally(() => this.#callBytes.give(origin, bytes));
   }
 
   /** Answers what is open and gives the sessions back; the cores' own time limit bounds it. */
@@ -169,21 +164,19 @@ export interface OpRunOptions {
   readonly onCancelled: (listener: () => void) => void;
 }
 
-/** Calls back once all are settled, with their outcomes in their order. */
-function submitOps(
+/** Runs the ops through the node's own session; resolves once all are settled, in their order. */
+export function runOps(
   core: Core,
   ops: readonly Op[],
   options: OpRunOptions,
-  done: (settled: readonly SettledOp[]) => void,
-): void {
-  if (ops.length === 0) {
-    done([]);
-    return;
-  }
-  const caller = new OpsCaller(ops.length, options, done);
-  const calls = ops.map((op, index) => core.submit(caller, op, index));
-  options.onCancelled(() => {
-    for (const call of calls) core.abort(call, 'the caller cancelled');
+): Promise<readonly SettledOp[]> {
+  if (ops.length === 0) return Promise.resolve([]);
+  return new Promise((resolve) => {
+    const caller = new OpsCaller(ops.length, options, resolve);
+    const calls = ops.map((op, index) => core.submit(caller, op, index));
+    options.onCancelled(() => {
+      for (const call of calls) core.abort(call, 'the caller cancelled');
+    });
   });
 }
 
