@@ -248,9 +248,10 @@ export class NodeLink {
     const isServed = batch !== undefined && answer.code === Code.OK;
     const queuedMs = isServed ? this.#queueTimes.queuedMs(batch, sentMs, atMs) : undefined;
     if (queuedMs !== undefined) this.#context.onServed(queuedMs);
-    if (isServed && batch.calls.length >= MANY_CALLS) this.#hold();
     transmission.owner.onAnswer(transmission, answer);
     this.#context.onRoom();
+    // Last, so that what the answer has set going comes before the next one.
+    if (isServed && batch.calls.length >= MANY_CALLS && this.kind === 'ready') this.#hold();
   }
 
   #hold(): void {
