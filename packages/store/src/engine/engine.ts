@@ -24,6 +24,7 @@ import { RecencyList } from './recency-list.js';
 import { RecordDigests } from './record-digests.js';
 import { Counter, NONE, Records } from './records.js';
 import { Tags } from './tags.js';
+import { Victims } from './victims.js';
 import type { RestoredRecord, Write } from './written.js';
 
 export class Engine {
@@ -46,6 +47,7 @@ export class Engine {
   changes: Changes | undefined = undefined;
   private readonly index: KeyIndex = new KeyIndex(this.pages);
   private readonly hashes: KeyHashes;
+  private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
   /** Several changes are being made as one. */
   private isOne = false;
@@ -63,6 +65,7 @@ export class Engine {
     this.restart = new LeaseRestart(this.records, this.leases, this.list, this.digests);
     this.hashes = new KeyHashes(seed);
     this.prefetch = new Prefetch(this.hashes, this.index, this.records, this.pages);
+    this.victims = new Victims(this.hashes, this.index, this.records, this.pages);
   }
 
   get entries(): number {
@@ -392,7 +395,7 @@ export class Engine {
     const victim = this.list.coldest();
     if (victim === NONE) throw new StateMachineError('an empty cache is above its limits');
     this.evictions++;
-    this.remove(victim, 'evict');
+    this.removeAt(victim, this.victims.hashOf(victim), 'evict');
   }
 
   private expire(record: number): void {
@@ -401,19 +404,22 @@ export class Engine {
   }
 
   private remove(record: number, kind: ChangeKind): void {
+    const { bytes, keyStart, keyEnd } = this.pages.peek(record);
+    this.removeAt(record, this.hashes.at(bytes, keyStart, keyEnd), kind);
+  }
+
+  private removeAt(record: number, keyHash: number, kind: ChangeKind): void {
     this.changes?.removed(kind, record);
     this.order.forget(record);
     this.digests.subtract(record);
-    const item = this.pages.peek(record);
-    const { keyStart, keyEnd, valueStart, valueEnd } = item;
-    this.walk?.removed(item);
-    this.index.remove(this.hashes.at(item.bytes, keyStart, keyEnd), record);
+    this.walk?.removed(this.pages.peek(record));
+    this.index.remove(keyHash, record);
     this.list.detach(record);
-    const lease = this.records.leaseOf(record);
+    const { arePlain } = this.records;
+    const lease = arePlain ? NONE : this.records.leaseOf(record);
     if (lease !== NONE) this.leases.release(lease);
-    if (!this.records.arePlain) this.tags.release(record);
-    this.capacity.remove(keyEnd - keyStart + valueEnd - valueStart, lease !== NONE);
-    this.pages.release(record);
+    if (!arePlain) this.tags.release(record);
+    this.capacity.remove(this.pages.release(record), lease !== NONE);
     this.records.release(record);
   }
 

@@ -97,8 +97,9 @@ export class Pages {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = item;
     const valueBytes = valueEnd - valueStart;
     const size = sizeOf(keyEnd - keyStart, valueBytes);
-    const page = this.rewritable(record, size) ?? this.reserve(record, size);
-    const at = this.records.offsetOf(record);
+    const old = this.rewritable(record, size);
+    const page = old ?? this.reserve(record, size);
+    const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
     // Keys have up to 1,024 bytes, values less than 2^24: of 34 bits two are beside the record.
     const keyBits = keyEnd - keyStart - 1;
     const { view, words } = page;
@@ -113,18 +114,21 @@ export class Pages {
     hash.copy(source, valueStart, valueEnd, view, (to + 3) & ~3);
   }
 
-  /** The record gives its item up. */
-  release(record: number): void {
+  /** The record gives its item up; returns the bytes of its key and value. */
+  release(record: number): number {
     const number = this.records.pageOf(record);
     const page = this.page(number);
     const at = this.records.offsetOf(record);
-    const size = sizeAt(page.words, at);
+    const keyBytes = keyBytesAt(page.words, at);
+    const valueBytes = valueBytesAt(page.words, at);
+    const size = sizeOf(keyBytes, valueBytes);
     page.words[at]! &= 3;
     page.live -= size;
     this.released += unitsOf(size);
     this.records.setPlace(record, 0, 0);
     this.live -= size;
     if (page.live === 0 && number !== this.current && number !== this.cleaning) this.giveUp(number);
+    return keyBytes + valueBytes;
   }
 
   /** Of key and value. */

@@ -16,6 +16,8 @@ const PREFETCHED_MAX = REMEMBERED_MAX;
 const PREFETCHED_MIN = 4;
 /** What fewer entries need stays in the caches, also beside a dozen other groups. */
 const ENTRIES_MIN = 64;
+/** New keys have no record to be read: after a round of hardly any others, so many do not look. */
+const UNKNOWN_ROUNDS = 7;
 
 export class Prefetch {
   /** What was read last; kept, so that no compiler leaves the reads out. */
@@ -24,6 +26,7 @@ export class Prefetch {
   private readonly index: KeyIndex;
   private readonly records: Records;
   private readonly pages: Pages;
+  private unknownRounds = 0;
   private readonly found = new Int32Array(PREFETCHED_MAX);
   private readonly places = new Int32Array(PREFETCHED_MAX);
   private readonly offsets = new Int32Array(PREFETCHED_MAX);
@@ -47,7 +50,13 @@ export class Prefetch {
     const hashes = this.hashes.remembered;
     // A loop for each level: a branch on what is not there yet would make the next keys wait.
     this.read ^= index.read(hashes, count);
+    if (isMoved && this.unknownRounds > 0) {
+      this.unknownRounds--;
+      return end;
+    }
     const known = index.guess(hashes, found, count);
+    if (isMoved && count === PREFETCHED_MAX && 8 * known < count)
+      this.unknownRounds = UNKNOWN_ROUNDS;
     this.read ^= records.places(found, places, offsets, known);
     this.read ^= this.pages.read(places, offsets, known);
     if (isMoved) this.read ^= records.readNeighbours(found, known);

@@ -1,0 +1,61 @@
+/**
+ * Where the index has the keys that are evicted next. A full cache evicts for each new key, and
+ * each time it would wait for memory that nobody has looked at for the longest time; for many at
+ * once these waits overlap (see prefetch.ts).
+ */
+import type { KeyHashes } from './key-hashes.js';
+import type { KeyIndex } from './key-index.js';
+import type { Pages } from './pages.js';
+import { Counter, NONE, type Records, Word } from './records.js';
+
+const VICTIMS_MAX = 32;
+const { stamp: STAMP } = Counter;
+const { next: NEXT } = Word;
+
+export class Victims {
+  /** What was read last; kept, so that no compiler leaves the reads out. */
+  read = 0;
+  private readonly hashes: KeyHashes;
+  private readonly index: KeyIndex;
+  private readonly records: Records;
+  private readonly pages: Pages;
+  /** From the cold end on. No two keys ever have the same stamp, so none of these can be wrong. */
+  private readonly stamps: Float64Array = new Float64Array(VICTIMS_MAX);
+  private readonly known: Int32Array = new Int32Array(VICTIMS_MAX);
+  private count = 0;
+  private next = 0;
+
+  constructor(hashes: KeyHashes, index: KeyIndex, records: Records, pages: Pages) {
+    this.hashes = hashes;
+    this.index = index;
+    this.records = records;
+    this.pages = pages;
+  }
+
+  /** Of the coldest live record, as `KeyHashes.at` tells it. */
+  hashOf(record: number): number {
+    const stamp = this.records.counter(record, STAMP);
+    // Those before it were used or removed meanwhile.
+    while (this.next < this.count) {
+      const at = this.next++;
+      if (this.stamps[at] === stamp) return this.known[at]!;
+    }
+    this.lookAhead(record);
+    return this.known[0]!;
+  }
+
+  private lookAhead(first: number): void {
+    const { hashes, known, pages, records, stamps } = this;
+    let count = 0;
+    let record = first;
+    do {
+      const { bytes, keyEnd, keyStart } = pages.peek(record);
+      stamps[count] = records.counter(record, STAMP);
+      known[count++] = hashes.at(bytes, keyStart, keyEnd);
+      record = records.word(record, NEXT);
+    } while (count < VICTIMS_MAX && record !== NONE && records.sealOf(record) === 0);
+    this.read ^= this.index.read(known, count);
+    this.count = count;
+    this.next = 1;
+  }
+}
