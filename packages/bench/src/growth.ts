@@ -1,7 +1,8 @@
 /**
  * `npm run growth`: what a cluster of several groups gains with its nodes. On one machine nodes
  * share the processors, so what counts is the processor time per op of the busiest of them: that is
- * what bounds nodes on machines of their own.
+ * what bounds nodes on machines of their own. What a node takes when idle is divided by far fewer
+ * ops here than there, so the figure is also told without it.
  */
 import { tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
@@ -11,7 +12,6 @@ import { ClusterProcess } from './cluster-process.js';
 import type { LoadResult } from './load.js';
 import { LoadProcess } from './load-process.js';
 import { describeMachine, machineText } from './machine.js';
-import { medianRun } from './measure.js';
 import { parseCommand, runCommand, UsageError, wholeNumber, wholeNumbers } from './options.js';
 import { pause } from './steady-sets.js';
 import { grouped, table } from './table.js';
@@ -24,14 +24,14 @@ Grows a cluster from three nodes, and measures the busiest one at each size.
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
   --groups N       groups of keys it is founded with; it splits them as it grows (default 1)
   --callers N      per group, that each wait for an answer before they ask again (default 400)
-  --warm-up N      seconds per op and node: all compile on the same processors (default 6)
-  --seconds N      of each of five rounds per op and size; the median counts (default 2)`;
+  --warm-up N      seconds per op and node: all compile on the same processors (default 8)
+  --seconds N      per op and size: in fewer, whoever just collects is the busiest (default 20)`;
 
 const founders = 3;
 const valueBytes = 64;
 /** What each node gives. */
 const maxBytes = 16 * 2 ** 20;
-const rounds = 5;
+const idleMs = 3_000;
 const fillStep = 2_000;
 const leadersStayMs = 5_000;
 
@@ -45,8 +45,8 @@ interface Options {
 
 interface Measured {
   readonly opsPerSecond: number;
-  readonly busiest: number;
-  readonly all: number;
+  /** Of each node. */
+  readonly microsPerOp: readonly number[];
 }
 
 async function run(args: readonly string[]): Promise<number> {
@@ -61,19 +61,25 @@ async function run(args: readonly string[]): Promise<number> {
   });
   const load = new LoadProcess([]);
   try {
-    const head = ['nodes', 'op', 'ops/s', 'busiest µs/op', 'of the first', 'all nodes µs/op'];
-    const rows = [[...head, 'entries held']];
+    const busiest = ['busiest µs/op', 'of the first', 'without idling', 'of the first'];
+    const rows = [['nodes', 'op', 'ops/s', ...busiest, 'all nodes µs/op', 'entries held']];
     const first = new Map<string, number>();
+    const cells = (name: string, microsPerOp: readonly number[]): string[] => {
+      const most = Math.max(...microsPerOp);
+      if (!first.has(name)) first.set(name, most);
+      return [most.toFixed(1), (most / (first.get(name) ?? most)).toFixed(2)];
+    };
     for (const size of options.sizes) {
       await growTo(cluster, size);
       await load.connect(cluster.endpoints);
       await load.fill(valueBytes);
       const held = await entriesHeld(cluster);
       for (const op of ['set', 'get'] as const) {
-        const { opsPerSecond, busiest, all } = await measure(cluster, load, op, options);
-        if (!first.has(op)) first.set(op, busiest);
-        const ratio = busiest / (first.get(op) ?? busiest);
-        const costs = [busiest.toFixed(1), ratio.toFixed(2), all.toFixed(1)];
+        const { opsPerSecond, microsPerOp } = await measure(cluster, load, op, options);
+        const idle = await idleMicrosPerSecond(cluster);
+        const net = microsPerOp.map((micros, at) => micros - (idle[at] ?? 0) / opsPerSecond);
+        const all = microsPerOp.reduce((sum, micros) => sum + micros, 0);
+        const costs = [...cells(op, microsPerOp), ...cells(`net ${op}`, net), all.toFixed(1)];
         rows.push([String(size), op, grouped(opsPerSecond), ...costs, grouped(held)]);
       }
     }
@@ -112,26 +118,28 @@ async function measure(
   const { nodes } = cluster;
   const callers = callersPerGroup * (await leadersOf(cluster)).length;
   await load.run({ op, callers, valueBytes, seconds: warmupSecondsPerNode * nodes.length });
-  const measured: Measured[] = [];
-  for (let round = 0; round < rounds; round++) {
-    measured.push(
-      await measureRound(cluster, () => load.run({ op, callers, valueBytes, seconds })),
-    );
-  }
-  return medianRun(measured);
+  const run = (): Promise<LoadResult> => load.run({ op, callers, valueBytes, seconds });
+  const [{ ops, seconds: took }, micros] = await microsOf(cluster, run);
+  return { opsPerSecond: ops / took, microsPerOp: micros.map((used) => used / ops) };
 }
 
-async function measureRound(
+/** The less of two looks: at first a node may still compile, or collect. */
+async function idleMicrosPerSecond(cluster: ClusterProcess): Promise<readonly number[]> {
+  const [, first] = await microsOf(cluster, () => pause(idleMs));
+  const [, second] = await microsOf(cluster, () => pause(idleMs));
+  return first.map((used, at) => Math.min(used, second[at] ?? used) / (idleMs / 1_000));
+}
+
+/** What came of it, and the processor time of each node meanwhile. */
+async function microsOf<Result>(
   { nodes }: ClusterProcess,
-  run: () => Promise<LoadResult>,
-): Promise<Measured> {
+  run: () => Promise<Result>,
+): Promise<[Result, number[]]> {
   const usages = () => Promise.all(nodes.map((node) => node.usage()));
   const before = await usages();
-  const { ops, seconds: took } = await run();
+  const result = await run();
   const after = await usages();
-  const used = after.map(({ cpuMicros }, at) => (cpuMicros - (before[at]?.cpuMicros ?? 0)) / ops);
-  const all = used.reduce((sum, micros) => sum + micros, 0);
-  return { opsPerSecond: ops / took, busiest: Math.max(...used), all };
+  return [result, after.map(({ cpuMicros }, at) => cpuMicros - (before[at]?.cpuMicros ?? 0))];
 }
 
 /** Writes new keys until the first one is evicted. */
@@ -169,9 +177,9 @@ function parseOptions(args: readonly string[]): Options | undefined {
     options: {
       nodes: { ...text, default: '3,6,9' },
       groups: { ...text, default: '1' },
-      'warm-up': { ...text, default: '6' },
+      'warm-up': { ...text, default: '8' },
       callers: { ...text, default: '400' },
-      seconds: { ...text, default: '2' },
+      seconds: { ...text, default: '20' },
       help: { type: 'boolean', default: false },
     },
   });
