@@ -283,7 +283,7 @@ export class NodeCalls implements Calls {
   }
 
   #adminOnce(call: AdminCall, asker: Asker, done: (answer: AdminAnswer) => void): void {
-    const target = this.#route(groupOfCall(call), asker.origin, 0);
+    const target = this.#route(groupOfCall(call), asker.origin, 0, Code.WRONG_GROUP);
     const older = olderLeader(call, this.#cluster?.replicas.get(0));
     if (older !== undefined) {
       done(adminRefusal(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
@@ -383,14 +383,13 @@ export class NodeCalls implements Calls {
     };
   }
 
-  #route(group: number, origin: Origin, hop: number): Target {
+  /** `unknown`: of a group that this node has not heard of; it may only be behind a split (R24). */
+  #route(group: number, origin: Origin, hop: number, unknown: Code = Code.NOT_LEADER): Target {
     const cluster = this.#cluster;
     if (cluster === undefined) return refused(Code.UNAVAILABLE, NO_CLUSTER);
     if (group >= cluster.groupCount) {
-      return refused(
-        Code.WRONG_GROUP,
-        `there is no group ${group}: groups are 0 to ${cluster.groupCount - 1}`,
-      );
+      const known = `only 0 to ${cluster.groupCount - 1}`;
+      return refused(unknown, `${cluster.nodeId} knows no group ${group}, ${known}`);
     }
     const replica = cluster.replicas.get(group);
     if (replica?.leads === true) return { kind: 'local', replica };

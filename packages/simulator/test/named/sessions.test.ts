@@ -128,13 +128,14 @@ describe('two clones of one session', () => {
 });
 
 describe('a client that is wrong about the cluster', () => {
-  it('and names a group that does not exist is told WRONG_GROUP by every node', async () => {
+  it('or knows of a split before a node does, is sent on to another one', async () => {
     const scenario = await Scenario.start();
     const session = await scenario.session(await scenario.leader());
     for (const node of scenario.nodes) {
       const batch = { sequence: 1, group: 1, ops: setBatch(1, 'lost') };
       expect(await scenario.write(session, node, batch)).toMatchObject({
-        code: Code.WRONG_GROUP,
+        code: Code.NOT_LEADER,
+        message: expect.stringContaining('knows no group 1, only 0 to 0'),
         outcome: Outcome.NOT_COMMITTED,
       });
     }
