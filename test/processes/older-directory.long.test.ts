@@ -33,7 +33,7 @@ it('has the state that its own release computed (R11, R12)', async () => {
   expect(text).toMatch(/^ +0 .* 412 +412 +efded84413382125$/m);
 });
 
-it('serves what was written to it, goes on from there, and hands it to a cluster that grows', async () => {
+it('serves what was written to it, goes on, and hands it to a cluster that grows', async () => {
   const [client, raft] = (await freePorts(2)) as [number, number];
   const address = `127.0.0.1:${client}`;
   const places = [`--listenaddr=${address}`, `--raftaddr=127.0.0.1:${raft}`];

@@ -62,7 +62,7 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };
 }
 
-/** Groups that are meant to be equal differ by a slot each: for that the limits are lowered later. */
+/** Groups that are meant to be equal differ by a slot: for that the limits are lowered later. */
 function hasRoom(input: PlacementInput, group: number, nodeUid: string): boolean {
   const { groupsPerNode, replicas, slots } = input;
   const groups = [...replicas.filter((one) => one.nodeUid === nodeUid), { group }];

@@ -435,8 +435,7 @@ class ClientCore implements Core {
   #finishClose(): void {
     for (const node of this.#links.all) node.takeDue(Infinity);
     if (this.#state === 'closed') return;
-    const message = 'the client was closed before an answer came';
-    this.#lanes.failAll('CLOSED', message);
+    this.#lanes.failAll('CLOSED', 'the client was closed before an answer came');
     this.#state = 'closed';
     const { scheduler } = this.#ports;
     if (this.#closeTimer !== undefined) scheduler.cancel(this.#closeTimer);

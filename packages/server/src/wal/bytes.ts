@@ -54,8 +54,8 @@ export class ByteWriter {
 }
 
 /**
- * The same number, as a small integer where it is one. What was computed or kept as a float stays
- * one to V8, and makes floats of the indexes and terms it meets: the first entry that was read back
+ * A number as a small integer, where it is one. What was computed or kept as a float stays one
+ * to V8, and makes floats of the indexes and terms it meets: the first entry that was read back
  * had all of Raft compiled anew, on the leader, just when a replica began to move.
  */
 export function integerOf(value: number): number {
