@@ -108,6 +108,10 @@ export class Admin {
     return [...this.#splits.waitsFor, ...this.#placement.waitsFor, ...leavers];
   }
 
+  get putsOffNewcomers(): boolean {
+    return this.#splits.putsOffNewcomers;
+  }
+
   get #progress(): MoveProgress | undefined {
     const [replicas, slots] = [this.#placement.progress, this.#splits.progress];
     if (replicas === undefined && slots === undefined) return undefined;

@@ -4,7 +4,7 @@
  * takes no further entries then, nor with many to apply; its leader sends no more until it does.
  * That ends after a minute: with more writes than it can take in that way it never got its vote.
  */
-import type { Entry } from '@cashe/raft';
+import type { Entry, LogIndex } from '@cashe/raft';
 import type { CommittedEntries } from './committed-entries.js';
 import type { PeerMessage } from './ports.js';
 import type { ReplicaContext } from './replica-context.js';
@@ -12,7 +12,7 @@ import type { ReplicaContext } from './replica-context.js';
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
 /** An eighth of the time is its own to apply in; to receive and log takes about as much again. */
-const REST_PER_WORK = 7;
+export const REST_PER_WORK = 7;
 /** A call of another group passes several turns of the node, and waits for a step in each. */
 const PACED_STEP_MS = 1;
 const PACED_STEP_BYTES = 32 * 1024;
@@ -22,10 +22,16 @@ export class CatchUp {
   #isPaced = false;
   #restsUntilMs = 0;
 
+  get isPaced(): boolean {
+    return this.#isPaced;
+  }
+
   /** Once per tick; `isPatient`: it has no vote, but its node has one in another group. */
-  tick(isPatient: boolean, { clock, config }: Context): void {
+  tick(isPatient: boolean, appliedIndex: LogIndex, { clock, config }: Context): void {
     const nowMs = clock.nowMs();
     const pacedMs = config.learnerTicksMax * config.tickMs;
+    // The wait for a snapshot has bounds of its own.
+    if (appliedIndex === 0) this.#sinceMs = undefined;
     this.#sinceMs = isPatient ? (this.#sinceMs ?? nowMs) : undefined;
     this.#isPaced = this.#sinceMs !== undefined && nowMs - this.#sinceMs < pacedMs;
   }

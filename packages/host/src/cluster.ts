@@ -4,18 +4,18 @@
  */
 import { type GroupLeader, packSlots, type Settings, SLOTS_FORMAT } from '@cashe/codec';
 import type { ReplicaId, SoftState } from '@cashe/raft';
-import type { NodeRecord } from '@cashe/store';
+import { GROUPS_MAX, type NodeRecord } from '@cashe/store';
 import { Admin } from './admin.js';
 import type { GroupView, HelloView, TopologyView } from './calls.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
 import { type HostCondition, replicaCondition } from './condition.js';
 import { groupConfig } from './group-config.js';
-import { GroupNotices } from './group-notices.js';
+import { GroupNotices, type Leadership, leadershipOf } from './group-notices.js';
 import { groupsWith } from './groups-with.js';
 import { Hellos } from './hellos.js';
 import { Host } from './host.js';
 import { hostsOf } from './hosts.js';
-import { Declined, nextLeaderMove } from './leader-spread.js';
+import { LeaderSpreader } from './leader-spreader.js';
 import { Leaderless } from './leaderless.js';
 import { LeadershipLog } from './leadership-log.js';
 import { LocalReplicas } from './local-replicas.js';
@@ -42,7 +42,7 @@ export class Cluster {
   readonly #leadershipLog: LeadershipLog;
   readonly #mover: SlotMover;
   readonly #hellos: Hellos;
-  readonly #declined: Declined = new Declined();
+  readonly #spreader: LeaderSpreader;
   #serving = false;
   #ticks = 0;
   #removed = false;
@@ -70,6 +70,12 @@ export class Cluster {
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
     const replicaOf = (group: number): Replica | undefined => host.replicas.get(group);
     this.#mover = new SlotMover({ clock: ports.clock, log: ports.log, replicaOf });
+    this.#spreader = new LeaderSpreader({
+      self: identity.replicaId,
+      peers: this.#peers,
+      replicaOf,
+      leaderOf: (group) => this.#peers.byReplica(this.#leadership(group).address),
+    });
     this.#admin = new Admin(
       {
         clock: ports.clock,
@@ -108,6 +114,7 @@ export class Cluster {
       ...ports,
       members: () => metaOf(host).store.nodes(),
       isKnown: (replica) => cluster?.knows(replica) === true,
+      putsOffNewReplicas: (group) => group === 0 && cluster?.putsOffNewcomers === true,
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
       onNotice: (notice) => cluster?.onNotice(notice),
@@ -123,7 +130,7 @@ export class Cluster {
   /** The transport must be attached. */
   start(): void {
     const { calls, clock, transport } = this.#ports;
-    const groupCount = (): number => this.#groupCount;
+    const groupCount = (): number => this.#heardGroupCount;
     calls.attach({
       nodeId: this.#identity.nodeId,
       foundedGroupCount: this.#identity.groupCount,
@@ -142,7 +149,7 @@ export class Cluster {
         mayView: (origin) => this.#meta().access.mayView(origin),
       }),
       hello: () => this.hello(),
-      groupsWith: (key) => groupsWith(this.#meta().store.groups(), key),
+      groupsWith: (key) => groupsWith(this.#meta().store.groups(), this.#notices.groupCount, key),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
       leaderOf: (group) => this.#remoteLeaderOf(group),
@@ -164,6 +171,10 @@ export class Cluster {
     return this.#peers.byReplica(replica) !== undefined;
   }
 
+  get putsOffNewcomers(): boolean {
+    return this.#admin.putsOffNewcomers;
+  }
+
   #meta(): Replica {
     return metaOf(this.host);
   }
@@ -171,6 +182,11 @@ export class Cluster {
   /** As far as this node has applied. */
   get #groupCount(): number {
     return this.#meta().store.groups().count;
+  }
+
+  /** A node that is behind a split hears of the new groups from their leaders (R24). */
+  get #heardGroupCount(): number {
+    return Math.max(this.#groupCount, this.#notices.groupCount);
   }
 
   // ---- views ----
@@ -203,7 +219,7 @@ export class Cluster {
   }
 
   leaders(): GroupLeader[] {
-    return Array.from({ length: this.#groupCount }, (_, group) => this.#leaderOf(group));
+    return Array.from({ length: this.#heardGroupCount }, (_, group) => this.#leaderOf(group));
   }
 
   groups(): GroupView[] {
@@ -236,26 +252,21 @@ export class Cluster {
   }
 
   #leaderOf(group: number): GroupLeader {
-    const { term, leaderId } = this.#leadership(group);
-    const node = this.#peers.byReplica({ group, replicaId: leaderId });
+    const { term, address } = this.#leadership(group);
+    const node = this.#peers.byReplica(address);
     const { nodeId = '', clientAddress = '' } = node ?? {};
     return { kind: 'leader', group, term, nodeId, clientAddress };
   }
 
-  /** By the replica here, unless there is none or its group has told of a newer leader. */
-  #leadership(group: number): { readonly term: number; readonly leaderId: ReplicaId } {
-    const here = this.host.replicas.get(group);
-    const heard = this.#notices.of(group);
-    const { term = 0, leaderId = 0 } = here ?? {};
-    if (heard === undefined || heard.term < term) return { term, leaderId };
-    return heard.term === term && leaderId !== 0 ? { term, leaderId } : heard;
+  #leadership(group: number): Leadership {
+    return leadershipOf(group, this.host.replicas.get(group), this.#notices.of(group));
   }
 
   /** Where calls for the group go from here; undefined: nobody is known to lead it elsewhere. */
   #remoteLeaderOf(group: number): ReplicaAddress | undefined {
-    const leader = { group, replicaId: this.#leadership(group).leaderId };
-    const node = this.#peers.byReplica(leader);
-    return node === undefined || node.nodeUid === this.#identity.nodeUid ? undefined : leader;
+    const { address } = this.#leadership(group);
+    const node = this.#peers.byReplica(address);
+    return node === undefined || node.nodeUid === this.#identity.nodeUid ? undefined : address;
   }
 
   // ---- what happens ----
@@ -280,7 +291,7 @@ export class Cluster {
   onNotice(notice: GroupNotice): void {
     const { from, about } = notice;
     if (from === this.#identity.replicaId || !this.knows({ group: 0, replicaId: from })) return;
-    if (about.group > 0 && about.group < this.#groupCount) this.#notices.hear(notice);
+    if (about.group > 0 && about.group < GROUPS_MAX) this.#notices.hear(notice);
   }
 
   /** Of group 0 every node has a replica. */
@@ -319,7 +330,7 @@ export class Cluster {
     this.#ticks += 1;
     if (this.#groupCount > 1) this.#tickGroups();
     if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
-    if (this.#ticks % LEADER_SPREAD_TICKS === 0) this.#spreadLeaders();
+    if (this.#ticks % LEADER_SPREAD_TICKS === 0) this.#spreader.look(this.#meta().store);
     const removed = this.#meta().raft.status().removed;
     if (!removed || this.#removed) return;
     this.#removed = true;
@@ -376,47 +387,6 @@ export class Cluster {
       const members = others.filter((one) => one.group === group);
       raft.askWhetherGone(members.map(({ replicaId }) => replicaId));
     }
-  }
-
-  #spreadLeaders(): void {
-    const nodeAt = (group: number, replicaId: ReplicaId): NodeRecord | undefined => {
-      return this.#peers.byReplica({ group, replicaId });
-    };
-    // Beside others group 0 has no keys, and hardly anything to do.
-    const isCordoned = nodeAt(0, this.#identity.replicaId)?.cordoned === true;
-    const { count, later, slots, split } = this.#meta().store.groups();
-    const gathered = split === undefined ? [] : [split, ...split.parts].map(({ group }) => group);
-    const groups = Array.from({ length: count }, (_, group) => group).filter((group) => {
-      return (group > 0 || count === 1 || isCordoned) && !gathered.includes(group);
-    });
-    const slotsOf = (group: number): number | undefined => {
-      // A cordoned node hands over group 0 as well, which has no slots.
-      if (later.length === 0 || isCordoned) return undefined;
-      return slots.filter((one) => one === group).length;
-    };
-    this.#declined.look((group) => this.host.replicas.get(group)?.leads === true);
-    const isWilling = ({ cordoned, leaving, nodeUid }: NodeRecord): boolean => {
-      return !cordoned && !leaving && !this.#declined.has(nodeUid, isCordoned);
-    };
-    const move = nextLeaderMove(
-      groups.map((group) => {
-        const replica = this.host.replicas.get(group);
-        const able = replica?.isSettled === true ? replica.raft.ablePeers() : [];
-        const peers = able.filter(({ learner }) => !learner);
-        const nodes = peers.flatMap((peer) => nodeAt(group, peer.replicaId) ?? []);
-        const willing = nodes.filter(isWilling).map(({ nodeUid }) => nodeUid);
-        const { leaderId } = this.#leadership(group);
-        const nodeUid = nodeAt(group, leaderId)?.nodeUid;
-        return { group, slots: slotsOf(group), nodeUid, able: willing };
-      }),
-      isCordoned,
-    );
-    if (move === undefined) return;
-    this.#declined.asked(move);
-    const { replicas: there } = this.#peers.others().find((one) => one.nodeUid === move.to) ?? {};
-    const to = there?.find(({ group }) => group === move.group)?.replicaId;
-    const replica = this.host.replicas.get(move.group);
-    if (to !== undefined) replica?.raft.transferLeadership(to);
   }
 
   #updateServing(): void {

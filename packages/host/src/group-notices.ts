@@ -6,12 +6,36 @@
  */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { SlotState } from '@cashe/store';
-import type { GroupNotice, GroupState } from './ports.js';
+import type { GroupNotice, GroupState, ReplicaAddress } from './ports.js';
 import type { ReplicaView } from './replica-context.js';
 
 export interface HeardGroup extends GroupState {
   readonly term: number;
   readonly heardMs: number;
+  /** Who told, by its node's replica of group 0. */
+  readonly from: ReplicaId;
+}
+
+export interface Leadership {
+  readonly term: number;
+  /** 0: nobody is known. */
+  readonly leaderId: ReplicaId;
+  /** A replica on the leader's node: its own may be newer than the table of replicas here. */
+  readonly address: ReplicaAddress;
+}
+
+/** By the replica here, unless there is none or its group has told of a newer leader. */
+export function leadershipOf(
+  group: number,
+  here: Pick<ReplicaView, 'leaderId' | 'term'> | undefined,
+  heard: HeardGroup | undefined,
+): Leadership {
+  const { term = 0, leaderId = 0 } = here ?? {};
+  if (heard === undefined || heard.term < term || (heard.term === term && leaderId !== 0)) {
+    return { term, leaderId, address: { group, replicaId: leaderId } };
+  }
+  const address = { group: 0, replicaId: heard.from };
+  return { term: heard.term, leaderId: heard.leaderId, address };
 }
 
 const REPEAT_MS = 1000;
@@ -38,9 +62,15 @@ export class GroupNotices {
   readonly #told: Map<number, Told> = new Map();
   /** One for each group at the most. */
   readonly #heard: Map<number, HeardGroup> = new Map();
+  #groupCount = 0;
 
   constructor(ports: NoticePorts) {
     this.#ports = ports;
+  }
+
+  /** So many groups there are at least. */
+  get groupCount(): number {
+    return this.#groupCount;
   }
 
   /** The newest there is of the group, however old. */
@@ -67,10 +97,11 @@ export class GroupNotices {
     this.hear({ ...notice, to: self });
   }
 
-  hear({ term, about }: GroupNotice): void {
+  hear({ from, term, about }: GroupNotice): void {
     const known = this.#heard.get(about.group);
     if (known !== undefined && known.term > term) return;
-    this.#heard.set(about.group, { ...about, term, heardMs: this.#ports.nowMs() });
+    this.#heard.set(about.group, { ...about, from, term, heardMs: this.#ports.nowMs() });
+    this.#groupCount = Math.max(this.#groupCount, about.group + 1);
     if (known?.term !== term) this.#ports.onLeader(about.group);
     else if (!isSame(known.configuration, about.configuration)) this.#ports.onConfiguration();
   }

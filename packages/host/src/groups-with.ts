@@ -1,9 +1,13 @@
 import { SLOT_COUNT, slotOfKey } from '@cashe/codec';
 import type { GroupsState } from '@cashe/store';
 
-/** Groups that may have the key now, also while a split is under way; undefined: any key. */
+/**
+ * Groups that may have the key now, also while a split is under way; undefined: any key. Of those
+ * up to `heardCount` that the table does not know yet, any may.
+ */
 export function groupsWith(
-  { slots, split }: Pick<GroupsState, 'slots' | 'split'>,
+  { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,
+  heardCount: number,
   key: string | undefined,
 ): readonly number[] {
   const first = key === undefined ? 0 : slotOfKey(key);
@@ -12,5 +16,6 @@ export function groupsWith(
   for (const part of split?.parts ?? []) {
     if (part.first < end && part.end > first) groups.add(part.group);
   }
+  for (let group = count; group < heardCount; group++) groups.add(group);
   return [...groups];
 }

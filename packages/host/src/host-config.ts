@@ -41,6 +41,8 @@ export interface HostConfig extends CoreConfig {
   readonly snapshotTriggerBytes: number;
   /** Bytes sealed, read or restored per step. */
   readonly snapshotStepBytes: number;
+  /** Rests while the snapshot for a new replica is written, or sent, or read in (R27). */
+  readonly snapshotRestMsMax: number;
   /** How long a follower that is sent a snapshot keeps the log behind it (R6). */
   readonly snapshotPinMs: number;
   /** Bytes of log up to which entries are kept for followers that are behind (R6). */
@@ -101,6 +103,7 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     digestEntries: 1024,
     snapshotTriggerBytes: 256 * MIB,
     snapshotStepBytes: 256 * 1024,
+    snapshotRestMsMax: 20_000,
     snapshotPinMs: 60_000,
     followerLogBytesMax: 2048 * MIB,
     membershipMs: 100,

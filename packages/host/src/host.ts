@@ -39,6 +39,7 @@ interface HostPorts {
   readonly members: () => readonly NodeRecord[];
   /** Whether the replica is one of a node that is, or lately was, a member. */
   readonly isKnown: (replica: ReplicaAddress) => boolean;
+  readonly putsOffNewReplicas: ReplicaContext['putsOffNewReplicas'];
   /** The node must stop at once: its disk or its state cannot be trusted (R10, R12, R39). */
   readonly fatal: (error: Error) => void;
   readonly onLeadership: (replica: ReplicaView, state: SoftState) => void;
@@ -99,6 +100,7 @@ export class Host {
       commit: this.commit,
       access: ports.access,
       members: ports.members,
+      putsOffNewReplicas: ports.putsOffNewReplicas,
       wake: () => this.wake(),
       send: (group, message) => this.#replicas.send(group, message),
       fail: (group, error) => this.#replicas.fail(group, error),

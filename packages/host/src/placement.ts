@@ -68,7 +68,7 @@ export class Placement {
     const { step = this.#joined(input), waitsFor } = planPlacement(input);
     const newcomers = input.hosts.filter((host) => isNewcomer(host, input));
     const next = step === undefined ? [] : [this.#whatComes(step)];
-    this.#waitsFor = [...next, ...waitsFor, ...newcomers.map(hasToCatchUp)];
+    this.#waitsFor = [...next, ...waitsFor, ...newcomers.map((one) => hasToCatchUp(one, input))];
     return step;
   }
 
@@ -203,7 +203,8 @@ export class Placement {
   }
 }
 
-function hasToCatchUp({ nodeId }: PlacementInput['hosts'][number]): string {
+function hasToCatchUp({ nodeId }: { nodeId: string }, { splitting }: PlacementInput): string {
+  if (splitting === 0) return `${nodeId} gets its share once group 0 is split`;
   return `${nodeId} has yet to catch up, or does not answer`;
 }
 

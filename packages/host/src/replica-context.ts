@@ -49,6 +49,8 @@ export interface ReplicaContext {
   readonly commit: GroupCommit;
   readonly access: AccessPorts;
   readonly members: () => readonly NodeRecord[];
+  /** What the group holds is about to go elsewhere: it is not worth copying now (R41). */
+  putsOffNewReplicas(group: number): boolean;
   /** Something changed that the next turn must look at. */
   wake(): void;
   /** To another replica of the group, at the end of the turn. */

@@ -160,7 +160,8 @@ export class Replica implements ReplicaView {
   /** A snapshot begins to arrive; undefined: from a stranger, or another one is still arriving. */
   receiveSnapshot(message: InstallSnapshotRequest, sizeBytes: number): SnapshotSink | undefined {
     if (!this.raft.listensTo(message.from)) return undefined;
-    return this.snapshots.receive(message, sizeBytes, () => this.receive(message));
+    const isPaced = this.#catchUp.isPaced && this.#store.appliedIndex === 0;
+    return this.snapshots.receive(message, { sizeBytes, isPaced }, () => this.receive(message));
   }
 
   write(write: QueuedWrite): boolean {
@@ -275,7 +276,7 @@ export class Replica implements ReplicaView {
     this.#writes.expire(nowMs, this.#held);
     this.#reads.expire(nowMs);
     this.raft.tick(isBeat);
-    this.#catchUp.tick(isNeeded && !this.raft.hasVote, this.#context);
+    this.#catchUp.tick(isNeeded && !this.raft.hasVote, this.#store.appliedIndex, this.#context);
     this.#maybeClock(false);
     this.snapshots.tick();
     this.changes.tick();

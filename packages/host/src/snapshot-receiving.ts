@@ -7,8 +7,9 @@ import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import type { ArrivingSnapshot, Scheduler, SnapshotSink } from './ports.js';
 import { restoreSnapshot } from './restore.js';
+import type { SnapshotFiles } from './snapshot-pace.js';
 import { writePieces } from './snapshot-writing.js';
-import type { SnapshotStore, SnapshotWriter } from './storage-ports.js';
+import type { SnapshotWriter } from './storage-ports.js';
 
 /** A snapshot that is durable here, and what it holds. */
 export interface ReceivedSnapshot {
@@ -17,7 +18,7 @@ export interface ReceivedSnapshot {
 }
 
 interface Receiving {
-  readonly snapshots: SnapshotStore;
+  readonly snapshots: SnapshotFiles;
   readonly scheduler: Scheduler;
   readonly group: number;
   readonly meta: SnapshotMeta;

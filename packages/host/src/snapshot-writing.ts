@@ -1,13 +1,14 @@
 /** Writes the sealed state of a state machine to a snapshot file, one bounded chunk at a time. */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
-import type { SnapshotStore, SnapshotWriter } from './storage-ports.js';
+import type { SnapshotFiles } from './snapshot-pace.js';
+import type { SnapshotWriter } from './storage-ports.js';
 
 type WriteDone = (error: Error | undefined, file: string, bytes: number) => void;
 
 /** The store must be sealed at `meta.lastIncludedIndex`; it is unsealed when `done` is called. */
 export function writeSnapshot(
-  snapshots: SnapshotStore,
+  snapshots: SnapshotFiles,
   store: StateMachine,
   group: number,
   meta: SnapshotMeta,
@@ -24,7 +25,7 @@ export function writeSnapshot(
 }
 
 function writeNext(
-  snapshots: SnapshotStore,
+  snapshots: SnapshotFiles,
   store: StateMachine,
   writer: SnapshotWriter,
   done: WriteDone,
@@ -60,7 +61,7 @@ export function writePieces(
 
 /** Reads every chunk of a file: the one before it may go only after this succeeded (R38). */
 export function verifySnapshot(
-  snapshots: SnapshotStore,
+  snapshots: SnapshotFiles,
   file: string,
   done: (error: Error | undefined) => void,
 ): void {

@@ -1,15 +1,16 @@
 /**
- * The snapshots of one replica (R6, R38): when to take one, sending it to followers that fell
- * behind the log, receiving one, and which entries and files may go.
+ * The snapshots of one replica (R6, R38): when to take one, receiving one, and which entries and
+ * files may go.
  */
-import type { InstallSnapshotRequest, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';
+import type { InstallSnapshotRequest, LogIndex, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import { retention } from './log-retention.js';
 import type { SnapshotKind } from './observer.js';
 import type { ArrivingSnapshot, Scheduler, SnapshotSink } from './ports.js';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from './replica-context.js';
+import { paced, type SnapshotFiles } from './snapshot-pace.js';
 import { type Arrival, type ReceivedSnapshot, receiveSnapshot } from './snapshot-receiving.js';
-import { sourceOf } from './snapshot-source.js';
+import { SnapshotTransfers, type TakenSnapshot } from './snapshot-transfers.js';
 import { verifySnapshot, writeSnapshot } from './snapshot-writing.js';
 import type { SnapshotMarker, SnapshotReader, SnapshotStore, Wal } from './storage-ports.js';
 
@@ -25,15 +26,6 @@ export interface SnapshotPorts {
   readonly slot: SnapshotSlot;
   /** Between 0 and 1: spreads the trigger so that replicas do not all snapshot at once. */
   readonly jitter: number;
-}
-
-interface Transfer {
-  readonly message: InstallSnapshotRequest;
-  readonly sinceMs: number;
-  /** Where the snapshot that is sent ends; 0: not started. */
-  index: LogIndex;
-  /** It is there: the log behind it is kept until the follower caught up, or for too long. */
-  delivered: boolean;
 }
 
 /** Who wants one that covers an index. */
@@ -66,7 +58,7 @@ export class Snapshots implements ReplicaSnapshots {
   readonly #replica: ReplicaView;
   readonly #context: ReplicaContext;
   readonly #ports: SnapshotPorts;
-  readonly #transfers: Map<ReplicaId, Transfer> = new Map();
+  readonly #transfers: SnapshotTransfers;
   readonly #wanted: Set<Wanted> = new Set();
   #index: LogIndex;
   #file: string;
@@ -75,6 +67,8 @@ export class Snapshots implements ReplicaSnapshots {
   #coveredIndex: LogIndex = 0;
   #releasedIndex: LogIndex = 0;
   #taking = false;
+  /** The replica began with one that has yet to be read back. */
+  #cameAtLeisure = false;
   /** Entries are being written again. */
   #moving = false;
   #receiving: Arrival | undefined;
@@ -95,12 +89,17 @@ export class Snapshots implements ReplicaSnapshots {
     this.#replica = replica;
     this.#context = context;
     this.#ports = ports;
+    this.#transfers = new SnapshotTransfers(replica, context, ports);
     this.#index = marker?.meta.lastIncludedIndex ?? 0;
     this.#file = marker?.file ?? '';
   }
 
   get index(): LogIndex {
     return this.#index;
+  }
+
+  get #taken(): TakenSnapshot {
+    return { index: this.#index, file: this.#file };
   }
 
   /** Whether files of this replica are being written, read or deleted. */
@@ -116,8 +115,7 @@ export class Snapshots implements ReplicaSnapshots {
   tick(): void {
     if (this.#received !== undefined) this.#dropUnwanted(this.#received);
     this.#deleteOld();
-    this.#startTransfers();
-    this.#endCatchUps();
+    this.#transfers.tick(this.#taken);
     this.#releaseLog();
     this.#serveWanted();
     if (this.#due()) this.#take();
@@ -158,7 +156,7 @@ export class Snapshots implements ReplicaSnapshots {
     if (this.#context.clock.nowMs() < this.#retryAtMs) return false;
     if (this.#replica.store.appliedIndex <= this.#index) return false;
     if (this.#holdsUpLog()) return true;
-    if (this.#needsFirst || this.#wanted.size > 0) return true;
+    if (this.#transfers.needSnapshot || this.#wanted.size > 0) return true;
     const trigger = Math.max(this.#context.config.snapshotTriggerBytes, this.#bytes);
     const spread = trigger * (0.9 + 0.2 * this.#ports.jitter);
     return this.#ports.wal.bytesSince(this.#replica.group) >= spread;
@@ -209,12 +207,14 @@ export class Snapshots implements ReplicaSnapshots {
     this.#ports.slot.busy = true;
     const startedMs = this.#context.clock.nowMs();
     store.seal();
-    writeSnapshot(this.#ports.snapshots, store, group, meta, (error, file, bytes) => {
+    const files = this.#paced(() => this.#hasTime, store.stats().bytes);
+    writeSnapshot(files, store, group, meta, (error, file, bytes) => {
       if (error !== undefined) {
         this.#endTaking();
         this.#retryAtMs = this.#context.clock.nowMs() + RETRY_MS;
         this.#context.log.error('snapshot failed', { group, index, error: error.message });
         this.#observe('taken', startedMs, false);
+        this.#transfers.notTaken(this.#taken);
         return;
       }
       const ms = Math.round(this.#context.clock.nowMs() - startedMs);
@@ -222,6 +222,19 @@ export class Snapshots implements ReplicaSnapshots {
       this.#observe('taken', startedMs, true);
       this.#mark(meta, file, bytes);
     });
+  }
+
+  /** Nobody waits for one but new replicas: no member, no backup, and not the log for room. */
+  get #hasTime(): boolean {
+    const { diskBytes, diskBytesMax } = this.#ports.wal.status();
+    if (diskBytes > diskBytesMax * PINNED_SHARE_MAX) return false;
+    return this.#wanted.size === 0 && (this.#transfers.haveTime || this.#cameAtLeisure);
+  }
+
+  #paced(isPaced: () => boolean, sizeBytes?: number): SnapshotFiles {
+    const { scheduler, snapshots } = this.#ports;
+    const { clock, config } = this.#context;
+    return paced(snapshots, { clock, config, scheduler, isPaced }, sizeBytes);
   }
 
   #endTaking(): void {
@@ -265,12 +278,14 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   #verify(index: LogIndex): void {
-    verifySnapshot(this.#ports.snapshots, this.#file, (error) => {
+    const files = this.#paced(() => this.#hasTime);
+    verifySnapshot(files, this.#file, (error) => {
       if (error !== undefined) {
         this.#context.fail(this.#replica.group, error);
         return;
       }
       this.#coveredIndex = index;
+      this.#cameAtLeisure = false;
       this.#releaseLog();
       this.#retain();
     });
@@ -294,7 +309,7 @@ export class Snapshots implements ReplicaSnapshots {
     const progress = leads ? raft.status().progress : [];
     const { releaseIndex, givenUp } = retention(this.#coveredIndex, this.#ports.wal.status(), {
       progress,
-      transfers: this.#keptFor(),
+      transfers: this.#transfers.keptFor(this.#taken),
       followerLogBytesMax: this.#context.config.followerLogBytesMax,
     });
     if (releaseIndex <= this.#releasedIndex) return;
@@ -304,89 +319,16 @@ export class Snapshots implements ReplicaSnapshots {
     this.#context.log.warn('the log is kept no longer for replicas far behind', { group, givenUp });
   }
 
-  #keptFor(): ReadonlyMap<ReplicaId, LogIndex> {
-    const kept = new Map<ReplicaId, LogIndex>();
-    const sinceMs = this.#context.clock.nowMs() - this.#context.config.snapshotPinMs;
-    for (const [to, transfer] of this.#transfers) {
-      if (transfer.sinceMs > sinceMs)
-        kept.set(to, transfer.index === 0 ? this.#index : transfer.index);
-    }
-    return kept;
-  }
-
-  // ---- sending ----
-
   send(message: InstallSnapshotRequest): void {
-    const earlier = this.#transfers.get(message.to);
-    if (earlier !== undefined && !earlier.delivered) return;
-    const sinceMs = this.#context.clock.nowMs();
-    this.#transfers.set(message.to, { message, sinceMs, index: 0, delivered: false });
-    this.#context.wake();
-  }
-
-  /** A transfer while there is no snapshot yet. */
-  get #needsFirst(): boolean {
-    return this.#file === '' && this.#transfers.size > 0;
-  }
-
-  #startTransfers(): void {
-    for (const transfer of this.#transfers.values()) {
-      if (!this.#replica.leads) this.#endTransfer(transfer, false);
-      else if (transfer.index === 0 && this.#file !== '') this.#startTransfer(transfer);
-    }
-  }
-
-  /** Who got a snapshot and the log behind it counts as any other follower again. */
-  #endCatchUps(): void {
-    if (this.#transfers.size === 0) return;
-    const { progress, firstIndex } = this.#replica.raft.status();
-    const pinMs = this.#context.config.snapshotPinMs;
-    const nowMs = this.#context.clock.nowMs();
-    for (const [to, transfer] of this.#transfers) {
-      if (!transfer.delivered) continue;
-      const matchIndex = progress.find(({ replicaId }) => replicaId === to)?.matchIndex;
-      const isCaughtUp = matchIndex === undefined || matchIndex >= firstIndex;
-      if (isCaughtUp || nowMs - transfer.sinceMs >= pinMs) this.#transfers.delete(to);
-    }
-  }
-
-  #startTransfer(transfer: Transfer): void {
-    transfer.index = this.#index;
-    this.#ports.snapshots.open(this.#file, (error, reader) => {
-      if (reader === undefined) {
-        this.#context.log.error('snapshot unreadable', { error: error?.message });
-        this.#endTransfer(transfer, false);
-        return;
-      }
-      const { group } = this.#replica;
-      const { to } = transfer.message;
-      const index = reader.meta.lastIncludedIndex;
-      const startedMs = this.#context.clock.nowMs();
-      this.#context.log.info('snapshot transfer started', { group, to, index });
-      const clusterTime = this.#replica.clusterClock.told(this.#context.clock.nowMs());
-      const message = { ...transfer.message, snapshot: reader.meta, clusterTime };
-      this.#context.transport.sendSnapshot(group, message, sourceOf(reader), (delivered) => {
-        this.#context.log.info('snapshot transfer ended', { group, to, index, delivered });
-        this.#observe('sent', startedMs, delivered);
-        this.#endTransfer(transfer, delivered);
-      });
-    });
-  }
-
-  #endTransfer(transfer: Transfer, delivered: boolean): void {
-    const { to } = transfer.message;
-    if (this.#transfers.get(to) !== transfer) return;
-    if (delivered) transfer.delivered = true;
-    else this.#transfers.delete(to);
-    this.#replica.raft.reportSnapshot(to, delivered);
-    this.#context.wake();
+    this.#transfers.add(message);
   }
 
   // ---- receiving ----
 
+  /** `isPaced`: the replica is new, and other groups of its node come first. */
   receive(
     message: InstallSnapshotRequest,
-    sizeBytes: number,
+    { sizeBytes, isPaced }: { readonly sizeBytes: number; readonly isPaced: boolean },
     deliver: () => void,
   ): SnapshotSink | undefined {
     if (this.#receiving !== undefined || this.#retaining) return undefined;
@@ -395,7 +337,9 @@ export class Snapshots implements ReplicaSnapshots {
     const meta = message.snapshot;
     const index = meta.lastIncludedIndex;
     const startedMs = this.#context.clock.nowMs();
-    const { snapshots, scheduler } = this.#ports;
+    const { scheduler, snapshots: files } = this.#ports;
+    // How fast it is written is up to its sender.
+    const snapshots = { ...this.#paced(() => isPaced), begin: files.begin.bind(files) };
     const ended = (result: ReceivedSnapshot | Error | undefined): void => {
       this.#receiving = undefined;
       this.#hasWaste = true;
@@ -406,6 +350,7 @@ export class Snapshots implements ReplicaSnapshots {
         this.#context.log.warn('snapshot refused', { group, from, index, error: result.message });
         return;
       }
+      this.#cameAtLeisure = isPaced;
       this.#received = { meta, ...result, ticks: 0 };
       deliver();
     };

@@ -7,6 +7,7 @@ import type { GroupsState, NodeRecord, Split } from '@cashe/store';
 import { runCommand } from './admin-command.js';
 import { type HeardGroup, isMoving } from './group-notices.js';
 import { hostsOf } from './hosts.js';
+import { NewcomerWait, waitingNewcomers } from './newcomers.js';
 import type { AdminAnswer, AdminCall, Clock, Logger, MoveProgress } from './ports.js';
 import { refusal } from './refusal.js';
 import type { Replica } from './replica.js';
@@ -34,6 +35,7 @@ const RECORD_MS = 10_000;
 export class Splits {
   readonly #parts: SplitParts;
   readonly #meta: Replica;
+  readonly #newcomers: NewcomerWait;
   #isEnding = false;
   /** Who could bear groups when it was looked at last, and since when it is them. */
   #hosts = '';
@@ -43,6 +45,12 @@ export class Splits {
   constructor(parts: SplitParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
+    this.#newcomers = new NewcomerWait(meta);
+  }
+
+  /** Nodes that have joined get group 0 only once it is split. */
+  get putsOffNewcomers(): boolean {
+    return this.#newcomers.isOn;
   }
 
   /** A sentence for people while a group is being split, or is about to be. */
@@ -66,8 +74,10 @@ export class Splits {
 
   /** `isMoving`: replicas have yet to go to where they should be. */
   step(isMoving: boolean): void {
-    if (!this.#meta.isSettled) return;
     const { split } = this.#meta.store.groups();
+    const isComing = (split?.group ?? this.#nextGroup()) === 0;
+    this.#newcomers.step(isComing, this.#parts.clock.nowMs());
+    if (!this.#meta.isSettled) return;
     if (split !== undefined) this.#end(split);
     this.#grow(isMoving || split !== undefined);
   }
@@ -173,11 +183,12 @@ export class Splits {
     return most % 2 === 0 ? most - 1 : most;
   }
 
-  /** They answer, have caught up, and are to stay. */
+  /** They answer, have caught up or wait for that, and are to stay. */
   #ableNodes(): readonly NodeRecord[] {
     const { raft, replicaId, store } = this.#meta;
     const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');
     const able = new Set([replicaId, ...settled.map((peer) => peer.replicaId)]);
+    for (const newcomer of waitingNewcomers(this.#meta)) able.add(newcomer);
     return store.nodes().filter((node) => able.has(node.replicaId) && !node.leaving);
   }
 

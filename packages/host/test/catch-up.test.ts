@@ -24,7 +24,7 @@ class Replaying {
   readonly context = { config, clock: { nowMs: () => this.nowMs, wallMs: () => 0 } };
 
   constructor(isPatient: boolean, entryCount: number) {
-    this.catchUp.tick(isPatient, this.context);
+    this.catchUp.tick(isPatient, 1, this.context);
     const data = new Uint8Array(20);
     const entry = (index: number): Entry => ({ index, term: 1, kind: 'normal', data });
     this.committed.add(Array.from({ length: entryCount }, (_, at) => entry(at + 1)));
@@ -70,10 +70,17 @@ describe('a replica without a vote (R46)', () => {
     expect(catchUp.take([append, large, large], committed, context)).toHaveLength(2);
   });
 
+  it('does not count towards its minute how long it waited for its first state', () => {
+    const replica = new Replaying(true, 8);
+    replica.nowMs = 60_000;
+    replica.catchUp.tick(true, 0, replica.context);
+    expect([replica.apply(), replica.apply()]).toEqual([1, 0]);
+  });
+
   it('goes on without rest after a minute, and with a vote or on a node without any', () => {
     const late = new Replaying(true, 8);
     late.nowMs = 60_000;
-    late.catchUp.tick(true, late.context);
+    late.catchUp.tick(true, 1, late.context);
     for (const replica of [late, new Replaying(false, 8)]) {
       expect([replica.apply(), replica.take().length, replica.apply()]).toEqual([2, 2, 2]);
     }

@@ -23,7 +23,7 @@ export function sendAppendEntries(
   });
 }
 
-/** Its entries are nowhere in the log any more. */
+/** Its entries are nowhere in the log any more, or too many for a new replica. */
 export function sendSnapshot(state: RaftState, progress: Progress): void {
   const { log, config } = state;
   // A transfer is expensive: only for a follower that answers. It is tried again after the next
@@ -33,13 +33,14 @@ export function sendSnapshot(state: RaftState, progress: Progress): void {
     progress.becomeProbe(progress.nextIndex, true);
     return;
   }
-  progress.becomeSnapshot(log.baseIndex);
+  const index = Math.max(1, log.baseIndex);
+  progress.becomeSnapshot(index);
   send(state, {
     kind: 'installSnapshotRequest',
     from: config.replicaId,
     to: progress.replicaId,
     term: state.currentTerm,
-    snapshot: log.metaAt(log.baseIndex),
+    snapshot: log.metaAt(index),
     clusterTime: 0,
   });
 }

@@ -9,15 +9,15 @@ const LEARNER_MESSAGES = 4;
  *
  * - `probe`: the match point is unknown; one message at a time, the next after an answer.
  * - `replicate`: known; messages are pipelined and `nextIndex` runs ahead of the answers.
- * - `snapshot`: below what the log on disk holds; nothing is appended until the snapshot arrived or
- *   failed.
+ * - `snapshot`: new, or below what the log on disk holds; nothing is appended until the snapshot
+ *   arrived or failed.
  */
 export class Progress {
   readonly replicaId: ReplicaId;
   readonly inflights: Inflights;
   state: ProgressState = 'probe';
   hasVote = false;
-  /** Since the leader has known it, in this term. */
+  /** Since the leader has known it, in this term, but for its waits for a snapshot. */
   ticks = 0;
   /** The log's end some time ago, and how long ago that is; the one before took `#lagTicks`. */
   #markIndex: LogIndex;
@@ -30,6 +30,8 @@ export class Progress {
   probePaused = false;
   /** Snapshot only: the lowest snapshot that would let the follower catch up; otherwise 0. */
   pendingSnapshotIndex: LogIndex = 0;
+  /** In this term, whatever came of it. */
+  wasSentSnapshot = false;
   /** What its state machine could serve when it last answered; undefined: it never said (R45). */
   appliedIndex: LogIndex | undefined;
   /** Ticks since the last answer of any kind; counted from the start of the term (R3). */
@@ -89,6 +91,7 @@ export class Progress {
 
   becomeSnapshot(snapshotIndex: LogIndex): void {
     this.state = 'snapshot';
+    this.wasSentSnapshot = true;
     this.probePaused = false;
     this.verifyDue = false;
     this.pendingSnapshotIndex = snapshotIndex;
@@ -129,7 +132,7 @@ export class Progress {
   }
 
   tick(config: RaftConfig): void {
-    this.ticks += 1;
+    if (this.state !== 'snapshot') this.ticks += 1;
     this.#markTicks += 1;
     if (!this.hasVote) this.boundInflights(config);
     this.silentTicks += 1;

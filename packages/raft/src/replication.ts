@@ -1,7 +1,8 @@
 /** The leader's side of log replication (section 5.3), pipelined under Progress (R5). */
-import { sendAppendEntries } from './append-messages.js';
+import { sendAppendEntries, sendSnapshot } from './append-messages.js';
 import { maybeCommit } from './commit.js';
 import type { Progress } from './progress.js';
+import { isNearCommit } from './serving.js';
 import { holdsEntries } from './spares.js';
 import type { RaftState } from './state.js';
 import { fetchStored } from './stored-entries.js';
@@ -109,7 +110,15 @@ function acknowledged(state: RaftState, progress: Progress, matchIndex: LogIndex
 
 /** Also when nothing is missing: only an answer to an append makes the follower count again. */
 function sendProbe(state: RaftState, progress: Progress, slices: SliceCache): void {
-  if (!progress.probePaused) sendEntries(state, progress, slices);
+  if (progress.probePaused) return;
+  if (beginsWithSnapshot(state, progress)) sendSnapshot(state, progress);
+  else sendEntries(state, progress, slices);
+}
+
+/** A new learner is spared a long log (R27); that is what is left if the snapshot fails. */
+function beginsWithSnapshot(state: RaftState, progress: Progress): boolean {
+  const isNew = progress.nextIndex === 1 && !progress.hasVote && !progress.wasSentSnapshot;
+  return isNew && !isNearCommit(state, 0);
 }
 
 function sendPipelined(state: RaftState, progress: Progress, slices: SliceCache): void {

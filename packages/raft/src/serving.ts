@@ -66,6 +66,6 @@ export function letsOthersLead(state: RaftState): boolean {
   return true;
 }
 
-function isNearCommit({ log, config }: RaftState, index: LogIndex): boolean {
+export function isNearCommit({ log, config }: RaftState, index: LogIndex): boolean {
   return log.bytesToCommit(index, config.applyLagBytesMax) <= config.applyLagBytesMax;
 }

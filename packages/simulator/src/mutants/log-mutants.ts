@@ -59,10 +59,10 @@ export const logMutants: readonly Mutant[] = [
     breaks: 'the log goes that a snapshot covers, whether its file can be read or not',
     standsFor: 'B26, R38',
     test: 'stops its node before anything goes that the file was to cover',
-    find: 'verifySnapshot(this.#ports.snapshots, this.#file, (error) => {',
+    find: 'verifySnapshot(files, this.#file, (error) => {',
     put:
       '((_store: unknown, _file: unknown, next: (error?: Error) => void) => next())' +
-      '(this.#ports.snapshots, this.#file, (error) => {',
+      '(files, this.#file, (error) => {',
   },
   {
     name: 'failed-transfer-kept',

@@ -1,0 +1,131 @@
+// Goal: a new replica costs its cluster as little as can be (R27, R41), and its node serves
+// meanwhile (R24). Method: whole nodes on virtual time, for which a log of 300 keys is a long one.
+import { Code, slotOfKey } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { HostClient, set } from './support/host-client.js';
+import { HostCluster } from './support/host-cluster.js';
+import { groupsAt, leave, listed, textThrough, untilSpread } from './support/moves.js';
+import type { SimNode } from './support/sim-node.js';
+import { groupsOf, untilSplit } from './support/splits.js';
+import { Watcher } from './support/watcher.js';
+
+const KEYS = Array.from({ length: 300 }, (_, at) => `key${at}`);
+/** Of the first slots, which move first. */
+const EARLY_KEY = KEYS.find((key) => slotOfKey(key) < 64)!;
+
+interface Filled {
+  readonly sim: HostCluster;
+  readonly leader: SimNode;
+  readonly joiner: SimNode;
+  /** All keys once more. */
+  readonly write: () => Promise<void>;
+}
+
+async function filled(config: Partial<HostCluster['config']>): Promise<Filled> {
+  const sim = await HostCluster.start({
+    joiners: 1,
+    config: { applyLagBytesMax: 20_000, splitAfterMs: 1_000, ...config },
+  });
+  const leader = await sim.waitForLeader();
+  const client = new HostClient(sim);
+  await client.open(leader);
+  const write = async (): Promise<void> => {
+    for (const key of KEYS) await client.write(leader, [set(key, `of ${key}`)]);
+  };
+  await write();
+  return { sim, leader, joiner: sim.nodes[3]!, write };
+}
+
+describe('a new replica (R27)', () => {
+  const oneGroup = { splitAfterMs: Infinity };
+
+  it('is sent a log that is short', async () => {
+    const { joiner, sim } = await filled({ ...oneGroup, applyLagBytesMax: 1_000_000 });
+    await sim.join(joiner);
+    await sim.converge();
+    expect(joiner.replica.snapshotIndex).toBe(0);
+  });
+
+  it('begins with a fresh snapshot where the log is long, though there is an old one', async () => {
+    const { joiner, leader, sim, write } = await filled(oneGroup);
+    leader.replica.snapshots.whenCovers(1, () => undefined);
+    await write();
+    const { appliedIndex } = leader.replica.store;
+    expect(leader.replica.snapshotIndex).toBeGreaterThan(0);
+    await sim.join(joiner);
+    await sim.converge();
+    expect(joiner.replica.snapshotIndex).toBeGreaterThan(appliedIndex);
+    expect(joiner.replica.store.digest()).toEqual(leader.replica.store.digest());
+  });
+
+  it.each([0, 1])(
+    'gets what there is from a leader that can write none, and has %i',
+    async (had) => {
+      const { joiner, leader, sim, write } = await filled(oneGroup);
+      if (had > 0) leader.replica.snapshots.whenCovers(1, () => undefined);
+      await write();
+      leader.disk.fault = (step, path) => {
+        return step !== 'read' && path.includes('snapshots/') ? 'ENOSPC' : undefined;
+      };
+      await sim.join(joiner);
+      await sim.converge();
+      expect(joiner.replica.snapshotIndex).toBe(leader.replica.snapshotIndex);
+      expect(joiner.replica.store.stats().entries).toBe(KEYS.length);
+    },
+  );
+});
+
+describe('a node that joins a cluster of one group (R41)', () => {
+  /** It has joined, and the first slots have moved, slowly. */
+  async function amidSplit(): Promise<Filled> {
+    const cluster = await filled({});
+    const { joiner, leader, sim } = cluster;
+    for (const node of sim.nodes) node.syncMs = 30;
+    await sim.join(joiner);
+    await sim.time.until(() => leader.replica.store.slots.count < 960, 10_000, 'moved slots');
+    expect(joiner.replica.store.appliedIndex).toBe(0);
+    return cluster;
+  }
+
+  it('never copies the keys of group 0, and gets its share when they have gone', async () => {
+    const { joiner, leader, sim } = await amidSplit();
+    expect((await listed(sim, leader)).waitsFor).toContain(
+      'n3 gets its share once group 0 is split',
+    );
+    const hasBegun = (): boolean => joiner.replica.store.appliedIndex > 0;
+    await sim.time.until(hasBegun, 60_000, 'its replica of group 0');
+    expect([groupsOf(sim).count, joiner.replica.store.stats().entries]).toEqual([5, 0]);
+    await untilSpread(sim, sim.nodes, 4);
+    expect(groupsAt(joiner)).toHaveLength(3);
+  });
+
+  it('serves the groups that it has only heard of, also to who watches (R24)', async () => {
+    const { joiner, sim } = await amidSplit();
+    const watcher = new Watcher(sim, { prefix: EARLY_KEY, isKey: true });
+    await watcher.at(joiner);
+    const client = new HostClient(sim, undefined, 1);
+    await client.open(joiner);
+    expect((await client.write(joiner, [set(EARLY_KEY, 'new')])).code).toBe(Code.OK);
+    expect(await textThrough(sim, joiner, client, EARLY_KEY)).toBe('new');
+    await watcher.until(1);
+    expect(watcher.texts).toEqual([`set ${EARLY_KEY}=new`]);
+    expect(joiner.replica.store.appliedIndex).toBe(0);
+  });
+
+  it('gets group 0 at once when a voter is to leave', async () => {
+    const { joiner, leader, sim } = await amidSplit();
+    leave(leader, sim.nodes.find((node) => node !== leader)!);
+    await sim.time.until(() => joiner.replica.store.appliedIndex > 0, 2_000, 'its replica');
+    expect(joiner.replica.store.stats().entries).toBeGreaterThan(0);
+    await untilSplit(sim, 5);
+  });
+
+  it('waits for a minute at the most if nothing is split', async () => {
+    const { joiner, sim } = await filled({ splitAfterMs: 600_000 });
+    await sim.join(joiner);
+    await sim.time.run(55_000);
+    expect(joiner.replica.store.appliedIndex).toBe(0);
+    await sim.converge();
+    expect(joiner.replica.store.stats().entries).toBe(KEYS.length);
+  });
+});
