@@ -202,6 +202,9 @@ describe('the nodes of a cluster', () => {
     link?.topology(topology(...nodes));
     harness.time.settle();
     expect(harness.core.status().nodes.map(({ nodeId }) => nodeId)).toEqual(['n1', 'n2', 'n3']);
+    // Of a node that is behind.
+    link?.topology({ ...topology(nodes[0]), appliedIndex: 0 });
+    expect(harness.core.status().nodes).toHaveLength(3);
     link?.topology(topology(nodes[0], nodes[1]));
     harness.time.settle();
     expect(harness.core.status().nodes.map(({ nodeId }) => nodeId)).toEqual(['n1', 'n2']);

@@ -57,6 +57,7 @@ interface AdminParts {
   /** The replication factor that the cluster was founded with. */
   readonly foundingFactor: number;
   readonly growsByItself: boolean;
+  readonly isFoundedOpen: boolean;
   readonly splitAfterMs: number;
   /** As it is now. */
   readonly groupCount: number;

@@ -23,4 +23,6 @@ export interface ClusterParts {
   /** Undefined: no other node is known to lead the group. */
   leaderOf(group: number): ReplicaAddress | undefined;
   serving(): boolean;
+  /** It has joined, and what `guard` goes by may have been taken back long ago (R49). */
+  isNew(): boolean;
 }

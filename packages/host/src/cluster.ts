@@ -2,7 +2,13 @@
  * A node that belongs to a cluster: its replicas, peers and what others may ask of it. Built from
  * stable storage and ports alone, so that the simulator runs exactly this.
  */
-import { type GroupLeader, packSlots, type Settings, SLOTS_FORMAT } from '@cashe/codec';
+import {
+  type GroupLeader,
+  isOpenPolicy,
+  packSlots,
+  type Settings,
+  SLOTS_FORMAT,
+} from '@cashe/codec';
 import type { ReplicaId, SoftState } from '@cashe/raft';
 import { GROUPS_MAX, type NodeRecord } from '@cashe/store';
 import { Admin } from './admin.js';
@@ -43,6 +49,8 @@ export class Cluster {
   readonly #mover: SlotMover;
   readonly #hellos: Hellos;
   readonly #spreader: LeaderSpreader;
+  /** It has joined, and its state of group 0 is still one of before that. */
+  #isNew = true;
   #serving = false;
   #ticks = 0;
   #removed = false;
@@ -93,6 +101,7 @@ export class Cluster {
         growsByItself: identity.genesis(0).nodes.every((one) => {
           return one.formatVersionMax >= SLOTS_FORMAT;
         }),
+        isFoundedOpen: isOpenPolicy(identity.genesis(0).access),
         get groupCount(): number {
           return metaOf(host).store.groups().count;
         },
@@ -154,6 +163,7 @@ export class Cluster {
       leaders: () => this.leaders(),
       leaderOf: (group) => this.#remoteLeaderOf(group),
       serving: () => this.#serving,
+      isNew: () => this.#isNew,
     });
     this.onMembership();
     this.host.start();
@@ -202,7 +212,7 @@ export class Cluster {
       clusterId,
       appliedIndex: meta.store.appliedIndex,
       groupCount: this.#groupCount,
-      members: memberViews(meta),
+      members: memberViews(meta, this.#isNew ? this.#peers.all() : undefined),
       leaders: this.leaders(),
       replicas: this.#places(),
       slots: packSlots(meta.store.groups().slots),
@@ -247,6 +257,7 @@ export class Cluster {
       log: this.#ports.wal.status(),
       replicas: [...this.host.replicas.values()].map((one) => replicaCondition(one, config)),
       failures: this.host.failures,
+      isNew: this.#isNew,
       placementWaits: this.#meta().leads ? this.#admin.waitsFor.length : 0,
     };
   }
@@ -306,6 +317,7 @@ export class Cluster {
     // A joiner's state is that of genesis until the log arrives: keep what admission told.
     const knowsItself = nodes.some((node) => node.replicaId === this.#identity.replicaId);
     if (knowsItself) {
+      this.#isNew = false;
       this.#peers.replace(nodes, store.placement());
       this.#replicas.follow(store);
     }
@@ -390,7 +402,9 @@ export class Cluster {
   }
 
   #updateServing(): void {
-    const serving = [...this.host.replicas.values()].some((replica) => this.#serves(replica));
+    const knowsCallers = !this.#isNew || isOpenPolicy(this.#meta().access.policy());
+    const serving =
+      knowsCallers && [...this.host.replicas.values()].some((one) => this.#serves(one));
     if (serving === this.#serving) return;
     this.#serving = serving;
     this.#ports.calls.servingListeners.emit(serving);

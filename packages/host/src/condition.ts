@@ -27,6 +27,8 @@ export interface HostCondition {
   readonly replicas: readonly ReplicaCondition[];
   /** Why a group has no replica here that runs, by group (R49). */
   readonly failures: ReadonlyMap<number, string>;
+  /** It has joined, and has yet to get the state of group 0. */
+  readonly isNew: boolean;
   /** Known to the leader of group 0: what is still to come until each node has its share (R46). */
   readonly placementWaits: number;
 }

@@ -1,13 +1,17 @@
 /** Who the members are, as one replica of group 0 sees it. */
 import type { Configuration, ReplicaId } from '@cashe/raft';
+import type { NodeRecord } from '@cashe/store';
 import type { MemberPart, MemberView } from './ports.js';
 import type { ReplicaView } from './replica-context.js';
 
-export function memberViews(replica: ReplicaView): MemberView[] {
+export function memberViews(
+  replica: ReplicaView,
+  nodes: readonly NodeRecord[] = replica.store.nodes(),
+): MemberView[] {
   const { configuration, configurationCommitted, progress, persistedIndex } = replica.raft.status();
   const matched = new Map(progress.map((peer) => [peer.replicaId, peer.matchIndex]));
   if (replica.leads) matched.set(replica.replicaId, persistedIndex);
-  const views = replica.store.nodes().map((node): MemberView => {
+  const views = nodes.map((node): MemberView => {
     const { replicaId } = node;
     const role = partNow(configurationCommitted, replicaId);
     const next = partNext(configuration, replicaId);

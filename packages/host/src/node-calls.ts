@@ -8,6 +8,7 @@ import {
   Code,
   Consistency,
   type GroupLeader,
+  isOpenPolicy,
   type OpenSession,
   type Origin,
   Outcome,
@@ -61,6 +62,10 @@ interface NodeCallsPorts {
 }
 
 const NO_CLUSTER = 'this node does not belong to a cluster yet';
+const NO_POLICY = {
+  code: Code.UNAVAILABLE,
+  message: 'this node has joined, and has yet to learn who may do what: ask another one',
+};
 const NOT_SETTLED = 'the leader has not applied all that was committed before it';
 
 export class NodeCalls implements Calls {
@@ -92,15 +97,19 @@ export class NodeCalls implements Calls {
     return this.#cluster?.groupsWith(key) ?? [];
   }
   access(): AccessPolicy | undefined {
-    return this.#cluster?.guard.policy();
+    return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;
   }
   checkView(origin: Origin, action: string): AccessRefusal | undefined {
-    return this.#cluster?.guard.checkView(origin, action);
+    const isUnsure = origin.principal === 'anonymous' && this.#lacksPolicy;
+    return isUnsure ? NO_POLICY : this.#cluster?.guard.checkView(origin, action);
   }
   checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRefusal | undefined {
     const cluster = this.#cluster;
     if (cluster === undefined) return { code: Code.UNAVAILABLE, message: NO_CLUSTER };
-    return cluster.guard.checkNodeAdmin(origin, action, changes);
+    return this.#lacksPolicy ? NO_POLICY : cluster.guard.checkNodeAdmin(origin, action, changes);
+  }
+  get #lacksPolicy(): boolean {
+    return this.#cluster?.isNew() === true && !isOpenPolicy(this.#cluster.guard.policy());
   }
   status(): NodeView {
     return this.#ports.status();

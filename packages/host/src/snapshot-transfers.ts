@@ -118,9 +118,11 @@ export class SnapshotTransfers {
 
   /** None could be taken: an old one will do, and without one the core tries the log. */
   notTaken({ index }: TakenSnapshot): void {
-    for (const transfer of this.#transfers.values()) {
+    for (const [to, transfer] of this.#transfers) {
       transfer.aboveIndex = 0;
-      if (index === 0 && transfer.isFirst) this.#end(transfer, false);
+      if (index > 0 || !transfer.isFirst) continue;
+      this.#transfers.delete(to);
+      this.#replica.raft.reportNoSnapshot(to);
     }
   }
 

@@ -54,6 +54,9 @@ const PINNED_SHARE_MAX = 0.5;
 /** Pause after a snapshot that could not be written, as for a full disk (R9). */
 const RETRY_MS = 1000;
 
+/** Without a tick for so long the replica may have ended, and its node waits for the files. */
+const ENDED_MS = 200;
+
 export class Snapshots implements ReplicaSnapshots {
   readonly #replica: ReplicaView;
   readonly #context: ReplicaContext;
@@ -79,6 +82,7 @@ export class Snapshots implements ReplicaSnapshots {
   #hasWaste = false;
   #retaining = false;
   #retryAtMs = 0;
+  #tickedAtMs = 0;
 
   constructor(
     replica: ReplicaView,
@@ -113,6 +117,7 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   tick(): void {
+    this.#tickedAtMs = this.#context.clock.nowMs();
     if (this.#received !== undefined) this.#dropUnwanted(this.#received);
     this.#deleteOld();
     this.#transfers.tick(this.#taken);
@@ -231,9 +236,10 @@ export class Snapshots implements ReplicaSnapshots {
     return this.#wanted.size === 0 && (this.#transfers.haveTime || this.#cameAtLeisure);
   }
 
-  #paced(isPaced: () => boolean, sizeBytes?: number): SnapshotFiles {
+  #paced(hasTime: () => boolean, sizeBytes?: number): SnapshotFiles {
     const { scheduler, snapshots } = this.#ports;
     const { clock, config } = this.#context;
+    const isPaced = (): boolean => clock.nowMs() - this.#tickedAtMs < ENDED_MS && hasTime();
     return paced(snapshots, { clock, config, scheduler, isPaced }, sizeBytes);
   }
 

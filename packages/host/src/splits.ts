@@ -2,7 +2,7 @@
  * Splits of groups on the leader of group 0 (R41): it decides which groups are to be, records them,
  * and says when all of a split has come about. What happens between is in slot-mover.ts.
  */
-import { Code, SLOT_COUNT, type SlotMap } from '@cashe/codec';
+import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap } from '@cashe/codec';
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
 import { runCommand } from './admin-command.js';
 import { type HeardGroup, isMoving } from './group-notices.js';
@@ -19,6 +19,7 @@ interface SplitParts {
   readonly log: Logger;
   /** Clients of clusters that an older release founded may not follow slots. */
   readonly growsByItself: boolean;
+  readonly isFoundedOpen: boolean;
   readonly splitAfterMs: number;
   readonly heard: (group: number) => HeardGroup | undefined;
 }
@@ -76,7 +77,10 @@ export class Splits {
   step(isMoving: boolean): void {
     const { split } = this.#meta.store.groups();
     const isComing = (split?.group ?? this.#nextGroup()) === 0;
-    this.#newcomers.step(isComing, this.#parts.clock.nowMs());
+    const { clock, isFoundedOpen } = this.#parts;
+    // They would show the cluster to everybody meanwhile, as it was founded.
+    const wasClosed = isFoundedOpen && !isOpenPolicy(this.#meta.store.access());
+    this.#newcomers.step(isComing && !wasClosed, clock.nowMs());
     if (!this.#meta.isSettled) return;
     if (split !== undefined) this.#end(split);
     this.#grow(isMoving || split !== undefined);

@@ -65,6 +65,8 @@ export interface RaftCore {
   snapshotMeta(index: LogIndex): SnapshotMeta;
   /** The transfer of a snapshot to `to` ended; on failure the follower is probed again. */
   reportSnapshot(to: ReplicaId, succeeded: boolean): void;
+  /** There is none for `to`, and none can be taken: it gets the log, as far as that is there. */
+  reportNoSnapshot(to: ReplicaId): void;
   /** Messages to `to` may have been lost: stop pipelining, probe. */
   reportUnreachable(to: ReplicaId): void;
   /**

@@ -30,8 +30,8 @@ export class Progress {
   probePaused = false;
   /** Snapshot only: the lowest snapshot that would let the follower catch up; otherwise 0. */
   pendingSnapshotIndex: LogIndex = 0;
-  /** In this term, whatever came of it. */
-  wasSentSnapshot = false;
+  /** The host had no snapshot for it, and could take none. */
+  lacksSnapshot = false;
   /** What its state machine could serve when it last answered; undefined: it never said (R45). */
   appliedIndex: LogIndex | undefined;
   /** Ticks since the last answer of any kind; counted from the start of the term (R3). */
@@ -91,7 +91,6 @@ export class Progress {
 
   becomeSnapshot(snapshotIndex: LogIndex): void {
     this.state = 'snapshot';
-    this.wasSentSnapshot = true;
     this.probePaused = false;
     this.verifyDue = false;
     this.pendingSnapshotIndex = snapshotIndex;

@@ -22,7 +22,12 @@ import { changeMembership, tickChange } from './membership.js';
 import { propose } from './propose.js';
 import { broadcastHeartbeats, readIndex, releaseHeldRound } from './read-index.js';
 import { applied, hasReady, persisted, ready } from './ready.js';
-import { releaseHeldEntries, reportSnapshot, reportUnreachable } from './replication.js';
+import {
+  releaseHeldEntries,
+  reportNoSnapshot,
+  reportSnapshot,
+  reportUnreachable,
+} from './replication.js';
 import { ablePeers, mayVote } from './serving.js';
 import { createState, type RaftState } from './state.js';
 import { progressStatus, status } from './status.js';
@@ -153,6 +158,10 @@ export class Raft implements RaftCore {
 
   reportSnapshot(to: ReplicaId, succeeded: boolean): void {
     reportSnapshot(this.#state, to, succeeded);
+  }
+
+  reportNoSnapshot(to: ReplicaId): void {
+    reportNoSnapshot(this.#state, to);
   }
 
   reportUnreachable(to: ReplicaId): void {

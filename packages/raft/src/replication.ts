@@ -85,6 +85,13 @@ export function reportSnapshot(state: RaftState, to: ReplicaId, succeeded: boole
   progress.probeTicks = 0;
 }
 
+/** The host has none to send, and cannot take one. */
+export function reportNoSnapshot(state: RaftState, to: ReplicaId): void {
+  const progress = state.progress.get(to);
+  if (progress !== undefined) progress.lacksSnapshot = true;
+  reportSnapshot(state, to, false);
+}
+
 /** Messages to `to` may be lost: pipelining would only lose more. */
 export function reportUnreachable(state: RaftState, to: ReplicaId): void {
   const progress = state.progress.get(to);
@@ -115,9 +122,9 @@ function sendProbe(state: RaftState, progress: Progress, slices: SliceCache): vo
   else sendEntries(state, progress, slices);
 }
 
-/** A new learner is spared a long log (R27); that is what is left if the snapshot fails. */
+/** A new learner is spared a long log (R27); that is what is left if no snapshot can be had. */
 function beginsWithSnapshot(state: RaftState, progress: Progress): boolean {
-  const isNew = progress.nextIndex === 1 && !progress.hasVote && !progress.wasSentSnapshot;
+  const isNew = progress.nextIndex === 1 && !progress.hasVote && !progress.lacksSnapshot;
   return isNew && !isNearCommit(state, 0);
 }
 

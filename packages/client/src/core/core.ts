@@ -100,7 +100,6 @@ class ClientCore implements Core {
   readonly #listeners = new Set<(event: StatusEvent) => void>();
   #lastFailure: LinkFailure | undefined;
   #topology: ClusterTopology | undefined;
-  #topologyIndex = 0;
 
   constructor(ports: Ports, options: CoreOptions) {
     this.#ports = ports;
@@ -386,10 +385,7 @@ class ClientCore implements Core {
     this.#emit({ kind: 'leader', group, term, nodeId });
   }
 
-  /** Told by one node after the other: the next may have yet to hear what the last one knew. */
-  #onTopology({ appliedIndex, leaders, members, replicas, slots }: Topology): void {
-    if (appliedIndex < this.#topologyIndex) return;
-    this.#topologyIndex = appliedIndex;
+  #onTopology({ leaders, members, replicas, slots }: Topology): void {
     const topology = { members, leaders, replicas, slots: slotRanges(slots) };
     if (JSON.stringify(topology) === JSON.stringify(this.#topology)) return;
     this.#topology = topology;

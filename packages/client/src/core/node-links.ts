@@ -26,6 +26,7 @@ export class NodeLinks {
   readonly #linksMax: number;
   #clusterId: string;
   #groupCount = 0;
+  #topologyIndex = 0;
   #topologySource: NodeLink | undefined;
   #isStopped = false;
   /** Which ready node serves what any node may serve; the next one once it cannot. */
@@ -192,6 +193,9 @@ export class NodeLinks {
 
   #onTopology(topology: Topology): void {
     if (topology.clusterId !== this.#clusterId || topology.members.length === 0) return;
+    // Told by one node after the other: the next may have yet to hear what the last one knew.
+    if (topology.appliedIndex < this.#topologyIndex) return;
+    this.#topologyIndex = topology.appliedIndex;
     const addresses = new Set(topology.members.map(({ clientAddress }) => clientAddress));
     const uids = new Set(topology.members.map(({ nodeUid }) => nodeUid));
     for (const node of this.all) {

@@ -67,7 +67,9 @@ export function transferCall(
   { group, nodeId }: Stated<'transferLeadership'>,
   calls: Pick<Calls, 'topology'>,
 ): CallOf<'transferLeadership'> {
-  const groupCount = calls.topology().groupCount || 1;
+  const { groupCount: known, leaders } = calls.topology();
+  // A node that is behind a split has only heard of the new groups.
+  const groupCount = Math.max(1, known, leaders.length);
   if (group >= groupCount) {
     throw invalidArgument(`group is ${group}; 0 to ${groupCount - 1} are allowed`);
   }

@@ -18,7 +18,7 @@ export interface Authenticated {
 export type Authentication = Authenticated | { readonly ok: false; readonly failure: CallFailure };
 
 interface AuthenticatorOptions {
-  /** The policy this node has applied; undefined while it does not belong to a cluster. */
+  /** The policy this node has applied; undefined until it belongs to a cluster and has its state. */
   readonly policy: () => AccessPolicy | undefined;
   readonly audit: AccessAudit;
 }

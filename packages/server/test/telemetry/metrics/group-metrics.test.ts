@@ -9,6 +9,7 @@ import { FakeCalls, place } from '../../support/fake-calls.js';
 const condition: HostCondition = {
   ...{ stalled: false, syncWaitingMs: 0, tickMs: 10, replicas: [], failures: new Map() },
   log: { state: 'ready', diskBytes: 1, diskBytesMax: 2, segmentCount: 1, pinning: undefined },
+  isNew: false,
   placementWaits: 2,
 };
 

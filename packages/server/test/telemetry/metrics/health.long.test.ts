@@ -30,6 +30,7 @@ const condition: HostCondition = {
   log: { state: 'ready', ...ready },
   replicas: [replica],
   failures: new Map(),
+  isNew: false,
   placementWaits: 0,
 };
 
@@ -66,6 +67,12 @@ const fine: Given = { condition: () => condition };
 describe('readiness', () => {
   it('is there when the log syncs, a leader was heard and its state is followed', () => {
     expect(failing(fine)).toEqual([]);
+  });
+
+  it('says what a node waits for that has joined', () => {
+    expect(failing({ condition: () => ({ ...condition, isNew: true }) })).toEqual([
+      'member: has joined, and waits for its replica of group 0',
+    ]);
   });
 
   it.each<[string, Given]>([

@@ -1,7 +1,8 @@
 // Goal: a new replica costs its cluster as little as can be (R27, R41), and its node serves
 // meanwhile (R24). Method: whole nodes on virtual time, for which a log of 300 keys is a long one.
-import { Code, slotOfKey } from '@cashe/codec';
-import { describe, expect, it } from '@jest/globals';
+import { type AccessPolicy, Code, openPolicy, slotOfKey } from '@cashe/codec';
+import { describe, expect, it, jest } from '@jest/globals';
+import { anonymous, originOf } from '../../server/test/support/origins.js';
 import { HostClient, set } from './support/host-client.js';
 import { HostCluster } from './support/host-cluster.js';
 import { groupsAt, leave, listed, textThrough, untilSpread } from './support/moves.js';
@@ -21,8 +22,12 @@ interface Filled {
   readonly write: () => Promise<void>;
 }
 
-async function filled(config: Partial<HostCluster['config']>): Promise<Filled> {
+async function filled(
+  config: Partial<HostCluster['config']>,
+  access = openPolicy,
+): Promise<Filled> {
   const sim = await HostCluster.start({
+    access,
     joiners: 1,
     config: { applyLagBytesMax: 20_000, splitAfterMs: 1_000, ...config },
   });
@@ -56,6 +61,14 @@ describe('a new replica (R27)', () => {
     await sim.converge();
     expect(joiner.replica.snapshotIndex).toBeGreaterThan(appliedIndex);
     expect(joiner.replica.store.digest()).toEqual(leader.replica.store.digest());
+  });
+
+  it('is sent a snapshot again when it could not take the first', async () => {
+    const { joiner, sim } = await filled(oneGroup);
+    await sim.join(joiner);
+    jest.spyOn(joiner.replica, 'receiveSnapshot').mockReturnValueOnce(undefined);
+    await sim.converge();
+    expect(joiner.replica.snapshotIndex).toBeGreaterThan(0);
   });
 
   it.each([0, 1])(
@@ -127,5 +140,39 @@ describe('a node that joins a cluster of one group (R41)', () => {
     expect(joiner.replica.store.appliedIndex).toBe(0);
     await sim.converge();
     expect(joiner.replica.store.stats().entries).toBe(KEYS.length);
+  });
+});
+
+describe('a node that has joined, and has nothing of group 0 yet (R49)', () => {
+  const grants = (['read', 'write', 'admin'] as const).map((verb) => ({ verb, prefix: '' }));
+  const granting = (principal: string): AccessPolicy => {
+    return { roles: [{ name: 'all', grants }], bindings: [{ principal, role: 'all' }], tokens: [] };
+  };
+
+  it('goes by none of the permissions that the cluster was founded with', async () => {
+    const { joiner, sim } = await filled({}, granting('anonymous'));
+    await sim.join(joiner);
+    await sim.time.run(500);
+    const calls = joiner.calls!;
+    const asked = (): unknown[] => [
+      ...[calls.serving(), calls.access(), joiner.cluster?.condition().isNew],
+      ...[calls.checkView(anonymous, 'status'), calls.checkNodeAdmin(anonymous, 'configureNode')],
+    ];
+    const refused = { code: Code.UNAVAILABLE };
+    expect(asked()).toMatchObject([false, undefined, true, refused, refused]);
+    await sim.time.until(() => calls.serving(), 60_000, 'its service');
+    expect(asked()).toEqual([true, granting('anonymous'), false, undefined, undefined]);
+  });
+
+  it('does not wait for a split where the cluster was founded open, and closed since', async () => {
+    const { joiner, leader, sim } = await filled({ splitAfterMs: 30_000 });
+    const call = { kind: 'setAccess', policy: granting('admin/a'), expectedRevision: 1 } as const;
+    const answer = await new HostClient(sim).wait((done) => {
+      leader.calls?.admin(call, originOf('admin/a'), 5_000, done);
+    });
+    expect(answer).toMatchObject({ result: 'accessSet' });
+    await sim.join(joiner);
+    await sim.time.run(2_000);
+    expect(joiner.calls?.access()).toEqual(call.policy);
   });
 });
