@@ -1,5 +1,5 @@
 // Goal: a node that waits for its replica of group 0 until that is split serves all the same (R24,
-// R41). Method: a fourth real node beside three whose log is long, asked over REST during the split.
+// R41). Method: a fourth real node beside three whose log is long, asked over REST meanwhile.
 import { connect } from '@cashe/client';
 import { afterAll, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';

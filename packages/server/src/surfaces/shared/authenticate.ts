@@ -18,7 +18,7 @@ export interface Authenticated {
 export type Authentication = Authenticated | { readonly ok: false; readonly failure: CallFailure };
 
 interface AuthenticatorOptions {
-  /** The policy this node has applied; undefined until it belongs to a cluster and has its state. */
+  /** The policy this node has applied; undefined until it has the state of a cluster. */
   readonly policy: () => AccessPolicy | undefined;
   readonly audit: AccessAudit;
 }
