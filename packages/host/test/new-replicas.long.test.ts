@@ -71,18 +71,40 @@ describe('a new replica (R27)', () => {
     expect(joiner.replica.snapshotIndex).toBeGreaterThan(0);
   });
 
+  it('gets it at leisure, but not while the group misses a voter', async () => {
+    const lasts = async (isVoterMissing: boolean): Promise<number> => {
+      const { joiner, leader, sim } = await filled(oneGroup);
+      if (isVoterMissing) sim.nodes.find((node) => node !== leader)?.crash();
+      let beganMs: number | undefined;
+      leader.disk.fault = (_step, path) => {
+        if (!path.includes('snapshots/')) return undefined;
+        beganMs ??= sim.time.nowMs;
+        sim.time.nowMs += 10;
+        return undefined;
+      };
+      await sim.join(joiner);
+      await sim.time.until(() => joiner.replica.store.appliedIndex > 0, 5_000, 'its state');
+      return sim.time.nowMs - beganMs!;
+    };
+    expect(await lasts(false)).toBeGreaterThan((await lasts(true)) + 100);
+  });
+
   it.each([0, 1])(
     'gets what there is from a leader that can write none, and has %i',
     async (had) => {
       const { joiner, leader, sim, write } = await filled(oneGroup);
-      if (had > 0) leader.replica.snapshots.whenCovers(1, () => undefined);
-      await write();
+      if (had > 0) {
+        leader.replica.snapshots.whenCovers(1, () => undefined);
+        await write();
+      }
+      const { snapshotIndex } = leader.replica;
+      expect(Math.sign(snapshotIndex)).toBe(had);
       leader.disk.fault = (step, path) => {
         return step !== 'read' && path.includes('snapshots/') ? 'ENOSPC' : undefined;
       };
       await sim.join(joiner);
       await sim.converge();
-      expect(joiner.replica.snapshotIndex).toBe(leader.replica.snapshotIndex);
+      expect([leader.leads, joiner.replica.snapshotIndex]).toEqual([true, snapshotIndex]);
       expect(joiner.replica.store.stats().entries).toBe(KEYS.length);
     },
   );
