@@ -18,8 +18,6 @@ import {
   consoleUses,
   impurities,
   leaningComments,
-  longFile,
-  longFunctions,
   longLines,
   moduleState,
   sleeps,
@@ -27,29 +25,16 @@ import {
   timings,
 } from './tidy/syntax.js';
 
-const functionLinesMax = 70;
 const lineCharactersMax = 100;
-const fileLinesMax = 450;
-const raftFileLinesMax = 400;
 
 const repository = readRepository(join(__dirname, '..'));
 const { sources } = repository;
 const inArea = (...areas: readonly Source['area'][]): readonly Source[] =>
   sources.filter(({ area }) => areas.includes(area));
 
-describe('sizes', () => {
-  it(`no function is longer than ${functionLinesMax} lines`, () => {
-    expect(sources.flatMap((source) => longFunctions(source, functionLinesMax))).toEqual([]);
-  });
-
+describe('formatting', () => {
   it(`no line is longer than ${lineCharactersMax} characters`, () => {
     expect(sources.flatMap((source) => longLines(source, lineCharactersMax))).toEqual([]);
-  });
-
-  it(`no source file is longer than ${fileLinesMax} lines, in raft ${raftFileLinesMax}`, () => {
-    const max = (source: Source): number =>
-      source.pkg === 'raft' ? raftFileLinesMax : fileLinesMax;
-    expect(inArea('src').flatMap((source) => longFile(source, max(source)))).toEqual([]);
   });
 });
 

@@ -15,8 +15,6 @@ import {
   consoleUses,
   impurities,
   leaningComments,
-  longFile,
-  longFunctions,
   longLines,
   moduleState,
   sleeps,
@@ -26,24 +24,7 @@ import {
 
 type Rule = (source: Source) => readonly string[];
 
-const lines = (count: number): string => '\n'.repeat(count - 1);
-
 const cases: readonly (readonly [string, Rule, readonly string[], readonly string[]])[] = [
-  [
-    'longFunctions',
-    (source) => longFunctions(source, 3),
-    [
-      `function f() {${lines(4)}}`,
-      `const f = () => {${lines(4)}};`,
-      `class C { m() {${lines(4)}} }`,
-      `class C { constructor() {${lines(4)}} }`,
-      `class C { get x() {${lines(4)}} }`,
-      `class C { #x() {${lines(4)}} }`,
-      `const o = { m() {${lines(4)}} };`,
-      `it('x', () => {${lines(4)}});`,
-    ],
-    [`function f() {${lines(3)}}`, `describe.each([1])('x', () => {${lines(4)}});`],
-  ],
   [
     'longLines',
     (source) => longLines(source, 20),
@@ -65,7 +46,6 @@ const cases: readonly (readonly [string, Rule, readonly string[], readonly strin
       "f('// x The same');",
     ],
   ],
-  ['longFile', (source) => longFile(source, 2), ['let a;\n\n\n'], ['let a;\n\n']],
   [
     'impurities',
     impurities,

@@ -34,7 +34,6 @@ export interface Source {
   readonly imports: readonly Import[];
   readonly exports: readonly Export[];
   lineOf(node: Node): number;
-  lineCount(node: Node): number;
 }
 
 export function isNode(value: unknown): value is Node {
@@ -100,7 +99,6 @@ export function parseSource(file: string, text: string): Source {
     imports: findImports(nodes, lineOf),
     exports: findExports(items, lineOf),
     lineOf,
-    lineCount: (node) => lineAt(node.span.end - 1) - lineOf(node) + 1,
   };
 }
 

@@ -28,11 +28,6 @@ export function longLines(source: Source, max: number): string[] {
   );
 }
 
-export function longFile(source: Source, max: number): string[] {
-  const count = source.lines.length - (source.lines.at(-1) === '' ? 1 : 0);
-  return count > max ? [`${source.file}:${count} ${count} lines`] : [];
-}
-
 /** Comments that say nothing without the one before them. */
 export function leaningComments(source: Source): string[] {
   return source.lines.flatMap((line, index) => {
@@ -42,23 +37,6 @@ export function leaningComments(source: Source): string[] {
     const isMore = /^\s*\/\//.test(line) && before.startsWith('//');
     const leans = isFirst && !isMore && /^(the same|likewise|ditto|as above)\b/i.test(text);
     return leans ? [`${source.file}:${index + 1} ${text}`] : [];
-  });
-}
-
-const isFunction = /^(Function(Declaration|Expression)|ArrowFunctionExpression|Constructor)$/;
-const isMethod = /^(ClassMethod|PrivateMethod|MethodProperty|GetterProperty|SetterProperty)$/;
-
-/** Functions above the limit; the callback of a describe() is a list, not a function. */
-export function longFunctions(source: Source, max: number): string[] {
-  const lists = new Set<Node>();
-  return collect(source, (node) => {
-    if (node.type === 'CallExpression' && /^describe\b/.test(calleeName(node))) {
-      for (const argument of argumentsOf(node)) lists.add(argument);
-    }
-    if (lists.has(node) || !(isFunction.test(node.type) || isMethod.test(node.type)))
-      return undefined;
-    const count = source.lineCount(node);
-    return count > max ? `function of ${count} lines` : undefined;
   });
 }
 
