@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// `npm start`: three nodes on this machine in one terminal.
+// `npm start`: the same as `cashe dev`.
 import { ensureBuild } from './build.mjs';
 
 ensureBuild();
-const { main } = await import('../dist/local-cluster.js');
-await main(process.argv.slice(2));
+const { main } = await import('../dist/main.js');
+await main(['dev', ...process.argv.slice(2)]);

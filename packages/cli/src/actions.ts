@@ -5,6 +5,7 @@ import type { BackupActions } from './backup-command.js';
 import type { CallOptions } from './call-options.js';
 import type { ConfigActions } from './config-command.js';
 import type { ConfigSetActions } from './config-set-command.js';
+import type { DevActions } from './dev-command.js';
 import type { IncrementActions } from './increment-command.js';
 import type { KeyActions } from './kv-commands.js';
 import type { ManyActions } from './many-commands.js';
@@ -26,6 +27,7 @@ export interface Actions
     TransactionActions,
     BackupActions,
     ConfigActions,
+    DevActions,
     RecoverActions,
     ConfigSetActions,
     AccessActions {

@@ -1,4 +1,4 @@
-/** What `npm start` runs: ids, ports, directories and command lines of its nodes. Pure. */
+/** What `cashe dev` runs: ids, ports, directories and command lines of its nodes. Pure. */
 import { join } from 'node:path';
 import type { Founder } from '@cashe/server/config';
 
@@ -84,6 +84,7 @@ export function welcome(
   running: readonly LocalNode[],
   leaderId: string,
   options: LocalOptions,
+  sdkName = '@cashe/client',
 ): string {
   const port = running[0]?.clientPort ?? options.basePort;
   const endpoint = `localhost:${port}`;
@@ -103,14 +104,12 @@ Try it from another terminal:
   npx cashe status${at}
 
 From a program:
-  import { connect } from '@cashe/client';
+  import { connect } from '${sdkName}';
   const cashe = await connect({ endpoints: ['${endpoint}'] });
   await cashe.set('greeting', 'hello', { ttlMs: 60_000 });
 
 From any gRPC client (the server has reflection):
   grpcurl -plaintext -d '{"key":"greeting"}' ${endpoint} cashe.v1.KV/Get
-  npx buf curl --protocol grpc --http2-prior-knowledge -d '{"key":"greeting"}' \\
-    http://${endpoint}/cashe.v1.KV/Get
 
 Ctrl-C stops it; the data stays.
 `;

@@ -111,7 +111,7 @@ export class LocalCluster {
       }
       reason = state.reason;
       if (performance.now() - toldMs > progressMs) {
-        this.#print(`not yet: ${reason}`);
+        this.#print(`still starting: ${reason}`);
         toldMs = performance.now();
       }
       await pause(pollMs);
@@ -180,8 +180,8 @@ async function probe(nodes: readonly LocalNode[]): Promise<Probe> {
   const reports = await statusOf(nodes);
   const answers: StatusResponse[] = [];
   for (const { node, answer } of reports) {
-    if (answer === undefined) return notYet(`${node.id} does not answer`);
-    if (answer.waitingFor !== '') return notYet(`${node.id} waits for ${answer.waitingFor}`);
+    if (answer === undefined) return notYet(`${node.id} is not listening yet`);
+    if (answer.waitingFor !== '') return notYet(`${node.id} is waiting for ${answer.waitingFor}`);
     answers.push(answer);
   }
   const leader = leaderOf(answers);

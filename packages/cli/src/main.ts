@@ -91,6 +91,10 @@ function actions(io: Io): Actions {
   return {
     ...keysHere(io),
     serve: (flags, configFile) => serveHere(flags, configFile, io),
+    dev: async (options) => {
+      await silence();
+      return (await import('./local-cluster.js')).runLocalCluster(options);
+    },
     ...clusterHere(io),
     backup: async (file, options) => (await backups()).backup(file, options),
     restore: async (file, options) => (await backups()).restore(file, options),

@@ -57,9 +57,11 @@ async function programFor(
   if (client.commands.some((command) => command.name() === argv[0])) return client;
   const { addConfig, addServe, describe } = await import('./node-commands.js');
   const { addRecoverCommand } = await import('./recover-command.js');
+  const { addDevCommand } = await import('./dev-command.js');
   const all = empty();
   describe(all);
   addServe(all, actions, finish);
+  addDevCommand(all, actions, finish);
   addClientCommands(all, actions, finish);
   addConfig(all, actions, finish);
   addRecoverCommand(all, actions, finish);

@@ -62,7 +62,6 @@ describe('the welcome', () => {
     expect(text).toContain('npx cashe get greeting --endpoint=localhost:3100\n');
     expect(text).toContain("connect({ endpoints: ['localhost:3100'] })");
     expect(text).toContain('grpcurl -plaintext');
-    expect(text).toContain('buf curl');
   });
 
   it('leaves out what is the default', () => {

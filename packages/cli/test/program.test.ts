@@ -42,6 +42,19 @@ async function run(argv: readonly string[], failure?: Error): Promise<Ran> {
   return { code, calls, io };
 }
 
+describe('dev', () => {
+  it('starts three nodes unless --nodes says otherwise', async () => {
+    expect((await run(['dev'])).calls).toMatchObject([['dev', { nodes: 3, basePort: 3000 }]]);
+    expect((await run(['dev', '--nodes', '5'])).calls).toMatchObject([['dev', { nodes: 5 }]]);
+  });
+
+  it.each(['0', '10', '1.5', 'many'])('rejects --nodes %s', async (nodes) => {
+    const { calls, code, io } = await run(['dev', '--nodes', nodes]);
+    expect(io.complaints).toEqual([expect.stringContaining('must be a number from 1 to 9')]);
+    expect({ calls, code }).toEqual({ calls: [], code: exitCodes.usage });
+  });
+});
+
 describe('serve', () => {
   it('is what runs without a command', async () => {
     const { calls, code } = await run([]);
@@ -126,7 +139,7 @@ describe('a mistake is one line and exit code 2', () => {
     [['--listenaddr=0.0.0.0:3000'], '--listenaddr: 0.0.0.0:3000 is not loopback'],
     [['--id=a/b'], '--id: must be 1 to 64'],
     [['sett', 'k', 'v'], 'unknown command "sett"; did you mean set?'],
-    [['frobnicate'], 'unknown command "frobnicate"; commands: serve, get, has, set'],
+    [['frobnicate'], 'unknown command "frobnicate"; commands: serve, dev, get, has, set'],
     [['get'], "missing required argument 'key'"],
     [['get', 'a', 'b'], 'too many arguments'],
     [['get', 'a', '--endpont=x:1'], "unknown option '--endpont'; did you mean --endpoint?"],

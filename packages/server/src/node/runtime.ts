@@ -100,7 +100,7 @@ export class NodeRuntime implements RunningNode {
   readonly #startedMs: number = realClock.nowMs();
   #resolveClosed: (reason: ExitReason) => void = () => undefined;
   #resolveReady: () => void = () => undefined;
-  #waitingFor = 'its start';
+  #waitingFor = 'startup to finish';
   #admission: Admission | undefined;
   #cluster: Cluster | undefined;
   #ending: Promise<void> | undefined;
