@@ -8,7 +8,7 @@ process.env.NODE_COMPILE_CACHE ??= join(__dirname, '../../.tsbuild/compile-cache
 
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
-const { context, global, restoreGlobals } = require('./global.cjs');
+const { context, global, resetGlobals } = require('./global.cjs');
 const { endProcesses, guardProcesses } = require('./process-guard.cjs');
 
 /**
@@ -57,7 +57,7 @@ module.exports = class {
   async teardown() {
     await endProcesses();
     this.fakeTimersModern.dispose();
-    restoreGlobals();
+    resetGlobals();
     const { user, system } = process.cpuUsage(this.#before);
     const cpuMs = (user + system) / 1_000;
     if (cpuMs <= quickCpuMsMax || /\.long\.test\.ts$/.test(this.#file)) return;

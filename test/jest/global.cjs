@@ -1,16 +1,17 @@
-// The globals that all test files of a worker share, so that they can share modules as well. What a
-// file changes of them is put back after it.
+// The global object that all test files of a worker share, so that they can share modules too.
+// Changes that a file makes to it are undone after the file.
 const { constants, createContext, runInContext } = require('node:vm');
 const { installCommonGlobals } = require('jest-util');
 const { remember } = require('./remember.cjs');
+const { trackTimers } = require('./timer-tracker.cjs');
 
-/** Node's own modules hand these out; they must be the same. */
-const asOutside = ['Buffer', 'ArrayBuffer', 'Uint8Array'];
-/** Taking a stack is most of what an `expect` costs that holds. */
+/** Node's own modules return instances of these, so `instanceof` needs the outer classes. */
+const outerClasses = ['Buffer', 'ArrayBuffer', 'Uint8Array'];
+/** Capturing the stack is most of the cost of a passing `expect`. */
 const STACK_FRAMES_MAX = 25;
 
-/** Node's getters want the global object that they were made for. */
-const lazily = (global, name) => ({
+/** Node's getters work only on the global object that they were made for. */
+const forwardedGetter = (global, name) => ({
   configurable: true,
   get: () => globalThis[name],
   set: (value) =>
@@ -18,26 +19,33 @@ const lazily = (global, name) => ({
 });
 
 function newContext() {
-  // An ordinary global object, from Node 22.8 on. Where Node stands between, a look-up of a global
-  // takes some 100 times longer.
-  const context = createContext(constants?.DONT_CONTEXTIFY ?? {});
+  // Reading a global of a contextified object is about 100 times slower.
+  const context = createContext(constants.DONT_CONTEXTIFY);
   const global = runInContext('globalThis', context);
   for (const [name, property] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
     if (Object.hasOwn(global, name)) continue;
-    Object.defineProperty(global, name, property.get ? lazily(global, name) : property);
+    Object.defineProperty(global, name, property.get ? forwardedGetter(global, name) : property);
   }
   global.global = global;
-  for (const name of asOutside) global[name] = globalThis[name];
+  for (const name of outerClasses) global[name] = globalThis[name];
+  // Before Node 24 these symbols are polyfills, and Node installs them in the main context only.
+  for (const name of ['dispose', 'asyncDispose']) {
+    if (name in global.Symbol) continue;
+    Object.defineProperty(global.Symbol, name, { value: Symbol[name] });
+  }
   installCommonGlobals(global, {});
   global.Error.stackTraceLimit = STACK_FRAMES_MAX;
   return { context, global };
 }
 
 const { context, global } = newContext();
+const cancelTimers = trackTimers(global);
 const restorers = [global, global.process, global.process.env].map(remember);
 
-function restoreGlobals() {
+/** Leaves the global object as the next test file expects it. */
+function resetGlobals() {
+  cancelTimers();
   for (const restore of restorers) restore();
 }
 
-module.exports = { context, global, restoreGlobals };
+module.exports = { context, global, resetGlobals };
