@@ -10,6 +10,7 @@ import {
   type ForwardResponse,
   type ListMembersResponse,
   RaftClient,
+  SetRequest,
   type StatusResponse,
 } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -18,8 +19,6 @@ import type { RunningNode } from '../../src/index.js';
 import { Place } from '../support/access-node.js';
 import { answer, Messages } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
-
-// Real nodes: seconds on a busy machine.
 
 const ca = new TestCa();
 const pairs = {
@@ -39,6 +38,10 @@ beforeAll(async () => {
   node = await place.node({ id: 'raft0', tls: tlsOf('raft0') });
   const root = place.cluster(node, channel(pairs.root));
   view = await answer<StatusResponse>((done) => root.status({}, done));
+  // A leader audits unknown peers only after it has applied an entry of its own term, and `ready`
+  // can resolve before that. A completed write proves that it has.
+  const kv = place.kv(node, channel(pairs.root));
+  await answer((done) => kv.set(SetRequest.fromPartial({ key: 'k' }), done));
 });
 beforeEach(() => {
   place.audited.splice(0);
