@@ -1,7 +1,7 @@
 import type { RaftConfig } from '@cashe/raft';
 
 /** What the cores of a node have in common: all but who each of them is. */
-type CoreConfig = Omit<RaftConfig, 'replicaId' | 'configurationCodec' | 'seed'>;
+type CoreConfig = Omit<Required<RaftConfig>, 'replicaId' | 'configurationCodec' | 'seed'>;
 
 /** Bounds and times of a host; defaults are the rules' (R6, R7, R34, R35). All ms unless named. */
 export interface HostConfig extends CoreConfig {

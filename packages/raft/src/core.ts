@@ -32,9 +32,10 @@ export interface RaftCore {
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /**
    * Asks for a linearizable read point; answered by a ReadState or `readsAborted` (R4). `nowMs`,
-   * here and below: the host's monotonic clock, read within this step.
+   * here and below: the host's monotonic clock, read within this step. Without it, no read is
+   * served by lease.
    */
-  readIndex(context: number, nowMs: number): ReadResult;
+  readIndex(context: number, nowMs?: number): ReadResult;
   /**
    * Thesis section 3.10: one attempt, which `transferTarget` names while it lasts. Proposals are
    * refused as busy only while `handingOver` is true, an election timeout at most.
@@ -47,7 +48,7 @@ export interface RaftCore {
   changeMembership(change: MembershipChange, expectedIndex: LogIndex): MembershipResult;
   hasReady(): boolean;
   /** Its messages leave after `nowMs`. */
-  ready(nowMs: number): Ready;
+  ready(nowMs?: number): Ready;
   /** Everything up to and including Ready `number` is on stable storage. */
   persisted(number: number): void;
   /** The state machine contains everything up to `index`. */

@@ -3,6 +3,7 @@ export { isGone } from './configuration.js';
 export type { RaftCore } from './core.js';
 export { InvariantError } from './errors.js';
 export { ENTRY_OVERHEAD_BYTES } from './log.js';
+export { CATCH_UP_ENTRIES_MAX, type RaftOptions as RaftConfig } from './options.js';
 export { Raft } from './raft.js';
 export type {
   AppendEntriesRequest,
@@ -25,7 +26,6 @@ export type {
   ProgressState,
   ProgressStatus,
   ProposeResult,
-  RaftConfig,
   RaftStatus,
   ReadResult,
   ReadState,

@@ -19,6 +19,7 @@ import {
 } from './invariants.js';
 import { allowLeases, tickPromise, waitOutPromises } from './lease.js';
 import { changeMembership, tickChange } from './membership.js';
+import { type RaftOptions, withDefaults } from './options.js';
 import { propose } from './propose.js';
 import { broadcastHeartbeats, readIndex, releaseHeldRound } from './read-index.js';
 import { applied, hasReady, persisted, ready } from './ready.js';
@@ -43,7 +44,6 @@ import type {
   Message,
   ProgressStatus,
   ProposeResult,
-  RaftConfig,
   RaftStatus,
   ReadResult,
   Ready,
@@ -66,8 +66,8 @@ export class Raft implements RaftCore {
   readonly #state: RaftState;
   #checkpoint: Checkpoint;
 
-  constructor(config: RaftConfig, restored: RestoredState) {
-    this.#state = createState(config, restored);
+  constructor(config: RaftOptions, restored: RestoredState) {
+    this.#state = createState(withDefaults(config), restored);
     if (restored.mayHavePromised) waitOutPromises(this.#state);
     this.#checkpoint = checkpoint(this.#state);
     checkCheap(this.#state);
@@ -101,7 +101,7 @@ export class Raft implements RaftCore {
     return result;
   }
 
-  readIndex(context: number, nowMs: number): ReadResult {
+  readIndex(context: number, nowMs: number = Number.POSITIVE_INFINITY): ReadResult {
     return readIndex(this.#state, context, nowMs);
   }
 
@@ -119,7 +119,7 @@ export class Raft implements RaftCore {
     return hasReady(this.#state);
   }
 
-  ready(nowMs: number): Ready {
+  ready(nowMs: number = Number.NEGATIVE_INFINITY): Ready {
     const output = ready(this.#state, nowMs);
     checkCheap(this.#state);
     return output;

@@ -234,7 +234,7 @@ export interface RestoredState {
   /** The state machine already contains everything up to here (base <= applied <= commit). */
   readonly appliedIndex: LogIndex;
   /** It may have promised to elect nobody before it stopped (R57). */
-  readonly mayHavePromised: boolean;
+  readonly mayHavePromised?: boolean;
 }
 
 /** Outcome of asking the core to append. */
