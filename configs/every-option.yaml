@@ -125,7 +125,7 @@ access:
   # never the token; replicated: stated when the cluster is founded.
   # tokens: [{ name: ci, sha256: "<64 of 0-9 a-f>" }]
   # CASHE_ACCESS_AUDIT: what the audit log of this node (not replicated) has; denials: those and
-  # changes of the cluster; all: reads and writes, too.
+  # changes of the cluster; all: reads and writes, too; none: nothing.
   audit: denials
   # --audit-file, CASHE_ACCESS_AUDIT_FILE: the audit log stands in this file alone; `<id>` in its
   # name is the id of the node. Default: where the log is.

@@ -23,7 +23,7 @@ export type LogFormat = 'json' | 'pretty';
 export type GivenSettings = Partial<Settings>;
 
 /** `denials`: those and changes of the cluster; `all`: what is read and written, too. */
-export type AuditLevel = 'denials' | 'all';
+export type AuditLevel = 'none' | 'denials' | 'all';
 
 /** Files are PEM and read again when they change. */
 export interface TlsOptions {

@@ -65,7 +65,7 @@ export class AuditLog implements AccessAudit {
     const { level, clock, refusals } = this.#options;
     if (event.outcome === 'denied') refusals?.refused('permission');
     const kind = classOf(event);
-    if (kind === 'data' && level !== 'all') return;
+    if (level === 'none' || (kind === 'data' && level !== 'all')) return;
     if (clock.nowMs() >= this.#windowEndMs) this.#startWindow();
     const count = this.#countOf(kind, event.origin.principal);
     const { linesMax, totalLinesMax } = this.#limits;

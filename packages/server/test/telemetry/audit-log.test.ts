@@ -104,6 +104,7 @@ describe('the audit log', () => {
   });
 
   it.each([
+    ['none', []],
     ['denials', ['write', 'removeMember']],
     ['all', ['write', 'read', 'removeMember']],
   ] as const)('with level %s tells of %j', (level, actions) => {

@@ -52,10 +52,10 @@ export const accessOptions: OptionSpecs<AccessValues> = {
     redact: (tokens) => tokens.map(({ name }) => ({ name, sha256: '<hidden>' })),
   },
   'access.audit': {
-    schema: oneOf(['denials', 'all']),
+    schema: oneOf(['none', 'denials', 'all']),
     help:
       'what the audit log of this node (not replicated) has; denials: those and changes of the ' +
-      'cluster; all: reads and writes, too',
+      'cluster; all: reads and writes, too; none: nothing',
     fallback: 'denials',
   },
   'access.audit_file': {
