@@ -55,6 +55,7 @@ COPY --from=build /build/packages/client/dist packages/client/dist
 COPY --from=build /build/packages/server/dist packages/server/dist
 COPY --from=build /build/packages/cli/dist packages/cli/dist
 COPY packages/cli/bin packages/cli/bin
+COPY packages/server/bin packages/server/bin
 COPY deploy/healthcheck.mjs LICENSE ./
 
 # Data are in ./data/<id> of the working directory. The uid is fixed, so that volumes keep fitting;

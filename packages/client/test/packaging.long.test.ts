@@ -5,6 +5,7 @@
 import { execFile } from 'node:child_process';
 import {
   cpSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -75,12 +76,13 @@ async function makeProject(contents = packages): Promise<string> {
     const manifest = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8')) as {
       dependencies: Record<string, string>;
     };
-    for (const dependency of Object.keys(manifest.dependencies)) {
+    for (const dependency of Object.keys(manifest.dependencies ?? {})) {
       const link = join(project, 'node_modules', dependency);
       if (dependency.startsWith('@cashe/')) continue;
       mkdirSync(dirname(link), { recursive: true });
       rmSync(link, { force: true });
-      symlinkSync(join(root, 'node_modules', dependency), link);
+      const own = join(root, 'packages', name, 'node_modules', dependency);
+      symlinkSync(existsSync(own) ? own : join(root, 'node_modules', dependency), link);
     }
   }
   return project;
@@ -196,6 +198,22 @@ function bytesOf(folders: readonly string[]): number {
   };
   return folders.map(add).reduce((sum, bytes) => sum + bytes, 0);
 }
+
+describe('the packed server', () => {
+  it('has the cashe command with only its declared dependencies', async () => {
+    const needed = new Set(['server']);
+    for (const name of needed) {
+      const manifest = readFileSync(join(root, 'packages', name, 'package.json'), 'utf8');
+      for (const dependency of Object.keys(JSON.parse(manifest).dependencies ?? {})) {
+        if (dependency.startsWith('@cashe/')) needed.add(dependency.slice('@cashe/'.length));
+      }
+    }
+    const home = join(await makeProject([...needed]), 'node_modules/@cashe/server');
+    const { bin } = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8'));
+    const { stdout } = await run(process.execPath, [join(home, bin.cashe), 'serve', '--help']);
+    expect(stdout).toContain('--listenaddr');
+  });
+});
 
 describe('every published package', () => {
   it.each(published)('%s has its license, and a page that stands alone', (name) => {

@@ -1,3 +1,4 @@
+// @cashe/server/calls is internal: it may change in any release.
 /** What a program that calls nodes shares with them, light enough for each command to load. */
 
 export { ConfigError } from './config/errors.js';

@@ -1,3 +1,4 @@
+// @cashe/server/operator is internal: it may change in any release.
 /** What a program that manages a cluster shares with its nodes: settings, access, channels. */
 export { endingWithChannel } from './net/grpc-js/ending-credentials.js';
 export { newToken, tokenSha256 } from './surfaces/shared/tokens.js';

@@ -1,3 +1,4 @@
+// @cashe/server/process is internal: it may change in any release.
 /** What a process needs that is a node, or looks at one's data. */
 
 export { openRecovery, type Recovery, type RecoveryReport } from './node/recover.js';

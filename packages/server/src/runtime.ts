@@ -1,3 +1,4 @@
+// @cashe/server/runtime is internal: it may change in any release.
 /**
  * @cashe/server/runtime: how Node.js is best started for a node. V8 and malloc read these options
  * only when a process starts; what each is worth stands in docs/performance.md, "The runtime".

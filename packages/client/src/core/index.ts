@@ -1,3 +1,4 @@
+// @cashe/client/core is internal: it may change in any release.
 export { type Core, createCore } from './core.js';
 export type { Failure } from './error.js';
 export {

@@ -1,3 +1,4 @@
+// @cashe/server/config is internal: it may change in any release.
 /** The options of a node: what there is, where it comes from, and how it is shown. */
 export { effectiveSettings, effectiveValues } from './effective.js';
 export type { Variables } from './environment.js';
