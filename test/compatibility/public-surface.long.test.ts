@@ -1,0 +1,31 @@
+// The public names of earlier releases must all still exist. Runs on dist: build first.
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+
+it('has every name in the record, and reports recorded names that are missing', () => {
+  // One run checks both, because collecting the surface takes seconds. The copy has three names
+  // that never existed, and lacks one that does exist: an addition must not be reported.
+  const record = readFileSync(join(__dirname, 'public-surface.txt'), 'utf8')
+    .replace('values @cashe/server: startCluster ', 'values @cashe/server: neverExported ')
+    .replace('flags cashe get: ', 'flags cashe get: --never-a-flag ')
+    .concat('route /never-served: GET\n');
+  const directory = mkdtempSync(join(tmpdir(), 'cashe-record-'));
+  try {
+    const copy = join(directory, 'record.txt');
+    writeFileSync(copy, record);
+    const script = join(__dirname, 'check-surface.mjs');
+    const run = spawnSync(process.execPath, [script, copy], { encoding: 'utf8' });
+    expect(run.stderr).toBe('');
+    expect(run.stdout.trim().split('\n')).toEqual([
+      'removed flags cashe get: --never-a-flag',
+      'removed values @cashe/server: neverExported',
+      'removed route /never-served: GET',
+    ]);
+    expect(run.status).toBe(1);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
