@@ -10,6 +10,7 @@ cluster:
     - { id: cashe1, client: "cashe1:3000", raft: "cashe1:4000" }
     - { id: cashe2, client: "cashe2:3000", raft: "cashe2:4000" }
   replication_factor: 3
+  auto_split: "on"
 tls:
   cert: /run/cashe/tls/node.crt
   key: /run/cashe/tls/node.key

@@ -71,6 +71,10 @@ cluster:
   # odd number that the members allow is used, further members are spares; replicated: stated when
   # the cluster is founded.
   replication_factor: 3
+  # --auto-split, CASHE_CLUSTER_AUTO_SPLIT: whether shards split when there are more nodes than
+  # the replication factor: on, off, or auto, which holds the first split once an SDK too old to
+  # follow it has connected; replicated: stated when the cluster is founded.
+  auto_split: auto
   # CASHE_CLUSTER_REPAIR_AFTER_MS: a node that answers nothing for so long leaves for good, as by
   # cashe leave, and others take over what it had; only while most nodes answer and enough are
   # left. From 60000; replicated: stated when the cluster is founded.

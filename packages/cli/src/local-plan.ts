@@ -64,7 +64,7 @@ export function localPlan(options: LocalOptions): LocalPlan {
     ];
     return { id: founder.id, clientPort, raftPort, args };
   });
-  const cluster = { genesis: founders, groups: options.groups };
+  const cluster = { genesis: founders, groups: options.groups, auto_split: 'on' };
   const foundersJson = `${JSON.stringify({ cluster }, null, 2)}\n`;
   return { nodes, foundersFile, foundersJson };
 }

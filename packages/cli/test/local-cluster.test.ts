@@ -49,6 +49,7 @@ describe('the plan of the local cluster', () => {
     const sources = [flags({ 'node.id': 'raft2' }), parseConfig(foundersJson, foundersFile)];
     expect(resolveOptions(sources, { terminal: false }).options).toMatchObject({
       advertiseClient: '127.0.0.1:3102',
+      settings: { autoSplit: 'on' },
       founders: [{ id: 'raft0' }, { id: 'raft1' }, { id: 'raft2', raft: '127.0.0.1:4102' }],
     });
   });

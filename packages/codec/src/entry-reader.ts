@@ -165,16 +165,18 @@ function readChangeSettings(reader: WireReader): EntryCommand {
 function readSplitGroup(reader: WireReader): EntryCommand {
   const nodeUids: string[] = [];
   let [group, into, seen] = [0, 0, 0];
+  let isAutomatic = false;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag !== 0x1a) seen = seenOnce(seen, tag);
     if (tag === 0x08) group = reader.uint32();
     else if (tag === 0x10) into = reader.uint32();
     else if (tag === 0x1a) nodeUids.push(reader.string());
+    else if (tag === 0x20) isAutomatic = reader.bool();
     else throw unknownField('SplitGroupCommand', tag);
   }
   reader.leave(outer);
-  return { kind: 'splitGroup', group, into, nodeUids };
+  return { kind: 'splitGroup', group, into, nodeUids, ...(isAutomatic && { isAutomatic }) };
 }
 
 function readMoveSlots(fields: Scalars): EntryCommand {

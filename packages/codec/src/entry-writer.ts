@@ -170,6 +170,7 @@ function writeSlotCommand(writer: WireWriter, command: SlotCommand): void {
     writer.uint(1, command.group);
     writer.uint(2, command.into);
     for (const nodeUid of command.nodeUids) writer.stringAlways(3, nodeUid);
+    writer.bool(4, command.isAutomatic === true);
   } else if (command.kind === 'endSplit') {
     writer.begin(21);
     writer.uint(1, command.group);

@@ -11,6 +11,7 @@ import { ENTRY_OPS_MAX, RECENCY_HINTS_MAX } from './limits.js';
 import { ownedBytes } from './memory.js';
 import { opsFormat } from './ops.js';
 import { changeableSettings, formatOfSettings, settingNames } from './settings.js';
+import { AUTO_SPLIT_FORMAT } from './split-holds.js';
 import type { BatchEnvelope, EntryCommand, EntryHeader, EntryPayload } from './types.js';
 import { utf8Bytes } from './utf8.js';
 import { seenOnce, WireReader } from './wire-reader.js';
@@ -58,6 +59,7 @@ export function formatVersionOf(command: EntryCommand | undefined): number {
     return cordoned === undefined && zone === undefined ? 1 : PLACES_FORMAT;
   }
   if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
+  if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
   if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
   if (command?.kind !== 'changeSettings') return 1;
   const { changes } = command;

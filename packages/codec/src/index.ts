@@ -204,6 +204,12 @@ export {
 } from './slot.js';
 export { foundedSlots, packSlots, type SlotMap, unpackSlots } from './slot-map.js';
 export {
+  AUTO_SPLIT_FORMAT,
+  allowsAutoSplit,
+  describeSplitHolds,
+  SplitHold,
+} from './split-holds.js';
+export {
   countOf,
   decodeStep,
   encodeStep,

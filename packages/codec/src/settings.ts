@@ -68,6 +68,8 @@ export interface SettingRules {
   readonly groupsPerNode: NumberRule<'cluster.groups_per_node'> & { readonly isOwn: true };
   readonly repairAfterMs: NumberRule<'cluster.repair_after_ms'>;
   readonly slotsPerNode: NumberRule<'cluster.slots_per_node'> & { readonly isOwn: true };
+  readonly autoSplit: ChoiceRule<'auto' | 'on' | 'off', 'cluster.auto_split'>;
+  readonly splitHolds: NumberRule<'cluster.split_holds'> & { readonly isOwn: true };
 }
 
 export type SettingRule = NumberRule | ChoiceRule;
@@ -237,6 +239,26 @@ export const settingRules: SettingRules = {
     isOwn: true,
     about: 'Slots that share what a node offers once groups were split (R48); 0: not split.',
   },
+  autoSplit: {
+    key: 'cluster.auto_split',
+    field: 21,
+    format: 15,
+    kind: 'choice',
+    initial: 'auto',
+    choices: ['auto', 'on', 'off'],
+    about: 'Whether shards split as nodes join; auto: unless that would break a client.',
+  },
+  splitHolds: {
+    key: 'cluster.split_holds',
+    field: 22,
+    format: 15,
+    kind: 'count',
+    initial: 0,
+    min: 0,
+    max: 65_535,
+    isOwn: true,
+    about: 'Bit set of the reasons to hold automatic splits; set by the cluster.',
+  },
 };
 
 export type SettingName = keyof SettingRules;
@@ -334,6 +356,9 @@ export function askedProblem(changes: SettingsChanges): string | undefined {
     const rule: SettingRule = settingRules[name];
     const value = changes[name];
     if (rule.kind === 'choice' || value === undefined) continue;
+    if (name === 'splitHolds') {
+      return `${rule.key} is set by the cluster: to release a hold, set cluster.auto_split to on`;
+    }
     if (rule.isOwn) return `${rule.key} follows from where the groups are: leave it out`;
     const { min, max, askedMin = min, askedMax = max } = rule;
     if (rule.none === true && value === 0) continue;

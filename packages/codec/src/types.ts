@@ -85,6 +85,8 @@ export type EntryCommand =
       readonly group: number;
       readonly into: number;
       readonly nodeUids: readonly string[];
+      /** No operator requested the split, so `apply` rejects it while splits are held. */
+      readonly isAutomatic?: true;
     }
   /** All slots are where they were to go. */
   | { readonly kind: 'endSplit'; readonly group: number }

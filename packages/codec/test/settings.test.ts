@@ -66,7 +66,7 @@ describe('the table of settings', () => {
   });
 
   it('knows no third choice of two', () => {
-    const numbers = { ...initialSettings, eviction: 3, reads: 1 };
+    const numbers = { ...initialSettings, eviction: 3, reads: 1, autoSplit: 1 };
     expect(() => settingsFrom(numbers)).toThrow('eviction is 3, a choice that this release does');
     expect(settingsFrom({ ...numbers, eviction: 0 }).eviction).toBe('lru');
   });
@@ -86,7 +86,7 @@ describe('what may be asked for', () => {
         `${name} is ${value}; it must be an integer from ${min} to ${max}`,
       );
     }
-    const own = { groupsPerNode: undefined, slotsPerNode: undefined };
+    const own = { groupsPerNode: undefined, slotsPerNode: undefined, splitHolds: undefined };
     expect(askedProblem({ ...initialSettings, ...own })).toBeUndefined();
   });
 

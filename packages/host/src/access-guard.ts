@@ -118,6 +118,12 @@ export class AccessGuard {
     return denial(principal, 'write on some prefix');
   }
 
+  /** Whether the caller may read or write any key. */
+  mayUseKeys({ principal }: Origin): boolean {
+    const rights = this.#dataRightsOf(principal);
+    return rights === undefined || rights.allowsSome('read') || rights.allowsSome('write');
+  }
+
   /** Why the caller may not see the members and the state of the cluster. */
   checkView(origin: Origin, action: string): AccessRefusal | undefined {
     if (this.mayView(origin)) return undefined;
@@ -165,7 +171,7 @@ export class AccessGuard {
     outcome: AuditEvent['outcome'],
     changes?: Changes,
   ): void {
-    const isChange = call.kind !== 'listMembers' && call.kind !== 'getSettings';
+    const isChange = !UNAUDITED.has(call.kind);
     if (!isChange && outcome !== 'denied') return;
     const target = targetOf(call);
     this.#audit.record({ origin, action: call.kind, target, ops: 0, outcome, changes });
@@ -204,6 +210,13 @@ export class AccessGuard {
     this.#audit.record({ origin, action, ...allowed, outcome: 'allowed' });
   }
 }
+
+/** Reads, and reports that nodes repeat periodically; they are audited only when denied. */
+const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
+  'listMembers',
+  'getSettings',
+  'holdSplits',
+]);
 
 const VIEWING: readonly AccessRight[] = ['node', 'read', 'write', 'admin'];
 
@@ -264,9 +277,9 @@ function adminDenial(principal: string): AccessRefusal {
   return { code: Code.PERMISSION_DENIED, message: denial(principal, 'admin') };
 }
 
-/** What a node may ask for without admin: the settings, to become a member, and to leave. */
+/** What a node may ask for without admin: the settings, to hold splits, to join, and to leave. */
 function isNodesOwn(principal: string, call: AdminCall, tlsOn: boolean): boolean {
-  if (call.kind === 'getSettings') return true;
+  if (call.kind === 'getSettings' || call.kind === 'holdSplits') return true;
   if (call.kind !== 'addMember' && call.kind !== 'removeMember') return false;
   if (principal === `node/${call.nodeId}`) return true;
   // Without TLS no joiner can show who it is, and the peer port takes any.

@@ -139,6 +139,9 @@ export class Admin {
       this.#wait({ caller, done, check: this.#placement.startMove(call), leaderOnly: true });
     } else if (call.kind === 'splitGroup') {
       this.#splits.start(call, deadlineMs, done);
+    } else if (call.kind === 'holdSplits') {
+      this.#splits.hold(call.holds);
+      this.#intended.execute({ kind: 'getSettings' }, caller, done);
     } else if (call.kind === 'cordonMember' || call.kind === 'uncordonMember') {
       const cordon = { nodeId: call.nodeId, cordoned: call.kind === 'cordonMember' };
       setCordon(cordon, { meta: this.#meta, log: this.#parts.log }, deadlineMs, done);

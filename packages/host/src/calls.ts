@@ -101,6 +101,8 @@ export interface Calls {
   hello(): HelloView | undefined;
   /** Groups that may have the key now; undefined: any key. */
   groupsWith(key: string | undefined): readonly number[];
+  /** A client that may be unable to follow a split has connected: holds automatic splits. */
+  oldClientConnected(origin: Origin): void;
   /** Executes here when this node leads the group, else forwards once (R30). */
   write(batch: WriteBatch, origin: Origin, done: (answer: WriteAnswer) => void): void;
   read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;

@@ -18,6 +18,8 @@ export interface ClusterParts {
   readonly leaderless: Leaderless;
   hello(): HelloView;
   groupsWith(key: string | undefined): readonly number[];
+  /** `holds`: bits of `SplitHold`. */
+  holdSplits(holds: number): void;
   topology(): TopologyView;
   leaders(): readonly GroupLeader[];
   /** Undefined: no other node is known to lead the group. */

@@ -12,7 +12,7 @@ import {
 import type { ReplicaId, SoftState } from '@cashe/raft';
 import { GROUPS_MAX, type NodeRecord } from '@cashe/store';
 import { Admin } from './admin.js';
-import type { GroupView, HelloView, TopologyView } from './calls.js';
+import { byNode, type GroupView, type HelloView, type TopologyView } from './calls.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
 import { type HostCondition, replicaCondition } from './condition.js';
 import { groupConfig } from './group-config.js';
@@ -32,6 +32,7 @@ import type { Replica } from './replica.js';
 import type { ReplicaView } from './replica-context.js';
 import { replicaPlaces } from './replica-places.js';
 import { SlotMover } from './slot-mover.js';
+import { HOLD_REPORT_MS, HoldReporter } from './split-holds.js';
 import { handedOver } from './split-leaders.js';
 
 /** Between two looks at who leads what: the last change has settled by then. */
@@ -47,6 +48,7 @@ export class Cluster {
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
   readonly #mover: SlotMover;
+  readonly #holds: HoldReporter;
   readonly #hellos: Hellos;
   readonly #spreader: LeaderSpreader;
   /** It has joined, and its state of group 0 is still one of before that. */
@@ -78,6 +80,10 @@ export class Cluster {
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
     const replicaOf = (group: number): Replica | undefined => host.replicas.get(group);
     this.#mover = new SlotMover({ clock: ports.clock, log: ports.log, replicaOf });
+    this.#holds = new HoldReporter(this.#meta(), ports.clock, (holds) => {
+      const call = { kind: 'holdSplits', holds } as const;
+      ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
+    });
     this.#spreader = new LeaderSpreader({
       self: identity.replicaId,
       peers: this.#peers,
@@ -159,6 +165,7 @@ export class Cluster {
       }),
       hello: () => this.hello(),
       groupsWith: (key) => groupsWith(this.#meta().store.groups(), this.#notices.groupCount, key),
+      holdSplits: (holds) => this.#holds.observe(holds),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
       leaderOf: (group) => this.#remoteLeaderOf(group),
@@ -336,6 +343,7 @@ export class Cluster {
   }
 
   onTick(): void {
+    this.#holds.tick();
     this.#admin.tick();
     this.#leadershipLog.tick();
     this.#updateServing();

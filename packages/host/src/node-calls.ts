@@ -15,6 +15,7 @@ import {
   type ReadAnswer,
   type ReadBatch,
   type SessionAnswer,
+  SplitHold,
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
@@ -95,6 +96,10 @@ export class NodeCalls implements Calls {
   }
   groupsWith(key: string | undefined): readonly number[] {
     return this.#cluster?.groupsWith(key) ?? [];
+  }
+  oldClientConnected(origin: Origin): void {
+    // A caller without any permission must not be able to hold splits.
+    if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.holdSplits(SplitHold.OLD_CLIENT);
   }
   access(): AccessPolicy | undefined {
     return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;

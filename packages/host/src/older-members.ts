@@ -3,6 +3,7 @@
  * upgraded; it is refused, with the name of one of them.
  */
 import {
+  AUTO_SPLIT_FORMAT,
   Code,
   type DecodedOp,
   type DecodedOps,
@@ -47,6 +48,7 @@ export function olderLeader(
 function formatOfCall(call: AdminCall): number {
   if (call.kind === 'changeSettings') return formatVersionOf({ ...call, revision: 0 });
   if (call.kind === 'splitGroup') return SLOTS_FORMAT;
+  if (call.kind === 'holdSplits') return AUTO_SPLIT_FORMAT;
   const isNew = ['cordonMember', 'uncordonMember', 'moveReplica'].includes(call.kind);
   return isNew ? PLACES_FORMAT : 1;
 }

@@ -280,6 +280,8 @@ export type AdminCall =
     }
   /** `into`: groups that are to have its slots; 0: as many as make sense. */
   | { readonly kind: 'splitGroup'; readonly group: number; readonly into: number }
+  /** From a node that has observed a reason to hold automatic splits; bits of `SplitHold`. */
+  | { readonly kind: 'holdSplits'; readonly holds: number }
   | { readonly kind: 'transferLeadership'; readonly group: number; readonly nodeId: string }
   | { readonly kind: 'getAccess' }
   /** A token with an empty hash keeps the one it has. */

@@ -2,17 +2,24 @@
  * Splits of groups on the leader of group 0 (R41): it decides which groups are to be, records them,
  * and says when all of a split has come about. What happens between is in slot-mover.ts.
  */
-import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap } from '@cashe/codec';
+import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/codec';
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
 import { runCommand } from './admin-command.js';
 import { type HeardGroup, isMoving } from './group-notices.js';
 import { hostsOf } from './hosts.js';
 import { NewcomerWait, waitingNewcomers } from './newcomers.js';
-import type { AdminAnswer, AdminCall, Clock, Logger, MoveProgress } from './ports.js';
+import { olderMember } from './older-members.js';
+import type { AdminAnswer, Clock, Logger, MoveProgress } from './ports.js';
 import { refusal } from './refusal.js';
 import type { Replica } from './replica.js';
+import { HoldRecorder } from './split-holds.js';
 
-type SplitCall = Extract<AdminCall, { kind: 'splitGroup' }>;
+interface SplitCall {
+  readonly group: number;
+  /** 0: the default number of groups. */
+  readonly into: number;
+  readonly isAutomatic?: true;
+}
 
 interface SplitParts {
   readonly clock: Clock;
@@ -37,6 +44,7 @@ export class Splits {
   readonly #parts: SplitParts;
   readonly #meta: Replica;
   readonly #newcomers: NewcomerWait;
+  readonly #holds: HoldRecorder;
   #isEnding = false;
   /** Who could bear groups when it was looked at last, and since when it is them. */
   #hosts = '';
@@ -47,6 +55,12 @@ export class Splits {
     this.#parts = parts;
     this.#meta = meta;
     this.#newcomers = new NewcomerWait(meta);
+    this.#holds = new HoldRecorder(meta, parts.log);
+  }
+
+  /** `holds`: bits of `SplitHold`. */
+  hold(holds: number): void {
+    this.#holds.add(holds);
   }
 
   /** Nodes that have joined get group 0 only once it is split. */
@@ -75,6 +89,10 @@ export class Splits {
 
   /** `isMoving`: replicas have yet to go to where they should be. */
   step(isMoving: boolean): void {
+    if (!this.#parts.growsByItself && this.#wantedGroup() !== undefined) {
+      this.hold(SplitHold.OLD_CLUSTER);
+    }
+    this.#holds.step();
     const { split } = this.#meta.store.groups();
     const isComing = (split?.group ?? this.#nextGroup()) === 0;
     const { clock, isFoundedOpen } = this.#parts;
@@ -101,7 +119,7 @@ export class Splits {
     const group = this.#nextGroup();
     if (group === undefined) return;
     this.#sinceMs = nowMs;
-    this.start({ kind: 'splitGroup', group, into: 0 }, nowMs + RECORD_MS, (answer) => {
+    this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (answer) => {
       if (answer.result === 'refused') {
         log.info('a group is not split for more nodes', { group, reason: answer.message });
       } else if (known === this.#hosts) {
@@ -112,9 +130,13 @@ export class Splits {
   }
 
   #nextGroup(): number | undefined {
+    return this.#holds.allowsAutoSplit ? this.#wantedGroup() : undefined;
+  }
+
+  /** The group that would be split next if nothing held it. */
+  #wantedGroup(): number | undefined {
     const { isSettled, store } = this.#meta;
-    const { growsByItself, splitAfterMs } = this.#parts;
-    if (!isSettled || !growsByItself || splitAfterMs === Infinity) return undefined;
+    if (!isSettled || this.#parts.splitAfterMs === Infinity) return undefined;
     const { replicationFactor } = store.settings();
     const nodes = this.#bearers().length;
     if (nodes <= replicationFactor) return undefined;
@@ -156,7 +178,10 @@ export class Splits {
       return;
     }
     const into = call.into || (group === 0 ? Math.max(2, this.#ableNodes().length) : 2);
-    const command = { kind: 'splitGroup', group, into, nodeUids } as const;
+    const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
+    const marked = { ...plain, isAutomatic: true } as const;
+    // While a member cannot read the mark, the log has no holds to check it against.
+    const command = call.isAutomatic && !olderMember(store.nodes(), marked) ? marked : plain;
     runCommand(this.#meta, command, deadlineMs, done, () => {
       const { split } = store.groups();
       const begun = (split?.parts ?? []).map((part) => part.group);

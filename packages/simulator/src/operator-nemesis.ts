@@ -120,6 +120,8 @@ export class OperatorNemesis {
       groupsPerNode: undefined,
       repairAfterMs: undefined,
       slotsPerNode: undefined,
+      autoSplit: undefined,
+      splitHolds: undefined,
     };
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };

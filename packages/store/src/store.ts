@@ -6,6 +6,7 @@
  */
 import {
   type AccessPolicy,
+  allowsAutoSplit,
   Code,
   type CountPage,
   type DecodedOp,
@@ -351,6 +352,10 @@ export class Store implements StateMachine {
     if (command.kind === 'setAccess') return this.accessTable.apply(command, groupId);
     if (groupId !== 0) {
       return { code: Code.INVALID_ARGUMENT, message: 'only group 0 records nodes' };
+    }
+    const isAutoSplit = command.kind === 'splitGroup' && command.isAutomatic;
+    if (isAutoSplit && !allowsAutoSplit(this.settings(), this.groups().count)) {
+      return { code: Code.ABORTED, message: 'automatic splits are held' };
     }
     const answer = this.nodeTable.apply(command, index, payload.header.formatVersion);
     if (answer.code === Code.OK) this.hashOfNodes = this.nodeTable.hash();

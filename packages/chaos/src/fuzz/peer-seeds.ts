@@ -160,6 +160,7 @@ function adminCalls(nodeId: string): readonly AdminKind[] {
     removeMember: { ...nobody, replace: true },
     addMember: addMember(nodeId),
     listMembers: {},
+    holdSplits: 0,
     ...{ readmitMember: nobody, cordonMember: nobody, uncordonMember: nobody },
     ...{ moveReplica, splitGroup, transferLeadership },
     ...{ getAccess: {}, setAccess, getSettings: {}, changeSettings },

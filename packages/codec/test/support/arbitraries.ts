@@ -378,6 +378,13 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
     ...{ kind: kind('splitGroup'), group: uint32, into: uint32 },
     nodeUids: fc.array(text, { maxLength: 3 }),
   }),
+  fc.record({
+    kind: kind('splitGroup'),
+    group: uint32,
+    into: uint32,
+    nodeUids: fc.array(text, { maxLength: 3 }),
+    isAutomatic: fc.constant(true),
+  }),
   fc.record({ kind: kind('endSplit'), group: uint32 }),
   fc.record({
     ...{ kind: kind('moveSlots'), group: uint32, first: fc.nat(512) },

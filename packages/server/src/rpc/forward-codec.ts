@@ -138,6 +138,8 @@ function adminKind(call: AdminCall): AdminKind {
       const { group, into } = call;
       return { $case: 'splitGroup', value: { group, into } };
     }
+    case 'holdSplits':
+      return { $case: 'holdSplits', value: call.holds };
     case 'transferLeadership': {
       const { group, nodeId } = call;
       return { $case: 'transferLeadership', value: { group, nodeId } };
@@ -173,6 +175,8 @@ function adminCall(kind: AdminKind): AdminCall {
       return { kind: 'moveReplica', ...kind.value };
     case 'splitGroup':
       return { kind: 'splitGroup', ...kind.value };
+    case 'holdSplits':
+      return { kind: 'holdSplits', holds: kind.value };
     case 'transferLeadership':
       return { kind: 'transferLeadership', group: kind.value.group, nodeId: kind.value.nodeId };
     case 'getAccess':

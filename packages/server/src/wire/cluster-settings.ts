@@ -39,14 +39,18 @@ function numbersOf(settings: Settings): Numbers {
 /** Throws a CodecError when a part is missing, and for a choice this release does not know. */
 export function settingsOf(message: ClusterSettings | undefined): Settings {
   if (message?.cache === undefined) throw new CodecError('settings are missing');
-  return settingsFrom({ ...message.cache, ...message });
+  const stated: Partial<Record<SettingName, number | undefined>> = { ...message.cache, ...message };
+  // Older releases omit the settings that were added after them.
+  const numbers = settingNames.map((name) => [name, stated[name] ?? 0]);
+  return settingsFrom(Object.fromEntries(numbers));
 }
 
 export function changesMessage(changes: SettingsChanges): ChangesMessage {
   const numbers = changeableSettings.map((name) => {
     const value = changes[name];
     if (value !== undefined) return [name, settingNumber(name, value)];
-    return [name, settingRules[name].kind === 'choice' ? 0 : undefined];
+    // These two enum fields are not optional in the message; 0 means unchanged.
+    return [name, name === 'eviction' || name === 'reads' ? 0 : undefined];
   });
   return Object.fromEntries(numbers) as ChangesMessage;
 }
@@ -60,7 +64,8 @@ export function changesOf(message: ChangesMessage): SettingsChanges {
     const value = settingValue(name, number);
     if (value !== undefined) return [[name, value]];
     const choices = rule.kind === 'choice' ? rule.choices : [];
-    const known = choices.map((choice) => `${name}_${choice}`.toUpperCase()).join(' and ');
+    const prefix = name.replace(/[A-Z]/g, '_$&');
+    const known = choices.map((choice) => `${prefix}_${choice}`.toUpperCase()).join(' and ');
     throw new CodecError(`${name} is ${number}; ${known} are allowed`);
   });
   return Object.fromEntries(stated);

@@ -133,6 +133,7 @@ export class FakeCalls implements Calls {
   readRefusal: Pick<ReadAnswer, 'code' | 'message'> | undefined;
   /** Within the call, as refusals and stale reads are. */
   answersAtOnce = false;
+  oldClients = 0;
   readonly leaderListeners: Set<(leader: GroupLeader) => void> = new Set();
   readonly topologyListeners: Set<() => void> = new Set();
   readonly servingListeners: Set<(serving: boolean) => void> = new Set();
@@ -143,6 +144,10 @@ export class FakeCalls implements Calls {
   #isServing = true;
   /** By session and sequence, for exactly-once. */
   readonly #answers: Map<string, WriteAnswer> = new Map();
+
+  oldClientConnected(): void {
+    this.oldClients += 1;
+  }
 
   groupsWith(): readonly number[] {
     return [0];

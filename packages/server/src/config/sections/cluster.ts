@@ -110,6 +110,13 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
       'voters aimed for, 1 to 9; the largest odd number that the members allow is used, further ' +
       'members are spares',
   },
+  'cluster.auto_split': {
+    ...settingOption('autoSplit'),
+    flag: { name: '--auto-split', argument: 'MODE' },
+    help:
+      'whether shards split when there are more nodes than the replication factor: on, off, or ' +
+      'auto, which holds the first split once an SDK too old to follow it has connected',
+  },
   'cluster.repair_after_ms': {
     ...settingOption('repairAfterMs'),
     help:

@@ -17,6 +17,7 @@ import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
 import type { Front } from '../shared/front.js';
+import { mayBeOldClient } from '../shared/old-clients.js';
 import { SessionStream } from '../shared/session-stream.js';
 import type { GrpcLimits } from './limits.js';
 import type { PrincipalOf } from './principal.js';
@@ -113,6 +114,7 @@ export class SessionService {
       sink,
       observer: this.#observer,
       refusals: reporters,
+      isOldClient: mayBeOldClient(call.metadata.get('user-agent').join(' ')),
       onClosed: () => {
         this.#streams.delete(stream);
         this.#shares.give(origin, 1);

@@ -20,6 +20,7 @@ import type { RefusalReason, RefusalReporter } from '../../telemetry/metrics/rep
 import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
+import { withUpgradeAdvice } from './old-clients.js';
 import { ServedReads } from './served-reads.js';
 
 const sessionProtocolVersion = 1;
@@ -46,6 +47,8 @@ interface SessionStreamOptions {
   /** Absent for the node's own sessions: their calls are counted where they come in. */
   readonly observer?: BatchObserver | undefined;
   readonly refusals?: RefusalReporter | undefined;
+  /** The client may be unable to follow a split. */
+  readonly isOldClient?: boolean;
   /** Called once, when the stream is over for whatever reason. */
   readonly onClosed: () => void;
 }
@@ -178,6 +181,7 @@ export class SessionStream {
       this.#state = 'open';
       // One batch must always fit into the window.
       this.#bytesMax = Math.max(limits.bytesMax, hello.limits.batchBytesMax);
+      if (this.#options.isOldClient) calls.oldClientConnected(this.#options.origin);
       this.#greet(hello);
     }
   }
@@ -288,7 +292,7 @@ export class SessionStream {
     if (this.#state === 'closed') return;
     this.#batchesInFlight -= 1;
     this.#bytesInFlight -= bytes;
-    this.#emit(response);
+    this.#emit(this.#options.isOldClient ? withUpgradeAdvice(response) : response);
     this.#maybeEnd();
   }
 

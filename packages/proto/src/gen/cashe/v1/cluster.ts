@@ -225,6 +225,61 @@ export function readsToJSON(object: Reads): string {
   }
 }
 
+/** Whether shards split automatically as nodes join. */
+export const AutoSplit = {
+  /** UNSPECIFIED - Not specified; same as AUTO_SPLIT_AUTO. */
+  UNSPECIFIED: 0,
+  /** AUTO - Shards split, unless the cluster has one shard and a split would break a client. */
+  AUTO: 1,
+  /** ON - Shards split regardless of holds. */
+  ON: 2,
+  /** OFF - Only SplitGroup splits a shard. */
+  OFF: 3,
+} as const;
+
+export type AutoSplit = typeof AutoSplit[keyof typeof AutoSplit];
+
+export namespace AutoSplit {
+  export type UNSPECIFIED = typeof AutoSplit.UNSPECIFIED;
+  export type AUTO = typeof AutoSplit.AUTO;
+  export type ON = typeof AutoSplit.ON;
+  export type OFF = typeof AutoSplit.OFF;
+}
+
+export function autoSplitFromJSON(object: any): AutoSplit {
+  switch (object) {
+    case 0:
+    case "AUTO_SPLIT_UNSPECIFIED":
+      return AutoSplit.UNSPECIFIED;
+    case 1:
+    case "AUTO_SPLIT_AUTO":
+      return AutoSplit.AUTO;
+    case 2:
+    case "AUTO_SPLIT_ON":
+      return AutoSplit.ON;
+    case 3:
+    case "AUTO_SPLIT_OFF":
+      return AutoSplit.OFF;
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum AutoSplit");
+  }
+}
+
+export function autoSplitToJSON(object: AutoSplit): string {
+  switch (object) {
+    case AutoSplit.UNSPECIFIED:
+      return "AUTO_SPLIT_UNSPECIFIED";
+    case AutoSplit.AUTO:
+      return "AUTO_SPLIT_AUTO";
+    case AutoSplit.ON:
+      return "AUTO_SPLIT_ON";
+    case AutoSplit.OFF:
+      return "AUTO_SPLIT_OFF";
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum AutoSplit");
+  }
+}
+
 /** What a grant allows. */
 export const Verb = {
   /** UNSPECIFIED - Not stated; refused. */
@@ -409,6 +464,15 @@ export interface CacheSettings {
    * itself.
    */
   slotsPerNode: number;
+  /** Whether shards split automatically as nodes join. */
+  autoSplit?:
+    | AutoSplit
+    | undefined;
+  /**
+   * Bit set of the reasons to hold automatic splits, set by the cluster. 1: a client that cannot
+   * follow a split has connected. 2: a release with such an SDK created the cluster.
+   */
+  splitHolds?: number | undefined;
 }
 
 /** GroupStatus describes one replica. */
@@ -937,7 +1001,15 @@ export interface SettingsChanges {
     | number
     | undefined;
   /** As groups_per_node. */
-  slotsPerNode?: number | undefined;
+  slotsPerNode?:
+    | number
+    | undefined;
+  /** Whether shards split automatically as nodes join; absent or AUTO_SPLIT_UNSPECIFIED: unchanged. */
+  autoSplit?:
+    | AutoSplit
+    | undefined;
+  /** Set by the cluster; a request that specifies it is rejected. */
+  splitHolds?: number | undefined;
 }
 
 /** GetSettingsRequest has no fields. */
@@ -1393,6 +1465,8 @@ function createBaseCacheSettings(): CacheSettings {
     groupsPerNode: 0,
     repairAfterMs: 0,
     slotsPerNode: 0,
+    autoSplit: undefined,
+    splitHolds: undefined,
   };
 }
 
@@ -1427,6 +1501,12 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.slotsPerNode !== 0) {
       writer.uint32(160).uint32(message.slotsPerNode);
+    }
+    if (message.autoSplit !== undefined) {
+      writer.uint32(168).int32(message.autoSplit);
+    }
+    if (message.splitHolds !== undefined) {
+      writer.uint32(176).uint32(message.splitHolds);
     }
     return writer;
   },
@@ -1524,6 +1604,22 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.slotsPerNode = reader.uint32();
             continue;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.autoSplit = reader.int32() as any;
+            continue;
+          }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.splitHolds = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1580,6 +1676,16 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.slots_per_node)
         ? globalThis.Number(object.slots_per_node)
         : 0,
+      autoSplit: isSet(object.autoSplit)
+        ? autoSplitFromJSON(object.autoSplit)
+        : isSet(object.auto_split)
+        ? autoSplitFromJSON(object.auto_split)
+        : undefined,
+      splitHolds: isSet(object.splitHolds)
+        ? globalThis.Number(object.splitHolds)
+        : isSet(object.split_holds)
+        ? globalThis.Number(object.split_holds)
+        : undefined,
     };
   },
 
@@ -1615,6 +1721,12 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.slotsPerNode !== 0) {
       obj.slotsPerNode = Math.round(message.slotsPerNode);
     }
+    if (message.autoSplit !== undefined) {
+      obj.autoSplit = autoSplitToJSON(message.autoSplit);
+    }
+    if (message.splitHolds !== undefined) {
+      obj.splitHolds = Math.round(message.splitHolds);
+    }
     return obj;
   },
 
@@ -1633,6 +1745,8 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.groupsPerNode = object.groupsPerNode ?? 0;
     message.repairAfterMs = object.repairAfterMs ?? 0;
     message.slotsPerNode = object.slotsPerNode ?? 0;
+    message.autoSplit = object.autoSplit ?? undefined;
+    message.splitHolds = object.splitHolds ?? undefined;
     return message;
   },
 };
@@ -6070,6 +6184,8 @@ function createBaseSettingsChanges(): SettingsChanges {
     groupsPerNode: undefined,
     repairAfterMs: undefined,
     slotsPerNode: undefined,
+    autoSplit: undefined,
+    splitHolds: undefined,
   };
 }
 
@@ -6116,6 +6232,12 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.slotsPerNode !== undefined) {
       writer.uint32(160).uint32(message.slotsPerNode);
+    }
+    if (message.autoSplit !== undefined) {
+      writer.uint32(168).int32(message.autoSplit);
+    }
+    if (message.splitHolds !== undefined) {
+      writer.uint32(176).uint32(message.splitHolds);
     }
     return writer;
   },
@@ -6245,6 +6367,22 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.slotsPerNode = reader.uint32();
             continue;
           }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.autoSplit = reader.int32() as any;
+            continue;
+          }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.splitHolds = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6321,6 +6459,16 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.slots_per_node)
         ? globalThis.Number(object.slots_per_node)
         : undefined,
+      autoSplit: isSet(object.autoSplit)
+        ? autoSplitFromJSON(object.autoSplit)
+        : isSet(object.auto_split)
+        ? autoSplitFromJSON(object.auto_split)
+        : undefined,
+      splitHolds: isSet(object.splitHolds)
+        ? globalThis.Number(object.splitHolds)
+        : isSet(object.split_holds)
+        ? globalThis.Number(object.split_holds)
+        : undefined,
     };
   },
 
@@ -6368,6 +6516,12 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.slotsPerNode !== undefined) {
       obj.slotsPerNode = Math.round(message.slotsPerNode);
     }
+    if (message.autoSplit !== undefined) {
+      obj.autoSplit = autoSplitToJSON(message.autoSplit);
+    }
+    if (message.splitHolds !== undefined) {
+      obj.splitHolds = Math.round(message.splitHolds);
+    }
     return obj;
   },
 
@@ -6390,6 +6544,8 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.groupsPerNode = object.groupsPerNode ?? undefined;
     message.repairAfterMs = object.repairAfterMs ?? undefined;
     message.slotsPerNode = object.slotsPerNode ?? undefined;
+    message.autoSplit = object.autoSplit ?? undefined;
+    message.splitHolds = object.splitHolds ?? undefined;
     return message;
   },
 };

@@ -299,6 +299,8 @@ export interface SplitGroupCommand {
   into: number;
   /** Where the new groups have their first replicas: the n-th one's id is this entry's index + n - 1. */
   nodeUids: string[];
+  /** True when no operator requested the split; it is rejected while splits are held. Format 15. */
+  isAutomatic?: boolean | undefined;
 }
 
 /** EndSplitCommand says that a split is over. */
@@ -2286,7 +2288,7 @@ export const DropReplicaCommand: MessageFns<DropReplicaCommand> = {
 };
 
 function createBaseSplitGroupCommand(): SplitGroupCommand {
-  return { group: 0, into: 0, nodeUids: [] };
+  return { group: 0, into: 0, nodeUids: [], isAutomatic: undefined };
 }
 
 export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
@@ -2299,6 +2301,9 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
     }
     for (const v of message.nodeUids) {
       writer.uint32(26).string(v!);
+    }
+    if (message.isAutomatic !== undefined) {
+      writer.uint32(32).bool(message.isAutomatic);
     }
     return writer;
   },
@@ -2340,6 +2345,14 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
             message.nodeUids.push(reader.string());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isAutomatic = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2361,6 +2374,11 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
         : globalThis.Array.isArray(object?.node_uids)
         ? object.node_uids.map((e: any) => globalThis.String(e))
         : [],
+      isAutomatic: isSet(object.isAutomatic)
+        ? globalThis.Boolean(object.isAutomatic)
+        : isSet(object.is_automatic)
+        ? globalThis.Boolean(object.is_automatic)
+        : undefined,
     };
   },
 
@@ -2375,6 +2393,9 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
     if (message.nodeUids?.length) {
       obj.nodeUids = message.nodeUids;
     }
+    if (message.isAutomatic !== undefined) {
+      obj.isAutomatic = message.isAutomatic;
+    }
     return obj;
   },
 
@@ -2386,6 +2407,7 @@ export const SplitGroupCommand: MessageFns<SplitGroupCommand> = {
     message.group = object.group ?? 0;
     message.into = object.into ?? 0;
     message.nodeUids = object.nodeUids?.map((e) => e) || [];
+    message.isAutomatic = object.isAutomatic ?? undefined;
     return message;
   },
 };

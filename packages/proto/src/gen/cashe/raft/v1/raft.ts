@@ -572,6 +572,9 @@ export interface ForwardedAdmin {
     | //
     /** Split a group. */
     { $case: "splitGroup"; value: SplitGroupRequest }
+    | //
+    /** Record reasons to hold automatic splits: bits as in CacheSettings.split_holds. Format 15. */
+    { $case: "holdSplits"; value: number }
     | undefined;
   /**
    * The caller of the call with that number left: nobody waits for its answer any more. Nothing but
@@ -4506,6 +4509,9 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "splitGroup":
         SplitGroupRequest.encode(message.kind.value, writer.uint32(322).fork()).join();
         break;
+      case "holdSplits":
+        writer.uint32(328).uint32(message.kind.value);
+        break;
     }
     if (message.callerLeft !== false) {
       writer.uint32(112).bool(message.callerLeft);
@@ -4660,6 +4666,14 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
             message.kind = { $case: "splitGroup", value: SplitGroupRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 41: {
+            if (tag !== 328) {
+              break;
+            }
+
+            message.kind = { $case: "holdSplits", value: reader.uint32() };
+            continue;
+          }
           case 14: {
             if (tag !== 112) {
               break;
@@ -4749,6 +4763,10 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
         ? { $case: "splitGroup", value: SplitGroupRequest.fromJSON(object.splitGroup) }
         : isSet(object.split_group)
         ? { $case: "splitGroup", value: SplitGroupRequest.fromJSON(object.split_group) }
+        : isSet(object.holdSplits)
+        ? { $case: "holdSplits", value: globalThis.Number(object.holdSplits) }
+        : isSet(object.hold_splits)
+        ? { $case: "holdSplits", value: globalThis.Number(object.hold_splits) }
         : undefined,
       callerLeft: isSet(object.callerLeft)
         ? globalThis.Boolean(object.callerLeft)
@@ -4796,6 +4814,8 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       obj.moveReplica = MoveReplicaRequest.toJSON(message.kind.value);
     } else if (message.kind?.$case === "splitGroup") {
       obj.splitGroup = SplitGroupRequest.toJSON(message.kind.value);
+    } else if (message.kind?.$case === "holdSplits") {
+      obj.holdSplits = Math.round(message.kind.value);
     }
     if (message.callerLeft !== false) {
       obj.callerLeft = message.callerLeft;
@@ -4893,6 +4913,12 @@ export const ForwardedAdmin: MessageFns<ForwardedAdmin> = {
       case "splitGroup": {
         if (object.kind?.value !== undefined && object.kind?.value !== null) {
           message.kind = { $case: "splitGroup", value: SplitGroupRequest.fromPartial(object.kind.value) };
+        }
+        break;
+      }
+      case "holdSplits": {
+        if (object.kind?.value !== undefined && object.kind?.value !== null) {
+          message.kind = { $case: "holdSplits", value: object.kind.value };
         }
         break;
       }
