@@ -1,83 +1,44 @@
 /**
- * Spans of calls, with the API package of OpenTelemetry only: without a tracer provider nothing is
- * made, and what is not sampled never leaves the process.
+ * OpenTelemetry spans for requests. Without a tracer provider nothing is created, and unsampled
+ * spans never leave the process.
+ *
+ * The provider is read from the global registry that all copies of `@opentelemetry/api` share. The
+ * package itself is never loaded: it is optional, and a bundle has no `node_modules` to search.
  */
-import { createRequire } from 'node:module';
 import { formatTraceparent, parseTraceparent } from '@cashe/codec';
-import type { Attributes, Span, TracerProvider } from '@opentelemetry/api';
+import type { Span, SpanKind, SpanStatusCode, TracerProvider } from '@opentelemetry/api';
 import type { CallSpan, StartSpan } from './callers.js';
 import type { CasheError } from './core/index.js';
 
-type Api = typeof import('@opentelemetry/api');
+const REGISTRY = Symbol.for('opentelemetry.js.api.1');
+const SPAN_KIND_CLIENT: SpanKind.CLIENT = 2;
+const STATUS_ERROR: SpanStatusCode.ERROR = 2;
+const FLAG_SAMPLED = 1;
 
-/** Where every copy of that package keeps what a program registered. */
-const registered = Symbol.for('opentelemetry.js.api.1');
+type Globals = Partial<Record<symbol, { readonly trace?: TracerProvider }>>;
 
-/**
- * Starts spans as soon as the program has registered something with OpenTelemetry. Until then its
- * API is not loaded: some forty files, which a program without traces would load for nothing.
- */
+/** Each span is a child of the active span. */
 export function spanStarter(): StartSpan {
-  let tracing: Tracing | undefined;
-  let isLoaded = false;
+  const globals = globalThis as Globals;
   return (verb, opCount) => {
-    if (!isLoaded) {
-      if (!(registered in globalThis)) return undefined;
-      isLoaded = true;
-      tracing = loadTracing();
-    }
-    return tracing?.start(verb, opCount);
-  };
-}
-
-/** undefined where the client does not find the package that the program uses. */
-function loadTracing(): Tracing | undefined {
-  try {
-    return new Tracing(createRequire(import.meta.url)('@opentelemetry/api') as Api);
-  } catch (error) {
-    if (error instanceof Object && 'code' in error && error.code === 'MODULE_NOT_FOUND') {
-      return undefined;
-    }
-    throw error;
-  }
-}
-
-class Tracing {
-  readonly #api: Api;
-  readonly #noProvider: TracerProvider;
-
-  constructor(api: Api) {
-    this.#api = api;
-    this.#noProvider = new api.ProxyTracerProvider().getDelegate();
-  }
-
-  /** The span of a call, a child of the active one; undefined when nobody would see it. */
-  start(verb: string, opCount: number): CallSpan | undefined {
-    const { ProxyTracerProvider, SpanKind, TraceFlags, trace } = this.#api;
-    const provider = trace.getTracerProvider();
-    if (provider instanceof ProxyTracerProvider && provider.getDelegate() === this.#noProvider) {
-      return undefined;
-    }
-    const attributes: Attributes = { 'cashe.ops': opCount };
-    // Asked for each time: a tracer that was kept would outlive its provider.
-    const tracer = provider.getTracer('@cashe/client');
-    const span = tracer.startSpan(`cashe.${verb}`, { kind: SpanKind.CLIENT, attributes });
+    // Looked up for each request, because the application can register or replace it at any time.
+    const provider = globals[REGISTRY]?.trace;
+    if (provider === undefined) return undefined;
+    const options = { kind: SPAN_KIND_CLIENT, attributes: { 'cashe.ops': opCount } };
+    const span = provider.getTracer('@cashe/client').startSpan(`cashe.${verb}`, options);
     const { traceId, spanId, traceFlags } = span.spanContext();
-    const sampled = (traceFlags & TraceFlags.SAMPLED) !== 0;
-    const traceparent = formatTraceparent({ traceId, spanId, sampled });
-    if (sampled) return new SampledSpan(this.#api, span, traceparent);
+    const sampled = (traceFlags & FLAG_SAMPLED) !== 0;
+    if (sampled) return new SampledSpan(span, formatTraceparent({ traceId, spanId, sampled }));
     span.end();
     return undefined;
-  }
+  };
 }
 
 class SampledSpan implements CallSpan {
   readonly traceparent: string;
-  readonly #api: Api;
   readonly #span: Span;
 
-  constructor(api: Api, span: Span, traceparent: string) {
-    this.#api = api;
+  constructor(span: Span, traceparent: string) {
     this.#span = span;
     this.traceparent = traceparent;
   }
@@ -86,8 +47,8 @@ class SampledSpan implements CallSpan {
     const other = parseTraceparent(traceparent);
     if (other === undefined) return;
     const { traceId, spanId } = other;
-    const traceFlags = this.#api.TraceFlags.SAMPLED;
-    this.#span.addLink({ context: { traceId, spanId, traceFlags } });
+    // Providers written for an API version before 1.9 have no addLink.
+    this.#span.addLink?.({ context: { traceId, spanId, traceFlags: FLAG_SAMPLED } });
   }
 
   ended(error: CasheError | undefined): void {
@@ -95,7 +56,7 @@ class SampledSpan implements CallSpan {
     if (error !== undefined) {
       this.#span.setAttribute('cashe.outcome', error.outcome);
       // The message may name a key.
-      this.#span.setStatus({ code: this.#api.SpanStatusCode.ERROR });
+      this.#span.setStatus({ code: STATUS_ERROR });
     }
     this.#span.end();
   }
