@@ -7,6 +7,7 @@ import {
   type Core,
   type OpCall,
 } from './core/index.js';
+import { realTimers } from './core/real-timers.js';
 
 /** Ops handed to the core in one go; the rest follows when the event loop has turned. */
 const submittedPerTurnMax = 8_192;
@@ -68,7 +69,7 @@ export class ManyCaller<T> implements Caller {
         return;
       }
       if (submitted === submittedPerTurnMax) {
-        setImmediate(() => this.start());
+        realTimers.defer(() => this.start());
         return;
       }
       submitted += 1;

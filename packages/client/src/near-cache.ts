@@ -3,8 +3,8 @@
  * a change is seen here when the watch tells of it.
  */
 import type { Cashe } from './cashe.js';
+import { realTimers } from './core/real-timers.js';
 import { invalid } from './known-options.js';
-import { nodeTime } from './node-ports.js';
 import type { Entry, ReadOptions, WatchEvent, Watching } from './options.js';
 import type { ValueFormat, ValueOf } from './values.js';
 
@@ -104,13 +104,13 @@ export class NearCache<V> {
   }
 
   #isFresh({ dueMs, readMs }: Kept<V>): boolean {
-    const nowMs = nodeTime.nowMs();
+    const nowMs = realTimers.nowMs();
     const silentMs = Math.min(this.#watch.silentMs, nowMs - readMs);
     return nowMs < dueMs && silentMs <= this.#staleMsMax;
   }
 
   async #read(key: string, options: ReadOptions | undefined): Promise<V | undefined> {
-    const readMs = nodeTime.nowMs();
+    const readMs = realTimers.nowMs();
     const isTold = this.#isTold && options?.consistency !== 'stale';
     const change = this.#reading.get(key) ?? { revision: 0, readers: 0 };
     this.#reading.set(key, change);
@@ -145,7 +145,7 @@ export class NearCache<V> {
     const kept = this.#kept.get(key);
     // A read may have seen it before it was told.
     if (kept === undefined || kept.revision >= revision) return;
-    if (event.kind === 'set') this.#keep(key, event, nodeTime.nowMs());
+    if (event.kind === 'set') this.#keep(key, event, realTimers.nowMs());
     else this.#forget(key);
   }
 

@@ -1,27 +1,28 @@
 import { randomFillSync } from 'node:crypto';
 import type { Clock, Random, Scheduler } from './core/ports.js';
+import { realTimers } from './core/real-timers.js';
 import { soonOf } from './core/soon.js';
 import type { Time } from './time.js';
 
-export const nodeClock: Clock = { nowMs: () => performance.now() };
+export const nodeClock: Clock = { nowMs: realTimers.nowMs };
 
 /**
  * The end of a turn is setImmediate: everything that the sockets had ready, and every continuation
  * that follows from it, has then submitted its ops.
  */
 export function nodeScheduler(): Scheduler {
-  const defer = (run: () => void): void => void setImmediate(run);
+  const { after, defer } = realTimers;
   return {
     defer,
     soon: soonOf({ afterCallback, defer }),
-    schedule: (delayMs, run) => setTimeout(run, delayMs),
-    cancel: (timer) => clearTimeout(timer as NodeJS.Timeout),
+    schedule: (delayMs, run) => after(delayMs, run, true),
+    cancel: (cancelTimer) => (cancelTimer as () => void)(),
   };
 }
 
 function afterCallback(run: () => void): void {
   // Asked for by a continuation, the next tick comes when all continuations are over.
-  void Promise.resolve(run).then(process.nextTick);
+  void Promise.resolve(run).then(realTimers.nextTick);
 }
 
 const poolBytes = 4096;

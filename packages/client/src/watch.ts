@@ -9,8 +9,10 @@ import type { Convert } from './conversions.js';
 import { Backoff } from './core/backoff.js';
 import { CasheError, type CasheErrorCode, type Core } from './core/index.js';
 import type { LinkFailure, WatchConnector, WatchStream } from './core/ports.js';
+import { realTimers } from './core/real-timers.js';
 import { invalid } from './known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from './options.js';
+import type { Time } from './time.js';
 import type { ValueFormat } from './values.js';
 import { type WatchedKeys, watchedKeys } from './watched-keys.js';
 
@@ -19,6 +21,8 @@ export interface WatchPorts {
   readonly core: Pick<Core, 'status' | 'onceReady'>;
   readonly connector: WatchConnector;
   readonly fraction: () => number;
+  /** Default: real time. */
+  readonly time?: Time | undefined;
 }
 
 const reconnectMinMs = 50;
@@ -59,14 +63,19 @@ class KeyWatch<V> implements Watching<V> {
   readonly #convert: (key: string, value: Uint8Array) => V;
   readonly #onEnded: () => void;
   readonly #backoff: Backoff;
-  readonly #look: NodeJS.Timeout;
+  readonly #time: Time;
+  #cancelSilenceCheck: () => void;
   /** Where it stands behind what was received, and behind what was taken. */
   readonly #received = new Map<number, GroupPosition>();
   readonly #taken = new Map<number, GroupPosition>();
   #waiting: Waiting[] = [];
   readonly #takers: Taker<V>[] = [];
+  /**
+   * A watch has either one stream or one pending reconnect (a backoff timer, then a wait for a
+   * connected node). A second stream would deliver every event again.
+   */
   #stream: WatchStream | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #cancelReconnect: (() => void) | undefined;
   #settle: { resolve(): void; reject(error: CasheError): void } | undefined;
   #failure: CasheError | undefined;
   #isOver = false;
@@ -84,6 +93,7 @@ class KeyWatch<V> implements Watching<V> {
     onEnded: () => void,
   ) {
     this.#ports = ports;
+    this.#time = ports.time ?? realTimers;
     this.#keys = keys;
     this.#convert = convert;
     this.#onEnded = onEnded;
@@ -95,8 +105,8 @@ class KeyWatch<V> implements Watching<V> {
     // Who loops over the events hears of it there.
     this.ready.catch(() => undefined);
     for (const position of keys.positions) this.#received.set(position.group, position);
-    this.#look = setInterval(() => this.#lookForSilence(), partMs);
-    this.#ports.core.onceReady(() => this.#connect());
+    this.#cancelSilenceCheck = this.#scheduleSilenceCheck();
+    this.#connectWhenReady();
   }
 
   get position(): string {
@@ -104,7 +114,7 @@ class KeyWatch<V> implements Watching<V> {
   }
 
   get silentMs(): number {
-    return performance.now() - this.#heardMs;
+    return this.#time.nowMs() - this.#heardMs;
   }
 
   next(): Promise<Result<V>> {
@@ -132,9 +142,10 @@ class KeyWatch<V> implements Watching<V> {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#failure = failure;
-    clearInterval(this.#look);
-    clearTimeout(this.#retry);
+    this.#cancelSilenceCheck();
+    this.#cancelReconnect?.();
     this.#stream?.close();
+    this.#stream = undefined;
     if (failure === undefined) {
       this.#waiting = [];
       this.#settle?.resolve();
@@ -143,6 +154,10 @@ class KeyWatch<V> implements Watching<V> {
     }
     this.#onEnded();
     this.#serve();
+  }
+
+  #connectWhenReady(): void {
+    this.#cancelReconnect = this.#ports.core.onceReady(() => this.#connect());
   }
 
   #connect(): void {
@@ -170,7 +185,7 @@ class KeyWatch<V> implements Watching<V> {
 
   #onPart({ changes, gap, positions }: WatchPart): void {
     this.#silentLooks = 0;
-    this.#heardMs = performance.now();
+    this.#heardMs = this.#time.nowMs();
     this.#refusals = 0;
     this.#backoff.reset();
     for (const position of positions) {
@@ -194,23 +209,30 @@ class KeyWatch<V> implements Watching<V> {
   }
 
   #onLost({ code, message }: LinkFailure): void {
+    if (this.#isOver) return;
+    this.#stream = undefined;
     this.#refusals = repeated.has(code) ? this.#refusals + 1 : 0;
     if (lasting.has(code) || this.#refusals > 1) {
       this.end(new CasheError(code, message, { outcome: 'notCommitted' }));
       return;
     }
-    this.#retry = setTimeout(
-      () => this.#ports.core.onceReady(() => this.#connect()),
-      this.#backoff.nextMs(),
+    this.#cancelReconnect = this.#time.after(this.#backoff.nextMs(), () =>
+      this.#connectWhenReady(),
     );
   }
 
+  /** This timer also keeps the process alive while the watch is open. */
+  #scheduleSilenceCheck(): () => void {
+    return this.#time.after(partMs, () => this.#lookForSilence(), true);
+  }
+
   #lookForSilence(): void {
+    this.#cancelSilenceCheck = this.#scheduleSilenceCheck();
     if (this.#isPaused || this.#stream === undefined) return;
     this.#silentLooks += 1;
     if (this.#silentLooks <= silentLooksMax) return;
-    this.#stream.close();
-    this.#connect();
+    this.#stream.close(true);
+    this.#onLost({ code: 'UNAVAILABLE', message: 'the node stopped responding' });
   }
 
   #serve(): void {

@@ -45,8 +45,11 @@ export interface Core {
   hasRoom(bytes: number): boolean;
   /** Calls `run` once: when there is room again, or without room at the deadline. */
   onceRoom(deadlineMs: number, run: (hasRoom: boolean) => void): void;
-  /** Calls `run` once a node answered, at once when one has, never after close. */
-  onceReady(run: () => void): void;
+  /**
+   * Calls `run` once a node is connected: immediately if one is, never after close. Returns a
+   * function that cancels the wait.
+   */
+  onceReady(run: () => void): () => void;
   /** The listener is called after the step that caused the event. Returns what removes it. */
   onStatus(listener: (event: StatusEvent) => void): () => void;
   status(): ClientStatus;
@@ -96,7 +99,7 @@ class ClientCore implements Core {
   #onClosed: (() => void)[] = [];
   readonly #roomWaiters: RoomWaiters;
   readonly #circuits: Circuits;
-  #onReady: (() => void)[] = [];
+  readonly #onReady = new Set<() => void>();
   readonly #listeners = new Set<(event: StatusEvent) => void>();
   #lastFailure: LinkFailure | undefined;
   #topology: ClusterTopology | undefined;
@@ -172,9 +175,10 @@ class ClientCore implements Core {
     this.#roomWaiters.add(deadlineMs, run);
   }
 
-  onceReady(run: () => void): void {
+  onceReady(run: () => void): () => void {
     if (this.#links.ready.length > 0) run();
-    else this.#onReady.push(run);
+    else this.#onReady.add(run);
+    return () => this.#onReady.delete(run);
   }
 
   onStatus(listener: (event: StatusEvent) => void): () => void {
@@ -356,8 +360,8 @@ class ClientCore implements Core {
     this.#lanes.onHello(hello);
     this.#emit({ kind: 'connected', address: node.address, nodeId: hello.nodeId });
     this.#wakeAll();
-    const waiting = this.#onReady;
-    this.#onReady = [];
+    const waiting = [...this.#onReady];
+    this.#onReady.clear();
     for (const run of waiting) run();
   }
 
@@ -438,7 +442,7 @@ class ClientCore implements Core {
     this.#gathering.end();
     this.#sweeper.stop();
     this.#links.stop();
-    this.#onReady = [];
+    this.#onReady.clear();
     const waiting = this.#onClosed;
     this.#onClosed = [];
     for (const run of waiting) run();

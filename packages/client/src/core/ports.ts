@@ -84,7 +84,8 @@ export interface WatchHandler {
 export interface WatchStream {
   pause(): void;
   resume(): void;
-  close(): void;
+  /** `hasFailed`: the node stopped responding, so new watches must not use its connection. */
+  close(hasFailed?: boolean): void;
 }
 
 export interface Ports {

@@ -2,6 +2,7 @@
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { constants } from 'node:http2';
 import { deriveLimits, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import { realTimers } from '../core/real-timers.js';
 import { FrameReader, framed } from './framing.js';
 
 const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
@@ -30,19 +31,29 @@ export interface CallTarget {
 }
 
 export class GrpcCall<T> {
-  readonly #stream: ClientHttp2Stream;
+  /** undefined if the connection rejected the call. */
+  readonly #stream: ClientHttp2Stream | undefined;
   readonly #handler: CallHandler<T>;
   readonly #reader = new FrameReader(messageBytesMax);
   #headers: IncomingHttpHeaders = {};
   #isEnded = false;
 
-  constructor(
+  /** Never throws: a call that cannot start reports that through `onEnded`, asynchronously. */
+  constructor(session: ClientHttp2Session, target: CallTarget, handler: CallHandler<T>) {
+    this.#handler = handler;
+    try {
+      this.#stream = this.#open(session, target);
+    } catch (error) {
+      // Node.js 20 and 22 throw if the session has received GOAWAY or is destroyed.
+      realTimers.defer(() => this.#end({ error }));
+    }
+  }
+
+  #open(
     session: ClientHttp2Session,
     { path, authority, authorization }: CallTarget,
-    handler: CallHandler<T>,
-  ) {
-    this.#handler = handler;
-    this.#stream = session.request({
+  ): ClientHttp2Stream {
+    const stream = session.request({
       ':method': 'POST',
       ':path': path,
       ':authority': authority,
@@ -51,43 +62,45 @@ export class GrpcCall<T> {
       'user-agent': 'cashe-client',
       ...(authorization !== undefined && { authorization }),
     });
-    this.#stream.on('response', (headers) => this.#onHeaders(headers));
-    this.#stream.on('trailers', (headers) => this.#onHeaders(headers));
-    this.#stream.on('data', (chunk: Buffer) => this.#receive(chunk));
-    this.#stream.on('drain', () => handler.onDrain());
-    this.#stream.on('end', () => this.#end(this.#outcome()));
-    this.#stream.on('error', (error) => this.#end({ error }));
-    this.#stream.on('close', () => this.#end(this.#outcome()));
+    stream.on('response', (headers) => this.#onHeaders(headers));
+    stream.on('trailers', (headers) => this.#onHeaders(headers));
+    stream.on('data', (chunk: Buffer) => this.#receive(chunk));
+    stream.on('drain', () => this.#handler.onDrain());
+    stream.on('end', () => this.#end(this.#outcome()));
+    stream.on('error', (error) => this.#end({ error }));
+    stream.on('close', () => this.#end(this.#outcome()));
+    return stream;
   }
 
   /** False when more should wait for onDrain. */
   send(message: Uint8Array): boolean {
     const stream = this.#stream;
+    if (stream === undefined) return false;
     // Else the second message of a turn waits until the first has left, in a packet of its own.
     if (stream.writableCorked === 0) {
       stream.cork();
-      process.nextTick(() => stream.uncork());
+      realTimers.nextTick(() => stream.uncork());
     }
     return stream.write(framed(message));
   }
 
   /** Nothing more is received until `resume`, but for what is on its way. */
   pause(): void {
-    this.#stream.pause();
+    this.#stream?.pause();
   }
 
   resume(): void {
-    this.#stream.resume();
+    this.#stream?.resume();
   }
 
   /** Nothing more will be sent. */
   finish(): void {
-    this.#stream.end();
+    this.#stream?.end();
   }
 
   cancel(): void {
     this.#isEnded = true;
-    this.#stream.close(constants.NGHTTP2_CANCEL);
+    this.#stream?.close(constants.NGHTTP2_CANCEL);
   }
 
   #onHeaders(headers: IncomingHttpHeaders): void {
@@ -96,14 +109,17 @@ export class GrpcCall<T> {
 
   #receive(chunk: Buffer): void {
     if (this.#isEnded) return;
-    for (const message of this.#decode(chunk)) this.#handler.onMessage(message);
+    for (const message of this.#decode(chunk)) {
+      // The handler may have cancelled the call.
+      if (!this.#isEnded) this.#handler.onMessage(message);
+    }
   }
 
   #decode(chunk: Buffer): T[] {
     try {
       return this.#reader.read(chunk).map((message) => this.#handler.decode(message));
     } catch (error) {
-      this.#stream.close(constants.NGHTTP2_CANCEL);
+      this.#stream?.close(constants.NGHTTP2_CANCEL);
       this.#end({ error });
       return [];
     }

@@ -2,6 +2,8 @@
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
+import { realTimers } from '../core/real-timers.js';
+import type { Time } from '../time.js';
 import type { Endpoint } from './endpoint.js';
 import type { TlsFrame } from './tls-source.js';
 
@@ -17,11 +19,17 @@ const lingerMs = 1_000;
 export class Connection {
   readonly session: ClientHttp2Session;
   readonly #socket: Socket;
-  readonly #keepalive: NodeJS.Timeout;
+  readonly #time: Pick<Time, 'after'>;
+  #cancelKeepalive: () => void;
   /** Looks since the ping that is not answered; 0: none is under way. */
   #unanswered = 0;
 
-  constructor(endpoint: Endpoint, tls: TlsFrame | undefined) {
+  constructor(
+    endpoint: Endpoint,
+    tls: TlsFrame | undefined,
+    time: Pick<Time, 'after'> = realTimers,
+  ) {
+    this.#time = time;
     const socket = tls === undefined ? connectTcp(endpoint) : openTls(endpoint, tls);
     this.#socket = socket;
     this.session = connectHttp2(tls === undefined ? 'http://node' : 'https://node', {
@@ -36,21 +44,23 @@ export class Connection {
     });
     // The streams of the session fail with the same reason.
     this.session.on('error', () => {});
-    this.#keepalive = setInterval(() => this.#look(), keepaliveMs);
-    this.#keepalive.unref();
+    socket.on('error', () => {});
+    this.#cancelKeepalive = time.after(keepaliveMs, () => this.#look());
   }
 
   close(): void {
-    clearInterval(this.#keepalive);
+    this.#cancelKeepalive();
     this.session.destroy();
     // A node that takes nothing any more would keep the socket and the process.
-    setTimeout(() => this.#socket.destroy(), lingerMs).unref();
+    this.#time.after(lingerMs, () => this.#socket.destroy());
     this.#socket.unref();
   }
 
   /** Counts looks and not time: a process that stood still has not read the answers yet. */
   #look(): void {
-    if (this.session.connecting || this.session.destroyed) return;
+    if (this.session.destroyed) return;
+    this.#cancelKeepalive = this.#time.after(keepaliveMs, () => this.#look());
+    if (this.session.connecting) return;
     if (this.#unanswered === 0) {
       this.session.ping(() => {
         this.#unanswered = 0;

@@ -6,6 +6,7 @@ import {
 } from '@cashe/codec';
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../core/ports.js';
+import { realTimers } from '../core/real-timers.js';
 import { type CallEnd, type CallTarget, GrpcCall } from './call.js';
 import { Connection } from './connection.js';
 import { endpointOf } from './endpoint.js';
@@ -59,13 +60,22 @@ function open(
   tls: TlsFrame | undefined,
 ): Link {
   const endpoint = endpointOf(address);
-  if (endpoint !== undefined) {
-    const connection = new Connection(endpoint, tls);
-    return new GrpcLink(connection, handler, { address, authorization, isTls: tls !== undefined });
+  if (endpoint === undefined) {
+    // Nodes announce addresses, too.
+    const message = `${JSON.stringify(address)} is no address: host:port`;
+    return failedLink(handler, { code: 'INVALID_ARGUMENT', message });
   }
-  // Nodes announce addresses, too.
-  const message = `${JSON.stringify(address)} is no address: host:port`;
-  setImmediate(() => handler.onClosed({ code: 'INVALID_ARGUMENT', message }));
+  const peer = { address, authorization, isTls: tls !== undefined };
+  try {
+    return new GrpcLink(new Connection(endpoint, tls), handler, peer);
+  } catch (error) {
+    // Reconnects run in timers, where an exception from node:net would crash the application.
+    return failedLink(handler, failureOf({ error }, peer));
+  }
+}
+
+function failedLink(handler: LinkHandler, failure: LinkFailure): Link {
+  realTimers.defer(() => handler.onClosed(failure));
   return deadLink;
 }
 
@@ -100,7 +110,7 @@ class GrpcLink implements Link {
   readonly #peer: Peer;
   readonly #session: GrpcCall<SessionResponse>;
   #topology: GrpcCall<Topology> | undefined;
-  #topologyTimer: NodeJS.Timeout | undefined;
+  #cancelTopologyRetry: (() => void) | undefined;
   #isWritable = true;
   #isClosed = false;
 
@@ -147,7 +157,7 @@ class GrpcLink implements Link {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    clearTimeout(this.#topologyTimer);
+    this.#cancelTopologyRetry?.();
     this.#topology?.cancel();
     this.#session.cancel();
     this.#connection.close();
@@ -168,7 +178,7 @@ class GrpcLink implements Link {
     if (this.#isClosed) return;
     this.#topology = undefined;
     const delayMs = topologyRetryMs * (1 + Math.random());
-    this.#topologyTimer = setTimeout(() => this.watchTopology(), delayMs);
+    this.#cancelTopologyRetry = realTimers.after(delayMs, () => this.watchTopology());
   }
 }
 

@@ -94,11 +94,11 @@ class GrpcWatch implements WatchStream {
     this.#call?.resume();
   }
 
-  close(): void {
+  close(hasFailed = false): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#call?.cancel();
-    this.#onLeft(false);
+    this.#onLeft(hasFailed);
   }
 
   #begin({ connection, peer }: Dialled, query: WatchQuery): void {

@@ -32,6 +32,11 @@ export class VirtualTime implements Clock, Scheduler {
     this.#timers.delete(timer as Timer);
   }
 
+  after(delayMs: number, run: () => void): () => void {
+    const timer = this.schedule(delayMs, run);
+    return () => this.cancel(timer);
+  }
+
   get timerCount(): number {
     return this.#timers.size;
   }
