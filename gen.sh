@@ -90,15 +90,19 @@ check_proto() {
 renew=no
 
 # True when certificate $1 belongs to key $2, was signed by the present CA and has 30 days left.
+# "Field Type" marks a key with explicit curve parameters, which TLS libraries reject.
 is_good() {
   [ -f "$1" ] && [ -f "$2" ] &&
     openssl x509 -in "$1" -noout -checkend 2592000 >/dev/null 2>&1 &&
+    ! openssl x509 -in "$1" -noout -text | grep -q 'Field Type:' &&
     openssl verify -CAfile certs/ca.crt "$1" >/dev/null 2>&1 &&
     [ "$(openssl x509 -in "$1" -noout -pubkey)" = "$(openssl pkey -in "$2" -pubout 2>/dev/null)" ]
 }
 
+# LibreSSL writes explicit curve parameters unless it is asked for the name.
 new_key() { # $1: file
-  (umask 077 && openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1")
+  (umask 077 && openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 \
+    -pkeyopt ec_param_enc:named_curve -out "$1")
 }
 
 # Files arrive by rename and close together: a running node reloads them whenever they change.
@@ -130,15 +134,18 @@ CNF
   install_pair ca
 }
 
-make_leaf() { # $1: file name  $2: role  $3: id  $4: extension file
+make_leaf() { # $1: file name  $2: role  $3: id  $4: extension template
+  case "$3" in *[!A-Za-z0-9._-]*) fail "node id $3 may only contain A-Z a-z 0-9 . _ -" ;; esac
   if [ "$renew" = no ] && is_good "certs/$1.crt" "certs/$1.key"; then return; fi
   new_key "$scratch/$1.key"
   printf '[req]\ndistinguished_name = name\nprompt = no\n[name]\nO = %s\nCN = %s\n' "$2" "$3" \
     >"$scratch/$1.cnf"
   openssl req -new -config "$scratch/$1.cnf" -key "$scratch/$1.key" -out "$scratch/$1.csr"
-  CASHE_ROLE=$2 CASHE_ID=$3 openssl x509 -req -sha256 -days 365 -in "$scratch/$1.csr" \
+  # LibreSSL does not expand environment variables in configuration files.
+  sed -e "s/@ROLE@/$2/g" -e "s/@ID@/$3/g" "$4" >"$scratch/$1.ext"
+  openssl x509 -req -sha256 -days 365 -in "$scratch/$1.csr" \
     -CA certs/ca.crt -CAkey certs/ca.key -set_serial "0x01$(openssl rand -hex 15)" \
-    -extfile "$4" -out "$scratch/$1.crt" 2>"$scratch/log" || fail "$(cat "$scratch/log")"
+    -extfile "$scratch/$1.ext" -out "$scratch/$1.crt" 2>"$scratch/log" || fail "$(cat "$scratch/log")"
   install_pair "$1"
 }
 
@@ -146,7 +153,8 @@ generate_certs() {
   command -v openssl >/dev/null 2>&1 ||
     fail 'openssl is missing; install it (Debian: apt-get install openssl) for ./gen.sh certs'
   make_ca
-  for id in ${CASHE_NODES:-cashe0 cashe1 cashe2 cashe3}; do
+  # node0 to node2 are the ids in minicache's node lists.
+  for id in ${CASHE_NODES:-cashe0 cashe1 cashe2 cashe3 node0 node1 node2}; do
     make_leaf "$id" node "$id" certs/server-ext.cnf
   done
   make_leaf client client dev certs/client-ext.cnf

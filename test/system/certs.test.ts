@@ -103,6 +103,10 @@ describe('gen.sh certs', () => {
     expect(leaves.every((name) => certificate(name).verify(ca.publicKey))).toBe(true);
   });
 
+  it('rejects a node id that is not valid', () => {
+    expect(generate([], { CASHE_NODES: 'a/b' })).toMatch(/^1 gen.sh: node id a\/b may only/);
+  });
+
   it('renews all but the CA when asked to', () => {
     const before = serials(['ca', ...leaves]);
     expect(generate(['--renew'])).toBe('0');
