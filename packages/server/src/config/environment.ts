@@ -29,6 +29,7 @@ const otherVariables: ReadonlySet<string> = new Set([
   ...['CASHE_NODES', 'CASHE_ID', 'CASHE_ROLE'],
   ...['CASHE_ENDPOINT', 'CASHE_TOKEN'],
   ...['CASHE_CERTS', 'CASHE_IMAGE'],
+  'CASHE_URL',
 ]);
 
 /** The name of an option's variable; `name` may be one of its aliases. */
@@ -47,10 +48,11 @@ export function environmentConfig(variables: Variables): EnvironmentConfig {
   const found = new Map<OptionKey | typeof configVariable, Found>();
   for (const [variable, text] of Object.entries(variables)) {
     if (text === undefined || text === '' || !isOurs(variable)) continue;
+    if (isContainerLink(variable, text)) continue;
     const option = options.get(variable);
     const key = configNames.includes(variable) ? configVariable : option?.key;
     if (key === undefined) {
-      warnings.push(...unknown(variable, text, [...options.keys(), ...configNames]));
+      warnings.push(...unknown(variable, [...options.keys(), ...configNames]));
       continue;
     }
     const first = found.get(key);
@@ -80,12 +82,18 @@ function contradiction(variable: string, first: Found): ConfigError {
 }
 
 /**
- * A warning, not an error: a Kubernetes service named `cashe` puts CASHE_PORT and others into the
- * environment of every pod, and those pass in silence.
+ * Kubernetes service links and Docker links inject variables named after a service or container.
+ * A service named `cashe-raft` sets CASHE_RAFT_PORT=tcp://…, which is also the name of an option,
+ * so that form is recognized by its value.
  */
-function unknown(variable: string, text: string, known: readonly string[]): string[] {
-  const serviceLink = /_SERVICE_(HOST|PORT)(_|$)|_PORT_\d+_(TCP|UDP|SCTP)(_|$)/.test(variable);
-  if (serviceLink || /^(tcp|udp|sctp):\/\//.test(text)) return [];
+function isContainerLink(variable: string, text: string): boolean {
+  if (variable.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//i.test(text)) return true;
+  if (variable.endsWith('_NAME') && text.startsWith('/')) return true;
+  return /_SERVICE_(HOST|PORT)(_|$)|_PORT_\d+_(TCP|UDP|SCTP)(_|$)|_ENV_/.test(variable);
+}
+
+/** A warning, not an error: other programs may use the same prefix. */
+function unknown(variable: string, known: readonly string[]): string[] {
   if (otherVariables.has(variable)) return [];
   return [`${variable} in the environment is no option${didYouMean(variable, known)}`];
 }

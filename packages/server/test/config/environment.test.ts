@@ -121,3 +121,28 @@ describe('an unknown variable', () => {
     expect(load({ [name]: value }).warnings).toEqual([]);
   });
 });
+
+describe('variables injected by Kubernetes service links and Docker links', () => {
+  const names = ['CASHE', 'CASHE_RAFT', 'CASHE_HTTP', 'CASHE_LISTEN', 'DCACHE_RAFT', 'DCACHE_HTTP'];
+
+  it.each(names)('change no option and cause no warning for a service named %s', (name) => {
+    const { options, warnings } = load({
+      [`${name}_SERVICE_HOST`]: '10.0.0.1',
+      [`${name}_SERVICE_PORT`]: '4000',
+      [`${name}_SERVICE_PORT_PEERS`]: '4000',
+      [`${name}_PORT`]: 'tcp://[fd00::1]:4000',
+      [`${name}_PORT_4000_TCP`]: 'tcp://10.0.0.1:4000',
+      [`${name}_PORT_4000_TCP_PROTO`]: 'tcp',
+      [`${name}_PORT_4000_UDP_PORT_START`]: '4000',
+      [`${name}_NAME`]: '/web/cashe',
+      [`${name}_ENV_CASHE_HTTP_METRICS`]: ':9464',
+    });
+    expect(warnings).toEqual([]);
+    expect(options).toEqual(load({}).options);
+  });
+
+  it('do not contradict a variable that sets the same option', () => {
+    const { options } = load({ CASHE_RAFT_PORT: 'tcp://10.0.0.1:4000', DCACHE_RAFT_PORT: '4100' });
+    expect(options.raftListen.port).toBe(4100);
+  });
+});
