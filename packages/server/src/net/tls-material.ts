@@ -4,6 +4,7 @@
  */
 import { readFile, stat } from 'node:fs/promises';
 import type { Logger, Scheduler, TimerHandle } from '@cashe/host';
+import { verifyChain } from './chain-check.js';
 import { errorCode, errorText } from './errors.js';
 import { checkedPieces, type TlsFiles, TlsMaterialError, type TlsPieces } from './tls-pieces.js';
 
@@ -51,6 +52,7 @@ export class TlsMaterial {
       scheduler.every(DAY_MS, () => this.#warnOfExpiry()),
     ];
     this.#warnOfExpiry();
+    this.#warnOfRootlessCas();
   }
 
   /** Rejects with a TlsMaterialError that names the file. */
@@ -129,6 +131,7 @@ export class TlsMaterial {
     const notAfter = new Date(notAfterMs).toISOString();
     log.info('certificate files read again', { file: files.certFile, serialNumber, notAfter });
     this.#warnOfExpiry();
+    this.#warnOfRootlessCas();
     for (const listener of [...this.#listeners]) listener(pieces);
   }
 
@@ -165,6 +168,14 @@ export class TlsMaterial {
     log.warn('the revocation list is out of date', { file: files.crlFile, nextUpdate });
   }
 
+  /** Not an error: this node's own chain is complete, and the other CA may be unused. */
+  #warnOfRootlessCas(): void {
+    const { log, files } = this.#options;
+    for (const subject of this.#current.rootlessCas) {
+      log.warn('intermediate CA without its root', { file: files.caFile, subject });
+    }
+  }
+
   #warnOfExpiry(): void {
     const { log, files } = this.#options;
     const { notAfterMs, caNotAfterMs } = this.#current;
@@ -192,7 +203,9 @@ async function readPieces({ files, nodeId }: TlsMaterialOptions): Promise<TlsPie
     readPem(caFile),
     crlFile === undefined ? undefined : readPem(crlFile),
   ]);
-  return checkedPieces({ cert, key, ca, crl }, files, nodeId, Date.now());
+  const pieces = checkedPieces({ cert, key, ca, crl }, files, nodeId, Date.now());
+  await verifyChain(pieces.context, files);
+  return pieces;
 }
 
 async function readPem(file: string): Promise<Buffer> {

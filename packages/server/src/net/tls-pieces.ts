@@ -37,6 +37,8 @@ export interface TlsPieces extends TlsTexts {
   /** End of the validity of the CA that signed it, ms since 1970. */
   readonly caNotAfterMs: number;
   readonly serialNumber: string;
+  /** Subjects of the intermediate CAs in the CA file whose issuer is not in that file. */
+  readonly rootlessCas: readonly string[];
   /** Undefined where no file with lists is configured. */
   readonly revocations: RevocationList | undefined;
 }
@@ -79,6 +81,9 @@ export function checkedPieces(
     notAfterMs: Date.parse(leaf.validTo),
     caNotAfterMs: Date.parse(authority.validTo),
     serialNumber: leaf.serialNumber,
+    rootlessCas: authorities
+      .filter(({ issuer }) => !authorities.some(({ subject }) => subject === issuer))
+      .map(({ subject }) => subject),
     revocations: revocationsOf(texts.crl, files, [...authorities, ...chain.slice(1)]),
   };
 }

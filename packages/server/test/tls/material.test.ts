@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Scheduler } from '@cashe/host';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { TlsMaterial } from '../../src/net/tls-material.js';
 import type { TlsFiles } from '../../src/net/tls-pieces.js';
 import { MemoryLogger, realScheduler, until } from '../rpc/support/nodes.js';
@@ -139,6 +139,38 @@ describe('certificate files', () => {
     const [leaf = '', , end = ''] = next.cert.split(/(?<=-----END CERTIFICATE-----\n)/);
     const files = filesOf({ ...next, cert: leaf + end });
     await expect(load(files)).rejects.toThrow('not signed by a CA');
+  });
+
+  it('are rejected at start when the CA file has an intermediate without its root', async () => {
+    const intermediate = new TestCa('intermediate', ca);
+    const files = filesOf(intermediate.node('n1'));
+    files.replaceCa(intermediate.cert);
+    await expect(load(files)).rejects.toMatchObject({
+      name: 'TlsMaterialError',
+      message: expect.stringContaining('but not its root CA'),
+    });
+    files.replaceCa(intermediate.cert + ca.cert);
+    const material = await load(files);
+    const complete = material.current;
+    files.replaceCa(intermediate.cert);
+    await until(() => material.problem !== undefined, 'the problem');
+    expect(material.current).toBe(complete);
+  });
+
+  it('are rejected at start when the CA has expired', async () => {
+    const now = jest.spyOn(Date, 'now').mockReturnValue(Date.now() - 3_660 * dayMs);
+    const expired = new TestCa('expired');
+    now.mockRestore();
+    const files = filesOf(expired.node('n1'));
+    files.replaceCa(expired.cert);
+    await expect(load(files)).rejects.toThrow('fails verification: certificate has expired');
+  });
+
+  it('cause a warning when another CA in the file lacks its root', async () => {
+    const files = filesOf(ca.node('n1'));
+    files.replaceCa(ca.cert + new TestCa('for clients', new TestCa('absent root')).cert);
+    await load(files);
+    expect(logged('without its root')).toEqual([expect.stringContaining('CN=for clients')]);
   });
 
   it('that end within 30 days are warned of at once', async () => {
