@@ -8,13 +8,16 @@ export const realClock: Clock = {
   wallMs: () => Date.now(),
 };
 
+/** Node.js fires a timer with a longer delay after 1 ms. */
+const timerMsMax = 2 ** 31 - 1;
+
 export const realScheduler: Scheduler & SessionScheduler = {
   defer: (run) => {
     setImmediate(run);
   },
   every: (ms, run) => handleOf(setInterval(run, ms)),
-  after: (ms, run) => handleOf(setTimeout(run, ms)),
-  schedule: (ms, run) => handleOf(setTimeout(run, ms)),
+  after,
+  schedule: after,
   cancel: (timer) => (timer as TimerHandle).cancel(),
 };
 
@@ -26,6 +29,14 @@ export function turnScheduler(): Scheduler {
 function afterCallback(run: () => void): void {
   // Asked for by a continuation, the next tick comes when all continuations are over.
   void Promise.resolve(run).then(process.nextTick);
+}
+
+function after(ms: number, run: () => void): TimerHandle {
+  if (!(ms > timerMsMax)) return handleOf(setTimeout(run, ms));
+  let current = after(timerMsMax, () => {
+    current = after(ms - timerMsMax, run);
+  });
+  return { cancel: () => current.cancel() };
 }
 
 function handleOf(timer: NodeJS.Timeout): TimerHandle {

@@ -6,6 +6,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import { status } from '@grpc/grpc-js';
+import { capTimeout } from '../grpc-timeout.js';
 import { ownPieces } from './own-pieces.js';
 
 /** False: it is for others to answer. */
@@ -52,6 +53,7 @@ export function serveLiveStreams(
     ownPieces(stream);
     if (!serve(stream, headers)) {
       tellEncodings(stream);
+      capTimeout(headers);
       for (const listener of listeners) Reflect.apply(listener, server, [stream, headers, ...rest]);
     }
     stream.once('error', () => endBroken(stream));

@@ -9,6 +9,7 @@ import type { Logger } from '@cashe/host';
 import { Metadata, type Server, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { countStream } from '../../net/grpc-js/http2-servers.js';
+import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { refused } from '../shared/failure.js';
 import type { CallHead, ServeBytes } from './served-methods.js';
@@ -177,22 +178,4 @@ function isOver(stream: ServerHttp2Stream): boolean {
 
 function isGrpc(headers: IncomingHttpHeaders): boolean {
   return headers['content-type']?.startsWith('application/grpc') === true;
-}
-
-const timeoutPattern = /^([0-9]{1,8})([HMSmun])$/;
-const unitMs: Readonly<Record<string, number>> = {
-  H: 3_600_000,
-  M: 60_000,
-  S: 1_000,
-  m: 1,
-  u: 0.001,
-  n: 0.000_001,
-};
-
-/** Infinity without a deadline; undefined when it cannot be read. */
-function timeoutOf(headers: IncomingHttpHeaders): number | undefined {
-  const text = headers['grpc-timeout'];
-  if (text === undefined) return Number.POSITIVE_INFINITY;
-  const [, count, unit = ''] = timeoutPattern.exec(String(text)) ?? [];
-  return count === undefined ? undefined : Number(count) * (unitMs[unit] ?? 0);
 }

@@ -1,0 +1,30 @@
+/** The `grpc-timeout` request header. */
+import type { IncomingHttpHeaders } from 'node:http2';
+
+const timeoutPattern = /^([0-9]{1,8})([HMSmun])$/;
+const unitMs: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1_000,
+  m: 1,
+  u: 0.001,
+  n: 0.000_001,
+};
+
+/** About 23 days: fits in 31 bits of milliseconds, and far exceeds any deadline a node grants. */
+const timeoutSecondsMax = 2_000_000;
+
+/** In milliseconds; Infinity without a deadline, undefined when the header is malformed. */
+export function timeoutOf(headers: IncomingHttpHeaders): number | undefined {
+  const text = headers['grpc-timeout'];
+  if (text === undefined) return Number.POSITIVE_INFINITY;
+  const [, count, unit = ''] = timeoutPattern.exec(String(text)) ?? [];
+  return count === undefined ? undefined : Number(count) * (unitMs[unit] ?? 0);
+}
+
+/** grpc-js truncates the timeout to 32 bits, so a longer one would wrap and expire early. */
+export function capTimeout(headers: IncomingHttpHeaders): void {
+  if (headers['grpc-timeout'] === undefined) return;
+  const timeoutMs = timeoutOf(headers) ?? 0;
+  if (timeoutMs > timeoutSecondsMax * 1_000) headers['grpc-timeout'] = `${timeoutSecondsMax}S`;
+}
