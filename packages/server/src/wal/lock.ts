@@ -19,6 +19,7 @@ import { join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorCode, StorageError, systemError } from './errors.js';
 import { lockName, lockPid } from './lock-name.js';
+import { lockByPipe, pipeHolder } from './pipe-lock.js';
 
 /** Socket paths are limited to 104 to 108 bytes, with the terminating zero. */
 const SOCKET_PATH_BYTES_MAX = 103;
@@ -35,6 +36,7 @@ interface DirectoryLock {
 
 /** Locks the existing directory `path`; throws `locked`, naming the process that holds it. */
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
+  if (process.platform === 'win32') return lockByPipe(path);
   for (let attempt = 1; ; attempt += 1) {
     const claim = await publish(resolve(path));
     const holder = await otherHolder(claim);
@@ -50,6 +52,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
 
 /** The process that holds the directory `path`, if any; takes and changes nothing there. */
 export async function lockHolder(path: string): Promise<number | undefined> {
+  if (process.platform === 'win32') return pipeHolder(path);
   const absolute = resolve(path);
   const alias = await aliasOf(absolute);
   try {

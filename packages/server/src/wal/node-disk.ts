@@ -136,6 +136,11 @@ class NodeDirectory implements Directory {
   }
 
   sync(done: StorageDone): void {
+    // Windows cannot flush a directory (EPERM); NTFS journals changes of names itself.
+    if (process.platform === 'win32') {
+      setImmediate(done, undefined);
+      return;
+    }
     open(this.path, constants.O_RDONLY, (openError, fd) => {
       if (openError !== null) return done(failed('open', this.path, openError));
       fsync(fd, (syncError) => {
