@@ -1,4 +1,5 @@
 import { createServer } from 'node:net';
+import { acceptsConnections } from '@cashe/server/calls';
 
 /** The first of the ports that something on this machine already listens on. */
 export async function firstTakenPort(ports: readonly number[]): Promise<number | undefined> {
@@ -8,7 +9,16 @@ export async function firstTakenPort(ports: readonly number[]): Promise<number |
   return undefined;
 }
 
-function isTaken(port: number): Promise<boolean> {
+/**
+ * Binding 127.0.0.1 misses a listener on ::1, where `localhost` may resolve, and on macOS and
+ * Windows also one on the wildcard address. Connecting finds both.
+ */
+async function isTaken(port: number): Promise<boolean> {
+  const probes = ['127.0.0.1', '::1'].map((host) => acceptsConnections({ host, port }));
+  return (await Promise.all(probes)).includes(true) || (await failsToBind(port));
+}
+
+function failsToBind(port: number): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => {

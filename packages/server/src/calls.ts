@@ -6,3 +6,4 @@ export { describeFailure } from './failure.js';
 export { formatAddress, parseAddress } from './net/address.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './net/errors.js';
 export { plainReason } from './net/plain-reason.js';
+export { acceptsConnections } from './net/port-probe.js';

@@ -8,6 +8,7 @@ import { formatAddress, type HostPort } from './address.js';
 import { originOfSocket } from './connection-origins.js';
 import { AddressInUseError, BindError, errorCode } from './errors.js';
 import { type ConnectionOptions, GrpcConnections } from './grpc-connections.js';
+import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
 
 interface BindOptions {
@@ -74,6 +75,11 @@ export async function bindAll(
   options: BindOptions,
   accept: (socket: Socket) => void,
 ): Promise<Bound> {
+  for (const address of options.addresses) {
+    if (await hasOverlappingListener(address)) {
+      throw new AddressInUseError(formatAddress(address.host, address.port), undefined);
+    }
+  }
   for (let attempt = 1; ; attempt++) {
     const sockets: NetServer[] = [];
     let port = options.addresses[0]?.port ?? 0;
