@@ -18,10 +18,29 @@ export function checkedCodec<T, Given>(
   return {
     encode: (value) => {
       checked(schema, value);
-      return codec.encode(value);
+      const encoded = codec.encode(value);
+      requireReadable(schema, codec, encoded);
+      return encoded;
     },
     decode: (bytes) => checked(schema, codec.decode(bytes)),
   };
+}
+
+/** If encoding changes a value, as JSON turns a Date into a string, every read could fail. */
+function requireReadable(
+  schema: StandardSchema<unknown, unknown>,
+  codec: ValueCodec<unknown>,
+  encoded: string | Uint8Array,
+): void {
+  try {
+    checked(schema, codec.decode(typeof encoded === 'string' ? Buffer.from(encoded) : encoded));
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    const advice = 'use a codec that keeps its types, such as richJsonCodec()';
+    throw new TypeError(`it could not be read back after encoding (${reason}): ${advice}`, {
+      cause,
+    });
+  }
 }
 
 function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {

@@ -1,14 +1,11 @@
+import { strictJson } from './json-values.js';
 import type { ValueCodec } from './options.js';
 import { bytesOf, textOf } from './values.js';
 
-/** Values as JSON: what a namespace does when it is told nothing. */
+/** Values as JSON, the default. Rejects values that JSON would lose, such as a Map or NaN. */
 export function jsonCodec<T>(): ValueCodec<T> {
   return {
-    encode: (value) => {
-      const text: string | undefined = JSON.stringify(value);
-      if (text === undefined) throw new TypeError(`${typeof value} has no JSON`);
-      return text;
-    },
+    encode: strictJson,
     decode: (bytes) => JSON.parse(textOf('', bytes)) as T,
   };
 }

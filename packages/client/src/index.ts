@@ -69,6 +69,7 @@ export type {
   Watching,
   WatchOptions,
 } from './options.js';
+export { richJsonCodec } from './rich-json.js';
 export type { StandardIssue, StandardResult, StandardSchema } from './standard-schema.js';
 export type {
   KeyCondition,
