@@ -54,7 +54,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.peer }} is {{ $value }} entries behind"
+          summary: "{{ $labels.peer }} is {{ $value }} entries behind in group {{ $labels.group }}"
           runbook: docs/metrics.md#cashereplicabehind
       - alert: CasheReplicaFailed
         expr: cashe_replicas_failed > 0
@@ -74,7 +74,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "the state of {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
+          summary: "group {{ $labels.group }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
           runbook: docs/metrics.md#cashestateold
       - alert: CashePeerLost
         expr: cashe_peer_connected == 0
@@ -156,11 +156,13 @@ groups:
           summary: "only {{ $value | humanizePercentage }} of the reads of {{ $labels.job }} hit"
           runbook: docs/metrics.md#cashehitratiolow
       - alert: CasheSessionsNearBound
-        expr: max by (job) (cashe_sessions) / max by (job) (cashe_sessions_max) > 0.8
+        expr: |
+          max by (job, group) (cashe_sessions)
+          / on (job) group_left max by (job) (cashe_sessions_max) > 0.8
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} has nearly as many sessions as it may have"
+          summary: "group {{ $labels.group }} of {{ $labels.job }} is near its session limit"
           runbook: docs/metrics.md#cashesessionsnearbound
 
   - name: cashe-process

@@ -100,6 +100,23 @@ describe('deploy/alerts.yaml and deploy/grafana-dashboard.json', () => {
     expect(unknown).toEqual([]);
   });
 
+  it('aggregate what every replica of a shard reports by shard or by node first', () => {
+    const replicated =
+      /(?:(\w+)(?: by \(([^)]*)\) )?\()?(?:rate\()?cashe_(?:keys|stored_bytes|sessions|evictions_total|expiries_total)\b/g;
+    const uses = expressions.flatMap(([where, expression]) =>
+      [...expression.matchAll(replicated)].map(([, operator, labels = '']) => ({
+        where,
+        operator,
+        labels,
+      })),
+    );
+    expect(uses.length).toBeGreaterThan(6);
+    const wrong = uses.filter(
+      ({ operator, labels }) => !labels.includes(operator === 'sum' ? 'instance' : 'group'),
+    );
+    expect(wrong).toEqual([]);
+  });
+
   it('have unique panels, and a summary, a severity and a runbook for each alert', () => {
     const ids = dashboard.panels.map(({ id }) => id);
     expect(new Set(ids).size).toBe(ids.length);
