@@ -148,6 +148,13 @@ http:
   # --compat, CASHE_HTTP_COMPAT: serve the REST routes of raft-cache, minicacher and minicache
   # too.
   compat: false
+  # --http-allowed-host, CASHE_HTTP_ALLOWED_HOSTS: names accepted in the Host header in addition
+  # to local names and IP addresses; with TLS or --insecure, any name is accepted unless this is
+  # set.
+  allowed_hosts: []
+  # --http-trusted-origin, CASHE_HTTP_TRUSTED_ORIGINS: web origins whose pages may send requests;
+  # other cross-origin requests get 403.
+  trusted_origins: []
 
 raft:
   # CASHE_RAFT_TICK_MS: the unit of Raft time; the other times are multiples of it, the same on

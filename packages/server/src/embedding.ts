@@ -60,6 +60,10 @@ export interface EmbeddedNodeOptions extends EmbeddedSettings {
   /** Health and metrics, HOST:PORT. Default: on the REST port. */
   readonly metrics?: string;
   readonly restClientAuth?: ClientAuth;
+  /** Further names accepted in the Host header of HTTP requests. */
+  readonly allowedHosts?: readonly string[];
+  /** Web origins whose pages may send HTTP requests. Default: none. */
+  readonly trustedOrigins?: readonly string[];
   /** Serve the routes of the systems that Cashe replaces, too. */
   readonly compat?: boolean;
   /** What a cluster that this node founds starts with. */
@@ -106,6 +110,8 @@ const KEYS: { readonly [K in ValueKey]: OptionKey } = {
   rest: 'http.rest',
   metrics: 'http.metrics',
   restClientAuth: 'http.client_auth',
+  allowedHosts: 'http.allowed_hosts',
+  trustedOrigins: 'http.trusted_origins',
   compat: 'http.compat',
   waitForJoin: 'cluster.wait_for_join',
   audit: 'access.audit',

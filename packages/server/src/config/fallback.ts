@@ -17,6 +17,8 @@ type FallbackKey =
   | 'access.tokens'
   | 'access.audit'
   | 'http.compat'
+  | 'http.allowed_hosts'
+  | 'http.trusted_origins'
   | 'logging.level'
   | 'logging.file_bytes_max'
   | 'logging.files_max'

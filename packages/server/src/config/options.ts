@@ -46,6 +46,11 @@ export interface HttpOptions {
   readonly compat: boolean;
   /** Where health and metrics are; undefined: on the REST port. Never asks for certificates. */
   readonly metrics: HostPort | undefined;
+  /** Exceptions to the protection against web pages, on both HTTP ports. */
+  readonly browsers: {
+    readonly allowedHosts: readonly string[];
+    readonly trustedOrigins: readonly string[];
+  };
 }
 
 /** Times of Raft (R7) and bounds of its log (R6); the same times on every node. */

@@ -205,7 +205,10 @@ function nodeOptions(stated: Stated, around: Surroundings): NodeOptions {
  * every principal reads and writes, so encryption alone keeps nobody out.
  */
 function tlsOptions(stated: Stated): TlsOptions | undefined {
-  const { 'tls.cert': certFile, 'tls.key': keyFile, 'tls.ca': caFile } = stated;
+  const id = withFallback(stated, 'node.id');
+  const certFile = stated['tls.cert']?.replaceAll('<id>', id);
+  const keyFile = stated['tls.key']?.replaceAll('<id>', id);
+  const caFile = stated['tls.ca'];
   if (!hasTls(stated) || certFile === undefined) return undefined;
   if (keyFile === undefined || caFile === undefined) return undefined;
   const clientAuth = stated['tls.client_auth'] ?? 'require';
@@ -217,6 +220,10 @@ function httpOptions(stated: Stated, tls: TlsOptions | undefined): HttpOptions {
     rest: listenAddress(stated, 'http.rest'),
     metrics: stated['http.metrics'],
     compat: withFallback(stated, 'http.compat'),
+    browsers: {
+      allowedHosts: withFallback(stated, 'http.allowed_hosts'),
+      trustedOrigins: withFallback(stated, 'http.trusted_origins'),
+    },
     // As on the client port: REST must not open a door that is shut there.
     clientAuth: stated['http.client_auth'] ?? tls?.clientAuth ?? 'none',
   };

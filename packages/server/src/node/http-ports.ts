@@ -81,7 +81,8 @@ async function openMetrics(ports: HttpPortsOptions): Promise<MetricsPort | undef
   if (listen === undefined || metrics === undefined) return undefined;
   const { openMetricsPort } = await import('./metrics-wiring.js');
   const open = options.insecure || material !== undefined;
-  return await openMetricsPort({ listen, open, log, metrics, material });
+  const { browsers } = options.http;
+  return await openMetricsPort({ listen, open, browsers, log, metrics, material });
 }
 
 async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> {

@@ -2,6 +2,7 @@
 
 import type { Logger } from '@cashe/host';
 import { bindPlan, thisMachine } from '../config/listen.js';
+import type { HttpOptions } from '../config/options.js';
 import { formatAddress, type HostPort } from '../net/address.js';
 import { HttpPort } from '../surfaces/rest/http-port.js';
 import { defaultHttpLimits } from '../surfaces/rest/limits.js';
@@ -22,6 +23,7 @@ interface MetricsPortOptions {
   readonly listen: HostPort;
   /** TLS or --insecure is on: an empty host is every interface. */
   readonly open: boolean;
+  readonly browsers: HttpOptions['browsers'];
   readonly log: Logger;
   readonly metrics: Metrics;
   readonly material: TlsPort;
@@ -36,6 +38,7 @@ export async function openMetricsPort(options: MetricsPortOptions): Promise<Metr
     log,
     limits: { ...defaultHttpLimits, connectionsMax },
     tls: material && { material, clientAuth: 'none' },
+    browsers: { ...options.browsers, isLocalOnly: !open },
     reporters: metrics.reporters,
     register: (app) => addHealthRoutes(app, metrics),
   });

@@ -44,6 +44,7 @@ export async function openRestPort(wiring: RestWiring): Promise<RestPort> {
     },
     limits: defaultRestLimits,
     tls,
+    browsers: { ...http.browsers, isLocalOnly: !open },
     compat: http.compat,
     // Health and metrics are here unless they have a port of their own.
     register: (app) => {

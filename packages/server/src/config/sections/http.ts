@@ -1,8 +1,9 @@
 /** The section `http`: REST, health and metrics. */
+import { z } from 'zod';
 import { addressText, type HostPort } from '../../net/address.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { OptionSpecs } from '../option.js';
-import { addresses, oneOf, toggle } from '../values.js';
+import { addresses, hostName, listOf, oneOf, text, toggle } from '../values.js';
 import { anyHost } from './listen.js';
 
 export interface HttpValues {
@@ -10,6 +11,26 @@ export interface HttpValues {
   readonly 'http.metrics': HostPort;
   readonly 'http.client_auth': ClientAuth;
   readonly 'http.compat': boolean;
+  readonly 'http.allowed_hosts': readonly string[];
+  readonly 'http.trusted_origins': readonly string[];
+}
+
+const originAllowed = 'an origin such as https://app.example.com, without a path or wildcard';
+const origin = text(originAllowed)
+  .refine((word) => /^[a-z][a-z-]*:\/\/[^/*?#@]+\/?$/i.test(word) && URL.canParse(word), {
+    error: `must be ${originAllowed}`,
+  })
+  .transform((word) => {
+    const { protocol, host } = new URL(word);
+    return `${protocol}//${host}`;
+  });
+
+/** A list, or one string with commas between the items, as an environment variable has it. */
+function commaList(what: string, item: z.ZodType<string>): z.ZodType<readonly string[]> {
+  return z.preprocess(
+    (value) => (typeof value === 'string' ? value.split(',').map((one) => one.trim()) : value),
+    listOf(what, item),
+  );
 }
 
 export const httpOptions: OptionSpecs<HttpValues> = {
@@ -42,5 +63,24 @@ export const httpOptions: OptionSpecs<HttpValues> = {
     flag: { name: '--compat' },
     help: 'serve the REST routes of raft-cache, minicacher and minicache too',
     fallback: false,
+  },
+  'http.allowed_hosts': {
+    schema: commaList(
+      'host names',
+      hostName.transform((name) => name.toLowerCase().replace(/\.$/, '')),
+    ),
+    flag: { name: '--http-allowed-host', argument: 'NAME', repeatable: true },
+    structured: true,
+    help:
+      'names accepted in the Host header in addition to local names and IP addresses; with TLS ' +
+      'or --insecure, any name is accepted unless this is set',
+    fallback: [],
+  },
+  'http.trusted_origins': {
+    schema: commaList('origins', origin),
+    flag: { name: '--http-trusted-origin', argument: 'ORIGIN', repeatable: true },
+    structured: true,
+    help: 'web origins whose pages may send requests; other cross-origin requests get 403',
+    fallback: [],
   },
 };

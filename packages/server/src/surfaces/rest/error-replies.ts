@@ -8,14 +8,21 @@ import { type HttpFailure, publicFailure, refusedByHttp } from './status.js';
 /** When a refused client may try again, unless the refusal says. */
 const retryAfterMs = 1_000;
 
-export function addErrorReplies(app: FastifyInstance, log: Logger): void {
+export function addErrorReplies(
+  app: FastifyInstance,
+  log: Logger,
+  notFoundHint?: (path: string) => string,
+): void {
   app.setErrorHandler((error, request, reply) => {
     sendFailure(reply, failureOfRequest(error, request, log), errorBody);
   });
   app.setNotFoundHandler((request, reply) => {
     const path = request.url.split('?', 1)[0] ?? '';
     const allowed = app.supportedMethods.filter((method) => app.findRoute({ url: path, method }));
-    if (allowed.length === 0) throw refusedByHttp('UNKNOWN_ROUTE', `nothing is at ${shown(path)}`);
+    if (allowed.length === 0) {
+      const hint = notFoundHint?.(path) ?? '';
+      throw refusedByHttp('UNKNOWN_ROUTE', `nothing is at ${shown(path)}${hint}`);
+    }
     reply.header('allow', allowed.join(', '));
     const message = `${request.method} is not served at ${shown(path)}`;
     throw refusedByHttp('METHOD_NOT_ALLOWED', message, { allow: allowed });

@@ -159,6 +159,7 @@ function rawAnswer(failure: HttpFailure): string {
     'content-type: application/json; charset=utf-8',
     `content-length: ${Buffer.byteLength(body)}`,
     `cashe-outcome: ${outcome}`,
+    'cache-control: no-store',
     'connection: close',
     '',
     body,

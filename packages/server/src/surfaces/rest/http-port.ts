@@ -19,6 +19,7 @@ import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { RefusalReporter } from '../../telemetry/metrics/reporters.js';
 import { invalidArgument, refused } from '../shared/failure.js';
+import { BrowserGuard, type BrowserPolicy } from './browser-guard.js';
 import { addErrorReplies, badPath } from './error-replies.js';
 import { HttpConnections } from './http-connections.js';
 import type { HttpLimits } from './limits.js';
@@ -33,6 +34,10 @@ interface HttpPortOptions {
   readonly limits: HttpLimits;
   /** undefined: plain HTTP. */
   readonly tls: HttpTls | undefined;
+  /** Default: the strictest policy. */
+  readonly browsers?: BrowserPolicy | undefined;
+  /** Appended to the 404 message for a path without a route. */
+  readonly notFoundHint?: ((path: string) => string) | undefined;
   readonly reporters?: RefusalReporter | undefined;
   /** Adds the routes. */
   register(app: FastifyInstance): void;
@@ -82,7 +87,7 @@ export class HttpPort {
     }
     this.#app = createApp(this.#server, this.#connections);
     this.#addHooks();
-    addErrorReplies(this.#app, options.log);
+    addErrorReplies(this.#app, options.log, options.notFoundHint);
   }
 
   static async create(options: HttpPortOptions): Promise<HttpPort> {
@@ -123,9 +128,13 @@ export class HttpPort {
 
   #addHooks(): void {
     const connections = this.#connections;
+    const browsers = new BrowserGuard(this.#options.browsers);
     this.#app.addHook('onRequest', (request, reply, done) => {
       const mayServe = connections.onRequest(request.raw, reply.raw);
-      if (!mayServe) {
+      const rejection = browsers.rejection(request.raw);
+      if (rejection !== undefined) {
+        done(refused('PERMISSION_DENIED', rejection));
+      } else if (!mayServe) {
         const message = 'too many requests of this connection have no answer yet';
         done(refused('RESOURCE_EXHAUSTED', message));
       } else if (request.raw.httpVersion === '1.1' && request.headers.host === undefined) {
@@ -138,6 +147,8 @@ export class HttpPort {
     });
     this.#app.addHook('onSend', (request, reply, payload, done) => {
       if (connections.isLastAnswer(request.raw)) reply.header('connection', 'close');
+      // Without it, a cache may reuse a response for as long as it guesses (RFC 9111, 4.2.2).
+      if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-store');
       if (this.#mayHold(payload, reply.raw)) done();
       else {
         const message = `${this.#output.refusal}: wait, or use another node`;

@@ -7,6 +7,12 @@ import { countedOf, incrementOf, opOf, readOf, writtenOf } from '../shared/ops.j
 import { takeRawBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
 import type { RouteParts } from './parts.js';
+import {
+  impossibleRevision,
+  passesIfMatch,
+  passesIfNoneMatch,
+  writeConditionally,
+} from './preconditions.js';
 import { etagOf, previousJson, previousSchema, refuseHeaders, returnPrevious } from './previous.js';
 import {
   errorAnswer,
@@ -80,7 +86,7 @@ async function putKey(
   reply: FastifyReply,
   call: ServedCall,
 ): Promise<unknown> {
-  const { ifAbsent, ifPresent, ifRevision } = conditionOf(request);
+  refuseHeaders(request.headers, ['content-range']);
   const query = request.query as PutQuery;
   const stated = {
     kind: 'set',
@@ -89,14 +95,16 @@ async function putKey(
     ttlMs: query.ttl,
     keepTtl: query.keep_ttl,
     noTtl: query.no_ttl,
-    ifAbsent,
-    ifPresent,
-    ifRevision,
     returnPrevious: query.return_previous,
     tags: keyTagsOf(request),
   } as const;
-  const op = opOf(stated, { ttlName: 'ttl' });
-  const { revision, isApplied, previous } = writtenOf((await call.run([op]))[0]);
+  const { revision, isApplied, previous } = await writeConditionally(
+    request.headers,
+    async (condition) => {
+      const op = opOf({ ...stated, ...condition }, { ttlName: 'ttl' });
+      return writtenOf((await call.run([op]))[0]);
+    },
+  );
   if (!isApplied) throw conditionFailed(reply, revision, previous);
   reply.header('etag', etagOf(revision)).header('cashe-outcome', 'committed');
   return { revision, ...previousJson(previous) };
@@ -107,13 +115,24 @@ async function deleteKey(
   reply: FastifyReply,
   call: ServedCall,
 ): Promise<unknown> {
-  const { ifAbsent, ifPresent, ifRevision } = conditionOf(request);
-  if (ifAbsent) throw refusedByHttp('UNIMPLEMENTED', 'DELETE does not take if-none-match');
+  const { headers } = request;
   const { key } = request.params as KeyParams;
   const { return_previous: returnPrevious } = request.query as PutQuery;
-  const op = opOf({ kind: 'delete', key, ifRevision, returnPrevious });
-  const { found, revision, isApplied, previous } = writtenOf((await call.run([op]))[0]);
-  if (!isApplied || (ifPresent && !found)) throw conditionFailed(reply, revision, previous);
+  const remove = async (ifRevision: number | undefined) => {
+    const op = opOf({ kind: 'delete', key, ifRevision, returnPrevious });
+    return writtenOf((await call.run([op]))[0]);
+  };
+  const { found, revision, isApplied, previous } = await writeConditionally(
+    headers,
+    async ({ ifAbsent, ifRevision }) => {
+      if (ifAbsent !== true) return remove(ifRevision);
+      // Deleting a key only if it is absent changes nothing either way: it is enough to look.
+      const current = await remove(impossibleRevision);
+      return { ...current, isApplied: current.revision === 0 };
+    },
+  );
+  if (!isApplied || (!found && !passesIfMatch(headers['if-match'], 0)))
+    throw conditionFailed(reply, revision, previous);
   reply.header('cashe-outcome', 'committed');
   return { found, revision, ...previousJson(previous) };
 }
@@ -123,7 +142,6 @@ async function incrementKey(
   reply: FastifyReply,
   call: ServedCall,
 ): Promise<unknown> {
-  refuseHeaders(request.headers, ['if-match', 'if-none-match', 'if-unmodified-since']);
   const { key } = request.params as KeyParams;
   const { ttl: ttlMs, no_ttl: noTtl, renew_ttl: renewTtl, ...step } = request.query as StepQuery;
   const stated = { ...countsOf(step), renewTtl };
@@ -156,40 +174,18 @@ function answerHit(request: FastifyRequest, reply: FastifyReply, result: ReadRes
   reply.header('cache-control', 'no-cache').header('x-content-type-options', 'nosniff');
   if (result.ttlMs !== undefined) reply.header('cashe-ttl-ms', result.ttlMs);
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
-  if (ifMatch !== undefined && !matchesStrongly(ifMatch, etag)) {
+  if (!passesIfMatch(ifMatch, result.revision)) {
     throw refusedByHttp(
       'PRECONDITION_FAILED',
       `the value is ${etag}, which If-Match does not name`,
     );
   }
-  if (ifNoneMatch !== undefined && matchesWeakly(ifNoneMatch, etag)) {
+  if (!passesIfNoneMatch(ifNoneMatch, result.revision)) {
     return reply.code(304).send();
   }
   reply.type('application/octet-stream');
   // A copy: the value is a view of memory that may be used again before it has left.
   return reply.send(Buffer.from(result.value));
-}
-
-/** `If-None-Match: *`, `If-Match: *` and `If-Match` with one tag of ours (RFC 9110, section 13). */
-function conditionOf({ headers }: FastifyRequest): {
-  readonly ifAbsent?: boolean;
-  readonly ifPresent?: boolean;
-  readonly ifRevision?: number;
-} {
-  refuseHeaders(headers, ['if-unmodified-since', 'content-range']);
-  const { 'if-match': match, 'if-none-match': noneMatch } = headers;
-  if (match !== undefined && noneMatch !== undefined) {
-    throw invalidArgument('if-match and if-none-match are given; one of them is allowed');
-  }
-  if (noneMatch !== undefined) {
-    if (noneMatch.trim() === '*') return { ifAbsent: true };
-    throw refusedByHttp('UNIMPLEMENTED', 'writes take if-none-match only as *');
-  }
-  if (match === undefined) return {};
-  if (match.trim() === '*') return { ifPresent: true };
-  const revision = /^"([1-9][0-9]{0,15})"$/.exec(match.trim())?.[1];
-  if (revision !== undefined) return { ifRevision: Number(revision) };
-  throw invalidArgument('if-match is * or the ETag of one answer, such as "42"');
 }
 
 function conditionFailed(
@@ -328,18 +324,3 @@ const incrementSchema = {
     ...otherErrors,
   },
 };
-
-/** Weak comparison, for If-None-Match. */
-function matchesWeakly(header: string, etag: string): boolean {
-  return tagsOf(header).some((tag) => tag === '*' || tag.replace(/^W\//, '') === etag);
-}
-
-/** Strong comparison, for If-Match. */
-function matchesStrongly(header: string, etag: string): boolean {
-  return tagsOf(header).some((tag) => tag === '*' || tag === etag);
-}
-
-/** Our tags have no comma inside, so what has one never matches anyway. */
-function tagsOf(header: string): readonly string[] {
-  return header.split(',').map((tag) => tag.trim());
-}

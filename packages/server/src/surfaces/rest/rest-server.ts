@@ -3,14 +3,16 @@ import { Shares } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { addBatchRoute } from './batch-route.js';
+import type { BrowserPolicy } from './browser-guard.js';
 import { addClusterRoutes } from './cluster-routes.js';
-import { addCompatRoutes } from './compat/routes.js';
+import { addCompatRoutes, compatHint } from './compat/routes.js';
 import { HttpPort, type HttpTls } from './http-port.js';
 import { addIntendedRoutes } from './intended-routes.js';
 import { addKeyRoutes } from './key-routes.js';
 import type { HttpLimits, RestLimits } from './limits.js';
 import { addOpenApi, addOpenApiRoute } from './openapi.js';
 import type { RestNode } from './parts.js';
+import { rejectUnsupportedPreconditions } from './preconditions.js';
 import { addScanRoute } from './scan-route.js';
 import { ServedRoutes } from './served-routes.js';
 import { addTransactionRoutes } from './transaction-route.js';
@@ -21,6 +23,7 @@ interface RestServerOptions {
   readonly httpLimits: HttpLimits;
   readonly limits: RestLimits;
   readonly tls: HttpTls | undefined;
+  readonly browsers?: BrowserPolicy;
   /** The routes of the systems that Cashe replaces, too. */
   readonly compat: boolean;
   /** Routes of others on this port, such as health and metrics. */
@@ -35,6 +38,8 @@ export function createRestServer(options: RestServerOptions): Promise<HttpPort> 
     reporters: node.front.reporters,
     limits: httpLimits,
     tls,
+    browsers: options.browsers,
+    notFoundHint: options.compat ? undefined : compatHint,
     register: (app) => {
       register?.(app);
       addRest(app, options);
@@ -52,6 +57,7 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
   const v1 = scope((app) => {
     addOpenApi(app);
     served.authenticate(app);
+    rejectUnsupportedPreconditions(app);
     // Each in a scope of its own: they take different bodies.
     app.register(scope((keys) => addKeyRoutes(keys, parts)));
     app.register(scope((keys) => addScanRoute(keys, parts)));

@@ -4,7 +4,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { invalidArgument, refused } from '../shared/failure.js';
 import type { ServedCall } from '../shared/front.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
-import { etagOf, refuseHeaders } from './previous.js';
+import { etagOf } from './previous.js';
 import {
   errorAnswer,
   jsonAnswer,
@@ -79,7 +79,6 @@ async function touched(
   request: FastifyRequest,
   call: ServedCall,
 ): Promise<ReturnType<typeof writtenOf>> {
-  refuseHeaders(request.headers, ['if-match', 'if-none-match', 'if-unmodified-since']);
   const { key } = request.params as KeyParams;
   const { ttl: ttlMs, no_ttl: noTtl } = request.query as TouchQuery;
   if (ttlMs === undefined && !noTtl) throw invalidArgument(`${kind} needs ttl or no_ttl`);

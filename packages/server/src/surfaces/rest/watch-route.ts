@@ -14,8 +14,10 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Authenticated } from '../shared/authenticate.js';
 import { CallError, invalidArgument, refused } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
+import { errorBody, failureOfRequest, sendFailure } from './error-replies.js';
 import type { RouteParts } from './parts.js';
 import { otherErrors, query } from './schemas.js';
+import { type HttpFailure, publicFailure } from './status.js';
 
 interface WatchParameters {
   readonly key?: string;
@@ -31,6 +33,11 @@ const retryMs = 1_000;
 
 export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: RouteParts): void {
   const streams = new Shares('watchStreams', () => limits.watchesMax);
+  scope.setErrorHandler((error, request, reply) => {
+    const failure = failureOfRequest(error, request, node.log);
+    if (isEventSource(request) && isTemporary(failure)) sendRetry(request, reply, failure);
+    else sendFailure(reply, failure, errorBody);
+  });
   scope.get('/watch', { schema: watchSchema }, async (request, reply) => {
     const caller = served.callerOf(request);
     const asked = queryOf(request);
@@ -49,6 +56,32 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
     // Nobody may be left who hears it.
     return events.destroyed ? reply.hijack() : reply.send(events);
   });
+}
+
+function isEventSource({ headers }: FastifyRequest): boolean {
+  return /text\/event-stream/i.test(headers.accept ?? '') || headers['last-event-id'] !== undefined;
+}
+
+function isTemporary(failure: HttpFailure): boolean {
+  return [429, 503, 504].includes(publicFailure(failure).status);
+}
+
+/**
+ * An EventSource gives up permanently on any status other than 200, but reconnects when a stream
+ * ends. So a temporary failure is sent as an empty stream, with the reason in a comment.
+ */
+function sendRetry(request: FastifyRequest, reply: FastifyReply, failure: HttpFailure): void {
+  // The blank line sets the client's last event id to that of this stream, so it is repeated.
+  const positions = positionsIn(String(request.headers['last-event-id'] ?? '')) ?? [];
+  const lines = [
+    `: ${JSON.stringify(errorBody(failure))}`,
+    `retry: ${Math.ceil(Math.max(retryMs, failure.retryAfterMs ?? 0))}`,
+    ...(positions.length > 0 ? [`id: ${positionsText(positions)}`] : []),
+  ];
+  reply
+    .code(200)
+    .type('text/event-stream')
+    .send(`${lines.join('\n')}\n\n`);
 }
 
 interface Beginning {

@@ -201,23 +201,59 @@ describe('conditions', () => {
     expect((await remove({ 'if-match': '*' })).status).toBe(412);
   });
 
-  it.each([
-    { 'if-match': '"1", "2"' },
-    { 'if-match': 'W/"1"' },
-    { 'if-match': '"1"', 'if-none-match': '*' },
-  ])('of writes that say nothing clear are refused: %j', async (headers) => {
-    const refused = await put('unclear', 'new', headers);
-    expect([refused.status, refused.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
-    expect((await get('unclear')).status).toBe(404);
+  // TAG stands for the current entity tag. Statuses: with the key present, and with it absent.
+  const cases = [
+    [{ 'if-match': '"0", TAG' }, 200, 412],
+    [{ 'if-match': '"a,b",, W/"x" ,TAG' }, 200, 412],
+    [{ 'if-match': '"0", "other"' }, 412, 412],
+    [{ 'if-match': 'W/TAG' }, 412, 412],
+    [{ 'if-match': '"9999999999999999"' }, 412, 412],
+    [{ 'if-none-match': '*' }, 412, 200],
+    [{ 'if-none-match': '"0"' }, 200, 200],
+    [{ 'if-none-match': '"0", W/TAG' }, 412, 200],
+    [{ 'if-match': 'TAG', 'if-none-match': '*' }, 412, 412],
+    [{ 'if-match': '*', 'if-none-match': '"0"' }, 200, 412],
+    [{ 'if-match': 'TAG', 'if-unmodified-since': 'Wed, 21 Oct 2015 07:28:00 GMT' }, 200, 412],
+    [{ 'if-match': '42' }, 400, 400],
+    [{ 'if-none-match': '42' }, 400, 400],
+  ];
+
+  it.each(cases)('of PUT and DELETE follow RFC 9110: %j', async (template, present, absent) => {
+    for (const method of ['PUT', 'DELETE']) {
+      for (const exists of [true, false]) {
+        const etag = (await put('rfc', 'old')).headers.get('etag');
+        if (!exists) await ask(node, 'DELETE', '/v1/keys/rfc');
+        const headers = Object.entries(template).map(([name, text]) => [
+          name,
+          text.replace('TAG', etag),
+        ]);
+        const { status } = await ask(node, method, '/v1/keys/rfc', { headers, body: 'new' });
+        const read = await get('rfc');
+        const [before, after] = [exists ? 'old' : 404, method === 'PUT' ? 'new' : 404];
+        const expected = exists ? present : absent;
+        expect([method, exists, status, read.status === 200 ? read.text : read.status]).toEqual([
+          method,
+          exists,
+          expected,
+          expected === 200 ? after : before,
+        ]);
+      }
+    }
+  });
+
+  it('with a list of tags let exactly one of several concurrent writers through', async () => {
+    const headers = { 'if-match': `"0", ${(await put('raced')).headers.get('etag')}` };
+    const writes = await Promise.all(Array.from({ length: 8 }, () => put('raced', 'new', headers)));
+    expect(writes.map(({ status }) => status).sort()).toEqual([200, ...Array(7).fill(412)]);
   });
 
   it.each([
-    { 'if-none-match': '"1"' },
-    { 'if-unmodified-since': 'Wed, 21 Oct 2015 07:28:00 GMT' },
-    { 'content-range': 'bytes 0-1/10' },
-  ])('of writes that are not served are refused, not ignored: %j', async (headers) => {
+    ['PUT', '/v1/keys/kept', { 'content-range': 'bytes 0-1/10' }],
+    ['DELETE', '/v1/keys?prefix=kept', { 'if-match': '"1"' }],
+    ['POST', '/v1/keys/kept/touch?ttl=1', { 'if-none-match': '*' }],
+  ])('that %s %s cannot evaluate are rejected, not ignored', async (method, path, headers) => {
     await put('kept', 'old');
-    const refused = await put('kept', 'new', headers);
+    const refused = await ask(node, method, path, { headers });
     expect([refused.status, refused.json]).toMatchObject([501, { code: 'UNIMPLEMENTED' }]);
     expect(refused.headers.get('cashe-outcome')).toBe('not_committed');
     expect((await get('kept')).text).toBe('old');

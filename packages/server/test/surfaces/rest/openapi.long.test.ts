@@ -352,7 +352,7 @@ describe('every error code', () => {
       return ask('GET', '/v1/keys/k');
     },
     UNKNOWN_OUTCOME: failing('UNKNOWN_OUTCOME'),
-    UNIMPLEMENTED: () => ask('PUT', '/v1/keys/k', { headers: { 'if-none-match': '"0"' } }),
+    UNIMPLEMENTED: () => ask('PUT', '/v1/keys/k', { headers: { 'content-range': 'bytes 0-1/2' } }),
     UNAVAILABLE: failing('UNAVAILABLE'),
     DEADLINE_EXCEEDED: failing('DEADLINE_EXCEEDED'),
   };

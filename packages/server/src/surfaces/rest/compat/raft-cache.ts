@@ -17,6 +17,8 @@ export function addRaftCacheRoutes(scope: FastifyInstance, { node, served }: Rou
   const get = served.handle('get', async (request, reply, call) => {
     const value = await readText(call, pathField(request, 'key'));
     if (value === undefined) throw refused('NOT_FOUND', 'key not found');
+    // A browser must not run the value as a script or style sheet.
+    reply.header('x-content-type-options', 'nosniff');
     return reply.type('text/plain; charset=utf-8').send(`${value}\n`);
   });
   scope.get('/api/v1/key/:key', get);

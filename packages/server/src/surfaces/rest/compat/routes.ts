@@ -10,6 +10,14 @@ import { addMinicacheRoutes } from './minicache.js';
 import { addMinicacherRoutes } from './minicacher.js';
 import { addRaftCacheRoutes } from './raft-cache.js';
 
+const compatPaths = /^\/(api\/v1\/(key|node)|store|join|leave|stepdown|health|put|get)(\/|$)/;
+
+/** For the 404 response of a node that runs without these routes. */
+export function compatHint(path: string): string {
+  if (!compatPaths.test(path)) return '';
+  return '; start the node with --compat to serve the routes of raft-cache, minicacher and minicache';
+}
+
 export function addCompatRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { node, limits, budget } = options;
   // Those systems look at no Content-Type, and at a body only where they need one.

@@ -1,0 +1,97 @@
+/**
+ * Keeps web pages from using a browser's access to an HTTP port: cross-site request forgery, and
+ * DNS rebinding against a port that is protected only by listening on loopback.
+ */
+import type { IncomingHttpHeaders } from 'node:http';
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import { shown } from '../shared/failure.js';
+
+export interface BrowserPolicy {
+  /** Neither TLS nor --insecure is on, so only this machine is meant to reach the port. */
+  readonly isLocalOnly: boolean;
+  /** Further names accepted in the Host header, in lower case. */
+  readonly allowedHosts: readonly string[];
+  /** Origins whose pages may send requests, as browsers serialize them. */
+  readonly trustedOrigins: readonly string[];
+}
+
+interface Request {
+  readonly method?: string | undefined;
+  readonly headers: IncomingHttpHeaders;
+}
+
+/** No public DNS server answers for these names, so a web site cannot rebind them. */
+const localNames =
+  /^[^.]+$|(^|\.)localhost\.?$|^localhost\.localdomain$|\.(docker|containers)\.internal$/;
+
+export class BrowserGuard {
+  readonly #policy: BrowserPolicy;
+  readonly #hosts: ReadonlySet<string>;
+  /** Clients repeat one Host header, so most requests skip parsing it. */
+  #lastAllowedHost: string | undefined;
+
+  constructor(policy: BrowserPolicy = { isLocalOnly: true, allowedHosts: [], trustedOrigins: [] }) {
+    this.#policy = policy;
+    this.#hosts = new Set([hostname().toLowerCase(), ...policy.allowedHosts]);
+  }
+
+  /** Why the request is rejected; undefined if it may be served. */
+  rejection(request: Request): string | undefined {
+    const { host, origin } = request.headers;
+    if (host !== undefined && !this.#allowsHost(host)) {
+      return (
+        `the Host header ${shown(host)} is not a name of this node (DNS rebinding protection); ` +
+        'add the name to http.allowed_hosts'
+      );
+    }
+    if (!isCrossOrigin(request.headers) || this.#allowsCrossOrigin(request)) return undefined;
+    const page = origin === undefined ? 'another site' : shown(origin);
+    return `cross-origin request from ${page} rejected; add the origin to http.trusted_origins`;
+  }
+
+  #allowsHost(header: string): boolean {
+    const { isLocalOnly, allowedHosts } = this.#policy;
+    // A node on the network may be reached under any name, through any proxy.
+    if (!isLocalOnly && allowedHosts.length === 0) return true;
+    if (header === this.#lastAllowedHost) return true;
+    const name = header
+      .toLowerCase()
+      .replace(/:[0-9]*$/, '')
+      .replace(/^\[(.*)\]$/, '$1');
+    const isAllowed =
+      isIP(name) !== 0 || localNames.test(name) || this.#hosts.has(name.replace(/\.$/, ''));
+    if (isAllowed) this.#lastAllowedHost = header;
+    return isAllowed;
+  }
+
+  #allowsCrossOrigin({ method, headers }: Request): boolean {
+    const { isLocalOnly, trustedOrigins } = this.#policy;
+    if (headers.origin !== undefined && trustedOrigins.includes(headers.origin)) return true;
+    // A browser never adds a bearer token by itself, and sends a page's only after a CORS preflight
+    // that a proxy in front of this node must have granted.
+    if (/^bearer /i.test(headers.authorization ?? '')) return true;
+    if (method !== 'GET' && method !== 'HEAD') return false;
+    const mode = headers['sec-fetch-mode'];
+    // A followed link shows the response to the user, not to the page.
+    if (mode === 'navigate' && (headers['sec-fetch-dest'] ?? 'document') === 'document')
+      return true;
+    // A page can read a CORS response only if a proxy adds the headers that allow it.
+    return !isLocalOnly && (mode ?? 'cors') === 'cors';
+  }
+}
+
+/** Clients other than browsers send neither header and are never cross-origin. */
+function isCrossOrigin(headers: IncomingHttpHeaders): boolean {
+  const site = headers['sec-fetch-site'];
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none';
+  // Browsers send Sec-Fetch-Site only to HTTPS and loopback URLs.
+  const { origin, host } = headers;
+  if (origin === undefined) return false;
+  if (!URL.canParse(origin)) return true;
+  // A proxy may rewrite Host. A page of another origin cannot set X-Forwarded-Host: no preflight
+  // is granted here.
+  const forwarded = String(headers['x-forwarded-host'] ?? '').split(',', 1)[0];
+  const pageHost = new URL(origin).host;
+  return ![host, forwarded].some((one) => one && one.trim().toLowerCase() === pageHost);
+}
