@@ -4,9 +4,7 @@ import { CasheError } from './core/index.js';
 /** Client addresses of the founders named in a JSON or YAML file: `cluster.genesis`. */
 export async function endpointsFrom(file: string): Promise<string[]> {
   try {
-    // Loaded here, since few programs name a file. YAML 1.2 includes JSON.
-    const { parse } = await import('yaml');
-    const document: unknown = parse(await readFile(file, 'utf8'));
+    const document = await parseDocument(await readFile(file, 'utf8'));
     const genesis = member(member(document, 'cluster'), 'genesis');
     if (!Array.isArray(genesis) || genesis.length === 0) {
       throw new Error('cluster.genesis is no list of founders');
@@ -17,6 +15,20 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     const expected = 'cluster.genesis: [{ id, client, raft }]';
     const message = `${file} names no founders (${expected}): ${reason}`;
     throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', cause });
+  }
+}
+
+async function parseDocument(text: string): Promise<unknown> {
+  try {
+    return JSON.parse(text);
+  } catch {
+    // Loaded on demand, because few programs use a YAML file.
+    const { parse } = await import('yaml').catch((cause: unknown) => {
+      // The parser is CommonJS, and an ESM bundle has no `require` for its Node.js imports.
+      const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
+      throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
+    });
+    return parse(text);
   }
 }
 
