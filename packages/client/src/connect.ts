@@ -2,13 +2,14 @@ import { quoted } from '@cashe/codec';
 import { Cashe } from './cashe.js';
 import { coreOptionsOf, requireConnectOptions } from './connect-options.js';
 import { CasheError, type CasheErrorCode, type Core, createCore } from './core/index.js';
+import { realTimers } from './core/real-timers.js';
 import { endpointsFrom } from './founders-file.js';
 import { endpointOf } from './grpc/endpoint.js';
 import { GrpcConnector } from './grpc/session-connector.js';
 import { TlsSource } from './grpc/tls-source.js';
 import { GrpcWatchConnector } from './grpc/watch-connector.js';
 import { invalid } from './known-options.js';
-import { NodeRandom, nodeClock, nodeScheduler, nodeTime } from './node-ports.js';
+import { NodeRandom, nodeClock, nodeScheduler } from './node-ports.js';
 import type { ConnectOptions } from './options.js';
 import { spanStarter } from './tracing.js';
 import type { ValueFormat } from './values.js';
@@ -47,7 +48,7 @@ export async function connect(options: ConnectOptions): Promise<Cashe<ValueForma
     timeoutMs: options.timeoutMs ?? timeoutMsDefault,
     closeTimeoutMs: coreOptions.closeTimeoutMs,
     failOpen: options.failOpen,
-    time: nodeTime,
+    time: realTimers,
     startSpan: spanStarter(),
     watches: { connector: new GrpcWatchConnector(tls, options.token), fraction: Math.random },
   });
@@ -71,19 +72,20 @@ function firstNode(core: Core, timeoutMs: number): Promise<void> {
       settle();
       core.close(() => reject(new CasheError(code, message, { outcome: 'notCommitted' })));
     };
-    const timer = setTimeout(() => {
+    const expire = (): void => {
       const failure = core.lastFailure();
       const code = failure?.code === 'CLUSTER_MISMATCH' ? failure.code : 'UNAVAILABLE';
       const reason = failure === undefined ? '' : ` (${failure.message})`;
       fail(code, `no node answered within ${timeoutMs} ms${reason}`);
-    }, timeoutMs);
+    };
+    const cancelTimer = realTimers.after(timeoutMs, expire, true);
     // Waiting changes nothing about a token that no node knows.
     const unsubscribe = core.onStatus(() => {
       const refusal = core.refusal();
       if (refusal !== undefined) fail(refusal.code, refusal.message);
     });
     const settle = (): void => {
-      clearTimeout(timer);
+      cancelTimer();
       unsubscribe();
     };
     core.onceReady(() => {
