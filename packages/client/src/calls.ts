@@ -1,5 +1,5 @@
 /** What all verbs have in common: their options are checked, and their ops submitted. */
-import type { Op } from '@cashe/codec';
+import { type Op, opRule } from '@cashe/codec';
 import {
   abortedError,
   type Conversion,
@@ -12,6 +12,7 @@ import type { Core } from './core/index.js';
 import { invalid, requireKnown, type Taker } from './known-options.js';
 import { ManyCaller } from './many-caller.js';
 import type { ReadOptions, TouchOptions } from './options.js';
+import type { OwnWrites } from './own-writes.js';
 
 /** Of who states none: there is nothing to check. */
 export const noOptions: Readonly<Record<never, never>> = {};
@@ -23,6 +24,12 @@ export interface CallSettings {
   readonly time: { nowMs(): number };
   readonly failOpen?: boolean | undefined;
   readonly startSpan?: StartSpan | undefined;
+  readonly ownWrites?: OwnWrites | undefined;
+}
+
+interface Settle<T> {
+  resolve(value: T): void;
+  reject(error: unknown): void;
 }
 
 export class Calls {
@@ -47,7 +54,11 @@ export class Calls {
       requireKey(key);
       const op = makeOp();
       const span = this.#settings.startSpan?.(taker.name, 1);
-      const caller = new SingleCaller(key, waiting, conversion, { resolve, reject }, span);
+      this.#settings.ownWrites?.started(op);
+      const { isForAll, isRemoval } = opRule(op.kind);
+      const settle =
+        isForAll || isRemoval ? this.#reporting([op], { resolve, reject }) : { resolve, reject };
+      const caller = new SingleCaller(key, waiting, conversion, settle, span);
       const call = this.#core.submit(caller, op, 0);
       const { signal } = options;
       if (signal === undefined || call.isSettled) return;
@@ -71,12 +82,28 @@ export class Calls {
         return;
       }
       const span = this.#settings.startSpan?.(taker.name, ops.length);
-      const settle = { resolve, reject };
+      for (const op of ops) this.#settings.ownWrites?.started(op);
+      const settle = this.#reporting(ops, { resolve, reject });
       const caller = new ManyCaller(this.#core, ops, waiting, conversion, settle, span);
       const { signal } = options;
       if (signal !== undefined) caller.unwatch = watchSignal(signal, () => caller.abort());
       caller.start();
     });
+  }
+
+  /** Reports the writes among `ops` again just before their promise settles. */
+  #reporting<T>(ops: readonly Op[], { resolve, reject }: Settle<T>): Settle<T> {
+    const { ownWrites } = this.#settings;
+    return {
+      resolve: (value) => {
+        ownWrites?.settled(ops);
+        resolve(value);
+      },
+      reject: (error) => {
+        ownWrites?.settled(ops);
+        reject(error);
+      },
+    };
   }
 
   /** How long the caller of these options waits; throws what is wrong with them. */

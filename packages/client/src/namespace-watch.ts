@@ -1,9 +1,10 @@
 import type { WatchEvent, Watching } from './options.js';
+import type { OwnWriteSource, WriteListener } from './own-writes.js';
 
 /** A watch whose events are shown in another way. */
 export class NamespaceWatch<V, T> implements Watching<T> {
   readonly ready: Promise<void>;
-  readonly #watch: Watching<V>;
+  readonly #watch: Watching<V> & OwnWriteSource;
   readonly #show: (event: WatchEvent<V>) => WatchEvent<T>;
 
   constructor(watch: Watching<V>, show: (event: WatchEvent<V>) => WatchEvent<T>) {
@@ -18,6 +19,10 @@ export class NamespaceWatch<V, T> implements Watching<T> {
 
   get silentMs(): number {
     return this.#watch.silentMs;
+  }
+
+  onOwnWrite(listener: WriteListener): void {
+    this.#watch.onOwnWrite?.(listener);
   }
 
   async next(): Promise<IteratorResult<WatchEvent<T>, undefined>> {

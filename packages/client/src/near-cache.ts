@@ -1,11 +1,13 @@
 /**
  * Values in the memory of this process, kept fresh by a watch. What it answers is not linearizable:
- * a change is seen here when the watch tells of it.
+ * another client's change is seen here when the watch reports it. The client's own writes are seen
+ * immediately.
  */
 import type { Cashe } from './cashe.js';
 import { realTimers } from './core/real-timers.js';
 import { invalid } from './known-options.js';
 import type { Entry, ReadOptions, WatchEvent, Watching } from './options.js';
+import type { OwnWriteSource, WriteScope } from './own-writes.js';
 import type { ValueFormat, ValueOf } from './values.js';
 
 export interface NearCacheOptions<V> {
@@ -69,7 +71,9 @@ export class NearCache<V> {
     this.#bytesMax = boundOf('maxBytes', maxBytes);
     this.#staleMsMax = boundOf('maxStaleMs', options.maxStaleMs ?? 10_000);
     this.#sizeOf = options.sizeOf ?? bytesIn;
-    this.#watch = source.watch({ prefix });
+    const watch: Watching<V> & OwnWriteSource = source.watch({ prefix });
+    this.#watch = watch;
+    watch.onOwnWrite?.((scope, name) => this.#invalidate(scope, prefix + name));
     this.ready = this.#watch.ready.then(() => {
       this.#isTold = true;
     });
@@ -123,7 +127,7 @@ export class NearCache<V> {
       return entry?.value;
     } finally {
       change.readers -= 1;
-      if (change.readers === 0) this.#reading.delete(key);
+      if (change.readers === 0 && this.#reading.get(key) === change) this.#reading.delete(key);
     }
   }
 
@@ -135,8 +139,7 @@ export class NearCache<V> {
   #learn(event: WatchEvent<V>): void {
     if (event.kind === 'gap') {
       // Nobody knows what changed.
-      this.#forgetAll();
-      for (const change of this.#reading.values()) change.revision = Number.POSITIVE_INFINITY;
+      this.#invalidate('prefix', '');
       return;
     }
     const { key, revision } = event;
@@ -147,6 +150,20 @@ export class NearCache<V> {
     if (kept === undefined || kept.revision >= revision) return;
     if (event.kind === 'set') this.#keep(key, event, realTimers.nowMs());
     else this.#forget(key);
+  }
+
+  /** Drops values, and keeps reads in flight from storing theirs. Later reads are unaffected. */
+  #invalidate(scope: WriteScope, name: string): void {
+    // Reads do not return tags, so any value may have an invalidated one.
+    const isAffected = (key: string): boolean => scope === 'tag' || key.startsWith(name);
+    const keys =
+      scope === 'key' ? [name] : [...this.#kept.keys(), ...this.#reading.keys()].filter(isAffected);
+    for (const key of keys) {
+      this.#forget(key);
+      const change = this.#reading.get(key);
+      if (change !== undefined) change.revision = Number.POSITIVE_INFINITY;
+      this.#reading.delete(key);
+    }
   }
 
   #keep(

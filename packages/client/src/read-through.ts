@@ -9,8 +9,10 @@ import { hashTag } from '@cashe/codec';
 import { isAway, type Waiting } from './callers.js';
 import { CasheError, type CasheErrorCode } from './core/index.js';
 import { invalid } from './known-options.js';
+import { Flight, JOINED_MS_MAX, LoadsInFlight } from './loads-in-flight.js';
 import { type LockVerbs, type Patience, tryToAcquire } from './lock.js';
 import type { Entry, GetOrSetOptions, Load, Lock, ReadOptions, SetResult } from './options.js';
+import type { WriteScope } from './own-writes.js';
 import type { Time } from './time.js';
 import { bytesOf, type ValueFormat, type ValueOf } from './values.js';
 import type { WaitingLines } from './waiting-lines.js';
@@ -22,9 +24,6 @@ interface Cache extends LockVerbs {
     options: ReadOptions & { readonly as: A },
   ): Promise<Entry<ValueOf<A>> | undefined>;
 }
-
-/** Callers join a load that is under way for so long: one that never ends must not stop a key. */
-const JOINED_MS_MAX = 60_000;
 
 /** So long after the death of who loads for the whole cluster somebody else may. */
 const LOCK_TTL_MS = 10_000;
@@ -49,12 +48,18 @@ export class ReadThrough {
   readonly #cache: Cache;
   readonly #time: Time;
   readonly #lines: WaitingLines;
-  readonly #loads: Map<string, Loading> = new Map();
+  readonly #loads: LoadsInFlight = new LoadsInFlight();
+  #isStoring = false;
 
   constructor(cache: Cache, lines: WaitingLines) {
     this.#cache = cache;
     this.#time = lines.time;
     this.#lines = lines;
+  }
+
+  /** Called for each write of this client, before it is submitted. */
+  written(scope: WriteScope, name: string): void {
+    if (!this.#isStoring) this.#loads.written(scope, name);
   }
 
   async get(
@@ -113,22 +118,20 @@ export class ReadThrough {
     deadlineMs: number,
   ): Promise<Uint8Array | undefined> {
     const nowMs = this.#time.nowMs();
-    const underWay = this.#loads.get(key);
-    if (underWay !== undefined && nowMs < underWay.joinedUntilMs) {
-      underWay.deadlineMs = Math.max(underWay.deadlineMs, deadlineMs);
-      return underWay.value;
+    const joined = this.#loads.joinable(key, how, nowMs);
+    if (joined !== undefined) {
+      joined.deadlineMs = Math.max(joined.deadlineMs, deadlineMs);
+      return joined.value;
     }
-    const waited = { deadlineMs };
+    // Registered before the loader runs, so that a write inside the loader is noticed.
+    const flight = new Flight(how, nowMs, deadlineMs);
+    this.#loads.add(key, flight);
     const loaded =
       how.lock === 'cluster'
-        ? this.#loadAlone(key, load, how, waited)
-        : this.#loadAndKeep(key, load, how);
-    const value = loaded.finally(() => {
-      if (this.#loads.get(key) === loading) this.#loads.delete(key);
-    });
-    const loading = Object.assign(waited, { value, joinedUntilMs: nowMs + JOINED_MS_MAX });
-    this.#loads.set(key, loading);
-    return value;
+        ? this.#loadAlone(key, load, how, flight)
+        : this.#loadAndKeep(key, load, how, flight);
+    flight.run(loaded.finally(() => this.#loads.remove(key, flight)));
+    return flight.value;
   }
 
   /** Loads, or waits for another process that does, for as long as a caller waits. */
@@ -136,7 +139,7 @@ export class ReadThrough {
     key: string,
     load: Load,
     how: Keeping,
-    waited: { readonly deadlineMs: number },
+    flight: Flight,
   ): Promise<Uint8Array | undefined> {
     const time = this.#time;
     const claim = { owner: randomUUID(), ttlMs: LOCK_TTL_MS, time, tags: how.tags };
@@ -144,12 +147,13 @@ export class ReadThrough {
     try {
       for (;;) {
         const nowMs = time.nowMs();
-        const leftMs = waited.deadlineMs - nowMs;
+        const leftMs = flight.deadlineMs - nowMs;
         const deadlineMs = nowMs + (how.failsOpen ? leftMs / 2 : leftMs);
         const patience = { deadlineMs, signal: undefined };
         const asked = tryToAcquire(this.#cache, lockOf(key), claim, patience);
         const lock = await asked.catch(awayIf(how.failsOpen));
-        if (lock === 'away') return this.#loadAndKeep(key, load, { ...how, revision: undefined });
+        if (lock === 'away')
+          return this.#loadAndKeep(key, load, { ...how, revision: undefined }, flight);
         // While this one loads another one here may have to hear when the lock is free.
         if (lock !== undefined) place.end();
         try {
@@ -157,16 +161,17 @@ export class ReadThrough {
           const entry = await this.#cache.getEntry(key, { as: 'bytes', failOpen: false });
           const revision = entry?.revision ?? 0;
           if (entry !== undefined && revision !== how.revision) return entry.value;
-          if (lock !== undefined) return await this.#loadHolding(lock, key, load, how, revision);
+          if (lock !== undefined)
+            return await this.#loadHolding(lock, key, load, { ...how, revision }, flight);
         } finally {
           // What cannot be given back expires.
           await lock?.release().catch(() => false);
         }
-        if (waited.deadlineMs <= time.nowMs()) {
+        if (flight.deadlineMs <= time.nowMs()) {
           const details = { outcome: 'notCommitted', key } as const;
           throw new CasheError('DEADLINE_EXCEEDED', 'another process still loads it', details);
         }
-        await place.next(waited.deadlineMs - time.nowMs());
+        await place.next(flight.deadlineMs - time.nowMs());
       }
     } finally {
       place.end();
@@ -179,34 +184,46 @@ export class ReadThrough {
     key: string,
     load: Load,
     how: Keeping,
-    revision: number,
+    flight: Flight,
   ): Promise<Uint8Array | undefined> {
-    const cancel = this.#time.after(JOINED_MS_MAX, () => {
-      lock.release().catch(() => false);
-    });
+    const release = (): void => void lock.release().catch(() => false);
+    const cancel = this.#time.after(JOINED_MS_MAX, release);
+    // Callers that need a fresh value must not wait for an outdated load.
+    flight.onOutdated = release;
     try {
-      return await this.#loadAndKeep(key, load, { ...how, revision, held: lock });
+      return await this.#loadAndKeep(key, load, { ...how, held: lock }, flight);
     } finally {
       cancel();
     }
   }
 
-  async #loadAndKeep(key: string, load: Load, how: Keeping): Promise<Uint8Array | undefined> {
+  async #loadAndKeep(
+    key: string,
+    load: Load,
+    how: Keeping,
+    flight: Flight,
+  ): Promise<Uint8Array | undefined> {
+    flight.hasStarted = true;
     const loaded = await load(key);
+    // From here on, a write of this client is ordered after the set below.
+    flight.onOutdated = undefined;
     if (loaded === undefined) return undefined;
     const value = bytesOf(key, loaded);
     const { graceMs, held, revision, tags, ttlMs } = how;
     if (revision === undefined) return value;
     const keptMs = typeof ttlMs === 'number' ? ttlMs + graceMs : ttlMs;
     try {
-      // Only in the place of what was there: who wrote meanwhile knows better.
-      const given = { ifRevision: revision, tags };
-      const written = await this.#cache.set(key, value, { ttlMs: keptMs, ...given });
-      if (written.applied) {
-        if (held !== undefined && tags?.length) await this.#keepIfHeld(key, written, held);
-        return value;
+      if (!flight.isOutdated) {
+        // Only in the place of what was there: who wrote meanwhile knows better.
+        const options = { ttlMs: keptMs, ifRevision: revision, tags };
+        const written = await this.#withoutDetaching(() => this.#cache.set(key, value, options));
+        if (written.applied) {
+          if (held !== undefined && tags?.length) await this.#keepIfHeld(key, written, held);
+          return value;
+        }
       }
-      return (await this.#cache.getEntry(key, { as: 'bytes', failOpen: false }))?.value ?? value;
+      const entry = await this.#cache.getEntry(key, { as: 'bytes', failOpen: false });
+      return entry === undefined || entry.revision === revision ? value : entry.value;
     } catch (error) {
       if (error instanceof CasheError && !MISTAKES.has(error.code)) return value;
       throw error;
@@ -216,7 +233,18 @@ export class ReadThrough {
   /** The lock has the tags of the value: when it is gone the value may be older than that. */
   async #keepIfHeld(key: string, { revision }: SetResult, held: Lock): Promise<void> {
     const isHeld = await held.release().catch(() => false);
-    if (!isHeld) await this.#cache.delete(key, { ifRevision: revision });
+    if (isHeld) return;
+    await this.#withoutDetaching(() => this.#cache.delete(key, { ifRevision: revision }));
+  }
+
+  /** Storing a loaded value says nothing about the source, so it leaves loads attached. */
+  #withoutDetaching<T>(submit: () => Promise<T>): Promise<T> {
+    this.#isStoring = true;
+    try {
+      return submit();
+    } finally {
+      this.#isStoring = false;
+    }
   }
 
   /** The load goes on for others, and for the cache, when one caller leaves. */
@@ -238,14 +266,6 @@ export class ReadThrough {
       });
     });
   }
-}
-
-interface Loading {
-  readonly value: Promise<Uint8Array | undefined>;
-  /** From then on the next caller loads for itself. */
-  readonly joinedUntilMs: number;
-  /** Of the caller who waits longest. */
-  deadlineMs: number;
 }
 
 /** How a loaded value is kept. */

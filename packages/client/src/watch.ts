@@ -12,6 +12,7 @@ import type { LinkFailure, WatchConnector, WatchStream } from './core/ports.js';
 import { realTimers } from './core/real-timers.js';
 import { invalid } from './known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from './options.js';
+import type { OwnWrites, WriteListener } from './own-writes.js';
 import type { Time } from './time.js';
 import type { ValueFormat } from './values.js';
 import { type WatchedKeys, watchedKeys } from './watched-keys.js';
@@ -23,6 +24,7 @@ export interface WatchPorts {
   readonly fraction: () => number;
   /** Default: real time. */
   readonly time?: Time | undefined;
+  readonly ownWrites?: OwnWrites | undefined;
 }
 
 const reconnectMinMs = 50;
@@ -76,6 +78,7 @@ class KeyWatch<V> implements Watching<V> {
    */
   #stream: WatchStream | undefined;
   #cancelReconnect: (() => void) | undefined;
+  #unsubscribe: (() => void) | undefined;
   #settle: { resolve(): void; reject(error: CasheError): void } | undefined;
   #failure: CasheError | undefined;
   #isOver = false;
@@ -117,6 +120,17 @@ class KeyWatch<V> implements Watching<V> {
     return this.#time.nowMs() - this.#heardMs;
   }
 
+  /** See `OwnWriteSource`. A watch has at most one listener: its near cache. */
+  onOwnWrite(listener: WriteListener): void {
+    if (this.#isOver) return;
+    const { prefix } = this.#keys;
+    this.#unsubscribe = this.#ports.ownWrites?.subscribe((scope, name) => {
+      if (scope === 'tag') listener(scope, name);
+      else if (name.startsWith(prefix)) listener(scope, name.slice(prefix.length));
+      else if (scope === 'prefix' && prefix.startsWith(name)) listener(scope, '');
+    });
+  }
+
   next(): Promise<Result<V>> {
     return new Promise((resolve, reject) => {
       this.#takers.push({ resolve, reject });
@@ -144,6 +158,7 @@ class KeyWatch<V> implements Watching<V> {
     this.#failure = failure;
     this.#cancelSilenceCheck();
     this.#cancelReconnect?.();
+    this.#unsubscribe?.();
     this.#stream?.close();
     this.#stream = undefined;
     if (failure === undefined) {

@@ -1,0 +1,102 @@
+/** Tracks a client's `getOrSet` loads: which one a caller may join, and which may still store. */
+import type { WriteScope } from './own-writes.js';
+
+/** Callers join a load for this long, so that a load that hangs does not block its key forever. */
+export const JOINED_MS_MAX = 60_000;
+/** Loads per key that may still store. Beyond this number the oldest counts as outdated. */
+const LOADS_PER_KEY_MAX = 16;
+
+/** What a caller knows when it needs a load. */
+export interface LoadRequest {
+  readonly tags?: readonly string[] | undefined;
+  /** Of the entry that the caller read; 0: there was none; undefined: the read failed. */
+  readonly revision: number | undefined;
+}
+
+export class Flight {
+  readonly value: Promise<Uint8Array | undefined>;
+  readonly request: LoadRequest;
+  joinedUntilMs: number;
+  /** The latest deadline among its callers. */
+  deadlineMs: number;
+  /** Whether the loader was called. Before that, the flight waits for the cluster-wide lock. */
+  hasStarted = false;
+  /** The client wrote the key after the loader was called, so the result must not be stored. */
+  isOutdated = false;
+  onOutdated: (() => void) | undefined;
+  /** The client invalidated a tag that this load does not declare. */
+  sawOtherTag = false;
+  readonly run: (loading: Promise<Uint8Array | undefined>) => void;
+
+  constructor(request: LoadRequest, nowMs: number, deadlineMs: number) {
+    this.request = request;
+    this.joinedUntilMs = nowMs + JOINED_MS_MAX;
+    this.deadlineMs = deadlineMs;
+    let run: Flight['run'] = () => undefined;
+    this.value = new Promise((resolve) => {
+      run = resolve;
+    });
+    this.run = run;
+  }
+
+  accepts({ revision, tags = [] }: LoadRequest, nowMs: number): boolean {
+    if (nowMs >= this.joinedUntilMs) return false;
+    if (!this.sawOtherTag) return true;
+    // The invalidated tag may be one of this caller's, or one of the entry being refreshed.
+    const own = this.request;
+    return revision === own.revision && tags.every((tag) => own.tags?.includes(tag));
+  }
+}
+
+export class LoadsInFlight {
+  /** Oldest first. Only the last one of a key can be joined. */
+  readonly #byKey: Map<string, Flight[]> = new Map();
+
+  joinable(key: string, request: LoadRequest, nowMs: number): Flight | undefined {
+    const flight = this.#byKey.get(key)?.at(-1);
+    return flight?.accepts(request, nowMs) ? flight : undefined;
+  }
+
+  add(key: string, flight: Flight): void {
+    const flights = [...(this.#byKey.get(key) ?? []), flight];
+    this.#byKey.set(key, flights);
+    const [oldest] = flights;
+    if (oldest !== undefined && flights.length > LOADS_PER_KEY_MAX) this.#outdate(key, oldest);
+  }
+
+  remove(key: string, flight: Flight): void {
+    const rest = this.#byKey.get(key)?.filter((other) => other !== flight) ?? [];
+    if (rest.length === 0) this.#byKey.delete(key);
+    else this.#byKey.set(key, rest);
+  }
+
+  /** Detaches the loads that a write of this client affects. */
+  written(scope: WriteScope, name: string): void {
+    if (this.#byKey.size === 0) return;
+    if (scope === 'key') {
+      for (const flight of this.#byKey.get(name) ?? []) this.#detach(name, flight);
+      return;
+    }
+    for (const [key, flights] of this.#byKey) {
+      for (const flight of flights) {
+        const isAffected =
+          scope === 'tag' ? flight.request.tags?.includes(name) : key.startsWith(name);
+        if (isAffected) this.#detach(key, flight);
+        else if (scope === 'tag') flight.sawOtherTag = true;
+      }
+    }
+  }
+
+  #detach(key: string, flight: Flight): void {
+    // A flight that has not called its loader may have read an old entry, so nobody may join it.
+    // What it loads from now on is fresh, though, and can be stored.
+    flight.joinedUntilMs = Number.NEGATIVE_INFINITY;
+    if (flight.hasStarted) this.#outdate(key, flight);
+  }
+
+  #outdate(key: string, flight: Flight): void {
+    flight.isOutdated = true;
+    this.remove(key, flight);
+    flight.onOutdated?.();
+  }
+}

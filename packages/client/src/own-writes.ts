@@ -1,0 +1,84 @@
+/**
+ * Reports a client's own writes to its loads in flight and its near caches, so that neither serves
+ * or stores a value from before such a write. A write is reported whatever its outcome: one that
+ * fails may still take effect, and dropping a cached value is always safe.
+ */
+import { type Op, opRule } from '@cashe/codec';
+import type { TransactionRequest } from './transaction.js';
+
+/** What a write affects: one key, all keys with a prefix, or all keys with a tag. */
+export type WriteScope = 'key' | 'prefix' | 'tag';
+export type WriteListener = (scope: WriteScope, name: string) => void;
+
+export class OwnWrites {
+  readonly #loads: WriteListener;
+  readonly #caches: Set<WriteListener> = new Set();
+
+  constructor(loads: WriteListener) {
+    this.#loads = loads;
+  }
+
+  /** Adds a near cache. Returns a function that removes it. */
+  subscribe(cache: WriteListener): () => void {
+    this.#caches.add(cache);
+    return () => this.#caches.delete(cache);
+  }
+
+  /** Called before an op is submitted. Reads are ignored. */
+  started(op: Op): void {
+    const scope = scopeOf(op);
+    if (scope !== undefined) this.#report(scope, op.key);
+  }
+
+  /** Covers both branches, because the cluster decides which one runs. */
+  startedTransaction(request: TransactionRequest): void {
+    for (const step of [...(request.then ?? []), ...(request.else ?? [])]) {
+      if ('set' in step) this.#report('key', step.set);
+      else if ('delete' in step) this.#report('key', step.delete);
+      else if ('increment' in step) this.#report('key', step.increment);
+    }
+  }
+
+  /**
+   * Called when a request that is sent in several steps settles. A read can overtake its later
+   * steps, so a near cache may have stored an old value since `started`.
+   */
+  settled(ops: readonly Op[]): void {
+    for (const cache of this.#caches) {
+      for (const op of ops) {
+        const scope = scopeOf(op);
+        if (scope !== undefined) cache(scope, op.key);
+      }
+    }
+  }
+
+  #report(scope: WriteScope, name: string): void {
+    this.#loads(scope, name);
+    if (this.#caches.size === 0) return;
+    for (const cache of this.#caches) cache(scope, name);
+  }
+}
+
+function scopeOf({ kind }: Op): WriteScope | undefined {
+  switch (kind) {
+    case 'get':
+    // These two leave the value as it is.
+    case 'touch':
+    case 'getAndTouch':
+    // Reported by startedTransaction.
+    case 'transaction':
+      return undefined;
+    case 'clear':
+      return 'prefix';
+    case 'invalidateTag':
+      return 'tag';
+    default:
+      return opRule(kind).does === 'write' ? 'key' : undefined;
+  }
+}
+
+/** The method by which a near cache subscribes through its watch. Not part of the public API. */
+export interface OwnWriteSource {
+  /** Reports writes until the watch ends. Keys and prefixes are relative to the watched prefix. */
+  onOwnWrite?(listener: WriteListener): void;
+}
