@@ -16,6 +16,8 @@ export interface ClusterIdentity {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly nodeUid: string;
+  /** The peer address that this process advertises, which may differ from its record. */
+  readonly raftAddress?: string;
   readonly replicaId: ReplicaId;
   readonly groupCount: number;
   readonly genesisRecord: Uint8Array;

@@ -19,6 +19,7 @@ import { groupConfig } from './group-config.js';
 import { GroupNotices, type Leadership, leadershipOf } from './group-notices.js';
 import { groupsWith } from './groups-with.js';
 import { Hellos } from './hellos.js';
+import { HistoryMonitor } from './history-monitor.js';
 import { Host } from './host.js';
 import { hostsOf } from './hosts.js';
 import { LeaderSpreader } from './leader-spreader.js';
@@ -37,6 +38,8 @@ import { handedOver } from './split-leaders.js';
 
 /** Between two looks at who leads what: the last change has settled by then. */
 const LEADER_SPREAD_TICKS = 200;
+/** Shorter than a heartbeat interval, the least that the repair of a rollback takes. */
+const HISTORY_CHECK_TICKS = 2;
 
 export class Cluster {
   readonly host: Host;
@@ -48,6 +51,7 @@ export class Cluster {
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
   readonly #mover: SlotMover;
+  readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
   readonly #hellos: Hellos;
   readonly #spreader: LeaderSpreader;
@@ -78,6 +82,7 @@ export class Cluster {
       onConfiguration: () => ports.calls.topologyListeners.emit(undefined),
     });
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
+    this.#history = new HistoryMonitor(ports.log, (one) => this.#peers.byReplica(one)?.nodeId);
     const replicaOf = (group: number): Replica | undefined => host.replicas.get(group);
     this.#mover = new SlotMover({ clock: ports.clock, log: ports.log, replicaOf });
     this.#holds = new HoldReporter(this.#meta(), ports.clock, (holds) => {
@@ -161,6 +166,8 @@ export class Cluster {
         nowMs: () => clock.nowMs(),
         placesOf: (group) => this.#places().filter((place) => place.group === group),
         isConnected: (place) => transport.isConnected(place),
+        hasMoved: () => this.#hasMoved(),
+        rolledBack: (group) => this.host.replicas.get(group)?.raft.status().rolledBackVoters ?? [],
         mayView: (origin) => this.#meta().access.mayView(origin),
       }),
       hello: () => this.hello(),
@@ -184,12 +191,24 @@ export class Cluster {
     return this.#peers.all();
   }
 
+  /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
+  get historyProblem(): string | undefined {
+    return this.#history.waitingFor;
+  }
+
   knows(replica: ReplicaAddress): boolean {
     return this.#peers.byReplica(replica) !== undefined;
   }
 
   get putsOffNewcomers(): boolean {
     return this.#admin.putsOffNewcomers;
+  }
+
+  /** Whether this node listens at another peer address than its record says. */
+  #hasMoved(): boolean {
+    const { nodeUid, raftAddress } = this.#identity;
+    const record = this.#peers.all().find((node) => node.nodeUid === nodeUid);
+    return raftAddress !== undefined && record !== undefined && record.raftAddress !== raftAddress;
   }
 
   #meta(): Replica {
@@ -265,6 +284,7 @@ export class Cluster {
       replicas: [...this.host.replicas.values()].map((one) => replicaCondition(one, config)),
       failures: this.host.failures,
       isNew: this.#isNew,
+      historyProblem: this.historyProblem,
       placementWaits: this.#meta().leads ? this.#admin.waitsFor.length : 0,
     };
   }
@@ -348,6 +368,7 @@ export class Cluster {
     this.#leadershipLog.tick();
     this.#updateServing();
     this.#ticks += 1;
+    if (this.#ticks % HISTORY_CHECK_TICKS === 0) this.#history.check(this.host.replicas.values());
     if (this.#groupCount > 1) this.#tickGroups();
     if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
     if (this.#ticks % LEADER_SPREAD_TICKS === 0) this.#spreader.look(this.#meta().store);

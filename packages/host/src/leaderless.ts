@@ -10,6 +10,10 @@ interface LeaderlessPorts {
   nowMs(): number;
   placesOf(group: number): readonly ReplicaPlace[];
   isConnected(place: ReplicaPlace): boolean;
+  /** Whether this node listens at another peer address than the cluster has recorded. */
+  hasMoved(): boolean;
+  /** The group's replicas that are known to be rolled back. */
+  rolledBack(group: number): readonly number[];
   /** Whether the caller could have the same names from WatchTopology. */
   mayView(origin: Origin): boolean;
 }
@@ -21,6 +25,9 @@ interface Finding {
 }
 
 const NO_LEADER = 'no leader is known';
+const NEW_ADDRESSES =
+  'if their addresses have changed, restart the nodes with --leaderaddr set to the new client ' +
+  'address of one member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
 /** Calls are refused by the thousand then, and all within this time share one message. */
 const FRESH_MS = 100;
 
@@ -64,15 +71,28 @@ export class Leaderless {
     // Who votes only a leader tells, and none may have since this node started.
     const asked = voters.length > 0 ? voters : places;
     const missing = asked.filter((place) => place.nodeId !== nodeId && !isConnected(place));
-    const lacksMajority = missing.length > 0 && 2 * missing.length >= asked.length;
+    const rolledBackIds = this.#ports.rolledBack(group);
+    const rolledBack = asked.filter(
+      (place) => rolledBackIds.includes(place.replicaId) && !missing.includes(place),
+    );
+    const lacksMajority =
+      missing.length > 0 && 2 * (missing.length + rolledBack.length) >= asked.length;
     const who = `its ${voters.length > 0 ? 'voters' : 'replicas'} are ${namesOf(asked)}`;
     // By name, since the answer may be handed on by another node.
     const reach = missing.length > 0 ? `cannot reach ${namesOf(missing)}` : 'reaches them all';
+    const discounted =
+      rolledBack.length > 0 ? `; rolled back and not counted: ${namesOf(rolledBack)}` : '';
     const wayOut = lacksMajority
-      ? 'bring them back, or see `cashe recover` if a majority is lost for good'
+      ? this.#remedy()
       : 'that leaves a majority, which should elect one soon';
-    const message = `${NO_LEADER} for group ${group}: ${who}, and ${nodeId} ${reach}; ${wayOut}`;
+    const message = `${NO_LEADER} for group ${group}: ${who}, and ${nodeId} ${reach}${discounted}; ${wayOut}`;
     return { lacksMajority, message };
+  }
+
+  /** A node whose own address has changed suggests that the others are not lost but have moved. */
+  #remedy(): string {
+    if (this.#ports.hasMoved()) return `bring them back; ${NEW_ADDRESSES}`;
+    return `bring them back, or see \`cashe recover\` if a majority is lost for good; ${NEW_ADDRESSES}`;
   }
 }
 

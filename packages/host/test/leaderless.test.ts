@@ -10,7 +10,10 @@ import { HostClient, set } from './support/host-client.js';
 import { HostCluster } from './support/host-cluster.js';
 import { groupsAt, untilSpread } from './support/moves.js';
 
-const WAY_OUT = 'bring them back, or see `cashe recover` if a majority is lost for good';
+const WAY_OUT =
+  'bring them back, or see `cashe recover` if a majority is lost for good; if their addresses ' +
+  'have changed, restart the nodes with --leaderaddr set to the new client address of one ' +
+  'member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
 const TOLD =
   'no leader is known for group 0: its voters are n0, n1, n2, ' +
   `and n0 cannot reach n1, n2; ${WAY_OUT}`;
@@ -62,7 +65,7 @@ describe('a group without a majority', () => {
 
 describe('the words', () => {
   function world(roles: readonly MemberPart[], away: readonly string[]) {
-    const state = { nowMs: 0, looks: 0, away };
+    const state = { nowMs: 0, looks: 0, away, hasMoved: false, rolledBack: [] };
     const leaderless = new Leaderless({
       nodeId: 'n0',
       nowMs: () => state.nowMs,
@@ -73,6 +76,8 @@ describe('the words', () => {
         });
       },
       isConnected: ({ nodeId }) => !state.away.includes(nodeId),
+      hasMoved: () => state.hasMoved,
+      rolledBack: () => state.rolledBack,
       mayView: () => true,
     });
     return { state, told: () => leaderless.message(1, anonymous) };
@@ -83,6 +88,19 @@ describe('the words', () => {
       'no leader is known for group 1: its voters are n0, n1, n2, and n0 cannot reach n2; ' +
         'that leaves a majority, which should elect one soon',
     );
+  });
+
+  it('advise only the lossless repair on a node whose address has changed', () => {
+    const { state, told } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
+    state.hasMoved = true;
+    expect(told()).toMatch(/--leaderaddr.*--peer-route/);
+    expect(told()).not.toContain('recover');
+  });
+
+  it('do not count a rolled-back voter towards the majority', () => {
+    const { state, told } = world(['voter', 'voter', 'voter'], ['n2']);
+    state.rolledBack = [1];
+    expect(told()).toContain('cannot reach n2; rolled back and not counted: n1; bring them back');
   });
 
   it('name the replicas where nobody has told who votes', () => {

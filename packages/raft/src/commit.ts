@@ -41,5 +41,7 @@ function settleConfiguration(state: RaftState): void {
 
 function durableIndexOf(state: RaftState, id: ReplicaId): LogIndex {
   if (id === state.config.replicaId) return state.log.persistedIndex;
-  return state.progress.get(id)?.matchIndex ?? 0;
+  const progress = state.progress.get(id);
+  if (progress?.repair !== undefined) return 0;
+  return progress?.matchIndex ?? 0;
 }

@@ -19,6 +19,7 @@ import {
   clearTransfer,
   resetElectionTimer,
 } from './roles.js';
+import { checkHeldIndex, heldIndexOf, isUnanimous } from './rollback.js';
 import { send } from './send.js';
 import { couldServe, letsOthersLead } from './serving.js';
 import type { RaftState } from './state.js';
@@ -144,12 +145,14 @@ export function quorumSilentTicks({ config, log, progress }: RaftState): number 
 
 /** Answers a pre-vote: neither term nor vote change, the own configuration is not asked (R8). */
 export function handlePreVote(state: RaftState, message: RequestVoteRequest): void {
+  checkVoteRequest(state, message);
   // A leader does not ask: it gave up or started anew, and nobody need be patient with it (R7).
   if (message.term > state.currentTerm) forgetLeader(state, message.from);
   const granted =
     (message.term > state.currentTerm || mayVoteInTerm(state, message)) &&
     !isSticky(state, message) &&
     state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm) &&
+    !lostEntries(state, message) &&
     !precedes(state, message);
   if (granted && state.role === 'follower' && !state.campaignDeferred) {
     state.campaignDeferred = true;
@@ -175,8 +178,10 @@ function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
 
 /** Answers a RequestVote of currentTerm: one vote per term, first come, first served. */
 export function handleRequestVote(state: RaftState, message: RequestVoteRequest): void {
+  checkVoteRequest(state, message);
   const granted =
     message.term === state.currentTerm &&
+    !lostEntries(state, message) &&
     mayVoteInTerm(state, message) &&
     !isPromised(state, message) &&
     state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm);
@@ -186,6 +191,18 @@ export function handleRequestVote(state: RaftState, message: RequestVoteRequest)
     resetElectionTimer(state);
   }
   answerVote(state, message, granted);
+}
+
+/** The candidate may know that this replica was rolled back, which ends its own campaign. */
+function checkVoteRequest(state: RaftState, { heldIndex }: RequestVoteRequest): void {
+  if (heldIndex === undefined || state.role === 'leader') return;
+  checkHeldIndex(state, heldIndex);
+  if (state.lostIndex > 0 && state.role !== 'follower') becomeFollower(state, state.currentTerm, 0);
+}
+
+/** Whether the candidate's log is shorter than this replica has known it to be. */
+function lostEntries(state: RaftState, message: RequestVoteRequest): boolean {
+  return message.lastLogIndex < heldIndexOf(state, message.from);
 }
 
 /** Says no; the answer carries currentTerm, which a sender at an older term must learn (B10). */
@@ -200,7 +217,9 @@ export function handleVoteResponse(state: RaftState, message: RequestVoteRespons
   if (state.role !== role || message.requestTerm !== requestTerm) return;
   // Who grants a real vote is in its term by then.
   if (!message.preVote && message.voteGranted && message.term !== requestTerm) return;
-  if (message.voteGranted || !state.votes.has(message.from)) {
+  if (message.grantedAfterRollback === true) {
+    state.rolledBackVotes.add(message.from);
+  } else if (message.voteGranted || !state.votes.has(message.from)) {
     state.votes.set(message.from, message.voteGranted);
   }
   decideElection(state);
@@ -209,7 +228,11 @@ export function handleVoteResponse(state: RaftState, message: RequestVoteRespons
 /** Acts on the answers so far; called after each, and when the own vote became durable. */
 export function decideElection(state: RaftState): void {
   if (state.role !== 'preCandidate' && state.role !== 'candidate') return;
-  const result = quorumVote(state.log.configuration, state.votes);
+  const { votes, rolledBackVotes } = state;
+  const allAgree =
+    rolledBackVotes.size > 0 &&
+    isUnanimous(state, (id) => votes.get(id) === true || rolledBackVotes.has(id));
+  const result = allAgree ? 'won' : quorumVote(state.log.configuration, votes);
   if (result === 'lost') {
     becomeFollower(state, state.currentTerm, 0);
   } else if (result === 'won') {
@@ -250,18 +273,21 @@ function requestVotes(state: RaftState, preVote: boolean, leadershipTransfer: bo
       lastLogIndex: log.lastIndex,
       lastLogTerm: log.lastTerm,
       leadershipTransfer,
+      heldIndex: heldIndexOf(state, id) || undefined,
     });
   }
 }
 
-function answerVote(state: RaftState, message: RequestVoteRequest, voteGranted: boolean): void {
+function answerVote(state: RaftState, message: RequestVoteRequest, granted: boolean): void {
+  const isRolledBack = state.lostIndex > 0;
   send(state, {
     kind: 'requestVoteResponse',
     from: state.config.replicaId,
     to: message.from,
     term: state.currentTerm,
     preVote: message.preVote,
-    voteGranted,
+    voteGranted: granted && !isRolledBack,
+    grantedAfterRollback: granted && isRolledBack ? true : undefined,
     requestTerm: message.term,
     clusterTime: 0,
     clusterTimeTerm: 0,
@@ -293,6 +319,7 @@ function precedes(state: RaftState, message: RequestVoteRequest): boolean {
  * entry, and then nobody else could be elected. Its own vote counts only if the latest one has it.
  */
 function canCampaign(state: RaftState): boolean {
+  if (state.lostIndex > 0 || state.conflictIndex > 0) return false;
   return state.mayCampaign && !state.gone && state.log.mayBeVoter(state.config.replicaId);
 }
 

@@ -2,6 +2,7 @@
 import { trimTail } from './append.js';
 import { promise } from './lease.js';
 import { becomeFollower, resetElectionTimer } from './roles.js';
+import { checkHeartbeat, checkRejectedAppend } from './rollback.js';
 import { send } from './send.js';
 import { servableIndex } from './serving.js';
 import type { RaftState } from './state.js';
@@ -19,6 +20,8 @@ const FOLLOWER_TAIL_FACTOR = 2;
 export function handleAppendEntries(state: RaftState, message: AppendEntriesRequest): void {
   if (!isWellFormed(message) || !acceptLeader(state, message.from)) return;
   const { log, config } = state;
+  state.conflictIndex ||= committedConflict(state, message);
+  if (state.conflictIndex !== 0) return;
   if (message.entries.length > 0) {
     trimTail(state, config.tailBytesMax);
     // As if lost: the leader repeats it at the pace of heartbeats until there is room again.
@@ -34,6 +37,7 @@ export function handleAppendEntries(state: RaftState, message: AppendEntriesRequ
   }
   if (!appendNew(state, message)) return;
   const lastNewIndex = message.prevLogIndex + message.entries.length;
+  state.verifiedIndex = Math.max(state.verifiedIndex, lastNewIndex);
   // Section 5.3: no further than what this message proves to be equal.
   log.commitTo(Math.min(message.leaderCommit, lastNewIndex));
   trimTail(state, config.tailBytesMax);
@@ -48,13 +52,20 @@ export function handleAppendEntries(state: RaftState, message: AppendEntriesRequ
     hintIndex: 0,
     hintTerm: 0,
     appliedIndex: servableIndex(state),
+    rolledBack: rolledBackFlag(state),
   });
 }
 
 export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): void {
   if (!acceptLeader(state, message.from)) return;
-  // The leader sends at most what this replica acknowledged in this term; more is not from us.
-  if (message.leaderCommit <= state.log.lastIndex) state.log.commitTo(message.leaderCommit);
+  const { log } = state;
+  // By log matching, a log that ends in the leader's term is a prefix of the leader's.
+  const isPrefix = log.lastTerm === state.currentTerm;
+  const verifiedIndex = isPrefix ? log.lastIndex : Math.max(state.verifiedIndex, log.commitIndex);
+  checkHeartbeat(state, message, verifiedIndex);
+  // The leader sends at most what this replica acknowledged, but after a rollback other entries
+  // may stand at those indexes.
+  if (message.leaderCommit <= verifiedIndex) log.commitTo(message.leaderCommit);
   send(state, {
     kind: 'heartbeatResponse',
     from: state.config.replicaId,
@@ -63,7 +74,27 @@ export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): vo
     readRound: message.readRound,
     appliedIndex: servableIndex(state),
     promisedMs: promise(state, message.readRound),
+    rolledBack: rolledBackFlag(state),
   });
+}
+
+function rolledBackFlag({ lostIndex }: RaftState): true | undefined {
+  return lostIndex > 0 ? true : undefined;
+}
+
+/**
+ * The first index at which the message contradicts a committed entry; 0 if none. Only a leader
+ * elected after an undetected rollback can send one. Following it would mix two histories.
+ */
+function committedConflict({ log }: RaftState, message: AppendEntriesRequest): LogIndex {
+  const { prevLogIndex, prevLogTerm, entries } = message;
+  if (prevLogIndex > log.commitIndex) return 0;
+  if ((log.termAt(prevLogIndex) ?? prevLogTerm) !== prevLogTerm) return prevLogIndex;
+  for (const { index, term } of entries) {
+    if (index > log.commitIndex) break;
+    if ((log.termAt(index) ?? term) !== term) return index;
+  }
+  return 0;
 }
 
 export function handleInstallSnapshot(state: RaftState, message: InstallSnapshotRequest): void {
@@ -133,6 +164,7 @@ function truncate(state: RaftState, index: LogIndex): void {
 
 function rejectAppend(state: RaftState, message: AppendEntriesRequest): void {
   const { log } = state;
+  checkRejectedAppend(state, message.prevLogIndex);
   // Terms never decrease along a log, so nothing above this index can equal the leader's log.
   const guess = log.highestAtMost(message.prevLogIndex - 1, message.prevLogTerm);
   const hintIndex = Math.max(guess, log.commitIndex);
@@ -147,6 +179,7 @@ function rejectAppend(state: RaftState, message: AppendEntriesRequest): void {
     hintIndex,
     hintTerm: log.termAt(hintIndex) ?? 0,
     appliedIndex: servableIndex(state),
+    rolledBack: rolledBackFlag(state),
   });
 }
 

@@ -4,6 +4,18 @@ import type { Entry, LogIndex, ProgressState, RaftConfig, ReplicaId, Term } from
 
 const LEARNER_MESSAGES = 4;
 
+/** The leader's repair of a follower whose storage was rolled back (rollback.ts). */
+interface Repair {
+  /** The end of the leader's log when the repair began. */
+  readonly targetIndex: LogIndex;
+  /** The first round of heartbeats sent after the repair began. */
+  readonly round: number;
+  /** The follower itself has responded to that round or a later one. */
+  isAnswered: boolean;
+  /** That round has shown that no newer leader exists. */
+  isConfirmed: boolean;
+}
+
 /**
  * The leader's view of one other member.
  *
@@ -23,7 +35,7 @@ export class Progress {
   #markIndex: LogIndex;
   #markTicks = 0;
   #lagTicks = Number.POSITIVE_INFINITY;
-  /** Invariant: matchIndex < nextIndex; matchIndex never decreases within a term. */
+  /** Invariant: matchIndex < nextIndex; matchIndex decreases only when a repair begins. */
   matchIndex: LogIndex = 0;
   nextIndex: LogIndex;
   /** Probe only: a message is out and neither an answer nor a heartbeat response came yet. */
@@ -62,6 +74,10 @@ export class Progress {
   /** Entries, or the latest round of reads, wait for the next tick. */
   hasHeldEntries = false;
   hasHeldRound = false;
+  /** Set while the follower is rolled back: it then counts towards no quorum. */
+  repair: Repair | undefined;
+  /** The follower has committed beyond the end of the leader's log: their histories differ. */
+  isAhead = false;
 
   constructor(replicaId: ReplicaId, nextIndex: LogIndex, config: RaftConfig) {
     this.replicaId = replicaId;
@@ -158,6 +174,8 @@ export class Progress {
 
   /** Notes an answer of any kind. */
   heard(): void {
+    // A rolled-back follower must not keep a leader in office that may have been deposed.
+    if (this.repair?.isConfirmed === false) return;
     this.silentTicks = 0;
     this.answered = true;
   }

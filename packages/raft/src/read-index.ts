@@ -6,10 +6,11 @@
 import { isLoneVoter, isVoter } from './configuration.js';
 import { holdsLease, notePromise } from './lease.js';
 import { quorumReached } from './quorum.js';
+import { caughtUpIndexOf, confirmRepairs, refreshHeldIndexes } from './rollback.js';
 import { send } from './send.js';
 import { holdsRound } from './spares.js';
 import { ownTermCommitted, type RaftState } from './state.js';
-import type { HeartbeatResponse, ReadResult, ReplicaId } from './types.js';
+import type { HeartbeatResponse, HeldIndex, ReadResult, ReplicaId } from './types.js';
 
 /** Accepts a read at `nowMs`; a ReadState or `readsAborted` answers it. */
 export function readIndex(state: RaftState, context: number, nowMs: number): ReadResult {
@@ -35,13 +36,15 @@ export function releaseWaitingReads(state: RaftState): void {
 export function broadcastHeartbeats(state: RaftState): void {
   state.heartbeatElapsed = 0;
   const { reads, askedChange, leasesSince } = state;
-  const isAsked = askedChange !== undefined || leasesSince !== undefined;
+  const isRepairing = confirmRepairs(state);
+  const held = refreshHeldIndexes(state);
+  const isAsked = askedChange !== undefined || leasesSince !== undefined || isRepairing;
   if (isAsked || reads.unsent.length + reads.sent.length > 0) {
     startRound(state);
-    for (const id of state.progress.keys()) sendHeartbeat(state, id, reads.round);
+    for (const id of state.progress.keys()) sendHeartbeat(state, id, reads.round, held);
     confirmReads(state);
   } else {
-    for (const id of state.progress.keys()) sendHeartbeat(state, id, 0);
+    for (const id of state.progress.keys()) sendHeartbeat(state, id, 0, held);
   }
 }
 
@@ -77,6 +80,7 @@ export function handleHeartbeatResponse(state: RaftState, message: HeartbeatResp
   progress.heard();
   progress.appliedIndex = message.appliedIndex;
   resumeReplication(state, message.from);
+  if (progress.repair !== undefined) return;
   const { reads } = state;
   if (message.readRound <= progress.readRound || message.readRound > reads.round) return;
   progress.readRound = message.readRound;
@@ -118,9 +122,15 @@ function startRound(state: RaftState): void {
   reads.unsent = [];
 }
 
-function sendHeartbeat(state: RaftState, to: ReplicaId, readRound: number): void {
+function sendHeartbeat(
+  state: RaftState,
+  to: ReplicaId,
+  readRound: number,
+  heldIndexes?: readonly HeldIndex[],
+): void {
+  const progress = state.progress.get(to);
   // A follower cannot check that its log matches, so it is told no more than it acknowledged.
-  const matchIndex = state.progress.get(to)?.matchIndex ?? 0;
+  const matchIndex = progress?.matchIndex ?? 0;
   send(state, {
     kind: 'heartbeatRequest',
     from: state.config.replicaId,
@@ -130,6 +140,8 @@ function sendHeartbeat(state: RaftState, to: ReplicaId, readRound: number): void
     commitIndex: state.log.commitIndex,
     readRound,
     clusterTime: 0,
+    heldIndexes: heldIndexes?.length === 0 ? undefined : heldIndexes,
+    caughtUpIndex: progress && caughtUpIndexOf(progress),
   });
 }
 
@@ -144,7 +156,7 @@ function resumeReplication(state: RaftState, from: ReplicaId): void {
     progress.probePaused = false;
     state.replicationDue = true;
   } else if (progress.state === 'replicate') {
-    if (progress.matchIndex === state.log.lastIndex) return;
+    if (progress.matchIndex === state.log.lastIndex && progress.repair === undefined) return;
     if (progress.appendSilentTicks < state.config.heartbeatTicks) return;
     progress.verifyDue = true;
     state.replicationDue = true;

@@ -2,6 +2,7 @@
 import { sendAppendEntries, sendSnapshot } from './append-messages.js';
 import { maybeCommit } from './commit.js';
 import type { Progress } from './progress.js';
+import { beginRepair } from './rollback.js';
 import { isNearCommit } from './serving.js';
 import { holdsEntries } from './spares.js';
 import type { RaftState } from './state.js';
@@ -50,14 +51,21 @@ export function handleAppendEntriesResponse(
 ): void {
   const progress = state.progress.get(message.from);
   if (state.role !== 'leader' || progress === undefined) return;
+  if (message.rolledBack === true && progress.repair === undefined) beginRepair(state, progress);
   progress.heard();
   progress.appliedIndex = message.appliedIndex;
   const { log } = state;
   if (!message.success) {
+    // Rejecting what it has acknowledged during the repair means it may have been rolled back again.
+    if (progress.repair !== undefined && message.prevLogIndex <= progress.matchIndex) {
+      beginRepair(state, progress);
+      return;
+    }
     const hintIndex = log.highestAtMost(message.hintIndex, message.hintTerm);
     if (progress.maybeReject(message.prevLogIndex, hintIndex)) state.replicationDue = true;
     return;
   }
+  progress.isAhead ||= message.matchIndex > log.lastIndex;
   if (message.matchIndex > log.lastIndex) return;
   acknowledged(state, progress, message.matchIndex);
 }

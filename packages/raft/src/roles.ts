@@ -16,6 +16,7 @@ export function becomeFollower(state: RaftState, term: Term, leaderId: ReplicaId
   if (term > state.currentTerm) {
     state.currentTerm = term;
     state.votedFor = 0;
+    state.verifiedIndex = 0;
   }
   if (state.role === 'leader') leaveLeadership(state);
   if (state.role === 'leader' || state.role === 'candidate') resetElectionTimer(state);
@@ -31,6 +32,7 @@ export function becomePreCandidate(state: RaftState): void {
   state.leaderId = 0;
   state.campaignDeferred = false;
   state.preVoteRound += 1;
+  state.rolledBackVotes.clear();
   state.votes.clear();
   state.votes.set(state.config.replicaId, true);
   state.electionElapsed = 0;
@@ -42,6 +44,7 @@ export function becomeCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
   state.role = 'candidate';
   state.currentTerm += 1;
+  state.verifiedIndex = 0;
   state.votedFor = state.config.replicaId;
   state.leaderId = 0;
   state.votes.clear();
@@ -94,6 +97,7 @@ export function resetElectionTimer(state: RaftState): void {
   state.electionTimeout = timeout + state.patience.ticks;
   state.campaignDeferred = false;
   state.letOthersLead = false;
+  if (state.rolledBackVotes.size > 0) state.rolledBackVotes.clear();
   state.preVoteRound = 0;
 }
 

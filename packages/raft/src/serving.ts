@@ -28,7 +28,7 @@ export function answers({ config, patience }: RaftState, progress: Progress): bo
 
 export function isAble(state: RaftState, progress: Progress): boolean {
   if (!answers(state, progress)) return false;
-  if (progress.state === 'snapshot') return false;
+  if (progress.state === 'snapshot' || progress.repair !== undefined) return false;
   return isNearCommit(state, progress.appliedIndex ?? progress.matchIndex);
 }
 

@@ -5,6 +5,7 @@ import type { Progress } from './progress.js';
 import { Random } from './random.js';
 import type {
   Fetch,
+  HeldIndex,
   LogIndex,
   MembershipChange,
   Message,
@@ -130,6 +131,19 @@ export interface RaftState {
   /** A member answered GONE (R8). Invariant: never becomes false again. */
   gone: boolean;
 
+  /** The log equals the leader's of currentTerm up to here, as its appends have shown. */
+  verifiedIndex: LogIndex;
+  /** What each voter is known to have held: the evidence of rollbacks (rollback.ts). */
+  heldIndexes: readonly HeldIndex[];
+  /** The index that a peer last reported this replica to have held. */
+  ownHeldIndex: LogIndex;
+  /** Positive while this replica is rolled back: an index that it acknowledged and then lost. */
+  lostIndex: LogIndex;
+  /** Rolled-back voters that support the latest campaign; they count only if all voters do. */
+  readonly rolledBackVotes: Set<ReplicaId>;
+  /** Positive if a leader's log contradicts the entry committed here at this index. */
+  conflictIndex: LogIndex;
+
   /** Leader only. Invariant: holds exactly the members of the latest configuration but self. */
   readonly progress: Map<ReplicaId, Progress>;
   heartbeatElapsed: number;
@@ -202,6 +216,12 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     mayCampaign: true,
     cordoned: new Set(),
     gone: false,
+    verifiedIndex: 0,
+    heldIndexes: [],
+    ownHeldIndex: 0,
+    lostIndex: 0,
+    rolledBackVotes: new Set(),
+    conflictIndex: 0,
     progress: new Map(),
     heartbeatElapsed: 0,
     termStartIndex: 0,

@@ -33,6 +33,9 @@ export function status(state: RaftState): RaftStatus {
         !isMember(log.configuration, config.replicaId)),
     transferTarget: state.transferTarget,
     handingOver: isHandingOver(state),
+    lostIndex: state.lostIndex,
+    rolledBackVoters: state.lostIndex > 0 ? [config.replicaId] : [...state.rolledBackVotes],
+    conflictIndex: state.conflictIndex,
     progress: [...state.progress.values()].map((one) => progressStatus(state, one)),
   };
 }
@@ -49,5 +52,7 @@ export function progressStatus(state: RaftState, progress: Progress): ProgressSt
     appendSilentTicks,
     // A voter being demoted still votes while the configuration is joint.
     learner: learners.includes(replicaId) && !votersOutgoing.includes(replicaId),
+    rolledBack: progress.repair !== undefined,
+    ahead: progress.isAhead,
   };
 }

@@ -1,4 +1,5 @@
 /** The entry of every message: addressing and term rules here, the rest in one handler each. */
+import { maybeCommit } from './commit.js';
 import { isGone, isMember } from './configuration.js';
 import {
   denyVote,
@@ -15,6 +16,7 @@ import { maybeChangeMembers } from './membership.js';
 import { handleHeartbeatResponse } from './read-index.js';
 import { handleAppendEntriesResponse, handleInstallSnapshotResponse } from './replication.js';
 import { becomeFollower } from './roles.js';
+import { trackRepair } from './rollback.js';
 import { send } from './send.js';
 import { servableIndex } from './serving.js';
 import type { RaftState } from './state.js';
@@ -102,6 +104,7 @@ function dispatch(state: RaftState, message: Exclude<Message, GoneNotice>): void
       handleHeartbeat(state, message);
       break;
     case 'heartbeatResponse':
+      if (trackRepair(state, message)) maybeCommit(state);
       handleHeartbeatResponse(state, message);
       maybeChangeMembers(state);
       break;

@@ -69,6 +69,12 @@ interface MessageBase {
   readonly term: Term;
 }
 
+/** A committed index that a replica has held durably. A shorter log proves a rollback. */
+export interface HeldIndex {
+  readonly replicaId: ReplicaId;
+  readonly index: LogIndex;
+}
+
 export interface RequestVoteRequest extends MessageBase {
   readonly kind: 'requestVoteRequest';
   /** PreVote (thesis section 9.6): `term` is the term the sender would campaign in. */
@@ -77,12 +83,16 @@ export interface RequestVoteRequest extends MessageBase {
   readonly lastLogTerm: Term;
   /** Set when TimeoutNow asked for the campaign: voters skip stickiness (thesis section 3.10). */
   readonly leadershipTransfer: boolean;
+  /** The receiver's held index, if the candidate knows it. */
+  readonly heldIndex?: LogIndex | undefined;
 }
 
 export interface RequestVoteResponse extends MessageBase {
   readonly kind: 'requestVoteResponse';
   readonly preVote: boolean;
   readonly voteGranted: boolean;
+  /** Replaces `voteGranted` for a rolled-back voter: it counts only if all voters agree. */
+  readonly grantedAfterRollback?: boolean | undefined;
   /** The term of the request this answers; a response to another campaign is ignored. */
   readonly requestTerm: Term;
   /** Voter's estimate of cluster time, ms; filled in by the host (R16). */
@@ -113,6 +123,8 @@ export interface AppendEntriesResponse extends MessageBase {
   readonly hintTerm: Term;
   /** What the sender could serve (R45); undefined: it is of a release that does not say. */
   readonly appliedIndex: LogIndex | undefined;
+  /** The sender has lost entries that it acknowledged, and has not caught up yet. */
+  readonly rolledBack?: boolean | undefined;
 }
 
 /** Liveness, commit index and read round, without entries; never waits behind bulk data (R5). */
@@ -124,6 +136,10 @@ export interface HeartbeatRequest extends MessageBase {
   readonly commitIndex: LogIndex;
   /** Read round this heartbeat belongs to; strictly increasing within a term, 0 = none (R4). */
   readonly readRound: number;
+  /** The held index of every voter; in periodic heartbeats only. */
+  readonly heldIndexes?: readonly HeldIndex[] | undefined;
+  /** For a rolled-back receiver: it may vote again once it holds this index; 0 = not yet. */
+  readonly caughtUpIndex?: LogIndex | undefined;
   /** Cluster time, ms; filled in by the host (R16). */
   clusterTime: number;
 }
@@ -135,6 +151,8 @@ export interface HeartbeatResponse extends MessageBase {
   readonly appliedIndex: LogIndex | undefined;
   /** For so long the sender elects nobody but in a hand-over (R57); 0: it promises nothing. */
   readonly promisedMs: number;
+  /** As in AppendEntriesResponse. */
+  readonly rolledBack?: boolean | undefined;
 }
 
 /**
@@ -359,6 +377,10 @@ export interface ProgressStatus {
   /** Ticks since it last acknowledged an append (R9). */
   readonly appendSilentTicks: number;
   readonly learner: boolean;
+  /** It has lost entries that it acknowledged, and counts towards no quorum until it catches up. */
+  readonly rolledBack: boolean;
+  /** It has committed entries beyond the end of the leader's log: their histories differ. */
+  readonly ahead: boolean;
 }
 
 export interface RaftStatus {
@@ -390,6 +412,12 @@ export interface RaftStatus {
   readonly transferTarget: ReplicaId;
   /** The target has the log as it was when it was named: proposals are refused. */
   readonly handingOver: boolean;
+  /** Positive while this replica is rolled back: an index that it acknowledged and then lost. */
+  readonly lostIndex: LogIndex;
+  /** Replicas known to be rolled back: this one, and those that responded to its last campaign. */
+  readonly rolledBackVoters: readonly ReplicaId[];
+  /** Positive if a leader's log contradicts the entry that is committed here at this index. */
+  readonly conflictIndex: LogIndex;
   /** Leader only; empty otherwise. */
   readonly progress: readonly ProgressStatus[];
 }

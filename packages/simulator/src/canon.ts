@@ -44,6 +44,8 @@ export class Canon {
   /** Term of the committed entry at an index. */
   readonly #committed = new Map<number, number>();
   readonly #states = new Map<number, StateAt>();
+  readonly #rolledBack = new Set<SimulatedNode>();
+  readonly #everRolledBack = new Set<SimulatedNode>();
   readonly #seen = new Map<SimulatedNode, Seen>();
 
   constructor(group: number) {
@@ -77,7 +79,16 @@ export class Canon {
   /** A process has read its state back, before its first turn. */
   restored(node: SimulatedNode): void {
     const replica = node.replicaOf(this.#group);
-    if (replica !== undefined) this.#promises.restored(replica.raft.status());
+    const isRolledBack = this.#rolledBack.delete(node);
+    if (replica === undefined) return;
+    if (isRolledBack) this.#promises.forget(replica.replicaId);
+    this.#promises.restored(replica.raft.status());
+  }
+
+  /** The node's disk was replaced by an older copy: its next start may lack what it promised. */
+  rolledBack(node: SimulatedNode): void {
+    this.#rolledBack.add(node);
+    this.#everRolledBack.add(node);
   }
 
   /**
@@ -99,6 +110,11 @@ export class Canon {
       seen = { generation, status, comparedIndex: 0 };
       this.#seen.set(node, seen);
     }
+    // Without a rollback, reporting one would cost a correct voter its vote.
+    if (status.lostIndex > 0 && !this.#everRolledBack.has(node)) {
+      refute(`${this.#name(node)} reports a rollback that did not happen`);
+    }
+    if (status.conflictIndex > 0) refute(`${this.#name(node)} reports diverged logs`);
     this.#checkCommit(node, replica, seen.status, status);
     if (status.role === 'leader') this.#checkLeader(node, replica, seen.status, status);
     this.#compare(node, replica, seen);

@@ -59,6 +59,10 @@ export class Promises {
     promised.ackTerm = term;
   }
 
+  forget(replicaId: ReplicaId): void {
+    this.#replicas.delete(replicaId);
+  }
+
   /** A process read its state back, and has handled nothing yet. */
   restored({ replicaId, currentTerm, votedFor, lastIndex }: RaftStatus): void {
     const { term, voteTerm, votedFor: vote, ackTerm, ackIndex } = this.#of(replicaId);

@@ -309,6 +309,16 @@ export class SimNode implements SimulatedNode {
     this.nodeUid = '';
   }
 
+  copyDisk(): () => void {
+    this.crash(() => true);
+    const copy = this.#disk.crash(() => true);
+    return () => {
+      this.crash(() => true);
+      this.#disk = copy;
+      for (const { canon } of this.world.groups.all) canon.rolledBack(this);
+    };
+  }
+
   damage(kind: DamageKind, random: SeededRandom): string | undefined {
     const intact = this.#disk;
     const damaged = intact.crash(() => true);

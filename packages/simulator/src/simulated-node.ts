@@ -65,6 +65,8 @@ export interface SimulatedNode {
   damage(kind: DamageKind, random: SeededRandom): string | undefined;
   /** The data are again what they were before the damage. */
   repair(): void;
+  /** Ends the process and copies its disk. The result ends the process and restores that copy. */
+  copyDisk(): () => void;
   /** Ends the process and takes its disk away: the next start is that of a new node (R25). */
   wipe(): void;
   /** Calls `run` when this process ends. */

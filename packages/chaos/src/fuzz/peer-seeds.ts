@@ -71,7 +71,14 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
   const digest = { index: 4, high: 1, low: 2 };
   const appended = { prevLogIndex: 4, prevLogTerm: 2, leaderCommit: 4, clusterTimeMs: 10 };
   const kinds: Cases<GroupKind> = {
-    heartbeatRequest: { leaderCommit: 4, readRound: 1, clusterTimeMs: 11, commitIndex: 4 },
+    heartbeatRequest: {
+      leaderCommit: 4,
+      readRound: 1,
+      clusterTimeMs: 11,
+      commitIndex: 4,
+      heldIndexes: [{ replicaId: 1, index: 4 }],
+      caughtUpIndex: 4,
+    },
     heartbeatResponse: { readRound: 1, appliedIndex: 4, promisedMs: 100 },
     appendRequest: {
       ...appended,

@@ -272,7 +272,8 @@ export class NodeRuntime implements RunningNode {
     this.#waitFor('its log to be read back');
     const openLog = await this.#storage.log(admission);
     const { nodeUid } = this.#storage;
-    const cluster = await Cluster.load(clusterIdentity(admission, nodeUid), {
+    const own = { ...clusterIdentity(admission, nodeUid), raftAddress: this.raftAddress };
+    const cluster = await Cluster.load(own, {
       ...openLog,
       config: this.#config,
       clock: realClock,
@@ -353,7 +354,7 @@ export class NodeRuntime implements RunningNode {
       clientAddress: this.clientAddress,
       raftAddress: this.raftAddress,
       formatVersionMax: FORMAT_VERSION,
-      waitingFor: this.#waitingFor,
+      waitingFor: this.#cluster?.historyProblem ?? this.#waitingFor,
       groups: this.#cluster?.groups() ?? [],
       members,
       replicas,

@@ -64,6 +64,9 @@ const TRACE_BYTES = TRACEPARENT_BYTES + 16;
 /** Upper bounds of what a notice says of a group, and of each replica's id there. */
 const GROUP_STATE_BYTES = 64;
 const REPLICA_ID_BYTES = 8;
+const HELD_INDEX_BYTES = 20;
+/** One per voter; far more than any group has. */
+const HELD_INDEXES_MAX = 1024;
 
 /** Field of GroupMessage per kind. */
 const fieldOf = {
@@ -91,6 +94,9 @@ const entryKinds: readonly (EntryKind | undefined)[] = [
 /** At least the bytes the message takes in a frame. */
 export function frameBytesOf(message: StreamMessage): number {
   if (message.kind === 'groupNotice') return noticeBytes(message);
+  if (message.kind === 'heartbeatRequest') {
+    return MESSAGE_OVERHEAD_BYTES + (message.heldIndexes?.length ?? 0) * HELD_INDEX_BYTES;
+  }
   if (message.kind !== 'appendEntriesRequest') return MESSAGE_OVERHEAD_BYTES;
   let bytes = MESSAGE_OVERHEAD_BYTES;
   for (const entry of message.entries) bytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
@@ -171,17 +177,21 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
       writer.uint(4, message.hintIndex);
       writer.uint(5, message.hintTerm);
       if (message.appliedIndex !== undefined) writer.uintAlways(6, message.appliedIndex);
+      writer.bool(7, message.rolledBack === true);
       return;
     case 'heartbeatRequest':
       writer.uint(1, message.leaderCommit);
       writer.uint(2, message.readRound);
       writer.uint(3, message.clusterTime);
       writer.uint(4, message.commitIndex);
+      if (message.heldIndexes !== undefined) writeHeldIndexes(writer, message.heldIndexes);
+      if (message.caughtUpIndex !== undefined) writer.uintAlways(6, message.caughtUpIndex);
       return;
     case 'heartbeatResponse':
       writer.uint(1, message.readRound);
       if (message.appliedIndex !== undefined) writer.uintAlways(2, message.appliedIndex);
       writer.uint(3, message.promisedMs);
+      writer.bool(4, message.rolledBack === true);
       return;
     case 'goneNotice':
       return;
@@ -196,6 +206,30 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
       writer.bytesAlways(1, encodeGroupState(message.about));
       return;
   }
+}
+
+type HeldIndex = NonNullable<HeartbeatRequest['heldIndexes']>[number];
+
+function writeHeldIndexes(writer: WireWriter, heldIndexes: readonly HeldIndex[]): void {
+  for (const { replicaId, index } of heldIndexes) {
+    writer.begin(5, HELD_INDEX_BYTES);
+    writer.uint(1, replicaId);
+    writer.uint(2, index);
+    writer.end();
+  }
+}
+
+function readHeldIndex(reader: WireReader): HeldIndex {
+  const outer = reader.enter();
+  let replicaId = 0;
+  let index = 0;
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 8) replicaId = reader.uint();
+    else if (tag === 16) index = reader.uint();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  return { replicaId, index };
 }
 
 function writeAppendRequest(
@@ -357,6 +391,7 @@ function readAppendResponse(reader: WireReader, head: Head): StreamMessage {
   let prevLogIndex = 0;
   let hintIndex = 0;
   let hintTerm = 0;
+  let rolledBack: true | undefined;
   let appliedIndex: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 8) success = reader.bool();
@@ -365,6 +400,7 @@ function readAppendResponse(reader: WireReader, head: Head): StreamMessage {
     else if (tag === 32) hintIndex = reader.uint();
     else if (tag === 40) hintTerm = reader.uint();
     else if (tag === 48) appliedIndex = reader.uint();
+    else if (tag === 56) rolledBack = reader.bool() || undefined;
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -379,6 +415,7 @@ function readAppendResponse(reader: WireReader, head: Head): StreamMessage {
     hintIndex,
     hintTerm,
     appliedIndex,
+    rolledBack,
   };
 }
 
@@ -388,17 +425,24 @@ function readHeartbeatRequest(reader: WireReader, head: Head): StreamMessage {
   let readRound = 0;
   let clusterTime = 0;
   let commitIndex = 0;
+  let heldIndexes: HeldIndex[] | undefined;
+  let caughtUpIndex: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 8) leaderCommit = reader.uint();
     else if (tag === 16) readRound = reader.uint();
     else if (tag === 24) clusterTime = reader.uint();
     else if (tag === 32) commitIndex = reader.uint();
-    else reader.skip(tag);
+    else if (tag === 48) caughtUpIndex = reader.uint();
+    else if (tag === 42) {
+      heldIndexes ??= [];
+      if (heldIndexes.length === HELD_INDEXES_MAX) throw new CodecError('too many held indexes');
+      heldIndexes.push(readHeldIndex(reader));
+    } else reader.skip(tag);
   }
   reader.leave(outer);
   const { from, to, term } = head;
   const progress = { leaderCommit, commitIndex, readRound, clusterTime };
-  return { kind: 'heartbeatRequest', from, to, term, ...progress };
+  return { kind: 'heartbeatRequest', from, to, term, ...progress, heldIndexes, caughtUpIndex };
 }
 
 function readHeartbeatResponse(reader: WireReader, head: Head): StreamMessage {
@@ -406,15 +450,17 @@ function readHeartbeatResponse(reader: WireReader, head: Head): StreamMessage {
   let readRound = 0;
   let appliedIndex: number | undefined;
   let promisedMs = 0;
+  let rolledBack: true | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 8) readRound = reader.uint();
     else if (tag === 16) appliedIndex = reader.uint();
     else if (tag === 24) promisedMs = reader.uint();
+    else if (tag === 32) rolledBack = reader.bool() || undefined;
     else reader.skip(tag);
   }
   reader.leave(outer);
   const { from, to, term } = head;
-  const answer = { readRound, appliedIndex, promisedMs };
+  const answer = { readRound, appliedIndex, promisedMs, rolledBack };
   return { kind: 'heartbeatResponse', from, to, term, ...answer };
 }
 

@@ -37,7 +37,7 @@ export function requestVote(
   onMessage: OnMessage,
 ): void {
   const { from, to, term, preVote, lastLogIndex, lastLogTerm, leadershipTransfer } = request;
-  const head = { hello, group, from, to, term };
+  const head = { hello, group, from, to, term, heldIndex: request.heldIndex };
   const wire = { ...head, preVote, lastLogIndex, lastLogTerm, leadershipTransfer };
   const bytes = asBuffer(VoteRequest.encode(wire).finish());
   callUnary(client, 'requestVote', bytes, timeoutMs, (error, answer) => {
@@ -65,6 +65,7 @@ function readVoteAnswer(
     term,
     preVote: request.preVote,
     voteGranted,
+    grantedAfterRollback: answer.grantedAfterRollback,
     requestTerm: request.term,
     clusterTime: clusterTimeMs,
     clusterTimeTerm,
@@ -131,8 +132,8 @@ export class VoteServer {
     const { limits, scheduler } = this.#options;
     const timer = scheduler.after(limits.voteAnswerTimeoutMs, () => this.#settle(key, late));
     this.#pending.set(key, { group, from, to, timer, callback });
-    const { leadershipTransfer } = request;
-    const campaign = { preVote, lastLogIndex, lastLogTerm, leadershipTransfer };
+    const { leadershipTransfer, heldIndex } = request;
+    const campaign = { preVote, lastLogIndex, lastLogTerm, leadershipTransfer, heldIndex };
     onMessage(group, { kind: 'requestVoteRequest', from, to, term, ...campaign });
   };
 
@@ -154,7 +155,15 @@ export class VoteServer {
     const { from, to, requestTerm, preVote, term, voteGranted, clusterTimeTerm } = message;
     const key = keyOf(group, to, from, requestTerm, preVote);
     const clusterTimeMs = message.clusterTime;
-    return this.#complete(key, { term, voteGranted, clusterTimeMs, clusterTimeTerm, gone: false });
+    const { grantedAfterRollback } = message;
+    return this.#complete(key, {
+      term,
+      voteGranted,
+      grantedAfterRollback,
+      clusterTimeMs,
+      clusterTimeTerm,
+      gone: false,
+    });
   }
 
   /** Tells a candidate that it is no member any more; false when it did not ask for a vote. */

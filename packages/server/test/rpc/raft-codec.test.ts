@@ -70,6 +70,7 @@ const anyMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
     prevLogIndex: anyIndex,
     hintIndex: anyIndex,
     hintTerm: anyIndex,
+    rolledBack: fc.constantFrom(true, undefined),
     appliedIndex: fc.option(anyIndex, { nil: undefined }),
   }),
   fc.record({
@@ -79,6 +80,11 @@ const anyMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
     commitIndex: anyIndex,
     readRound: anyIndex,
     clusterTime: anyIndex,
+    heldIndexes: fc.option(
+      fc.array(fc.record({ replicaId: anyId, index: anyIndex }), { minLength: 1, maxLength: 14 }),
+      { nil: undefined },
+    ),
+    caughtUpIndex: fc.option(anyIndex, { nil: undefined }),
   }),
   fc.record({
     kind: fc.constant('heartbeatResponse' as const),
@@ -86,6 +92,7 @@ const anyMessage: fc.Arbitrary<StreamMessage> = fc.oneof(
     readRound: anyIndex,
     appliedIndex: fc.option(anyIndex, { nil: undefined }),
     promisedMs: anyIndex,
+    rolledBack: fc.constantFrom(true, undefined),
   }),
   fc.record({ kind: fc.constant('goneNotice' as const), ...anyHead }),
   fc.record({ kind: fc.constant('digestReport' as const), ...anyHead, digest: anyDigest }),
@@ -146,7 +153,11 @@ function generatedKind(message: StreamMessage): GroupMessage['kind'] {
     case 'heartbeatRequest':
       return {
         $case: 'heartbeatRequest',
-        value: { ...message, clusterTimeMs: message.clusterTime },
+        value: {
+          ...message,
+          clusterTimeMs: message.clusterTime,
+          heldIndexes: message.heldIndexes ?? [],
+        },
       };
     case 'heartbeatResponse':
       return { $case: 'heartbeatResponse', value: message };

@@ -8,6 +8,7 @@ import { hostMutants } from './host-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import type { Mutant } from './mutant.js';
+import { rollbackMutants } from './rollback-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { transactionMutants } from './transaction-mutants.js';
 import { watchMutants } from './watch-mutants.js';
@@ -16,6 +17,7 @@ export const mutants: readonly Mutant[] = [
   ...coreMutants,
   ...leaseMutants,
   ...logMutants,
+  ...rollbackMutants,
   ...hostMutants,
   ...groupMutants,
   ...storeMutants,

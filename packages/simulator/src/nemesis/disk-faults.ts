@@ -5,6 +5,7 @@ import { SimulationFailure } from '../failure.js';
 import type { SimulatedNode } from '../simulated-node.js';
 import { crash, type Fault, type FaultContext, startAgain } from './context.js';
 import type { DiskFaultKind } from './kinds.js';
+import { rollBack } from './rollback.js';
 
 const SLOW_SYNC_MS_MAX = 2_500;
 const SLOW_MS_MAX = 4_000;
@@ -98,4 +99,5 @@ export const diskFaults: Readonly<Record<DiskFaultKind, Fault>> = {
   bitFlip: (context) => damageDisk(context, 'bitFlip'),
   truncation: (context) => damageDisk(context, 'truncation'),
   snapshotBitFlip: (context) => damageDisk(context, 'snapshotBitFlip'),
+  rollBack,
 };

@@ -22,6 +22,7 @@ const diskFaultKinds = [
   'bitFlip',
   'truncation',
   'snapshotBitFlip',
+  'rollBack',
 ] as const;
 
 const processFaultKinds = [

@@ -45,6 +45,7 @@ function membership(
   condition: HostCondition | undefined,
 ): string | undefined {
   if (condition?.isNew === true) return 'has joined, and waits for its replica of group 0';
+  if (condition?.historyProblem !== undefined) return `waits for ${condition.historyProblem}`;
   if (condition !== undefined) return undefined;
   const { waitingFor } = sources.view();
   return waitingFor === '' ? 'not in a cluster yet' : `waits for ${waitingFor}`;

@@ -148,6 +148,8 @@ export interface PeerHello {
   formatVersionMax: number;
   /** The most of bytes_max that its memory has room for; 0: not told. */
   roomBytes: number;
+  /** Random per process: distinguishes two processes that run on copies of one data directory. */
+  processId?: string | undefined;
 }
 
 /** AppendEntriesRequest is one turn's messages from one node to another. */
@@ -259,7 +261,11 @@ export interface AppendResponse {
    * Last index that the sender's state machine could serve; 0 while it restores a snapshot. Absent:
    * its release does not tell (rule R45).
    */
-  appliedIndex?: number | undefined;
+  appliedIndex?:
+    | number
+    | undefined;
+  /** The sender has lost entries that it acknowledged, and has not caught up yet. */
+  rolledBack?: boolean | undefined;
 }
 
 /** HeartbeatRequest never waits behind bulk data. */
@@ -272,6 +278,21 @@ export interface HeartbeatRequest {
   clusterTimeMs: number;
   /** Leader's commit index, also beyond what the receiver holds: tells only how old its state is. */
   commitIndex: number;
+  /** The held index of every voter; in periodic heartbeats only. */
+  heldIndexes: HeldIndex[];
+  /** For a rolled-back receiver: it may vote again once it holds this index; 0: not yet. */
+  caughtUpIndex?: number | undefined;
+}
+
+/**
+ * HeldIndex is a committed index that a replica has held durably. A shorter log proves that the
+ * replica's storage was rolled back.
+ */
+export interface HeldIndex {
+  /** The replica. */
+  replicaId: number;
+  /** The index. */
+  index: number;
 }
 
 /** HeartbeatResponse answers HeartbeatRequest. */
@@ -284,6 +305,8 @@ export interface HeartbeatResponse {
     | undefined;
   /** For so long the sender elects nobody but in a hand-over (rule R57); 0: no promise. */
   promisedMs: number;
+  /** As in AppendResponse. */
+  rolledBack?: boolean | undefined;
 }
 
 /** GoneNotice has no fields. */
@@ -358,6 +381,8 @@ export interface RequestVoteRequest {
   lastLogTerm: number;
   /** The leader asked for this campaign. */
   leadershipTransfer: boolean;
+  /** The voter's held index, if the candidate knows it. */
+  heldIndex?: number | undefined;
 }
 
 /** RequestVoteResponse answers RequestVoteRequest. */
@@ -372,6 +397,8 @@ export interface RequestVoteResponse {
   gone: boolean;
   /** Term of the leader that the estimate comes from; 0 with no estimate. */
   clusterTimeTerm: number;
+  /** Replaces vote_granted for a rolled-back voter: it counts only if all voters agree. */
+  grantedAfterRollback?: boolean | undefined;
 }
 
 /** InstallSnapshotRequest is one chunk; the first carries the head. */
@@ -664,7 +691,21 @@ export interface FoundRequest {
   /** Hash of the founders' list and settings the asker was started with; must agree. */
   foundersHash: string;
   /** Set by the first founder once it persisted the record, to hand it over. */
-  genesis?: GenesisRecord | undefined;
+  genesis?:
+    | GenesisRecord
+    | undefined;
+  /** Set by a node that was recovered, when it contacts a former member. */
+  recovery?: RecoveryNotice | undefined;
+}
+
+/** RecoveryNotice tells a former member where its cluster continues after `cashe recover`. */
+export interface RecoveryNotice {
+  /** The recovered cluster. */
+  clusterId: string;
+  /** Client address of the recovered node, host:port. */
+  clientAddress: string;
+  /** Id of the former member that the notice is meant for. */
+  toNodeId: string;
 }
 
 /** FoundResponse tells what the answering node is. */
@@ -721,6 +762,8 @@ export interface IntroduceResponse {
   roomBytes: number;
   /** Where it stands; empty: not told. */
   zone: string;
+  /** As in PeerHello. */
+  processId?: string | undefined;
 }
 
 /** AdmitRequest hands a node that waits what AddMember hands a node that asks. */
@@ -753,6 +796,7 @@ function createBasePeerHello(): PeerHello {
     toNodeId: "",
     formatVersionMax: 0,
     roomBytes: 0,
+    processId: undefined,
   };
 }
 
@@ -791,6 +835,9 @@ export const PeerHello: MessageFns<PeerHello> = {
     }
     if (message.roomBytes !== 0) {
       writer.uint32(80).uint64(message.roomBytes);
+    }
+    if (message.processId !== undefined) {
+      writer.uint32(162).string(message.processId);
     }
     return writer;
   },
@@ -898,6 +945,14 @@ export const PeerHello: MessageFns<PeerHello> = {
             message.roomBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.processId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -962,6 +1017,11 @@ export const PeerHello: MessageFns<PeerHello> = {
         : isSet(object.room_bytes)
         ? globalThis.Number(object.room_bytes)
         : 0,
+      processId: isSet(object.processId)
+        ? globalThis.String(object.processId)
+        : isSet(object.process_id)
+        ? globalThis.String(object.process_id)
+        : undefined,
     };
   },
 
@@ -997,6 +1057,9 @@ export const PeerHello: MessageFns<PeerHello> = {
     if (message.roomBytes !== 0) {
       obj.roomBytes = Math.round(message.roomBytes);
     }
+    if (message.processId !== undefined) {
+      obj.processId = message.processId;
+    }
     return obj;
   },
 
@@ -1015,6 +1078,7 @@ export const PeerHello: MessageFns<PeerHello> = {
     message.toNodeId = object.toNodeId ?? "";
     message.formatVersionMax = object.formatVersionMax ?? 0;
     message.roomBytes = object.roomBytes ?? 0;
+    message.processId = object.processId ?? undefined;
     return message;
   },
 };
@@ -1858,7 +1922,15 @@ export const EntryTrace: MessageFns<EntryTrace> = {
 };
 
 function createBaseAppendResponse(): AppendResponse {
-  return { success: false, matchIndex: 0, prevLogIndex: 0, hintIndex: 0, hintTerm: 0, appliedIndex: undefined };
+  return {
+    success: false,
+    matchIndex: 0,
+    prevLogIndex: 0,
+    hintIndex: 0,
+    hintTerm: 0,
+    appliedIndex: undefined,
+    rolledBack: undefined,
+  };
 }
 
 export const AppendResponse: MessageFns<AppendResponse> = {
@@ -1880,6 +1952,9 @@ export const AppendResponse: MessageFns<AppendResponse> = {
     }
     if (message.appliedIndex !== undefined) {
       writer.uint32(48).uint64(message.appliedIndex);
+    }
+    if (message.rolledBack !== undefined) {
+      writer.uint32(56).bool(message.rolledBack);
     }
     return writer;
   },
@@ -1945,6 +2020,14 @@ export const AppendResponse: MessageFns<AppendResponse> = {
             message.appliedIndex = longToNumber(reader.uint64());
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.rolledBack = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1985,6 +2068,11 @@ export const AppendResponse: MessageFns<AppendResponse> = {
         : isSet(object.applied_index)
         ? globalThis.Number(object.applied_index)
         : undefined,
+      rolledBack: isSet(object.rolledBack)
+        ? globalThis.Boolean(object.rolledBack)
+        : isSet(object.rolled_back)
+        ? globalThis.Boolean(object.rolled_back)
+        : undefined,
     };
   },
 
@@ -2008,6 +2096,9 @@ export const AppendResponse: MessageFns<AppendResponse> = {
     if (message.appliedIndex !== undefined) {
       obj.appliedIndex = Math.round(message.appliedIndex);
     }
+    if (message.rolledBack !== undefined) {
+      obj.rolledBack = message.rolledBack;
+    }
     return obj;
   },
 
@@ -2022,12 +2113,13 @@ export const AppendResponse: MessageFns<AppendResponse> = {
     message.hintIndex = object.hintIndex ?? 0;
     message.hintTerm = object.hintTerm ?? 0;
     message.appliedIndex = object.appliedIndex ?? undefined;
+    message.rolledBack = object.rolledBack ?? undefined;
     return message;
   },
 };
 
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return { leaderCommit: 0, readRound: 0, clusterTimeMs: 0, commitIndex: 0 };
+  return { leaderCommit: 0, readRound: 0, clusterTimeMs: 0, commitIndex: 0, heldIndexes: [], caughtUpIndex: undefined };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -2043,6 +2135,12 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
     if (message.commitIndex !== 0) {
       writer.uint32(32).uint64(message.commitIndex);
+    }
+    for (const v of message.heldIndexes) {
+      HeldIndex.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.caughtUpIndex !== undefined) {
+      writer.uint32(48).uint64(message.caughtUpIndex);
     }
     return writer;
   },
@@ -2092,6 +2190,22 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
             message.commitIndex = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.heldIndexes.push(HeldIndex.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.caughtUpIndex = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2126,6 +2240,16 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
         : isSet(object.commit_index)
         ? globalThis.Number(object.commit_index)
         : 0,
+      heldIndexes: globalThis.Array.isArray(object?.heldIndexes)
+        ? object.heldIndexes.map((e: any) => HeldIndex.fromJSON(e))
+        : globalThis.Array.isArray(object?.held_indexes)
+        ? object.held_indexes.map((e: any) => HeldIndex.fromJSON(e))
+        : [],
+      caughtUpIndex: isSet(object.caughtUpIndex)
+        ? globalThis.Number(object.caughtUpIndex)
+        : isSet(object.caught_up_index)
+        ? globalThis.Number(object.caught_up_index)
+        : undefined,
     };
   },
 
@@ -2143,6 +2267,12 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.commitIndex !== 0) {
       obj.commitIndex = Math.round(message.commitIndex);
     }
+    if (message.heldIndexes?.length) {
+      obj.heldIndexes = message.heldIndexes.map((e) => HeldIndex.toJSON(e));
+    }
+    if (message.caughtUpIndex !== undefined) {
+      obj.caughtUpIndex = Math.round(message.caughtUpIndex);
+    }
     return obj;
   },
 
@@ -2155,12 +2285,103 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.readRound = object.readRound ?? 0;
     message.clusterTimeMs = object.clusterTimeMs ?? 0;
     message.commitIndex = object.commitIndex ?? 0;
+    message.heldIndexes = object.heldIndexes?.map((e) => HeldIndex.fromPartial(e)) || [];
+    message.caughtUpIndex = object.caughtUpIndex ?? undefined;
+    return message;
+  },
+};
+
+function createBaseHeldIndex(): HeldIndex {
+  return { replicaId: 0, index: 0 };
+}
+
+export const HeldIndex: MessageFns<HeldIndex> = {
+  encode(message: HeldIndex, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.replicaId !== 0) {
+      writer.uint32(8).uint64(message.replicaId);
+    }
+    if (message.index !== 0) {
+      writer.uint32(16).uint64(message.index);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): HeldIndex {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseHeldIndex();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.replicaId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): HeldIndex {
+    return {
+      replicaId: isSet(object.replicaId)
+        ? globalThis.Number(object.replicaId)
+        : isSet(object.replica_id)
+        ? globalThis.Number(object.replica_id)
+        : 0,
+      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
+    };
+  },
+
+  toJSON(message: HeldIndex): unknown {
+    const obj: any = {};
+    if (message.replicaId !== 0) {
+      obj.replicaId = Math.round(message.replicaId);
+    }
+    if (message.index !== 0) {
+      obj.index = Math.round(message.index);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<HeldIndex>): HeldIndex {
+    return HeldIndex.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<HeldIndex>): HeldIndex {
+    const message = createBaseHeldIndex();
+    message.replicaId = object.replicaId ?? 0;
+    message.index = object.index ?? 0;
     return message;
   },
 };
 
 function createBaseHeartbeatResponse(): HeartbeatResponse {
-  return { readRound: 0, appliedIndex: undefined, promisedMs: 0 };
+  return { readRound: 0, appliedIndex: undefined, promisedMs: 0, rolledBack: undefined };
 }
 
 export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
@@ -2173,6 +2394,9 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     }
     if (message.promisedMs !== 0) {
       writer.uint32(24).uint64(message.promisedMs);
+    }
+    if (message.rolledBack !== undefined) {
+      writer.uint32(32).bool(message.rolledBack);
     }
     return writer;
   },
@@ -2214,6 +2438,14 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
             message.promisedMs = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.rolledBack = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2243,6 +2475,11 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
         : isSet(object.promised_ms)
         ? globalThis.Number(object.promised_ms)
         : 0,
+      rolledBack: isSet(object.rolledBack)
+        ? globalThis.Boolean(object.rolledBack)
+        : isSet(object.rolled_back)
+        ? globalThis.Boolean(object.rolled_back)
+        : undefined,
     };
   },
 
@@ -2257,6 +2494,9 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     if (message.promisedMs !== 0) {
       obj.promisedMs = Math.round(message.promisedMs);
     }
+    if (message.rolledBack !== undefined) {
+      obj.rolledBack = message.rolledBack;
+    }
     return obj;
   },
 
@@ -2268,6 +2508,7 @@ export const HeartbeatResponse: MessageFns<HeartbeatResponse> = {
     message.readRound = object.readRound ?? 0;
     message.appliedIndex = object.appliedIndex ?? undefined;
     message.promisedMs = object.promisedMs ?? 0;
+    message.rolledBack = object.rolledBack ?? undefined;
     return message;
   },
 };
@@ -2803,6 +3044,7 @@ function createBaseRequestVoteRequest(): RequestVoteRequest {
     lastLogIndex: 0,
     lastLogTerm: 0,
     leadershipTransfer: false,
+    heldIndex: undefined,
   };
 }
 
@@ -2834,6 +3076,9 @@ export const RequestVoteRequest: MessageFns<RequestVoteRequest> = {
     }
     if (message.leadershipTransfer !== false) {
       writer.uint32(72).bool(message.leadershipTransfer);
+    }
+    if (message.heldIndex !== undefined) {
+      writer.uint32(80).uint64(message.heldIndex);
     }
     return writer;
   },
@@ -2923,6 +3168,14 @@ export const RequestVoteRequest: MessageFns<RequestVoteRequest> = {
             message.leadershipTransfer = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.heldIndex = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2962,6 +3215,11 @@ export const RequestVoteRequest: MessageFns<RequestVoteRequest> = {
         : isSet(object.leadership_transfer)
         ? globalThis.Boolean(object.leadership_transfer)
         : false,
+      heldIndex: isSet(object.heldIndex)
+        ? globalThis.Number(object.heldIndex)
+        : isSet(object.held_index)
+        ? globalThis.Number(object.held_index)
+        : undefined,
     };
   },
 
@@ -2994,6 +3252,9 @@ export const RequestVoteRequest: MessageFns<RequestVoteRequest> = {
     if (message.leadershipTransfer !== false) {
       obj.leadershipTransfer = message.leadershipTransfer;
     }
+    if (message.heldIndex !== undefined) {
+      obj.heldIndex = Math.round(message.heldIndex);
+    }
     return obj;
   },
 
@@ -3013,12 +3274,20 @@ export const RequestVoteRequest: MessageFns<RequestVoteRequest> = {
     message.lastLogIndex = object.lastLogIndex ?? 0;
     message.lastLogTerm = object.lastLogTerm ?? 0;
     message.leadershipTransfer = object.leadershipTransfer ?? false;
+    message.heldIndex = object.heldIndex ?? undefined;
     return message;
   },
 };
 
 function createBaseRequestVoteResponse(): RequestVoteResponse {
-  return { term: 0, voteGranted: false, clusterTimeMs: 0, gone: false, clusterTimeTerm: 0 };
+  return {
+    term: 0,
+    voteGranted: false,
+    clusterTimeMs: 0,
+    gone: false,
+    clusterTimeTerm: 0,
+    grantedAfterRollback: undefined,
+  };
 }
 
 export const RequestVoteResponse: MessageFns<RequestVoteResponse> = {
@@ -3037,6 +3306,9 @@ export const RequestVoteResponse: MessageFns<RequestVoteResponse> = {
     }
     if (message.clusterTimeTerm !== 0) {
       writer.uint32(40).uint64(message.clusterTimeTerm);
+    }
+    if (message.grantedAfterRollback !== undefined) {
+      writer.uint32(48).bool(message.grantedAfterRollback);
     }
     return writer;
   },
@@ -3094,6 +3366,14 @@ export const RequestVoteResponse: MessageFns<RequestVoteResponse> = {
             message.clusterTimeTerm = longToNumber(reader.uint64());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.grantedAfterRollback = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3125,6 +3405,11 @@ export const RequestVoteResponse: MessageFns<RequestVoteResponse> = {
         : isSet(object.cluster_time_term)
         ? globalThis.Number(object.cluster_time_term)
         : 0,
+      grantedAfterRollback: isSet(object.grantedAfterRollback)
+        ? globalThis.Boolean(object.grantedAfterRollback)
+        : isSet(object.granted_after_rollback)
+        ? globalThis.Boolean(object.granted_after_rollback)
+        : undefined,
     };
   },
 
@@ -3145,6 +3430,9 @@ export const RequestVoteResponse: MessageFns<RequestVoteResponse> = {
     if (message.clusterTimeTerm !== 0) {
       obj.clusterTimeTerm = Math.round(message.clusterTimeTerm);
     }
+    if (message.grantedAfterRollback !== undefined) {
+      obj.grantedAfterRollback = message.grantedAfterRollback;
+    }
     return obj;
   },
 
@@ -3158,6 +3446,7 @@ export const RequestVoteResponse: MessageFns<RequestVoteResponse> = {
     message.clusterTimeMs = object.clusterTimeMs ?? 0;
     message.gone = object.gone ?? false;
     message.clusterTimeTerm = object.clusterTimeTerm ?? 0;
+    message.grantedAfterRollback = object.grantedAfterRollback ?? undefined;
     return message;
   },
 };
@@ -5476,7 +5765,7 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
 };
 
 function createBaseFoundRequest(): FoundRequest {
-  return { nodeId: "", nodeUid: "", foundersHash: "", genesis: undefined };
+  return { nodeId: "", nodeUid: "", foundersHash: "", genesis: undefined, recovery: undefined };
 }
 
 export const FoundRequest: MessageFns<FoundRequest> = {
@@ -5492,6 +5781,9 @@ export const FoundRequest: MessageFns<FoundRequest> = {
     }
     if (message.genesis !== undefined) {
       GenesisRecord.encode(message.genesis, writer.uint32(34).fork()).join();
+    }
+    if (message.recovery !== undefined) {
+      RecoveryNotice.encode(message.recovery, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -5541,6 +5833,14 @@ export const FoundRequest: MessageFns<FoundRequest> = {
             message.genesis = GenesisRecord.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.recovery = RecoveryNotice.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5571,6 +5871,7 @@ export const FoundRequest: MessageFns<FoundRequest> = {
         ? globalThis.String(object.founders_hash)
         : "",
       genesis: isSet(object.genesis) ? GenesisRecord.fromJSON(object.genesis) : undefined,
+      recovery: isSet(object.recovery) ? RecoveryNotice.fromJSON(object.recovery) : undefined,
     };
   },
 
@@ -5588,6 +5889,9 @@ export const FoundRequest: MessageFns<FoundRequest> = {
     if (message.genesis !== undefined) {
       obj.genesis = GenesisRecord.toJSON(message.genesis);
     }
+    if (message.recovery !== undefined) {
+      obj.recovery = RecoveryNotice.toJSON(message.recovery);
+    }
     return obj;
   },
 
@@ -5602,6 +5906,122 @@ export const FoundRequest: MessageFns<FoundRequest> = {
     message.genesis = (object.genesis !== undefined && object.genesis !== null)
       ? GenesisRecord.fromPartial(object.genesis)
       : undefined;
+    message.recovery = (object.recovery !== undefined && object.recovery !== null)
+      ? RecoveryNotice.fromPartial(object.recovery)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRecoveryNotice(): RecoveryNotice {
+  return { clusterId: "", clientAddress: "", toNodeId: "" };
+}
+
+export const RecoveryNotice: MessageFns<RecoveryNotice> = {
+  encode(message: RecoveryNotice, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterId !== "") {
+      writer.uint32(10).string(message.clusterId);
+    }
+    if (message.clientAddress !== "") {
+      writer.uint32(18).string(message.clientAddress);
+    }
+    if (message.toNodeId !== "") {
+      writer.uint32(26).string(message.toNodeId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoveryNotice {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoveryNotice();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.clientAddress = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.toNodeId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): RecoveryNotice {
+    return {
+      clusterId: isSet(object.clusterId)
+        ? globalThis.String(object.clusterId)
+        : isSet(object.cluster_id)
+        ? globalThis.String(object.cluster_id)
+        : "",
+      clientAddress: isSet(object.clientAddress)
+        ? globalThis.String(object.clientAddress)
+        : isSet(object.client_address)
+        ? globalThis.String(object.client_address)
+        : "",
+      toNodeId: isSet(object.toNodeId)
+        ? globalThis.String(object.toNodeId)
+        : isSet(object.to_node_id)
+        ? globalThis.String(object.to_node_id)
+        : "",
+    };
+  },
+
+  toJSON(message: RecoveryNotice): unknown {
+    const obj: any = {};
+    if (message.clusterId !== "") {
+      obj.clusterId = message.clusterId;
+    }
+    if (message.clientAddress !== "") {
+      obj.clientAddress = message.clientAddress;
+    }
+    if (message.toNodeId !== "") {
+      obj.toNodeId = message.toNodeId;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<RecoveryNotice>): RecoveryNotice {
+    return RecoveryNotice.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RecoveryNotice>): RecoveryNotice {
+    const message = createBaseRecoveryNotice();
+    message.clusterId = object.clusterId ?? "";
+    message.clientAddress = object.clientAddress ?? "";
+    message.toNodeId = object.toNodeId ?? "";
     return message;
   },
 };
@@ -5937,6 +6357,7 @@ function createBaseIntroduceResponse(): IntroduceResponse {
     problem: "",
     roomBytes: 0,
     zone: "",
+    processId: undefined,
   };
 }
 
@@ -5971,6 +6392,9 @@ export const IntroduceResponse: MessageFns<IntroduceResponse> = {
     }
     if (message.zone !== "") {
       writer.uint32(82).string(message.zone);
+    }
+    if (message.processId !== undefined) {
+      writer.uint32(162).string(message.processId);
     }
     return writer;
   },
@@ -6068,6 +6492,14 @@ export const IntroduceResponse: MessageFns<IntroduceResponse> = {
             message.zone = reader.string();
             continue;
           }
+          case 20: {
+            if (tag !== 162) {
+              break;
+            }
+
+            message.processId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6120,6 +6552,11 @@ export const IntroduceResponse: MessageFns<IntroduceResponse> = {
         ? globalThis.Number(object.room_bytes)
         : 0,
       zone: isSet(object.zone) ? globalThis.String(object.zone) : "",
+      processId: isSet(object.processId)
+        ? globalThis.String(object.processId)
+        : isSet(object.process_id)
+        ? globalThis.String(object.process_id)
+        : undefined,
     };
   },
 
@@ -6155,6 +6592,9 @@ export const IntroduceResponse: MessageFns<IntroduceResponse> = {
     if (message.zone !== "") {
       obj.zone = message.zone;
     }
+    if (message.processId !== undefined) {
+      obj.processId = message.processId;
+    }
     return obj;
   },
 
@@ -6173,6 +6613,7 @@ export const IntroduceResponse: MessageFns<IntroduceResponse> = {
     message.problem = object.problem ?? "";
     message.roomBytes = object.roomBytes ?? 0;
     message.zone = object.zone ?? "";
+    message.processId = object.processId ?? undefined;
     return message;
   },
 };
