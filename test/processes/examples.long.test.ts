@@ -10,6 +10,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { repositoryRoot } from './support/server-process.js';
 
 const shown: Readonly<Record<string, RegExp>> = {
+  'keyv.mjs': /^\{ name: 'Ada' \}\nundefined\n$/,
   'leader-election.mjs': /^(\w+ leads, with token \d+\n){3}$/,
   'live-configuration.mjs': /^log level: info\nlog level: debug\nlog level: the default\n$/,
   'rate-limiter.mjs': /^(call \d: served\n){3}(call \d: too many\n){2}$/,

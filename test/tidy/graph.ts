@@ -48,6 +48,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],
+  ['keyv', /^(?!@cashe\/(?!client$))/],
   ['testing', /^(?!@cashe\/(?!(codec|store|client(\/core)?)$))/],
   ['simulator', /^(?!@cashe\/(?!(codec|raft|store|host|server\/simulation|client\/core)$))/],
 ]);
@@ -95,6 +96,12 @@ export function deepImports(repository: Repository): string[] {
   return edgesOf(repository).filter(isDeep).map(describeEdge);
 }
 
+/**
+ * Indirect dependencies that a package declares only to pin them, because `overrides` do not reach
+ * its users. Fastify's light-my-request pulls in a `cookie` that needs Node.js 22 from 6.8 on.
+ */
+const pinnedForNode20: ReadonlySet<string> = new Set(['light-my-request']);
+
 /** npm imports that the package's own package.json does not declare, and the other way round. */
 export function undeclaredDependencies(repository: Repository): string[] {
   const used = new Map<string, Set<string>>();
@@ -111,7 +118,9 @@ export function undeclaredDependencies(repository: Repository): string[] {
   }
   for (const [pkg, { dependencies }] of repository.manifests) {
     if (pkg === 'proto') continue; // Generated sources are not parsed.
-    const idle = [...dependencies].filter((name) => used.get(pkg)?.has(name) !== true);
+    const idle = [...dependencies].filter(
+      (name) => used.get(pkg)?.has(name) !== true && !pinnedForNode20.has(name),
+    );
     offenders.push(...idle.map((name) => `packages/${pkg}/package.json: ${name} is not imported`));
   }
   return offenders;

@@ -44,7 +44,9 @@ export function readRepository(root: string): Repository {
   for (const [name, manifest] of manifests) {
     for (const target of manifest.exports.values()) entries.add(`packages/${name}/${target}`);
   }
-  const rootDependencies = new Set(Object.keys(rootPackage['devDependencies'] ?? {}));
+  const rootDependencies = new Set(
+    Object.keys({ ...rootPackage['dependencies'], ...rootPackage['devDependencies'] }),
+  );
   return { sources, manifests, entries, rootDependencies };
 }
 

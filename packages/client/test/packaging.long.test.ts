@@ -26,7 +26,17 @@ const root = join(__dirname, '../../..');
 const packages = ['codec', 'client'];
 /** Of types, for a program that uses everything: 34,723 when this was written, and a tenth. */
 const instantiationsMax = 38_200;
-const published = ['codec', 'proto', 'client', 'raft', 'store', 'host', 'server', 'testing'];
+const published = [
+  'codec',
+  'proto',
+  'client',
+  'raft',
+  'store',
+  'host',
+  'server',
+  'testing',
+  'keyv',
+];
 const installedBytesMax = 12_000_000;
 const run = promisify(execFile);
 
@@ -40,7 +50,7 @@ let packed: ReadonlyMap<string, Packed> = new Map();
 
 /** The files of every package that the script made, by name. */
 async function packAll(): Promise<Map<string, Packed>> {
-  const { stdout } = await run(process.execPath, [join(root, 'packages/pack.mjs'), directory]);
+  const { stdout } = await run(process.execPath, [join(root, 'scripts/pack.mjs'), directory]);
   const tarballs = stdout.trim().split('\n');
   const listed = tarballs.map(async (tarball) => {
     const { stdout: list } = await run('tar', ['-tzf', tarball]);
@@ -230,7 +240,7 @@ describe('every published package', () => {
   /** A copy of the repository as far as packing the codec needs it. */
   function copyOf(...folders: readonly string[]): string {
     const copy = mkdtempSync(join(directory, 'copy-'));
-    const files = ['LICENSE', 'packages/pack.mjs', 'packages/codec/package.json'];
+    const files = ['LICENSE', 'scripts', 'packages/codec/package.json'];
     for (const path of [...files, ...folders]) {
       cpSync(join(root, path), join(copy, path), { recursive: true, preserveTimestamps: true });
     }
@@ -238,7 +248,7 @@ describe('every published package', () => {
   }
 
   const packIn = (copy: string): Promise<unknown> =>
-    run(process.execPath, [join(copy, 'pack.mjs'), copy]);
+    run(process.execPath, [join(copy, '../scripts/pack.mjs'), copy]);
 
   it('is refused where nothing was built, or something else', async () => {
     const fresh = copyOf('packages/codec/src');

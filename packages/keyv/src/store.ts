@@ -1,0 +1,174 @@
+import { EventEmitter } from 'node:events';
+import { type Cashe, CasheError, type ConnectOptions, connect } from '@cashe/client';
+
+type Client = Cashe<'string'> | Cashe<'bytes'>;
+
+/** The options of `connect`, or a client that the caller owns and closes. */
+export type Connection = ConnectOptions | Client;
+
+export interface KeyvCasheOptions {
+  /** Precedes every key, and so limits what `clear` can delete; default `keyv:`. */
+  readonly keyPrefix?: string | undefined;
+}
+
+interface KeyvEntry {
+  readonly key: string;
+  readonly value: unknown;
+  readonly ttl?: number | undefined;
+}
+
+/** Overrides a shared client's `failOpen`, which would turn an outage into misses. */
+const failClosed = { failOpen: false } as const;
+const readText = { ...failClosed, as: 'string' } as const;
+
+/**
+ * A Keyv storage adapter. It implements the interface of Keyv 5, which Keyv 6 wraps in its bridge
+ * adapter. The bridge recognizes a full adapter by its methods being declared `async`.
+ */
+export class KeyvCashe extends EventEmitter {
+  /** Set by Keyv, so each Keyv instance needs a store of its own. */
+  namespace: string | undefined = undefined;
+  /** Keyv 5 offers `iterator()` only for the dialects that it knows. */
+  readonly opts: Record<string, unknown> = { dialect: 'etcd' };
+  readonly #connection: Connection;
+  readonly #keyPrefix: string;
+  #client: Promise<Cashe<'string'>> | undefined;
+  #isDisconnected = false;
+  #isKeyv6 = false;
+
+  /** Connects on first use. */
+  constructor(connection: Connection, options: KeyvCasheOptions = {}) {
+    super();
+    const { keyPrefix = 'keyv:' } = options;
+    if (typeof keyPrefix !== 'string' || keyPrefix === '') {
+      throw invalid('keyPrefix must be a non-empty string');
+    }
+    if (typeof connection !== 'object' || connection === null || 'then' in connection) {
+      throw invalid('KeyvCashe takes the options of connect(), or a client (await it first)');
+    }
+    this.#connection = connection;
+    this.#keyPrefix = keyPrefix;
+  }
+
+  /**
+   * Only Keyv 6 reads this property, when it attaches the store. That tells the store which version
+   * it serves, even in a program that has both installed.
+   */
+  get capabilities(): undefined {
+    this.#isKeyv6 = true;
+    return undefined;
+  }
+
+  async get<Value = string>(key: string): Promise<Value | undefined> {
+    const stored = this.#prefix() + key;
+    try {
+      return (await (await this.#connect()).get(stored, readText)) as Value | undefined;
+    } catch (error) {
+      // Keyv 5 reports every other failure, but drops a failed read silently.
+      if (!this.#isKeyv6) this.emit('error', error);
+      throw error;
+    }
+  }
+
+  async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
+    const stored = this.#storedKeys(keys);
+    return (await (await this.#connect()).getMany(stored, readText)) as (Value | undefined)[];
+  }
+
+  async has(key: string): Promise<boolean> {
+    const stored = this.#prefix() + key;
+    return (await this.#connect()).has(stored, failClosed);
+  }
+
+  async hasMany(keys: readonly string[]): Promise<boolean[]> {
+    return Promise.all(keys.map((key) => this.has(key)));
+  }
+
+  /** `ttl` is in milliseconds. */
+  async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
+    if (typeof value !== 'string') {
+      throw invalid('Keyv must serialize values to strings: do not disable its serializer');
+    }
+    const stored = this.#prefix() + key;
+    const client = await this.#connect();
+    // A negative TTL means that the entry has expired already.
+    if (ttl !== undefined && ttl < 0) await client.delete(stored);
+    else await client.set(stored, value, { ttlMs: toTtlMs(ttl) });
+    return true;
+  }
+
+  /** Resolves to one boolean per entry. The result is generic because Keyv 5 declares `void`. */
+  async setMany<Result = boolean[]>(entries: readonly KeyvEntry[]): Promise<Result> {
+    // The client sends the calls of one event-loop turn as a batch.
+    const writes = entries.map(({ key, value, ttl }) => this.set(key, value, ttl));
+    return (await Promise.all(writes)) as Result;
+  }
+
+  async delete(key: string): Promise<boolean> {
+    const stored = this.#prefix() + key;
+    return (await this.#connect()).delete(stored);
+  }
+
+  /** Resolves to one boolean per key for Keyv 6, and to whether every key existed for Keyv 5. */
+  async deleteMany<Result = boolean>(keys: readonly string[]): Promise<Result> {
+    const stored = this.#storedKeys(keys);
+    const deleted = await (await this.#connect()).deleteMany(stored);
+    return (this.#isKeyv6 ? deleted : deleted.every(Boolean)) as Result;
+  }
+
+  /** Deletes the keys of this namespace and no others. */
+  async clear(): Promise<void> {
+    const prefix = this.#prefix();
+    await (await this.#connect()).clear({ prefix });
+  }
+
+  async *iterator<Value = string>(): AsyncGenerator<[string, Awaited<Value>], void> {
+    const prefix = this.#prefix();
+    for await (const { key, value } of (await this.#connect()).scan({ prefix, as: 'string' })) {
+      yield [key.slice(prefix.length), value as Awaited<Value>];
+    }
+  }
+
+  /** Closes the connection if the store opened it. Later calls reject with CLOSED. */
+  async disconnect(): Promise<void> {
+    this.#isDisconnected = true;
+    const client = await this.#client?.catch(() => undefined);
+    await client?.close();
+  }
+
+  /** Escapes colons so that clearing the namespace `a` leaves `a:b` alone. */
+  #prefix(): string {
+    const namespace = (this.namespace ?? '').replace(/[%:]/g, encodeURIComponent);
+    return `${this.#keyPrefix}${namespace}:`;
+  }
+
+  #storedKeys(keys: readonly string[]): string[] {
+    const prefix = this.#prefix();
+    return keys.map((key) => prefix + key);
+  }
+
+  async #connect(): Promise<Cashe<'string'>> {
+    if (this.#isDisconnected) {
+      throw new CasheError('CLOSED', 'the Keyv store is disconnected', { outcome: 'notCommitted' });
+    }
+    const connection = this.#connection;
+    // Every read names its format, so a client that defaults to bytes works too.
+    if ('getMany' in connection) return connection as Cashe<'string'>;
+    // A lazy client keeps reconnecting, so a cluster that is down now is picked up later.
+    this.#client ??= connect({ ...connection, values: 'string', lazy: true }).catch((error) => {
+      this.#client = undefined; // A certificate or configuration file may appear later.
+      throw error;
+    });
+    return this.#client;
+  }
+}
+
+/** Keyv allows fractions, and uses 0 and Infinity for "no TTL". */
+function toTtlMs(ttl: number | undefined): number | undefined {
+  const ttlMs = Math.ceil(ttl ?? 0);
+  return ttlMs > 0 && Number.isSafeInteger(Date.now() + ttlMs) ? ttlMs : undefined;
+}
+
+function invalid(message: string): CasheError {
+  return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
+}

@@ -1,0 +1,95 @@
+// The store under Keyv 5, on the in-memory cluster. test/system/keyv.test.ts runs Keyv's own suite
+// against real nodes, under Keyv 5 and 6.
+import type { Cashe } from '@cashe/client';
+import { TestCluster } from '@cashe/testing';
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { Keyv } from 'keyv';
+import { createKeyv, KeyvCashe } from '../src/index.js';
+
+let cluster: TestCluster;
+let client: Cashe<'bytes'>;
+
+beforeEach(() => {
+  cluster = new TestCluster();
+  client = cluster.connect({ failOpen: true, values: 'bytes' });
+});
+afterEach(() => cluster.close());
+
+/** Settles a call against a stopped cluster by advancing the clock past its deadline. */
+async function timedOut(call) {
+  let settled: object | undefined;
+  call.then(
+    (value) => (settled = { value }),
+    (error) => (settled = { code: error.code }),
+  );
+  while (settled === undefined) await cluster.advance(10_000);
+  return settled;
+}
+
+it('clears and iterates only its own namespace', async () => {
+  const [outer, inner] = ['a', 'a:b'].map((namespace) => createKeyv(client, { namespace }));
+  await client.set('a:mine', 'not from Keyv');
+  await outer.set('b:key', 1);
+  await inner.set('key', 2);
+  const seen = [];
+  for await (const entry of outer.iterator()) seen.push(entry);
+  expect(seen).toEqual([['b:key', 1]]);
+  await outer.clear();
+  await new KeyvCashe(client).clear();
+  expect([await outer.get('b:key'), await inner.get('key')]).toEqual([undefined, 2]);
+  expect(await client.has('a:mine')).toBe(true);
+});
+
+it('lets the cluster expire entries, whatever number the TTL is', async () => {
+  const keyv = createKeyv(client, { keyPrefix: 'app/', namespace: 'n' });
+  await keyv.set('past', 'old');
+  const ttls = { fraction: 60_000.5, zero: 0, infinite: Infinity, huge: 1e30, past: -1 };
+  await keyv.setMany(Object.entries(ttls).map(([key, ttl]) => ({ key, value: 'v', ttl })));
+  const left = await Promise.all(Object.keys(ttls).map((key) => client.ttl(`app/n:${key}`)));
+  expect(left).toEqual([expect.any(Number), null, null, null, undefined]);
+  await cluster.advance(60_001);
+  expect(await keyv.hasMany(['fraction', 'zero'])).toEqual([false, true]);
+});
+
+it('handles more keys than fit in one batch', async () => {
+  const keyv = createKeyv(client);
+  const keys = Array.from({ length: 3_000 }, (_, index) => `k${index}`);
+  await keyv.setMany(keys.map((key) => ({ key, value: key })));
+  expect(await keyv.getMany(keys)).toEqual(keys);
+  expect(await keyv.deleteMany(keys)).toBe(true);
+  expect(await keyv.deleteMany(keys)).toBe(false);
+});
+
+it('rejects during an outage, even on a fail-open client, and recovers', async () => {
+  const keyv = createKeyv(client);
+  await keyv.set('k', 'v');
+  cluster.stop();
+  for (const call of [() => keyv.get('k'), () => keyv.getMany(['k']), () => keyv.has('k')]) {
+    expect(await timedOut(call())).toEqual({ code: expect.stringMatching(/UNAVAIL|DEADLINE/) });
+  }
+  cluster.start();
+  await cluster.advance(60_000);
+  expect(await keyv.get('k')).toBe('v');
+});
+
+it('emits an error for a failed read that Keyv 5 returns as a miss', async () => {
+  const errors = [];
+  const keyv = new Keyv(new KeyvCashe(client)).on('error', (error) => errors.push(error.name));
+  cluster.stop();
+  await timedOut(keyv.get('k'));
+  expect(errors).toEqual(['CasheError']);
+});
+
+it('leaves a shared client open when it disconnects', async () => {
+  const keyv = createKeyv(client);
+  await keyv.disconnect();
+  await expect(keyv.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
+  expect(await client.set('k', 'v')).toMatchObject({ applied: true });
+});
+
+it('names the cause of bad input', async () => {
+  expect(() => new KeyvCashe(client, { keyPrefix: '' })).toThrow('keyPrefix must be');
+  expect(() => new KeyvCashe(Promise.resolve(client))).toThrow('await it first');
+  await expect(new KeyvCashe(client).set('k', {})).rejects.toThrow('serialize values to strings');
+  await expect(createKeyv({ endpoints: ['no port'] }).get('k')).rejects.toThrow('no port');
+});

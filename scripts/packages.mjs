@@ -1,0 +1,104 @@
+// Finds the published packages and copies them out of the checkout as users receive them.
+//
+// `npm pack` and `npm publish` in a workspace would take whatever is there, which in a fresh clone
+// is nothing, and the repository's .npmrc disables hooks. So every workspace is marked private,
+// and a `publishConfig` marks the ones that are published from a staged copy.
+import { execFileSync } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+export const root = dirname(dirname(fileURLToPath(import.meta.url)));
+
+/** Returns `{ folder, manifest }` for every published package, dependencies first. */
+export function publishedPackages() {
+  const byName = new Map();
+  for (const entry of readdirSync(join(root, 'packages')).sort()) {
+    const folder = join(root, 'packages', entry);
+    if (!existsSync(join(folder, 'package.json'))) continue;
+    const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+    if (manifest.publishConfig !== undefined) byName.set(manifest.name, { folder, manifest });
+  }
+  const ordered = [];
+  const visit = (name) => {
+    const found = byName.get(name);
+    if (found === undefined) return;
+    byName.delete(name);
+    for (const dependency of Object.keys(found.manifest.dependencies ?? {})) visit(dependency);
+    ordered.push(found);
+  };
+  for (const name of [...byName.keys()]) visit(name);
+  return ordered;
+}
+
+/** Copies a built package into `target`, with the license and without the `private` mark. */
+export function stage({ folder, manifest }, target) {
+  const defect = buildDefect(folder, manifest);
+  if (defect !== undefined) {
+    throw new Error(`${manifest.name} ${defect}: run npm run clean and npm run build, then retry`);
+  }
+  mkdirSync(target, { recursive: true });
+  const filter = (path) => !/\.(map|tsbuildinfo|binpb)$/.test(path);
+  for (const name of manifest.files) {
+    const source = join(folder, name);
+    if (!existsSync(source)) continue;
+    // npm does not pack symbolic links, and packages/proto/proto is one.
+    cpSync(realpathSync(source), join(target, name), { recursive: true, filter });
+  }
+  cpSync(join(root, 'LICENSE'), join(target, 'LICENSE'));
+  const { private: _, ...published } = manifest;
+  writeFileSync(join(target, 'package.json'), `${JSON.stringify(published, null, 2)}\n`);
+}
+
+/** Writes the package's tarball into `directory` and returns its path. */
+export function pack(found, directory) {
+  const staged = mkdtempSync(join(tmpdir(), 'cashe-pack-'));
+  try {
+    stage(found, staged);
+    mkdirSync(directory, { recursive: true });
+    const flags = ['--silent', '--offline', '--dry-run=false', '--pack-destination', directory];
+    const output = execFileSync('npm', ['pack', ...flags], { cwd: staged, encoding: 'utf8' });
+    return join(directory, output.trim());
+  } finally {
+    rmSync(staged, { recursive: true });
+  }
+}
+
+/** Says why the build output does not match the sources; undefined if it does. */
+function buildDefect(folder, manifest) {
+  const missing = entryFiles(manifest).filter((file) => !existsSync(join(folder, file)));
+  if (missing.length > 0) return `has no ${missing.join(', ')}`;
+  const [source, dist] = [join(folder, 'src'), join(folder, 'dist')];
+  const changedMs = Math.max(...filesIn(source).map((file) => statSync(file).mtimeMs));
+  const info = join(dist, '.tsbuildinfo');
+  if (!existsSync(info) || statSync(info).mtimeMs < changedMs) return 'is older than its sources';
+  const sourceOf = (file) => join(source, relative(dist, file)).replace(/\.js$/, '.ts');
+  const left = filesIn(dist).find((file) => file.endsWith('.js') && !existsSync(sourceOf(file)));
+  return left && `has ${relative(folder, left)}, whose source is gone`;
+}
+
+/** The targets of `exports` and `bin`; a pattern stands for its directory. */
+function entryFiles({ exports = {}, bin = {} }) {
+  const targets = Object.values(exports).flatMap((target) =>
+    typeof target === 'string' ? [target] : Object.values(target),
+  );
+  return [...targets, ...Object.values(bin)].map((target) => target.replace(/\*$/, ''));
+}
+
+function filesIn(folder) {
+  if (!existsSync(folder)) return [];
+  const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
+  return entries.filter((one) => one.isFile()).map((one) => join(one.parentPath, one.name));
+}

@@ -1,0 +1,27 @@
+// The root package.json is what an installation from git sees, so it has to mirror the workspaces.
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+const root = join(__dirname, '..');
+const read = (path) => JSON.parse(readFileSync(join(root, path), 'utf8'));
+const rootManifest = read('package.json');
+const published = readdirSync(join(root, 'packages'))
+  .map((name) => `packages/${name}/package.json`)
+  .filter((path) => existsSync(join(root, path)))
+  .map(read)
+  .filter((manifest) => manifest.publishConfig !== undefined);
+
+it('the root declares exactly the third-party dependencies of the published packages', () => {
+  const specs = ({ dependencies = {} }) =>
+    Object.entries(dependencies)
+      .filter(([name]) => !name.startsWith('@cashe/'))
+      .map(([name, range]) => `${name}@${range}`);
+  expect(specs(rootManifest).sort()).toEqual([...new Set(published.flatMap(specs))].sort());
+});
+
+it('the packages, the image and the changelog name the same version', () => {
+  const { version } = rootManifest;
+  expect(published.filter((manifest) => manifest.version !== version)).toEqual([]);
+  expect(readFileSync(join(root, 'Dockerfile'), 'utf8')).toContain(`ARG VERSION=${version}\n`);
+  expect(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')).toContain(`\n## ${version}\n`);
+});
