@@ -95,6 +95,10 @@ cache:
   # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
   # or none: they do not expire; replicated: stated when the cluster is founded.
   default_ttl_ms: none
+  # --ttl-after-restart, CASHE_CACHE_TTL_AFTER_RESTART: after a restart of all nodes: continue
+  # (TTLs count the downtime, by the wall clock) or reset (they start again at full length, as
+  # those of locks always do); replicated: stated when the cluster is founded.
+  ttl_after_restart: continue
   # CASHE_CACHE_ENTRY_BYTES: what an entry counts beside key and value; 28 more with a time to
   # live; replicated: stated when the cluster is founded.
   entry_bytes: 72

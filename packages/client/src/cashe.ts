@@ -1,4 +1,4 @@
-import { type Op, opFor } from '@cashe/codec';
+import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec';
 import type { Conversion } from './callers.js';
 import { type CallSettings, Calls, lockTtlOf, noOptions, requireKey, touchedMs } from './calls.js';
 import {
@@ -9,13 +9,15 @@ import {
   countPage,
   existence,
   incrementedAs,
+  revisionIfFound,
   timeLeft,
 } from './conversions.js';
 import type { ClientStatus, Core, StatusEvent } from './core/index.js';
 import { incrementOp } from './counting.js';
 import { Elections } from './election.js';
 import { invalid, requireKnown, takers } from './known-options.js';
-import { acquire } from './lock.js';
+import { acquire, type LockVerbs } from './lock.js';
+import { LockMonitor } from './lock-monitor.js';
 import { Namespace } from './namespace.js';
 import type {
   CallOptions,
@@ -71,6 +73,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #values: F;
   readonly #calls: Calls;
   readonly #lines: WaitingLines;
+  readonly #lockVerbs: LockVerbs;
   readonly #readThrough: ReadThrough;
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
@@ -90,9 +93,20 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#values = settings.values;
     this.#calls = new Calls(core, settings);
     this.#lines = new WaitingLines(settings.time, (key) => this.watch({ key, as: 'bytes' }));
+    // The monitor's reads are not the application's calls, so they make no spans.
+    const untraced = new Calls(core, { ...settings, startSpan: undefined });
+    this.#lockVerbs = {
+      set: (key, value, options) => this.set(key, value, options),
+      getEntry: (key, options) => this.getEntry(key, options),
+      delete: (key, options) => this.delete(key, options),
+      monitor: new LockMonitor(settings.time, (key, timeoutMs) => {
+        const options = { timeoutMs, failOpen: false };
+        return untraced.single(takers.ttl, key, () => opFor.ttl(key), revisionIfFound, options);
+      }),
+    };
     this.#readThrough = new ReadThrough(this, this.#lines);
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
-    this.#elections = new Elections(this, this.#lines, watch);
+    this.#elections = new Elections(this.#lockVerbs, this.#lines, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#watches = new Watches(core, settings.watches);
   }
@@ -106,7 +120,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     value: string | Uint8Array,
     options: SetOptions<A> = noOptions,
   ): Promise<SetResult<ValueOf<A>>> {
-    const makeOp = (): Op => withTerms(setOp({ key, value }, options), options);
+    const makeOp = (): Op => {
+      const op = withTerms(setOp({ key, value }, options), options);
+      return (options as LockFlagged)[lockFlag] ? asLock(op) : op;
+    };
     const conversion = this.#conversions(options).set as Conversion<SetResult<ValueOf<A>>>;
     return this.#calls.single(takers.set, key, makeOp, conversion, options);
   }
@@ -364,7 +381,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const { signal } = options;
     const ttlMs = lockTtlOf(options);
     const { deadlineMs } = this.#calls.waiting(options, key, takers.lock);
-    return acquire(this, key, ttlMs, { deadlineMs, signal }, this.#lines);
+    return acquire(this.#lockVerbs, key, ttlMs, { deadlineMs, signal }, this.#lines);
   }
 
   /** Runs something while it holds the lock; what runs has to end when `lock.signal` says so. */

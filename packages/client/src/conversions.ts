@@ -49,6 +49,12 @@ export const timeLeft: Conversion<number | null | undefined> = {
   read: (_key, { found, ttlMs = null }) => (found ? ttlMs : undefined),
 };
 
+/** For a `ttl` op. Releases before 0.2.0 report revision 0. */
+export const revisionIfFound: Conversion<number | undefined> = {
+  written: mismatch,
+  read: (_key, { found, revision }) => (found ? revision : undefined),
+};
+
 export const countPage: Conversion<{
   readonly count: number;
   readonly cursor: string | undefined;

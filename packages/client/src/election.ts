@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { CasheError, type CasheErrorCode } from './core/index.js';
 import { invalid } from './known-options.js';
 import { type LockVerbs, tryToAcquire } from './lock.js';
+import { isLockQuotaError } from './lock-errors.js';
 import type {
   CallOptions,
   ElectOptions,
@@ -140,8 +141,8 @@ export class Elections {
     lead: (leadership: Leadership) => T | Promise<T>,
   ): Promise<T | undefined> {
     const { key, stop } = candidacy;
-    for (;;) {
-      const lock = await this.#win(candidacy);
+    for (let isNew = true; ; isNew = false) {
+      const lock = await this.#win(candidacy, isNew);
       if (lock === undefined) return undefined;
       const signal = AbortSignal.any([lock.signal, stop]);
       try {
@@ -157,8 +158,15 @@ export class Elections {
     }
   }
 
-  /** Undefined: somebody ended it first. */
-  async #win({ key, candidate, ttlMs, stop }: Candidacy): Promise<Lock | undefined> {
+  /**
+   * Undefined: somebody ended it first. A full lock quota fails a new candidacy, so that the caller
+   * learns of it. An established candidate retries, or one spike would end all candidacies.
+   */
+  async #win(
+    { key, candidate, ttlMs, stop }: Candidacy,
+    isNew: boolean,
+  ): Promise<Lock | undefined> {
+    let isEstablished = !isNew;
     const time = this.#time;
     const place = this.#lines.place(key, stop);
     const pauses = new Pauses(time, stop);
@@ -170,9 +178,11 @@ export class Elections {
         try {
           const lock = await tryToAcquire(this.#verbs, key, claim, patience);
           if (lock !== undefined) return lock;
+          isEstablished = true;
           await place.next(Number.POSITIVE_INFINITY);
         } catch (error) {
           if (!stop.aborted && isFinal(error)) throw error;
+          if (!isEstablished && isLockQuotaError(error)) throw error;
           await pauses.next(ttlMs);
         }
       }

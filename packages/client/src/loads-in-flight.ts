@@ -21,6 +21,8 @@ export class Flight {
   deadlineMs: number;
   /** Whether the loader was called. Before that, the flight waits for the cluster-wide lock. */
   hasStarted = false;
+  /** Why the last attempt did not get the cluster-wide lock, for the callers that time out. */
+  blockedBy: string | undefined;
   /** The client wrote the key after the loader was called, so the result must not be stored. */
   isOutdated = false;
   onOutdated: (() => void) | undefined;

@@ -4,19 +4,28 @@
  * the cluster from when the write was stamped: so a holder that hears nothing stops first.
  */
 import { randomUUID } from 'node:crypto';
+import { type LockFlagged, lockFlag } from '@cashe/codec';
 import { CasheError } from './core/index.js';
+import { isLockFlagUnsupported, isLockQuotaError } from './lock-errors.js';
+import type { LockMonitor } from './lock-monitor.js';
 import type { DeleteOptions, Entry, Lock, ReadOptions, SetOptions, SetResult } from './options.js';
 import type { Time } from './time.js';
 import type { WaitingLines } from './waiting-lines.js';
 
 /** What it needs of a client. */
 export interface LockVerbs {
-  set(key: string, value: string | Uint8Array, options: SetOptions): Promise<SetResult>;
+  set(
+    key: string,
+    value: string | Uint8Array,
+    options: SetOptions & LockFlagged,
+  ): Promise<SetResult>;
   getEntry(
     key: string,
     options: ReadOptions & { readonly as: 'string' },
   ): Promise<Entry<string> | undefined>;
   delete(key: string, options: DeleteOptions): Promise<boolean>;
+  /** Without it, a holder learns that its key was removed only at the next renewal. */
+  readonly monitor?: LockMonitor;
 }
 
 /** Who wants a lock: `owner` is what it writes, and nobody else ever does. */
@@ -32,6 +41,8 @@ interface Claim {
 export interface Patience {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
+  /** An earlier attempt of the same call found the lock held. */
+  readonly wasHeld?: boolean;
 }
 
 /** Of the time to live: clocks of machines that work differ by much less than the rest. */
@@ -40,6 +51,8 @@ const HELD_PART = 0.99;
 const RENEWAL_PART = 1 / 3;
 /** Between renewals that fail: so many at most in a lock's time, however long that is. */
 const RETRY_PART = 1 / 30;
+/** An attempt that times out with less time than this is no evidence of an unreachable cluster. */
+const CONCLUSIVE_ATTEMPT_MS = 1_000;
 
 /** Asks until it holds the lock; rejects at the deadline. */
 export async function acquire(
@@ -53,17 +66,17 @@ export async function acquire(
   const claim = { ttlMs, time, owner: randomUUID() };
   const place = lines.place(key, patience.signal);
   try {
-    for (;;) {
-      const lock = await tryToAcquire(verbs, key, claim, patience);
+    const leftMs = (): number => patience.deadlineMs - time.nowMs();
+    let wasHeld = false;
+    do {
+      const lock = await tryToAcquire(verbs, key, claim, { ...patience, wasHeld });
       if (lock !== undefined) return lock;
-      const leftMs = patience.deadlineMs - time.nowMs();
-      if (leftMs <= 0) {
-        const details = { outcome: 'notCommitted', key } as const;
-        throw new CasheError('DEADLINE_EXCEEDED', 'somebody else holds the lock', details);
-      }
+      wasHeld = true;
       // Of a signal that is aborted the next call tells.
-      await place.next(leftMs);
-    }
+      if (leftMs() > 0) await place.next(leftMs());
+    } while (leftMs() > 0);
+    const details = { outcome: 'notCommitted', key } as const;
+    throw new CasheError('DEADLINE_EXCEEDED', 'somebody else holds the lock', details);
   } finally {
     place.end();
   }
@@ -74,20 +87,49 @@ export async function tryToAcquire(
   verbs: LockVerbs,
   key: string,
   claim: Claim,
-  { deadlineMs, signal }: Patience,
+  { deadlineMs, signal, wasHeld }: Patience,
 ): Promise<Lock | undefined> {
   const { owner, tags, time, ttlMs } = claim;
   const sentMs = time.nowMs();
-  const call = { timeoutMs: Math.max(1, deadlineMs - sentMs), signal };
-  const write = { ...call, ttlMs, tags, ifAbsent: true } as const;
-  const written = await verbs.set(key, owner, write).catch((error: unknown) => {
-    if (!(error instanceof CasheError && error.outcome === 'unknown')) throw error;
+  const write = (isFlagged: boolean): Promise<SetResult> => {
+    const timeoutMs = Math.max(1, deadlineMs - time.nowMs());
+    return verbs.set(key, owner, {
+      timeoutMs,
+      signal,
+      ttlMs,
+      tags,
+      ifAbsent: true,
+      [lockFlag]: isFlagged,
+    });
+  };
+  const written = await withFallback(write, isLockFlagUnsupported).catch((error: unknown) => {
+    if (!(error instanceof CasheError)) throw error;
+    const isUnknown = error.outcome === 'unknown';
     // It may be ours now, which nobody would know. A read sees that, or it never will be.
-    giveBack(verbs, key, owner).catch(() => false);
+    if (isUnknown) giveBack(verbs, key, owner).catch(() => false);
+    const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
+    if (isTimeout && wasHeld && deadlineMs - sentMs < CONCLUSIVE_ATTEMPT_MS) return undefined;
+    if (!isUnknown) throw error;
     const code = signal?.aborted ? 'ABORTED' : 'DEADLINE_EXCEEDED';
     throw new CasheError(code, 'no answer came', { outcome: 'notCommitted', key, cause: error });
   });
-  return written.applied ? new HeldLock(verbs, { key, ...claim }, written, sentMs) : undefined;
+  return written?.applied ? new HeldLock(verbs, { key, ...claim }, written, sentMs) : undefined;
+}
+
+/**
+ * Writes with the lock flag, and again without it after an error that `needsFallback` accepts.
+ * Every renewal tries the flag again, so a lock is protected soon after the cluster is upgraded.
+ */
+async function withFallback(
+  write: (isFlagged: boolean) => Promise<SetResult>,
+  needsFallback: (error: unknown) => boolean,
+): Promise<SetResult> {
+  try {
+    return await write(true);
+  } catch (error) {
+    if (!needsFallback(error)) throw error;
+    return write(false);
+  }
 }
 
 /** Removes the key when its value is that of this owner. */
@@ -106,7 +148,9 @@ class HeldLock implements Lock {
   #revision: number;
   #cancelExpiry: (() => void) | undefined;
   #cancelNext: (() => void) | undefined;
+  readonly #stopMonitoring: (() => void) | undefined;
   #renewal: Promise<void> = Promise.resolve();
+  #isRenewing = false;
 
   constructor(
     verbs: LockVerbs,
@@ -119,6 +163,7 @@ class HeldLock implements Lock {
     this.#verbs = verbs;
     this.#terms = terms;
     this.#revision = revision;
+    this.#stopMonitoring = verbs.monitor?.add(this.key, (seen) => this.#onRevision(seen));
     this.#hold(revision, sentMs);
   }
 
@@ -152,11 +197,20 @@ class HeldLock implements Lock {
     this.#renewIn(ttlMs * RENEWAL_PART);
   }
 
+  #onRevision(revision: number | undefined): void {
+    if (revision === undefined) this.#end('the lock is gone');
+    // A renewal finds out whether the newer write is another holder's or an unacknowledged own one.
+    else if (revision > this.#revision && !this.#isRenewing) this.#renewIn(0);
+  }
+
   #renewIn(delayMs: number): void {
     this.#cancelNext?.();
     if (this.signal.aborted) return;
     const renew = (): void => {
-      this.#renewal = this.#renew();
+      this.#isRenewing = true;
+      this.#renewal = this.#renew().finally(() => {
+        this.#isRenewing = false;
+      });
     };
     this.#cancelNext = this.#terms.time.after(delayMs, renew);
   }
@@ -167,7 +221,11 @@ class HeldLock implements Lock {
     const timeoutMs = ttlMs * RENEWAL_PART;
     try {
       const options = { ttlMs, timeoutMs, tags, ifRevision: this.#revision };
-      const { applied, revision } = await this.#verbs.set(this.key, owner, options);
+      const { applied, revision } = await withFallback(
+        (isFlagged) => this.#verbs.set(this.key, owner, { ...options, [lockFlag]: isFlagged }),
+        // The quota rejects a renewal only if the lock was taken before the cluster was upgraded.
+        (error) => isLockFlagUnsupported(error) || isLockQuotaError(error),
+      );
       if (applied) {
         this.#hold(revision, sentMs);
         return;
@@ -191,6 +249,7 @@ class HeldLock implements Lock {
   #end(why: string): void {
     this.#cancelExpiry?.();
     this.#cancelNext?.();
+    this.#stopMonitoring?.();
     if (this.signal.aborted) return;
     this.#lost.abort(new CasheError('ABORTED', why, { outcome: 'notCommitted', key: this.key }));
   }

@@ -11,9 +11,10 @@ import { CasheError, type CasheErrorCode } from './core/index.js';
 import { invalid } from './known-options.js';
 import { Flight, JOINED_MS_MAX, LoadsInFlight } from './loads-in-flight.js';
 import { type LockVerbs, type Patience, tryToAcquire } from './lock.js';
+import { isLockQuotaError } from './lock-errors.js';
 import type { Entry, GetOrSetOptions, Load, Lock, ReadOptions, SetResult } from './options.js';
 import type { WriteScope } from './own-writes.js';
-import type { Time } from './time.js';
+import { Pauses, type Time } from './time.js';
 import { bytesOf, type ValueFormat, type ValueOf } from './values.js';
 import type { WaitingLines } from './waiting-lines.js';
 
@@ -29,6 +30,8 @@ interface Cache extends LockVerbs {
 const LOCK_TTL_MS = 10_000;
 /** In front of a key: who loads its value for the whole cluster holds the lock of that name. */
 const LOCK_PREFIX = 'loading:';
+
+const LOCK_HELD = 'another process holds the lock and still loads it';
 
 /** In the group of the key, so that its log says whether a tag was invalidated before a write. */
 function lockOf(key: string): string {
@@ -84,15 +87,15 @@ export class ReadThrough {
     const leftMs = entry?.ttlMs ?? Number.POSITIVE_INFINITY;
     if (entry !== undefined && leftMs > graceMs) return entry.value;
     const how = { ...options, failsOpen, graceMs, revision: entry?.revision ?? 0 };
-    const loading = this.#load(key, load, how, deadlineMs);
+    const flight = this.#load(key, load, how, deadlineMs);
     const isServed = (graceOfOne: number): boolean => leftMs > graceMs - graceOfOne;
     if (entry !== undefined && isServed(whileMs)) {
       // Its failure is that of nobody's call: the next one loads again.
-      loading.catch(() => undefined);
+      flight.value.catch(() => undefined);
       return entry.value;
     }
     try {
-      return await this.#until(patience, key, loading);
+      return await this.#until(patience, key, flight);
     } catch (error) {
       if (entry !== undefined && isServed(onErrorMs)) return entry.value;
       throw error;
@@ -111,17 +114,12 @@ export class ReadThrough {
     return this.#cache.getEntry(key, options).catch(awayIf(failsOpen));
   }
 
-  #load(
-    key: string,
-    load: Load,
-    how: Keeping,
-    deadlineMs: number,
-  ): Promise<Uint8Array | undefined> {
+  #load(key: string, load: Load, how: Keeping, deadlineMs: number): Flight {
     const nowMs = this.#time.nowMs();
     const joined = this.#loads.joinable(key, how, nowMs);
     if (joined !== undefined) {
       joined.deadlineMs = Math.max(joined.deadlineMs, deadlineMs);
-      return joined.value;
+      return joined;
     }
     // Registered before the loader runs, so that a write inside the loader is noticed.
     const flight = new Flight(how, nowMs, deadlineMs);
@@ -131,7 +129,7 @@ export class ReadThrough {
         ? this.#loadAlone(key, load, how, flight)
         : this.#loadAndKeep(key, load, how, flight);
     flight.run(loaded.finally(() => this.#loads.remove(key, flight)));
-    return flight.value;
+    return flight;
   }
 
   /** Loads, or waits for another process that does, for as long as a caller waits. */
@@ -144,14 +142,25 @@ export class ReadThrough {
     const time = this.#time;
     const claim = { owner: randomUUID(), ttlMs: LOCK_TTL_MS, time, tags: how.tags };
     const place = this.#lines.place(lockOf(key), undefined);
+    const pauses = new Pauses(time, undefined);
     try {
       for (;;) {
         const nowMs = time.nowMs();
         const leftMs = flight.deadlineMs - nowMs;
         const deadlineMs = nowMs + (how.failsOpen ? leftMs / 2 : leftMs);
-        const patience = { deadlineMs, signal: undefined };
+        const patience = { deadlineMs, signal: undefined, wasHeld: flight.blockedBy !== undefined };
         const asked = tryToAcquire(this.#cache, lockOf(key), claim, patience);
-        const lock = await asked.catch(awayIf(how.failsOpen));
+        const lock = await asked.catch(awayIf(how.failsOpen)).catch((error: unknown) => {
+          if (isLockQuotaError(error) && flight.deadlineMs > time.nowMs()) return error;
+          throw error;
+        });
+        if (lock instanceof CasheError) {
+          // Loads that finish free the quota, so a burst of misses waits instead of failing.
+          flight.blockedBy = lock.message;
+          await pauses.next(flight.deadlineMs - time.nowMs());
+          continue;
+        }
+        flight.blockedBy = lock === undefined ? LOCK_HELD : undefined;
         if (lock === 'away')
           return this.#loadAndKeep(key, load, { ...how, revision: undefined }, flight);
         // While this one loads another one here may have to hear when the lock is free.
@@ -169,7 +178,7 @@ export class ReadThrough {
         }
         if (flight.deadlineMs <= time.nowMs()) {
           const details = { outcome: 'notCommitted', key } as const;
-          throw new CasheError('DEADLINE_EXCEEDED', 'another process still loads it', details);
+          throw new CasheError('DEADLINE_EXCEEDED', LOCK_HELD, details);
         }
         await place.next(flight.deadlineMs - time.nowMs());
       }
@@ -248,19 +257,22 @@ export class ReadThrough {
   }
 
   /** The load goes on for others, and for the cache, when one caller leaves. */
-  #until<T>({ deadlineMs, signal }: Patience, key: string, loading: Promise<T>): Promise<T> {
+  #until({ deadlineMs, signal }: Patience, key: string, flight: Flight): Flight['value'] {
     return new Promise((resolve, reject) => {
       const give = (code: 'DEADLINE_EXCEEDED' | 'ABORTED', message: string): void => {
         const cause: unknown = signal?.reason;
         reject(new CasheError(code, message, { outcome: 'notCommitted', key, cause }));
       };
-      const late = (): void => give('DEADLINE_EXCEEDED', 'the value was not loaded in time');
+      const late = (): void => {
+        const reason = flight.blockedBy === undefined ? '' : `: ${flight.blockedBy}`;
+        give('DEADLINE_EXCEEDED', `the value was not loaded in time${reason}`);
+      };
       const left = (): void => give('ABORTED', 'the caller gave up');
       const cancel = this.#time.after(deadlineMs - this.#time.nowMs(), late);
       signal?.addEventListener('abort', left, { once: true });
       // While the cluster answered that there is no value.
       if (signal?.aborted) left();
-      loading.then(resolve, reject).finally(() => {
+      flight.value.then(resolve, reject).finally(() => {
         cancel();
         signal?.removeEventListener('abort', left);
       });

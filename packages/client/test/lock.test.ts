@@ -1,10 +1,13 @@
 // Goal: who holds a lock renews it in time, knows its own writes again, and stops first.
 // Method: time is Jest's; the cluster is one key that a test can lose answers of.
+
+import { lockFlag } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { CasheError } from '../src/index.js';
 import { acquire } from '../src/lock.js';
 import { nodeTime } from '../src/node-ports.js';
 import type { Lock } from '../src/options.js';
+import { paused } from '../src/time.js';
 import { WaitingLines } from '../src/waiting-lines.js';
 import { SmallCache, type SmallCaller } from './support/small-cache.js';
 
@@ -101,4 +104,60 @@ describe('the holder of a lock', () => {
     expect(String(lock.signal.reason)).toContain('the lock is gone');
     expect(await lock.release()).toBe(false);
   });
+});
+
+describe('a caller that times out on a held lock', () => {
+  /** Responses take `delayMs()`, and a call that has less time than that fails like a real one. */
+  function waitFor(timeoutMs: number, delayMs: () => number) {
+    const waiter = cluster.caller();
+    const { set } = waiter;
+    waiter.set = async (key, value, options) => {
+      const neededMs = delayMs();
+      await paused(time, Math.min(neededMs, options.timeoutMs), undefined);
+      if (neededMs <= options.timeoutMs) return set.call(waiter, key, value, options);
+      throw new CasheError('UNKNOWN_OUTCOME', 'no response', { outcome: 'unknown' });
+    };
+    const waiting = { deadlineMs: time.nowMs() + timeoutMs, signal: undefined };
+    return acquire(waiter, 'k', ttlMs, waiting, new WaitingLines(time)).catch((error) => error);
+  }
+
+  it.each([5, 90, 600])('is told that it is held when responses take %i ms', async (delayMs) => {
+    const failure = waitFor(1_000, () => delayMs);
+    await jest.advanceTimersByTimeAsync(1_100);
+    const message = expect.stringContaining('somebody else holds the lock');
+    expect(await failure).toMatchObject({ code: 'DEADLINE_EXCEEDED', message });
+  });
+
+  it('is told of an outage that began while it waited', async () => {
+    const delaysMs = [5, 5];
+    const failure = waitFor(5_000, () => delaysMs.pop() ?? Number.POSITIVE_INFINITY);
+    await jest.advanceTimersByTimeAsync(5_100);
+    expect(String(await failure)).toContain('no answer came');
+  });
+});
+
+it.each([
+  'node a does not know field 11 of set: it may run an older release',
+  'node b runs a release that does not know this: upgrade it first',
+])('a lock is held without the flag until the upgrade ends: %s', async (message) => {
+  const holder = cluster.caller();
+  const { set } = holder;
+  let rejection = new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
+  let isFlagged: boolean | undefined;
+  holder.set = async (key, value, options) => {
+    if (options[lockFlag] && rejection !== undefined) throw rejection;
+    isFlagged = options[lockFlag];
+    return set.call(holder, key, value, options);
+  };
+  const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
+  const held = await acquire(holder, 'other', ttlMs, waiting, new WaitingLines(time));
+  await jest.advanceTimersByTimeAsync(2 * ttlMs);
+  rejection = new CasheError('RESOURCE_EXHAUSTED', 'the lock quota is used up', {
+    outcome: 'notCommitted',
+  });
+  await jest.advanceTimersByTimeAsync(2 * ttlMs);
+  expect([held.signal.aborted, isFlagged]).toEqual([false, false]);
+  rejection = undefined;
+  await jest.advanceTimersByTimeAsync(ttlMs);
+  expect([held.signal.aborted, isFlagged]).toEqual([false, true]);
 });

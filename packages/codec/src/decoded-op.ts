@@ -22,6 +22,7 @@ export class DecodedOp implements Op {
   ifRevision = 0;
   returnPrevious: boolean;
   clearing = false;
+  lock = false;
   tags: readonly string[] = noTags;
 
   constructor(kind: OpKind, bytes: Uint8Array) {

@@ -114,10 +114,14 @@ export { codeName } from './names.js';
 export { didYouMean } from './nearest.js';
 export { decodeTransaction } from './op-parser.js';
 export {
+  asLock,
   CONDITIONS_FORMAT,
   formatOf,
   INCREMENT_FORMAT,
   isWrite,
+  LOCKS_FORMAT,
+  type LockFlagged,
+  lockFlag,
   type Op,
   type OpField,
   type OpKind,

@@ -24,6 +24,7 @@ export interface MovedKey extends KeyPlace {
   /** In the cluster time of the group that it comes from. */
   readonly expireAtMs: number;
   readonly tags: readonly string[];
+  readonly lock: boolean;
 }
 
 export interface MovedKeys {
@@ -65,6 +66,7 @@ export class MovedKeysWriter {
     writer.uint(5, key.ttlMs);
     writer.uint(6, key.expireAtMs);
     for (const tag of key.tags) writer.string(7, tag);
+    writer.bool(8, key.lock);
     writer.end();
     this.count++;
   }
@@ -102,6 +104,7 @@ function readKey(reader: WireReader): MovedKey {
   let ttlMs = 0;
   let expireAtMs = 0;
   const tags: string[] = [];
+  let lock = false;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) {
@@ -115,11 +118,12 @@ function readKey(reader: WireReader): MovedKey {
     else if (tag === 0x28) ttlMs = reader.uint();
     else if (tag === 0x30) expireAtMs = reader.uint();
     else if (tag === 0x3a) tags.push(reader.string());
+    else if (tag === 0x40) lock = reader.bool();
     else throw unknownField('MovedKey', tag);
   }
   reader.leave(outer);
   const isWhole = version >= 1 && revision >= version && ttlMs > 0 === expireAtMs > 0;
-  if (!isWhole || tagsProblem(tags) !== undefined)
+  if (!isWhole || (lock && ttlMs === 0) || tagsProblem(tags) !== undefined)
     throw new CodecError('MovedKey: it is not as a group has it');
   const { bytes } = reader;
   // Written out: there are many, and a spread takes longer than all the rest.
@@ -134,6 +138,7 @@ function readKey(reader: WireReader): MovedKey {
     ttlMs,
     expireAtMs,
     tags,
+    lock,
   });
 }
 

@@ -155,6 +155,7 @@ export class OpParser implements Cursor {
       case 'ifAbsent':
       case 'ifPresent':
       case 'returnPrevious':
+      case 'lock':
       case 'clearing': {
         const flag = readVarint(this, end);
         op[field] = flag === 1;

@@ -16,7 +16,7 @@ const none: readonly OpField[] = [];
 
 /** Whether it has more than key and value. Most have not, and need no look at each field. */
 function statesOptions(op: Op): boolean {
-  if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0) return true;
+  if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0 || op.lock) return true;
   return op.keepTtl || op.noTtl || op.ifAbsent || op.ifPresent || op.returnPrevious || op.clearing;
 }
 
@@ -62,6 +62,8 @@ function hasFlag(op: Op, field: Flag): boolean {
       return op.returnPrevious;
     case 'clearing':
       return op.clearing;
+    case 'lock':
+      return op.lock;
   }
 }
 

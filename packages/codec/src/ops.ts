@@ -41,6 +41,8 @@ interface OpFields {
   readonly returnPrevious: boolean;
   /** Of a removal: it is one of those of a clear, which is what watches are told. */
   readonly clearing: boolean;
+  /** Of a set: the key is a lock, which is never evicted. Requires `ttlMs`. */
+  readonly lock: boolean;
   /** By which it can be invalidated together with others. */
   readonly tags: readonly string[];
 }
@@ -79,6 +81,9 @@ const CLEARING_FORMAT = 13;
 /** Of increments that count in 64 bits, and of the counts that sessions remember of them. */
 export const WIDE_COUNTS_FORMAT = 14;
 
+/** The format that added locks to sets, snapshots and slot migrations. */
+export const LOCKS_FORMAT = 15;
+
 /** Of the key, in every op's message. */
 export const KEY_TAG = 0x0a;
 export const opFields: { readonly [Field in OpField]: FieldRule } = {
@@ -91,6 +96,7 @@ export const opFields: { readonly [Field in OpField]: FieldRule } = {
   ifRevision: { tag: 0x40, name: 'if_revision', format: CONDITIONS_FORMAT },
   returnPrevious: { tag: 0x48, name: 'return_previous', format: PREVIOUS_FORMAT },
   clearing: { tag: 0x50, name: 'clearing', format: CLEARING_FORMAT },
+  lock: { tag: 0x58, name: 'lock', format: LOCKS_FORMAT },
   tags: { tag: 0x62, name: 'tags', format: TAGS_FORMAT },
 };
 
@@ -130,7 +136,7 @@ const opRules: {
     ...{ tag: 0x0a, does: 'write' },
     takes: [
       ...(['value', 'ttlMs', 'keepTtl', 'noTtl'] as const),
-      ...(['ifAbsent', 'ifPresent', 'ifRevision', 'returnPrevious', 'tags'] as const),
+      ...(['ifAbsent', 'ifPresent', 'ifRevision', 'returnPrevious', 'lock', 'tags'] as const),
     ],
     isStep: true,
   },
@@ -202,6 +208,7 @@ export function conflictIn(op: Op): string | undefined {
   if ((ifRevision > 0 && (ifAbsent || ifPresent)) || (ifAbsent && ifPresent)) {
     return 'if_absent, if_present and if_revision exclude one another';
   }
+  if (op.lock && ttlMs === 0) return 'lock needs ttl_ms';
   const statesTtl = ttlMs > 0 || keepTtl || noTtl;
   return !statesTtl && opRule(kind).needsTtl ? `${kind} needs ttl_ms or no_ttl` : undefined;
 }
@@ -227,7 +234,8 @@ export function opWith(kind: OpKind, key: string, fields: StatedFields): Op {
   const plain = opOf(kind, key, value, ttlMs, keepTtl, noTtl);
   const known = fields.returnPrevious ? returningPrevious(plain) : plain;
   const removal = fields.clearing ? ofClear(known) : known;
-  const op = fields.tags?.length ? tagged(removal, fields.tags) : removal;
+  const flagged = fields.lock ? asLock(removal) : removal;
+  const op = fields.tags?.length ? tagged(flagged, fields.tags) : flagged;
   const isConditional = ifAbsent || ifPresent || (ifRevision ?? 0) > 0;
   return isConditional ? provided(op, { ifAbsent, ifPresent, ifRevision }) : op;
 }
@@ -240,6 +248,21 @@ export function returningPrevious(op: Op): Op {
 /** The delete, as one of those of a clear. */
 export function ofClear(op: Op): Op {
   return { ...op, clearing: true };
+}
+
+/**
+ * An internal option of the SDK's `set` that applies `asLock`, for its locks and for restores. It
+ * is a symbol, so that no property of an application's options can be mistaken for it.
+ */
+export const lockFlag: unique symbol = Symbol.for('cashe.lock');
+
+export interface LockFlagged {
+  readonly [lockFlag]?: boolean;
+}
+
+/** The set, with the flag that exempts its key from eviction. */
+export function asLock(op: Op): Op {
+  return { ...op, lock: true };
 }
 
 /** The set, whose key gets these tags. */
@@ -273,6 +296,7 @@ function opOf(
     ifRevision: 0,
     returnPrevious: alwaysTells(kind),
     clearing: false,
+    lock: false,
     tags: noTags,
   };
 }

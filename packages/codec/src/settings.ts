@@ -70,6 +70,7 @@ export interface SettingRules {
   readonly slotsPerNode: NumberRule<'cluster.slots_per_node'> & { readonly isOwn: true };
   readonly autoSplit: ChoiceRule<'auto' | 'on' | 'off', 'cluster.auto_split'>;
   readonly splitHolds: NumberRule<'cluster.split_holds'> & { readonly isOwn: true };
+  readonly ttlAfterRestart: ChoiceRule<'reset' | 'continue', 'cache.ttl_after_restart'>;
 }
 
 export type SettingRule = NumberRule | ChoiceRule;
@@ -258,6 +259,16 @@ export const settingRules: SettingRules = {
     max: 65_535,
     isOwn: true,
     about: 'Bit set of the reasons to hold automatic splits; set by the cluster.',
+  },
+  // Clusters that an older release created have the first choice, which is how they behaved.
+  ttlAfterRestart: {
+    key: 'cache.ttl_after_restart',
+    field: 23,
+    format: 15,
+    kind: 'choice',
+    initial: 'continue',
+    choices: ['reset', 'continue'],
+    about: 'After a restart of all nodes, whether TTLs start again or count the downtime.',
   },
 };
 

@@ -114,6 +114,7 @@ function stepProblemOf(op: Op): string | undefined {
   const { kind, ifAbsent, ifPresent, ifRevision } = op;
   if (!opRule(kind).isStep) return `a transaction does not take ${kind}`;
   if (op.returnPrevious) return `a ${kind} in a transaction does not return what was there: get it`;
+  if (op.lock) return 'a set in a transaction cannot take a lock';
   const isConditional = ifAbsent || ifPresent || ifRevision > 0;
   return isConditional ? `a ${kind} in a transaction has no conditions of its own` : undefined;
 }

@@ -37,9 +37,9 @@ function plain(ops: readonly (DecodedOp | undefined)[]): (Op | undefined)[] {
   return ops.map((op) => {
     if (op === undefined) return undefined;
     const { kind, key, value, ttlMs, keepTtl, noTtl, ...rest } = op;
-    const { ifAbsent, ifPresent, ifRevision, returnPrevious, clearing, tags } = rest;
+    const { ifAbsent, ifPresent, ifRevision, returnPrevious, clearing, lock, tags } = rest;
     const fields = { value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision };
-    return { kind, key, ...fields, returnPrevious, clearing, tags };
+    return { kind, key, ...fields, returnPrevious, clearing, lock, tags };
   });
 }
 

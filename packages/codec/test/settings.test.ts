@@ -66,7 +66,7 @@ describe('the table of settings', () => {
   });
 
   it('knows no third choice of two', () => {
-    const numbers = { ...initialSettings, eviction: 3, reads: 1, autoSplit: 1 };
+    const numbers = { ...initialSettings, eviction: 3, reads: 1, autoSplit: 1, ttlAfterRestart: 1 };
     expect(() => settingsFrom(numbers)).toThrow('eviction is 3, a choice that this release does');
     expect(settingsFrom({ ...numbers, eviction: 0 }).eviction).toBe('lru');
   });

@@ -91,9 +91,22 @@ export async function bootReplica(log: GroupLog, parts: BootParts): Promise<Boot
     mayHavePromised: mayHavePromised || store.settings().reads === 'lease',
   };
   const { lastIncludedTerm } = marker.meta;
-  const stamp = new LogStamp(tail.lastNormal, log.lastEntryWallTimeMs, lastIncludedTerm);
+  const stamp = new LogStamp(tail.lastNormal, stampWallMs(log), lastIncludedTerm);
   if (history?.isEmpty) recall(store, history);
   return { restored: restoredState, store, stamp, history };
+}
+
+/**
+ * The wall time from which downtime is measured; 0 if unknown. A snapshot from the leader is newer
+ * than the entries it replaced, so measuring from those would expire keys early. The snapshot that
+ * `cashe recover` writes for an only voter is as old as they are.
+ */
+function stampWallMs({ lastEntryWallTimeMs, lastIndex, replicaId, snapshot }: GroupLog): number {
+  if (!snapshot?.replacesLog || lastIndex > snapshot.meta.lastIncludedIndex) {
+    return lastEntryWallTimeMs;
+  }
+  const isOnlyVoter = snapshot.meta.configuration.voters.every((id) => id === replicaId);
+  return isOnlyVoter ? lastEntryWallTimeMs : 0;
 }
 
 /** How many entries at the end of the log are recalled, if they have as many ops as these. */

@@ -26,6 +26,8 @@ export interface LastStamp {
   readonly term: number;
   /** Wall time since it was written; used only when nobody has an estimate. */
   readonly wallGapMs: number;
+  /** TTLs keep running through the gap, so it counts in full. */
+  readonly countsDowntime?: boolean;
 }
 
 /** What a leader's messages say of the time. */
@@ -89,8 +91,9 @@ export class ClusterClock {
 
   /**
    * Starts counting as leader of `term`. The wall clock serves only when neither this replica nor a
-   * voter has an estimate that is still worth something. In that case all leases must restart at
-   * full length, and until an entry that says so is applied nobody is told the time.
+   * voter has an estimate that is still worth something. In that case leases must restart at
+   * full length (those of locks only, if downtime counts), and until an entry that says so is
+   * applied nobody is told the time.
    */
   lead(last: LastStamp, term: number, nowMs: number): void {
     const before = this.#estimate;
@@ -98,7 +101,8 @@ export class ClusterClock {
     const vote = this.#vote !== undefined && this.#vote.term >= last.term ? this.#vote.timeMs : 0;
     this.#vote = undefined;
     const isTold = own > 0 || vote > 0;
-    const gapMs = isTold ? 0 : Math.min(Math.max(last.wallGapMs, 0), WALL_GAP_MS_MAX);
+    const gapMsMax = last.countsDowntime ? DOWNTIME_MS_MAX : WALL_GAP_MS_MAX;
+    const gapMs = isTold ? 0 : Math.min(Math.max(last.wallGapMs, 0), gapMsMax);
     const timeMs = Math.max(last.timeMs + gapMs, own, vote);
     this.#estimate = { timeMs, atMs: nowMs, term, rate: 1 };
     this.#beforeLeading = { estimate: before };
@@ -146,5 +150,7 @@ export class ClusterClock {
  */
 const HEARD_RATE = 1 - 0.002;
 
-/** Clock fallback never jumps further than this (R16). */
+/** Clock fallback never jumps further than this when all TTLs restart. */
 const WALL_GAP_MS_MAX = 3_600_000;
+/** Ten years: even absurd wall clocks leave cluster time far below 2^53. */
+const DOWNTIME_MS_MAX = 10 * 365 * 86_400_000;

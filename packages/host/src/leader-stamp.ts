@@ -35,6 +35,10 @@ export class LeaderStamp {
     this.#log = log;
   }
 
+  get #countsDowntime(): boolean {
+    return this.#replica.store.settings().ttlAfterRestart === 'continue';
+  }
+
   /** This replica became leader: cluster time goes on from the highest that is known (R16). */
   lead(): void {
     const { clusterClock, store } = this.#replica;
@@ -44,6 +48,7 @@ export class LeaderStamp {
       timeMs: Math.max(this.#log.clusterTimeMs(), store.stats().clusterTimeMs),
       term: this.#log.term(),
       wallGapMs: this.#log.wallGapMs(clock.wallMs()),
+      countsDowntime: this.#countsDowntime,
     };
     clusterClock.lead(last, this.#replica.term, nowMs);
     this.#isSettled = false;
@@ -102,6 +107,9 @@ export class LeaderStamp {
     if (this.#clockIndex > store.appliedIndex) return false;
     const nowMs = this.#context.clock.nowMs();
     if (readWaits || store.nextExpiryMs() <= clusterClock.stamp(nowMs)) return true;
+    // Downtime is measured from when the last entry was written, so that entry must carry a time.
+    const hasTtls = store.nextExpiryMs() !== Number.POSITIVE_INFINITY;
+    if (hasTtls && this.#log.endsUnstamped && this.#countsDowntime) return true;
     const old = nowMs - this.#clockAtMs >= this.#context.config.clockEntryMs;
     const restart = clusterClock.isProvisional && this.#restartIndex === 0;
     return (old || restart) && store.needsClock();

@@ -6,6 +6,8 @@ import { decodeEntry } from '@cashe/codec';
 import type { Entry, Term } from '@cashe/raft';
 
 export class LogStamp {
+  /** The last appended entry carries no time: a leader's no-op, or a configuration. */
+  endsUnstamped = false;
   #entry: Entry | undefined;
   /** Wall time in the header of the block that held it; only for entries read at boot. */
   #wallMs: number;
@@ -20,6 +22,7 @@ export class LogStamp {
 
   /** A snapshot replaces the log. */
   installed(snapshotTerm: Term): void {
+    this.#wallMs = 0;
     this.#snapshotTerm = snapshotTerm;
   }
 
@@ -29,6 +32,7 @@ export class LogStamp {
   }
 
   appended(entries: readonly Entry[]): void {
+    this.endsUnstamped = entries.at(-1)?.kind !== 'normal';
     for (let i = entries.length - 1; i >= 0; i -= 1) {
       const entry = entries[i];
       if (entry?.kind !== 'normal') continue;

@@ -188,7 +188,7 @@ describe('time to live (R16, R17)', () => {
   });
 
   it('restarts leases when all nodes were down, also with a clock of 2099', async () => {
-    const { sim, client, leader } = await ready();
+    const { sim, client, leader } = await ready({ settings: { ttlAfterRestart: 'reset' } });
     await client.write(leader, [set('a', '1', 10_000)]);
     await sim.time.run(5_000);
     for (const node of sim.nodes) node.crash();

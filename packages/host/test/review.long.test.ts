@@ -103,7 +103,7 @@ describe('a node that must stop', () => {
 
 describe('cluster time after all nodes were down (R16)', () => {
   it('restarts leases even when the first leader dies before it could say so', async () => {
-    const { sim, client, leader } = await ready();
+    const { sim, client, leader } = await ready({ settings: { ttlAfterRestart: 'reset' } });
     await client.write(leader, [set('a', '1', 600_000)]);
     await sim.converge();
     for (const node of sim.nodes) node.crash();

@@ -17,6 +17,8 @@ export interface CallSpec {
   readonly ttlMs: number;
   readonly keepTtl: boolean;
   readonly noTtl?: boolean;
+  /** Of a set with a TTL: the key becomes a lock. */
+  readonly lock?: boolean;
   /** Of a set: only when there is no such key. */
   readonly ifAbsent?: boolean;
   /** Of a set: only when there is such a key. */

@@ -155,9 +155,9 @@ export function writtenAs(
 }
 
 export function opOf(record: CallRecord): Op {
-  const { kind, key, ttlMs, keepTtl, noTtl, ...rest } = record;
+  const { kind, key, ttlMs, keepTtl, noTtl, lock, ...rest } = record;
   const { ifAbsent, ifPresent, ifRevision, returnPrevious } = rest;
   const value = new TextEncoder().encode(record.value);
   const terms = { ifAbsent, ifPresent, ifRevision, returnPrevious };
-  return opWith(kind, key, { value, ttlMs, keepTtl, noTtl, ...terms });
+  return opWith(kind, key, { value, ttlMs, keepTtl, noTtl, lock, ...terms });
 }

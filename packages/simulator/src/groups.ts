@@ -29,6 +29,7 @@ export class Groups {
   readonly #sets: Map<string, Executed> = new Map();
   /** By how much faults have moved the clocks of all nodes. */
   clockErrorMs: () => number = () => 0;
+  wallErrorMs: () => number = () => 0;
 
   constructor(
     genesis: Omit<ReferenceGenesis, 'group' | 'between'>,
@@ -62,6 +63,7 @@ export class Groups {
       const shared = { history: this.#history, removals: this.#removals, sets: this.#sets };
       const ledger = new Ledger(next, shared);
       ledger.leases.clockErrorMs = () => this.clockErrorMs();
+      ledger.leases.wallErrorMs = () => this.wallErrorMs();
       this.#all.push({ group: next.group, canon: new Canon(next.group), ledger });
     }
     return this.#all[group] as WatchedGroup;

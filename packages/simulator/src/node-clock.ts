@@ -1,6 +1,6 @@
 /**
  * The clocks of one node: monotonic time that may drift or stand still (a suspended machine), and
- * wall time that may jump or freeze (R16, R17: neither may expire a key early).
+ * wall time that may jump or freeze. Only where downtime counts may wall time expire a key early.
  */
 import type { Clock } from '@cashe/host';
 import type { VirtualTime } from './virtual-time.js';
@@ -22,6 +22,8 @@ export class NodeClock implements Clock {
   #localMs = 0;
   #wallOffsetMs = WALL_START_MS;
   #frozenWallMs: number | undefined;
+  /** The sum of the forward jumps of wall time so far, including those at the end of a freeze. */
+  wallErrorMs = 0;
 
   constructor(time: VirtualTime) {
     this.#time = time;
@@ -69,6 +71,7 @@ export class NodeClock implements Clock {
 
   jumpWall(ms: number): void {
     this.#wallOffsetMs += ms;
+    this.wallErrorMs += Math.max(0, ms);
   }
 
   freezeWall(): void {
@@ -76,7 +79,9 @@ export class NodeClock implements Clock {
   }
 
   thawWall(): void {
+    const frozenMs = this.wallMs();
     this.#frozenWallMs = undefined;
+    this.wallErrorMs += Math.max(0, this.wallMs() - frozenMs);
   }
 
   /** Virtual time until the local clock shows `localMs`; 0: it does already. */

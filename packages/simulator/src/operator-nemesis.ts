@@ -122,6 +122,7 @@ export class OperatorNemesis {
       slotsPerNode: undefined,
       autoSplit: undefined,
       splitHolds: undefined,
+      ttlAfterRestart: undefined,
     };
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };

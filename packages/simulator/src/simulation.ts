@@ -111,6 +111,10 @@ export class Simulation implements World {
     this.groups.clockErrorMs = () => {
       return this.nodes.reduce((sum, { clock }) => sum + clock.errorMs(), 0);
     };
+    this.groups.wallErrorMs = () => {
+      if (settings.ttlAfterRestart === 'reset') return 0;
+      return this.nodes.reduce((sum, { clock }) => sum + clock.wallErrorMs, 0);
+    };
     // Before the clients: fewer of them must not change the faults.
     this.#nemesis = new Nemesis(this, namesOf(this));
     this.#membership = new MembershipNemesis(this);

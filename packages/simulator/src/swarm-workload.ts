@@ -13,6 +13,9 @@ export interface WorkloadSwarm {
   readonly eviction: Settings['eviction'];
   /** The cluster starts with the first; operators choose one of them. */
   readonly reads: readonly Settings['reads'][];
+  readonly ttlAfterRestart: Settings['ttlAfterRestart'];
+  /** Share of the sets with a TTL that write a lock. */
+  readonly locks: number;
   /** Clients with the SDK's core. */
   readonly clientCount: number;
   /** Clients that make unary calls, each at most once. */
@@ -49,7 +52,9 @@ const KEY_BYTES = 4;
 /** Of all callers together: a run's length is bounded, and more calls find nothing new. */
 const CALLS_PER_MS_MAX = 4;
 
-export function workloadOf(random: SeededRandom): Omit<WorkloadSwarm, 'reads'> {
+export function workloadOf(
+  random: SeededRandom,
+): Omit<WorkloadSwarm, 'reads' | 'ttlAfterRestart' | 'locks'> {
   const deadlineMinMs = random.pick([20, 200, 1_000]);
   const valueBytes = random.pick([12, 12, 200, 1_500]);
   const keyCount = random.pick([1, 3, 8, 8, 40, 200]);
@@ -110,5 +115,6 @@ export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Set
     sessionWindow,
     sessionsMax,
     sessionIdleMs,
+    ttlAfterRestart: swarm.ttlAfterRestart,
   };
 }

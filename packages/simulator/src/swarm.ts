@@ -129,8 +129,14 @@ export function swarmOf(random: SeededRandom): Swarm {
   const all = {
     ...{ ...hosted, ...timed, keyGroups, ...cordons, watcherCount, ranges, splitGapMs },
     transactorCount: random.pick([0, 1, 2]),
+    ttlAfterRestart: 'reset' as const,
+    locks: 0,
   };
-  return withManyGroups(random, withSplits(random, all));
+  return {
+    ...withManyGroups(random, withSplits(random, all)),
+    ttlAfterRestart: random.pick(['reset', 'continue'] as const),
+    locks: random.pick([0, 0.3]),
+  };
 }
 
 /** A cluster splits by itself in the runs in which operators split it, and in no others (R41). */

@@ -108,8 +108,8 @@ export class Workload {
     return `k${this.#random.below(isHot ? Math.min(HOT_KEYS, keyCount) : keyCount)}`;
   }
 
-  #ttl(kind: CallKind): Pick<CallSpec, 'ttlMs' | 'keepTtl' | 'noTtl'> {
-    const { ttls, ttlsMs } = this.#world.swarm;
+  #ttl(kind: CallKind): Pick<CallSpec, 'ttlMs' | 'keepTtl' | 'noTtl' | 'lock'> {
+    const { locks, ttls, ttlsMs } = this.#world.swarm;
     if (kind === 'touch') {
       const noTtl = ttls === 0 || this.#random.chance(0.2);
       return { ttlMs: noTtl ? 0 : this.#random.pick(ttlsMs), keepTtl: false, noTtl };
@@ -117,6 +117,7 @@ export class Workload {
     if (kind !== 'set' || !this.#random.chance(ttls)) return { ttlMs: 0, keepTtl: false };
     if (this.#random.chance(0.1)) return { ttlMs: 0, keepTtl: false, noTtl: true };
     const keepTtl = this.#random.chance(0.2);
-    return { ttlMs: keepTtl ? 0 : this.#random.pick(ttlsMs), keepTtl };
+    const lock = !keepTtl && locks > 0 && this.#choices.chance(locks);
+    return { ttlMs: keepTtl ? 0 : this.#random.pick(ttlsMs), keepTtl, lock };
   }
 }

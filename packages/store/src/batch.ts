@@ -36,6 +36,7 @@ export function executeBatch(
 ): BatchAnswer {
   const { engine, sessions, slots } = state;
   const { verdicts } = envelope;
+  engine.session = envelope.session;
   let prefetched = 0;
   let exceptions: OpException[] | undefined;
   let firstRevision = 0;
@@ -105,6 +106,8 @@ function untold(index: number): OpException {
 function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code): OpException {
   const revision = code === Code.CONDITION_FAILED ? revisionOf(engine, op) : 0;
   const exception = exceptionOf(index, code, revision);
+  const lockProblem = code === Code.RESOURCE_EXHAUSTED && op.lock && engine.lockProblem(op);
+  if (lockProblem) return { ...exception, message: lockProblem };
   const isNoCount = code === Code.INVALID_ARGUMENT && op.kind === 'increment';
   return isNoCount ? { ...exception, message: notACount } : exception;
 }

@@ -74,9 +74,23 @@ function checkRecords(engine: Engine, hashSeed: number): void {
   equal('times to live', engine.capacity.ttls, ttls);
   equal('leases in the heap', leases.size, heaped);
   checkTags(engine, live);
+  checkLocks(engine, live);
   holds('the heap is ordered', leases.isOrdered());
   holds('the digest is the sum of the records', sum.equals(engine.sum));
   checkOrder(engine, live);
+}
+
+function checkLocks(engine: Engine, live: readonly number[]): void {
+  const { capacity, locks, pages, records, tags } = engine;
+  const held = live.filter((record) => locks.has(record));
+  let dataBytes = 0;
+  for (const record of held) {
+    holds('a lock has a TTL', records.leaseOf(record) !== NONE);
+    dataBytes += pages.dataBytes(record) + tags.bytesOfRecord(record);
+  }
+  equal('locks', locks.size, held.length);
+  equal('locks that count', capacity.lockUsage.entries, held.length);
+  equal('bytes of locks', capacity.lockUsage.dataBytes, dataBytes);
 }
 
 /** Every tag has the records that say so, from cold to hot; only they are counted. */
@@ -127,7 +141,7 @@ function checkOrder({ order, pages }: Engine, live: readonly number[]): void {
 }
 
 /** From cold to hot, with the order of all of them checked. */
-function liveRecords({ list, records }: Engine): number[] {
+function liveRecords({ list, locks, records }: Engine): number[] {
   const live: number[] = [];
   let ghosts = 0;
   let before = NONE;
@@ -145,11 +159,13 @@ function liveRecords({ list, records }: Engine): number[] {
     before = record;
   }
   equal('ghosts', list.ghostCount, ghosts);
-  equal('the coldest is the first live record', list.coldest(), live[0] ?? NONE);
+  const evictable = live.find((record) => !locks.has(record));
+  equal('the coldest is the first evictable record', list.coldest(), evictable ?? NONE);
   return live;
 }
 
-function checkLimits({ bytes, entries, ttls }: Capacity, settings: Settings): void {
+function checkLimits(capacity: Capacity, settings: Settings): void {
+  const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
   // A touch may give a time to live also where there is no room for one: it makes room later.
   const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : 0;

@@ -8,6 +8,8 @@ export const EVICTIONS_PER_ENTRY_MAX = 2000;
 export const SESSIONS_EVICTED_PER_STEP_MAX = 256;
 /** Records that one entry looks at while leases restart (R16). */
 export const LEASES_PER_ENTRY_MAX = 8192;
+/** Locks of one shard. One entry restarts the TTLs of all of them after a full restart. */
+export const LOCKS_MAX = 65_536;
 /** List nodes that one entry visits to drop the ghosts of a seal that was given up. */
 export const GHOSTS_PER_ENTRY_MAX = 8192;
 /** Values that one entry moves out of sparse pages beside four for each one given up (R51). */

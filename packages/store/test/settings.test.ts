@@ -42,6 +42,7 @@ describe('settings of the releases before', () => {
     ...{ entriesMax: 5, bytesMax: 2 ** 40 + 3, replicationFactor: 5, valueBytesMax: 4096 },
     ...{ sessionsMax: 7, sessionWindow: 9, sessionBytesMax: 11, sessionIdleMs: 2 ** 33 + 1 },
     entryBytes: 0,
+    ttlAfterRestart: 'reset',
   };
   const inHeader = 'f2011d080510838080808020180520802028073009380b4081808080';
 

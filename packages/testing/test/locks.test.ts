@@ -1,5 +1,6 @@
 // Goal: a lock passes on when it is given back or its holder is gone, without anybody asking for it
 // all the time. Method: the cluster in memory; its time stands still while a lock is passed on.
+import { once } from 'node:events';
 import { expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
@@ -39,5 +40,64 @@ it('a client that is closed opens no watch, and keeps none', async () => {
   await cashe.close();
   expect(await watch.next()).toEqual({ done: true, value: undefined });
   await expect(cashe.watch({ key: 'k' }).next()).rejects.toMatchObject({ code: 'CLOSED' });
+  await cluster.close();
+});
+
+it('ordinary writes evict no lock, election key or load lock', async () => {
+  const cluster = new TestCluster({ capacity: 20 });
+  const [holder, writer] = [cluster.connect(), cluster.connect()];
+  await holder.lock('lock');
+  void holder.elect('leader', ({ signal }) => once(signal, 'abort'));
+  holder.getOrSet('k', () => new Promise(() => undefined), { lock: 'cluster' }).catch(String);
+  await cluster.advance(10);
+  await writer.setMany(Array.from({ length: 100 }, (_, n) => [`page:${n}`, 'x']));
+  const held = await writer.getMany(['lock', 'leader', 'loading:{k}']);
+  expect(held).toEqual(Array(3).fill(expect.any(String)));
+  expect(await writer.count()).toBe(20);
+  await cluster.close();
+});
+
+it('a client beyond its share of the lock quota gets an error, and others get locks', async () => {
+  const cluster = new TestCluster({ capacity: 8 });
+  const [greedy, other] = [cluster.connect(), cluster.connect()];
+  for (const key of ['a', 'b', 'c']) await greedy.lock(key);
+  const error = { code: 'RESOURCE_EXHAUSTED', message: expect.stringContaining('lock quota') };
+  await expect(greedy.lock('d')).rejects.toMatchObject(error);
+  await expect(greedy.elect('d', () => 'led')).rejects.toMatchObject(error);
+  expect((await other.lock('d')).signal.aborted).toBe(false);
+  await cluster.close();
+});
+
+it.each([
+  ['delete', (cashe) => cashe.delete('lock')],
+  ['clear', (cashe) => cashe.clear({ all: true })],
+  ['set', (cashe) => cashe.set('lock', 'overwritten')],
+  ['delete and lock', (cashe) => cashe.delete('lock').then(() => cashe.lock('lock'))],
+])('a holder learns of a %s long before its next renewal', async (_, remove) => {
+  const cluster = new TestCluster();
+  const lock = await cluster.connect().lock('lock', { ttlMs: 600_000 });
+  await cluster.advance(1_000);
+  expect(lock.signal.aborted).toBe(false);
+  await remove(cluster.connect());
+  await cluster.advance(500);
+  expect(String(lock.signal.reason)).toContain('the lock is gone');
+  await cluster.close();
+});
+
+it('a load that times out says what it waited for, and a freed quota lets it run', async () => {
+  const cluster = new TestCluster({ capacity: 2 });
+  const [holder, waiter] = [cluster.connect(), cluster.connect()];
+  const lock = await holder.lock('loading:{held}');
+  const load = (key: string, timeoutMs: number) =>
+    waiter.getOrSet(key, () => 'loaded', { lock: 'cluster', timeoutMs }).catch(String);
+  const results = [load('held', 1_000), load('impatient', 1_000), load('patient', 5_000)];
+  await cluster.advance(2_000);
+  await lock.release();
+  await cluster.advance(1_000);
+  expect(await Promise.all(results)).toEqual([
+    expect.stringContaining('another process holds the lock'),
+    expect.stringContaining('the lock quota is used up'),
+    'loaded',
+  ]);
   await cluster.close();
 });

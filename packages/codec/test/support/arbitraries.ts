@@ -1,4 +1,5 @@
 import {
+  asLock,
   type BatchEnvelope,
   COUNT_MAX,
   COUNT_MIN,
@@ -113,6 +114,7 @@ const plainWriteOp: fc.Arbitrary<Op> = fc.oneof(
   fc
     .tuple(key, bytes, fc.uniqueArray(tag, { maxLength: 8 }))
     .map(([name, value, tags]) => tagged(opFor.set(name, value), tags)),
+  fc.tuple(key, bytes).map(([name, value]) => asLock(opFor.set(name, value, 10_000))),
   tag.map((name) => opFor.invalidateTag(name)),
   key.map((name) => opFor.delete(name)),
   key.map((name) => ofClear(opFor.delete(name))),

@@ -52,7 +52,7 @@ export function generatedOp(op: Op): GeneratedOp {
     };
     const tags = op.tags.length === 0 ? undefined : { names: [...op.tags] };
     const set = { key, value, ttlMs, keepTtl, noTtl, ...condition, returnPrevious, tags };
-    return { kind: { $case: kind, value: set } };
+    return { kind: { $case: kind, value: { ...set, lock: op.lock || undefined } } };
   }
   if (kind === 'delete') {
     const clearing = op.clearing || undefined;

@@ -17,6 +17,7 @@ interface Lease {
   readonly errorMs: number;
   /** Of the write that began it. */
   readonly revision: number;
+  readonly isLock: boolean;
 }
 
 /** A touch that was answered. */
@@ -43,6 +44,8 @@ export class LeaseCheck {
   expiries = 0;
   /** By how much faults have moved the clocks of all nodes so far, beside their own drift. */
   clockErrorMs: () => number = () => 0;
+  /** By how much wall clocks may have overstated downtime. That must not affect locks. */
+  wallErrorMs: () => number = () => 0;
 
   called(value: string, nowMs: number): void {
     this.#calls.set(value, nowMs);
@@ -88,10 +91,14 @@ export class LeaseCheck {
     appliedMs: number,
   ): void {
     const ttlMs = record?.ttlMs ?? 0;
+    const before = this.#leases.get(key);
+    // A set with keepTtl keeps the lease, but the key is no longer a lock.
+    if (before !== undefined) this.#leases.set(key, { ...before, isLock: false });
     if (ttlMs === 0) this.#leases.delete(key);
     else if (calledMs !== undefined) {
       const errorMs = this.clockErrorMs();
-      this.#leases.set(key, { ttlMs, calledMs, appliedMs, term, errorMs, revision });
+      const isLock = record?.lockHolder !== undefined;
+      this.#leases.set(key, { ttlMs, calledMs, appliedMs, term, errorMs, revision, isLock });
     }
   }
 
@@ -112,10 +119,10 @@ export class LeaseCheck {
     refute(`${key} was found by a call at ${calledMs} ms; its TTL ended at ${goneMs} ms at most`);
   }
 
-  #checkNotEarly(key: string, { ttlMs, calledMs }: Lease, nowMs: number): void {
+  #checkNotEarly(key: string, { ttlMs, calledMs, isLock }: Lease, nowMs: number): void {
     this.expiries += 1;
     // Of all time so far: a follower's estimate may be ahead of a leader's that fell behind before.
-    const slackMs = ROUNDING_MS + this.clockErrorMs();
+    const slackMs = ROUNDING_MS + this.clockErrorMs() + (isLock ? 0 : this.wallErrorMs());
     const earliestMs = calledMs + ttlMs * (1 - CLOCK_DRIFT_MAX) - slackMs;
     if (nowMs >= earliestMs) return;
     refute(`${key} expired at ${nowMs} ms; its TTL of ${ttlMs} ms began after ${calledMs} ms`);

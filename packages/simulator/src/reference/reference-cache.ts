@@ -14,6 +14,7 @@ import {
 } from '@cashe/codec';
 import {
   EVICTIONS_PER_ENTRY_MAX,
+  LOCKS_MAX,
   recordBytes,
   TTL_BYTES,
   UNSTATED_ENTRY_BYTES,
@@ -30,6 +31,13 @@ export interface ReferenceRecord {
   /** Cluster time; 0: never. */
   readonly expireAtMs: number;
   readonly tags: readonly string[];
+  /** The session that wrote the lock, 0 after a slot migration; absent unless it is a lock. */
+  readonly lockHolder?: number | undefined;
+}
+
+interface Size {
+  readonly entries: number;
+  readonly bytes: number;
 }
 
 type EffectKind = ChangeKind | 'touch' | 'restart';
@@ -53,6 +61,8 @@ const decoder = new TextDecoder();
 
 export class ReferenceCache {
   nowMs = 0;
+  /** The session whose batch is being applied. */
+  session = 0;
   revision = 0;
   evictions = 0;
   expiries = 0;
@@ -70,6 +80,7 @@ export class ReferenceCache {
   /** How many records have each tag. */
   readonly #tagged: Map<string, number> = new Map();
   #tagBytes = 0;
+  readonly #locks: Set<ReferenceRecord> = new Set();
   /** Several ops are being done as one. */
   #isOne = false;
   readonly #onEffect: (effect: Effect) => void;
@@ -90,7 +101,61 @@ export class ReferenceCache {
   /** What counts more from now on goes in portions, too. */
   set settings(settings: Settings) {
     this.#settings = settings;
-    this.#bytesLimit = Math.max(this.#bytesLimit, this.bytes);
+    this.#bytesLimit = Math.max(this.#bytesLimit, this.#charged().bytes);
+  }
+
+  #sizeOf(records: readonly ReferenceRecord[]): Size {
+    const bytes = records.reduce((sum, record) => sum + this.#bytesOf(record), 0);
+    return { entries: records.length, bytes };
+  }
+
+  #halfOfLimits(): Size {
+    const { bytesMax, entriesMax } = this.settings;
+    const entries = entriesMax === 0 ? Number.POSITIVE_INFINITY : Math.floor(entriesMax / 2);
+    return { entries, bytes: Math.floor(bytesMax / 2) };
+  }
+
+  /** The part of the limits that eviction cannot free: that of the locks, but half at most. */
+  #reserved(): Size {
+    const [locks, half] = [this.#sizeOf([...this.#locks]), this.#halfOfLimits()];
+    return {
+      entries: Math.min(locks.entries, half.entries),
+      bytes: Math.min(locks.bytes, half.bytes),
+    };
+  }
+
+  /** What counts against the limits. */
+  #charged(): Size {
+    const { bytes, entries } = this;
+    if (this.#locks.size === 0 || this.settings.eviction !== 'lru') return { entries, bytes };
+    const [locks, reserved] = [this.#sizeOf([...this.#locks]), this.#reserved()];
+    return {
+      entries: entries - locks.entries + reserved.entries,
+      bytes: bytes - locks.bytes + reserved.bytes,
+    };
+  }
+
+  #isAbove(entriesLimit: number, bytesLimit: number): boolean {
+    const { bytes, entries } = this.#charged();
+    return bytes > bytesLimit || entries > entriesLimit;
+  }
+
+  /** All locks fit the quota, and a holder of several takes 3/4 of what the others leave. */
+  #isWithinQuota(old: ReferenceRecord | undefined, lock: ReferenceRecord): boolean {
+    if (old?.lockHolder !== undefined && this.#bytesOf(lock) <= this.#bytesOf(old)) return true;
+    const half = this.#halfOfLimits();
+    const quota =
+      this.settings.eviction === 'lru'
+        ? { entries: Math.min(LOCKS_MAX, Math.max(1, half.entries)), bytes: half.bytes }
+        : { entries: LOCKS_MAX, bytes: Number.POSITIVE_INFINITY };
+    const locks = [...this.#locks, lock].filter((one) => one !== old);
+    const own = this.#sizeOf(locks.filter(({ lockHolder }) => lockHolder === this.session));
+    const others = this.#sizeOf(locks.filter(({ lockHolder }) => lockHolder !== this.session));
+    const fraction = own.entries === 1 ? 1 : 3 / 4;
+    return (
+      own.entries <= fraction * (quota.entries - others.entries) &&
+      own.bytes <= fraction * (quota.bytes - others.bytes)
+    );
   }
 
   get bytes(): number {
@@ -100,12 +165,17 @@ export class ReferenceCache {
     return bytes + entryBytes * this.entries + TTL_BYTES * this.#ttls;
   }
 
-  /** After the clock fallback every lease starts again at its full length (R16). */
+  /** After the clock fallback TTLs start again: all in place, or those of locks, which are used. */
   restartLeases(): void {
-    for (const [key, record] of this.#records) {
+    const isLocksOnly = this.settings.ttlAfterRestart === 'continue';
+    for (const [key, record] of [...this.#records]) {
       if (record.ttlMs === 0) continue;
+      if (isLocksOnly && (record.lockHolder === undefined || this.#isInvalid(record))) continue;
+      if (isLocksOnly) this.#records.delete(key);
       const restarted = { ...record, expireAtMs: this.nowMs + record.ttlMs };
       this.#records.set(key, restarted);
+      this.#count(record, -1);
+      this.#count(restarted, 1);
       this.#onEffect({ kind: 'restart', key, revision: this.revision, record: restarted });
     }
   }
@@ -122,13 +192,13 @@ export class ReferenceCache {
   shrink(): void {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const most = entriesMax === 0 ? Number.POSITIVE_INFINITY : entriesMax;
-    const isAbove = (): boolean => this.bytes > bytesMax || this.entries > most;
+    const isAbove = (): boolean => this.#isAbove(most, bytesMax);
     if (eviction === 'lru' && isAbove()) {
       this.revision += 1;
       for (let gone = 0; gone < EVICTIONS_PER_ENTRY_MAX && isAbove(); gone += 1) this.#evictOne();
     }
-    this.#entriesLimit = Math.max(most, this.entries);
-    this.#bytesLimit = Math.max(bytesMax, this.bytes);
+    this.#entriesLimit = Math.max(most, this.#charged().entries);
+    this.#bytesLimit = Math.max(bytesMax, this.#charged().bytes);
   }
 
   use(key: string): void {
@@ -155,7 +225,7 @@ export class ReferenceCache {
     return true;
   }
 
-  /** With `lru` all that is written has to fit alone; else what grows, beside all that stays. */
+  /** With `lru` all writes must fit beside the locks; else what grows, beside all that stays. */
   #hasRoomFor(ops: readonly Op[]): boolean {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const writes = ops.filter(({ kind }) => kind !== 'get');
@@ -169,8 +239,9 @@ export class ReferenceCache {
     const isEvicting = eviction === 'lru';
     const grows = after.length > before.length || sum(after) > sum(before);
     if (!isEvicting && !grows) return true;
-    const bytes = sum(after) + (isEvicting ? 0 : this.bytes - sum(before));
-    const entries = after.length + (isEvicting ? 0 : this.entries - before.length);
+    const reserved = this.#reserved();
+    const bytes = sum(after) + (isEvicting ? reserved.bytes : this.bytes - sum(before));
+    const entries = after.length + (isEvicting ? reserved.entries : this.entries - before.length);
     return bytes <= bytesMax && (entriesMax === 0 || entries <= entriesMax);
   }
 
@@ -248,6 +319,7 @@ export class ReferenceCache {
       ttlMs: ownTtlMs > 0 ? ownTtlMs : (kept?.ttlMs ?? 0),
       expireAtMs: ownTtlMs > 0 ? this.nowMs + ownTtlMs : (kept?.expireAtMs ?? 0),
       tags,
+      lockHolder: op.lock ? this.session : undefined,
     };
   }
 
@@ -295,9 +367,13 @@ export class ReferenceCache {
   #touch({ key, ttlMs }: Op): Code {
     const old = this.recordOf(key);
     if (old === undefined) return Code.NOT_FOUND;
-    const record = { ...old, ttlMs, expireAtMs: ttlMs === 0 ? 0 : this.nowMs + ttlMs };
+    const record =
+      ttlMs === 0
+        ? { ...old, ttlMs, expireAtMs: 0, lockHolder: undefined }
+        : { ...old, ttlMs, expireAtMs: this.nowMs + ttlMs };
     const { bytesMax, eviction } = this.settings;
-    const isTooLarge = eviction === 'lru' && this.#bytesOf(record) > bytesMax;
+    const bytes = this.#bytesOf({ ...record, tags: [] }) + this.#reserved().bytes;
+    const isTooLarge = eviction === 'lru' && record.lockHolder === undefined && bytes > bytesMax;
     if (isTooLarge && ttlMs > 0) return Code.RESOURCE_EXHAUSTED;
     this.revision += 1;
     this.#records.delete(key);
@@ -337,7 +413,10 @@ export class ReferenceCache {
     this.#remove(record !== undefined && this.#isInvalid(record) ? 'invalidate' : 'expire', key);
   }
 
-  #count({ dataBytes, tags, ttlMs }: ReferenceRecord, sign: 1 | -1): void {
+  #count(record: ReferenceRecord, sign: 1 | -1): void {
+    const { dataBytes, lockHolder, tags, ttlMs } = record;
+    if (sign < 0) this.#locks.delete(record);
+    else if (lockHolder !== undefined) this.#locks.add(record);
     this.#dataBytes += sign * dataBytes;
     for (const tag of tags) {
       const before = this.#tagged.get(tag) ?? 0;
@@ -356,8 +435,10 @@ export class ReferenceCache {
   #admits(old: ReferenceRecord | undefined, record: ReferenceRecord): boolean {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const bytes = this.#bytesOf(record);
+    const isLock = record.lockHolder !== undefined;
+    if (isLock && !this.#isWithinQuota(old, record)) return false;
+    if (eviction === 'lru') return isLock || bytes + this.#reserved().bytes <= bytesMax;
     if (bytes > bytesMax) return false;
-    if (eviction === 'lru') return true;
     const oldBytes = old === undefined ? 0 : this.#bytesOf(old);
     if (bytes <= oldBytes) return true;
     if (this.bytes - oldBytes + bytes > bytesMax) return false;
@@ -366,17 +447,22 @@ export class ReferenceCache {
 
   #evict(): void {
     if (this.#isOne || this.settings.eviction !== 'lru') return;
-    while (this.bytes > this.#bytesLimit || this.entries > this.#entriesLimit) this.#evictOne();
+    while (this.#isAbove(this.#entriesLimit, this.#bytesLimit)) this.#evictOne();
   }
 
   /** What is due has gone at the start of the entry: only the coldest are left to go. */
   #evictOne(): void {
     const [gone] = this.#invalidated();
-    const [coldest] = this.#records.keys();
+    const coldest = this.#coldestEvictable();
     if (gone !== undefined) this.#letGo(gone);
     if (gone !== undefined || coldest === undefined) return;
     this.evictions += 1;
     this.#remove('evict', coldest);
+  }
+
+  #coldestEvictable(): string | undefined {
+    for (const [key, { lockHolder }] of this.#records) if (lockHolder === undefined) return key;
+    return undefined;
   }
 
   #remove(kind: EffectKind, key: string): void {

@@ -190,6 +190,7 @@ export class ReferenceStore {
         dataBytes: key.keyEnd - key.keyStart + valueEnd - valueStart,
         ...{ revision, version, tags, ttlMs },
         expireAtMs: ttlMs === 0 ? 0 : cache.nowMs + leftMs,
+        lockHolder: key.lock ? 0 : undefined,
       };
       if (this.slots.takes(keyOf(key))) cache.take(keyOf(key), record);
     }
@@ -220,6 +221,7 @@ export class ReferenceStore {
     if (known !== undefined) return known;
     const tag = bytes.subarray(bytes.length - TAG_BYTES).join();
     this.#listener.onExecuted(envelope, tag);
+    this.#cache.session = envelope.session;
     const ops = decodeOpsForApply(bytes, envelope.opCount, envelope.verdicts);
     const codes = new Map(envelope.verdicts.map(({ index, code }) => [index, code]));
     let firstRevision = 0;

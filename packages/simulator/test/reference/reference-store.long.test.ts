@@ -2,6 +2,7 @@
 // written apart, so what they agree on is what the rules say (R14, R16-R19). And the ledger is
 // told of what a replica did wrong, to see that it notices.
 import {
+  asLock,
   type BatchEnvelope,
   type EntryCommand,
   encodeEntry,
@@ -56,13 +57,14 @@ interface Step {
 const COMMANDS = ['open', 'close', 'change', 'access'] as const;
 const changes: fc.Arbitrary<SettingsChanges> = fc.record(
   {
-    entriesMax: fc.nat(5),
-    bytesMax: fc.integer({ min: 100, max: 900 }),
+    entriesMax: fc.nat(8),
+    bytesMax: fc.integer({ min: 100, max: 1500 }),
     eviction: fc.constantFrom('lru' as const, 'noeviction' as const),
     sessionsMax: fc.integer({ min: 1, max: 4 }),
     sessionWindow: fc.integer({ min: 1, max: 8 }),
     sessionIdleMs: fc.integer({ min: 1, max: 60 }),
     defaultTtlMs: fc.nat(40),
+    ttlAfterRestart: fc.constantFrom('reset' as const, 'continue' as const),
     entryBytes: fc.constantFrom(0, 30, 72, 200),
   },
   { requiredKeys: [] },
@@ -81,7 +83,7 @@ const steps: fc.Arbitrary<Step[]> = fc.array(
     settled: small,
     crc: fc.nat(1),
     ops: fc.array(
-      fc.record({ kind: fc.nat(13), key: fc.nat(6), ttlMs: fc.nat(50), condition: fc.nat(40) }),
+      fc.record({ kind: fc.nat(18), key: fc.nat(6), ttlMs: fc.nat(50), condition: fc.nat(40) }),
       { minLength: 1, maxLength: 4 },
     ),
   }),
@@ -154,6 +156,10 @@ function plainOpOf({ kind, key, ttlMs, condition }: Step['ops'][number], value: 
   if (kind === 1) return opFor.touch(keyOf(key), ttlMs);
   if (kind === 10) return transactionOf(key, ttlMs, condition, value);
   if (kind === 11) return opFor.invalidateTag('t');
+  if (kind > 13) {
+    const lock = asLock(opFor.set(keyOf(key), new Uint8Array(condition).fill(46), 1 + 10 * ttlMs));
+    return kind === 14 ? tagged(lock, ['t']) : lock;
+  }
   const bytes = new TextEncoder().encode(value.padEnd(kind * 20, '.'));
   if (kind > 11) return tagged(opFor.set(keyOf(key), bytes, ttlMs), ['t']);
   const set = opFor.set(keyOf(key), bytes, kind > 6 ? ttlMs : 0, kind === 6);

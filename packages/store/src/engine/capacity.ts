@@ -1,6 +1,13 @@
 /** What the entries of a group count, and how much of that the settings let in (R18). */
 import type { Settings } from '@cashe/codec';
+import { LOCKS_MAX } from '../limits.js';
 import { countedBytes, recordBytes } from '../record-bytes.js';
+
+export interface LockUsage {
+  readonly entries: number;
+  /** Bytes of keys, values and tags. */
+  readonly dataBytes: number;
+}
 
 export class Capacity {
   entries = 0;
@@ -10,6 +17,15 @@ export class Capacity {
   ttls = 0;
   /** Of tags and who has them. */
   tagBytes = 0;
+  /**
+   * What locks take of the limits: half at most. Locks above that, after a limit was lowered or a
+   * shard was split, are held in addition to the limits, so other entries always have room.
+   */
+  reservedEntries = 0;
+  reservedBytes = 0;
+  private excessEntries = 0;
+  private excessBytes = 0;
+  private locks: LockUsage = { entries: 0, dataBytes: 0 };
   private current: Settings;
   /** What ops evict down to: the limits, or what there is while that is still above them. */
   private entriesLimit: number;
@@ -28,7 +44,43 @@ export class Capacity {
   /** Where entries count more from now on, that is a lowered limit: ops do not make up for it. */
   set settings(settings: Settings) {
     this.current = settings;
-    this.bytesLimit = Math.max(this.bytesLimit, this.bytes);
+    this.reserveForLocks();
+    this.bytesLimit = Math.max(this.bytesLimit, this.chargedBytes);
+  }
+
+  get lockUsage(): LockUsage {
+    return this.locks;
+  }
+
+  set lockUsage(usage: LockUsage) {
+    this.locks = usage;
+    this.reserveForLocks();
+  }
+
+  /** What all locks may take. Without eviction they displace nothing, so only the count applies. */
+  get lockQuota(): { readonly entries: number; readonly bytes: number } {
+    if (!this.isEvicting) return { entries: LOCKS_MAX, bytes: Number.POSITIVE_INFINITY };
+    const entries = Math.min(LOCKS_MAX, Math.max(1, half(entriesMaxOf(this.current))));
+    return { entries, bytes: half(this.current.bytesMax) };
+  }
+
+  /** The entries that count against `entriesMax`. */
+  get chargedEntries(): number {
+    return this.entries - this.excessEntries;
+  }
+
+  /** The bytes that count against `bytesMax`. */
+  get chargedBytes(): number {
+    return this.bytes - this.excessBytes;
+  }
+
+  private reserveForLocks(): void {
+    const { entries, dataBytes } = this.isEvicting ? this.locks : { entries: 0, dataBytes: 0 };
+    const bytes = countedBytes(this.current, dataBytes, entries, entries);
+    this.reservedEntries = Math.min(entries, half(entriesMaxOf(this.current)));
+    this.reservedBytes = Math.min(bytes, half(this.current.bytesMax));
+    this.excessEntries = entries - this.reservedEntries;
+    this.excessBytes = bytes - this.reservedBytes;
   }
 
   /** As `bytesMax` counts them. */
@@ -43,19 +95,20 @@ export class Capacity {
   }
 
   get isWithin(): boolean {
-    return this.bytes <= this.current.bytesMax && this.entries <= entriesMaxOf(this.current);
+    const { current } = this;
+    return this.chargedBytes <= current.bytesMax && this.chargedEntries <= entriesMaxOf(current);
   }
 
   /** Whether an op has to evict. */
   get isExceeded(): boolean {
     if (this.current.eviction !== 'lru') return false;
-    return this.bytes > this.bytesLimit || this.entries > this.entriesLimit;
+    return this.chargedBytes > this.bytesLimit || this.chargedEntries > this.entriesLimit;
   }
 
   /** From now on ops evict no more than what they add. */
   settle(): void {
-    this.entriesLimit = Math.max(entriesMaxOf(this.current), this.entries);
-    this.bytesLimit = Math.max(this.current.bytesMax, this.bytes);
+    this.entriesLimit = Math.max(entriesMaxOf(this.current), this.chargedEntries);
+    this.bytesLimit = Math.max(this.current.bytesMax, this.chargedBytes);
   }
 
   add(dataBytes: number, hasTtl: boolean): void {
@@ -75,11 +128,10 @@ export class Capacity {
     return this.current.eviction === 'lru';
   }
 
-  /** Whether the entry could stay if it were the only one. */
+  /** Whether the entry fits once everything but the locks is evicted. */
   keeps(dataBytes: number, hasTtl: boolean): boolean {
-    return (
-      !this.isEvicting || recordBytes(this.current, dataBytes, hasTtl) <= this.current.bytesMax
-    );
+    const roomBytes = this.current.bytesMax - this.reservedBytes;
+    return !this.isEvicting || recordBytes(this.current, dataBytes, hasTtl) <= roomBytes;
   }
 
   /**
@@ -95,6 +147,10 @@ export class Capacity {
     if (this.bytes - oldBytes + bytes > bytesMax) return false;
     return oldBytes > 0 || entriesMax === 0 || this.entries < entriesMax;
   }
+}
+
+function half(limit: number): number {
+  return Math.floor(limit / 2);
 }
 
 function entriesMaxOf({ entriesMax }: Settings): number {

@@ -18,6 +18,7 @@ import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
 import { LeaseRestart, later } from './lease-restart.js';
 import { Leases } from './leases.js';
+import { Locks, UNKNOWN_HOLDER } from './locks.js';
 import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
 import { RecencyList } from './recency-list.js';
@@ -30,6 +31,8 @@ import type { RestoredRecord, Write } from './written.js';
 export class Engine {
   /** Cluster time of the entry being applied, or of the last one. */
   nowMs = 0;
+  /** The session whose batch is being applied: it holds the locks that the batch writes. */
+  session: number = UNKNOWN_HOLDER;
   revision = 0;
   evictions = 0;
   expiries = 0;
@@ -38,6 +41,7 @@ export class Engine {
   readonly pages: Pages = new Pages(this.records);
   readonly leases: Leases = new Leases(this.records, this.pages);
   readonly tags: Tags;
+  readonly locks: Locks;
   readonly digests: RecordDigests;
   readonly list: RecencyList;
   readonly restart: LeaseRestart;
@@ -60,8 +64,9 @@ export class Engine {
   constructor(settings: Settings, seed: number) {
     this.capacity = new Capacity(settings);
     this.tags = new Tags(this.records, this.capacity);
-    this.digests = new RecordDigests(this.records, this.leases, this.tags);
-    this.list = new RecencyList(this.records, this.leases, this.tags);
+    this.locks = new Locks(this.capacity);
+    this.digests = new RecordDigests(this.records, this.leases, this.tags, this.locks);
+    this.list = new RecencyList(this.records, this.leases, this.tags, this.locks);
     this.restart = new LeaseRestart(this.records, this.leases, this.list, this.digests);
     this.hashes = new KeyHashes(seed);
     this.prefetch = new Prefetch(this.hashes, this.index, this.records, this.pages);
@@ -121,8 +126,9 @@ export class Engine {
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     const hasTtl = this.willExpire(isDue ? NONE : old, write);
     const countedBytes = dataBytes + this.tagBytes(isDue ? NONE : old, write);
+    if (write.lock && this.lockProblem(write) !== undefined) return Code.RESOURCE_EXHAUSTED;
     const isAdmitted = capacity.isEvicting
-      ? capacity.keeps(countedBytes, hasTtl)
+      ? write.lock || capacity.keeps(countedBytes, hasTtl)
       : capacity.admits(countedBytes, hasTtl, old === NONE ? 0 : this.bytesOf(old));
     if (!isAdmitted && !this.isOne) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
@@ -142,6 +148,14 @@ export class Engine {
     capacity.add(dataBytes, hasTtl);
     this.makeRoom();
     return Code.OK;
+  }
+
+  /** Returns why the lock quota rejects the write of a lock, if it does. */
+  lockProblem(write: Write): string | undefined {
+    const { keyStart, keyEnd, valueStart, valueEnd } = write;
+    const tagBytes = this.tagBytes(this.find(write, this.nowMs), write);
+    const dataBytes = keyEnd - keyStart + valueEnd - valueStart + tagBytes;
+    return this.locks.quotaProblem(this.session, dataBytes, this.stored(write));
   }
 
   delete(key: KeySpan, kind: ChangeKind = 'delete'): Code {
@@ -170,7 +184,10 @@ export class Engine {
     const record = this.find(key, this.nowMs);
     if (record === NONE) return Code.NOT_FOUND;
     // It would be evicted for what its own lease counts.
-    const isKept = ttlMs === 0 || this.capacity.keeps(this.pages.dataBytes(record), true);
+    const isKept =
+      ttlMs === 0 ||
+      this.locks.has(record) ||
+      this.capacity.keeps(this.pages.dataBytes(record), true);
     if (!isKept && !this.isOne) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     this.renew(record, ttlMs);
@@ -235,10 +252,28 @@ export class Engine {
     if (record !== NONE) this.remove(record, 'delete');
   }
 
+  /**
+   * After a restart of all nodes the entry's time rests on a wall clock, which may be wrong. Locks
+   * must never expire early, so their TTLs start again; the setting decides for other keys.
+   */
   restartLeases(): void {
+    if (this.capacity.settings.ttlAfterRestart === 'continue') {
+      this.restartLocks();
+      return;
+    }
     if (!this.hasLeases) return;
     if (this.walk !== undefined) this.walk.isBroken = true;
     this.restart.begin(this.nowMs);
+  }
+
+  private restartLocks(): void {
+    const { leases, records } = this;
+    const stampOf = (record: number): number => records.counter(record, Counter.stamp);
+    const locks = this.locks.records().filter((record) => !this.tags.isInvalid(record));
+    // In recency order, which unlike record numbers is the same on every replica.
+    for (const record of locks.sort((a, b) => stampOf(a) - stampOf(b))) {
+      this.renew(record, leases.ttlMs(records.leaseOf(record)));
+    }
   }
 
   /** The bounded work that every entry does beside its ops (R34). */
@@ -284,6 +319,7 @@ export class Engine {
     }
     if (this.restart.awaits(record)) this.list.continueWalk(record);
     this.tags.replace(record, restored.tags);
+    if (restored.lockHolder !== undefined) this.addLock(record, restored.lockHolder);
     this.digests.add(record);
     return true;
   }
@@ -297,6 +333,8 @@ export class Engine {
     this.tags.moved(record);
     if (ttlMs !== undefined) {
       this.discount(record);
+      // A lock that never expired would use the quota permanently.
+      if (ttlMs === 0) this.locks.remove(record);
       this.lease(record, ttlMs, 0);
       this.capacity.add(this.pages.dataBytes(record), ttlMs > 0);
     } else if (awaited) this.restart.settle(record);
@@ -319,6 +357,7 @@ export class Engine {
     this.digests.subtract(record);
     this.discount(record);
     this.list.detach(record);
+    this.locks.remove(record);
     this.write(record, write, ttlMs, keptExpireAtMs);
   }
 
@@ -357,8 +396,13 @@ export class Engine {
     if (!this.records.arePlain || ttlMs > 0 || write.tags?.length !== 0) {
       this.tags.replace(record, write.tags);
       this.lease(record, ttlMs, keptExpireAtMs);
+      if (write.lock) this.addLock(record, this.session);
     }
     this.digests.add(record);
+  }
+
+  private addLock(record: number, holder: number): void {
+    this.locks.add(record, holder, this.pages.dataBytes(record) + this.tags.bytesOfRecord(record));
   }
 
   /** Gives the record this lease, or none; it begins now, unless its expiry is kept. */
@@ -382,9 +426,9 @@ export class Engine {
   }
 
   /**
-   * Expired records first, then from the cold end. The record just written is the hottest and fits
-   * alone (`Capacity.admits`), so it never goes. One op evicts at most what it adds in bytes; that
-   * an entry is bounded bounds this too.
+   * Expired records first, then from the cold end, skipping locks. The record just written is the
+   * hottest and fits beside the locks (`Capacity.keeps`), so it never goes. One op evicts at most
+   * what it adds in bytes; that an entry is bounded bounds this too.
    */
   private evictOne(): void {
     const gone = this.nextGone();
@@ -418,6 +462,7 @@ export class Engine {
     const { arePlain } = this.records;
     const lease = arePlain ? NONE : this.records.leaseOf(record);
     if (lease !== NONE) this.leases.release(lease);
+    if (lease !== NONE) this.locks.remove(record);
     if (!arePlain) this.tags.release(record);
     this.capacity.remove(this.pages.release(record), lease !== NONE);
     this.records.release(record);

@@ -80,6 +80,7 @@ export function countWrite(engine: Engine, op: DecodedOp, count: Count): Write {
     ...{ bytes: written, keyStart: 0, keyEnd: keyBytes },
     ...{ valueStart: keyBytes, valueEnd: written.length },
     ...{ keepTtl, ttlMs: keepTtl ? 0 : ttlMs, noTtl: !keepTtl && noTtl },
+    lock: false,
     tags: undefined,
   };
 }
@@ -143,7 +144,10 @@ export function answerRead(
       return engine.find(op, atMs) === NONE ? miss : present;
     case 'ttl': {
       const record = engine.find(op, atMs);
-      return record === NONE ? miss : { ...present, ttlMs: ttlOf(engine, record, atMs) };
+      if (record === NONE) return miss;
+      // With the revision a lock holder can check its lock without counting as a cache hit.
+      const revision = engine.records.counter(record, Counter.revision);
+      return { ...present, revision, ttlMs: ttlOf(engine, record, atMs) };
     }
     case 'scan':
       return scanned(engine, op, atMs);

@@ -13,6 +13,7 @@
  * steps, and a later scan passes over those it meets.
  */
 import type { Leases } from './leases.js';
+import type { Locks } from './locks.js';
 import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';
 
@@ -27,9 +28,13 @@ export class RecencyList {
   private readonly records: Records;
   private readonly leases: Leases;
   private readonly tags: Tags;
+  private readonly locks: Locks;
   private head: number = NONE;
   private tail: number = NONE;
-  /** Invariant: no live record is colder. */
+  /**
+   * Invariant: every colder live record is a lock. A record stops being a lock only when it moves
+   * to the hot end, so the cursor passes each lock once.
+   */
   private coldestCursor: number = NONE;
   private sealing = false;
   /** Begins anew once there are no ghosts. */
@@ -44,10 +49,11 @@ export class RecencyList {
   /** At the end it waits for what comes. */
   private copyCursor: number = IDLE;
 
-  constructor(records: Records, leases: Leases, tags: Tags) {
+  constructor(records: Records, leases: Leases, tags: Tags, locks: Locks) {
     this.records = records;
     this.leases = leases;
     this.tags = tags;
+    this.locks = locks;
   }
 
   get isSealed(): boolean {
@@ -62,9 +68,12 @@ export class RecencyList {
     return this.records.word(record, NEXT);
   }
 
-  /** The live record that was not used for the longest time. */
+  /** The least recently used live record that is not a lock. */
   coldest(): number {
     if (this.ghostCount > 0) this.coldestCursor = this.liveFrom(this.coldestCursor);
+    while (this.locks.has(this.coldestCursor)) {
+      this.coldestCursor = this.liveFrom(this.next(this.coldestCursor));
+    }
     return this.coldestCursor;
   }
 
@@ -209,6 +218,7 @@ export class RecencyList {
     const lease = records.leaseOf(record);
     if (lease !== NONE) records.setLease(ghost, this.leases.copy(lease, ghost));
     this.tags.leave(record, ghost);
+    this.locks.copyToGhost(record, ghost);
     this.ghostCount++;
     const prev = records.word(record, PREV);
     const next = records.word(record, NEXT);
@@ -233,6 +243,7 @@ export class RecencyList {
     const lease = this.records.leaseOf(ghost);
     if (lease !== NONE) this.leases.release(lease);
     this.tags.forget(ghost);
+    this.locks.forgetGhost(ghost);
     // It stays a ghost's until it is given out again: see `isLive`.
     this.records.release(ghost);
     this.ghostCount--;

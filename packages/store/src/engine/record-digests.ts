@@ -1,6 +1,7 @@
 import { DigestSum } from '../digest-sum.js';
 import { Hash64 } from '../hash.js';
 import type { Leases } from './leases.js';
+import type { Locks } from './locks.js';
 import { NONE, type Records } from './records.js';
 import type { Tags } from './tags.js';
 
@@ -10,12 +11,14 @@ export class RecordDigests {
   private readonly records: Records;
   private readonly leases: Leases;
   private readonly tags: Tags;
+  private readonly locks: Locks;
   private readonly hash: Hash64 = new Hash64();
 
-  constructor(records: Records, leases: Leases, tags: Tags) {
+  constructor(records: Records, leases: Leases, tags: Tags, locks: Locks) {
     this.records = records;
     this.leases = leases;
     this.tags = tags;
+    this.locks = locks;
   }
 
   /** Of one record, in 64 bits. Valid until the next call. */
@@ -41,6 +44,8 @@ export class RecordDigests {
     if (lease !== NONE) {
       hash.integer(leases.ttlMs(lease));
       hash.integer(leases.expireAtMs(lease));
+      const holder = this.locks.holderOf(record);
+      if (holder !== undefined) hash.integer(holder);
     }
     this.tags.hashInto(record, hash);
   }

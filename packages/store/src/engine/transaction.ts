@@ -120,7 +120,7 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
 }
 
 /**
- * What is written has to fit: where entries are evicted, all of it beside nothing else; where none
+ * What is written has to fit: where entries are evicted, all of it beside the locks; where none
  * are, beside what stays. What leaves no more than there was always does.
  */
 function withoutRoom({ capacity }: Engine, changes: readonly Change[]): Refusal | undefined {
@@ -128,8 +128,8 @@ function withoutRoom({ capacity }: Engine, changes: readonly Change[]): Refusal 
   const [before, after] = [tallyOf(changes, 'before'), tallyOf(changes, 'after')];
   const grows = after.entries > before.entries || after.bytes > before.bytes;
   if (!capacity.isEvicting && !grows) return undefined;
-  let bytes = capacity.isEvicting ? 0 : capacity.bytes - before.bytes;
-  let entries = capacity.isEvicting ? 0 : capacity.entries - before.entries;
+  let bytes = capacity.isEvicting ? capacity.reservedBytes : capacity.bytes - before.bytes;
+  let entries = capacity.isEvicting ? capacity.reservedEntries : capacity.entries - before.entries;
   const last = changes.find((change) => {
     bytes += change.after;
     if (change.after > 0) entries++;

@@ -8,6 +8,8 @@ export interface Write extends Item {
   readonly keepTtl: boolean;
   /** No lease either by default. */
   readonly noTtl: boolean;
+  /** The record becomes a lock; any other write makes it an ordinary entry. */
+  readonly lock: boolean;
   /** undefined: those that the key has. */
   readonly tags: readonly string[] | undefined;
 }
@@ -20,4 +22,6 @@ export interface RestoredRecord extends Item {
   readonly ttlMs: number;
   readonly expireAtMs: number;
   readonly tags: readonly string[];
+  /** The session that holds the lock; undefined if the record is not a lock. */
+  readonly lockHolder: number | undefined;
 }

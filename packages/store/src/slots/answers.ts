@@ -15,6 +15,7 @@ import {
 import { type CommandAnswer, commandDone } from '../command-answer.js';
 import type { Engine } from '../engine/engine.js';
 import { later } from '../engine/lease-restart.js';
+import { UNKNOWN_HOLDER } from '../engine/locks.js';
 import type { RestoredRecord } from '../engine/written.js';
 import type { SlotTable } from './slot-table.js';
 
@@ -55,6 +56,7 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
     ttlMs,
     expireAtMs: ttlMs === 0 ? 0 : later(engine.nowMs, leftMs),
     tags,
+    lockHolder: key.lock ? UNKNOWN_HOLDER : undefined,
   };
 }
 

@@ -96,7 +96,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   #visit(record: number, writer: MovedKeysWriter): void {
-    const { leases, pages, records, tags } = this.#engine;
+    const { leases, locks, pages, records, tags } = this.#engine;
     const item = pages.peek(record);
     if (!this.#options.isWanted(slotOfKeyAt(item.bytes, item.keyStart, item.keyEnd))) return;
     if (this.#options.keysOnly) {
@@ -117,6 +117,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       ttlMs: lease === NONE ? 0 : leases.ttlMs(lease),
       expireAtMs: lease === NONE ? 0 : this.#engine.expiryOf(record),
       tags: tags.namesOf(record),
+      lock: locks.has(record),
     });
   }
 }

@@ -7,7 +7,7 @@
  * without them the bytes are those of format 1. Nodes that have a zone or are cordoned are the
  * reason for format 10 in the same way, and for format 11 tags and slots that moved: those of
  * records, with those that were invalidated (14), which come first, and slots-format.ts. Counts of
- * 64 bits in remembered batches are the reason for format 14. The
+ * 64 bits in remembered batches are the reason for format 14, and locks for format 15. The
  * header's counts tell when it is complete; its digest must be what the restored state adds up to.
  * A change of any of this raises FORMAT_VERSION (R11).
  */
@@ -54,6 +54,7 @@ export const SnapshotField = {
 const RECORD_FRAMING_BYTES = 16;
 /** Of records. */
 const TAG_FIELD = 17;
+const LOCK_HOLDER_FIELD = 18;
 const noTags: readonly string[] = [];
 const codes: ReadonlySet<number> = new Set(Object.values(Code));
 
@@ -215,7 +216,7 @@ export function readBatch(body: Uint8Array): { crc: number; answer: BatchAnswer 
 
 export function writeRecord(
   writer: Writer,
-  { leases, pages, records, tags }: Engine,
+  { leases, locks, pages, records, tags }: Engine,
   record: number,
 ): void {
   const { bytes, keyStart, keyEnd, valueStart, valueEnd } = pages.peek(record);
@@ -231,6 +232,8 @@ export function writeRecord(
     writer.uint(7, leases.expireAtMs(lease));
   }
   for (const name of tags.namesOf(record)) writer.stringAlways(TAG_FIELD, name);
+  const holder = locks.holderOf(record);
+  if (holder !== undefined) writer.uintAlways(LOCK_HOLDER_FIELD, holder);
   writer.end();
 }
 
@@ -247,6 +250,7 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
   let ttlMs = 0;
   let expireAtMs = 0;
   let tags = noTags;
+  let lockHolder: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) {
       keyStart = reader.start();
@@ -260,6 +264,7 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
     else if (tag === 0x30) ttlMs = reader.uint();
     else if (tag === 0x38) expireAtMs = reader.uint();
     else if (tag === 8 * TAG_FIELD + 2) tags = [...tags, reader.string()];
+    else if (tag === 8 * LOCK_HOLDER_FIELD) lockHolder = reader.uint();
     else throw unknownField('record', tag);
   }
   if (!isUtf8(bytes, keyStart, keyEnd)) throw new CodecError('snapshot record: no UTF-8 key');
@@ -275,6 +280,7 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
     ttlMs,
     expireAtMs,
     tags,
+    lockHolder,
   };
 }
 

@@ -10,9 +10,10 @@ import { readSlots } from './slots-format.js';
 export interface SavedEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Left when the snapshot was sealed; undefined: it does not expire. */
+  /** Left at the time of the backup; undefined: it does not expire. */
   readonly ttlMs: number | undefined;
   readonly tags: readonly string[];
+  readonly lock: boolean;
 }
 
 export interface SavedState {
@@ -28,6 +29,13 @@ export class SavedEntries {
   private readonly invalidTags = new Map<string, number>();
   /** Where slots moved, others may have keys that are still here (R41). */
   private slots: SlotTable | undefined = undefined;
+
+  private readonly atMs: number;
+
+  /** TTLs are as of cluster time `atMs`: the snapshot of an idle shard has an older time. */
+  constructor(atMs = 0) {
+    this.atMs = atMs;
+  }
 
   /** What the snapshot says of itself; undefined until its first bytes are here. */
   get state(): SavedState | undefined {
@@ -60,11 +68,13 @@ export class SavedEntries {
     const record = readRecord(message);
     if (this.slots !== undefined && !this.slots.has(record)) return;
     const { bytes, keyStart, keyEnd, revision, tags, ttlMs, valueStart, valueEnd } = record;
-    const leftMs = ttlMs === 0 ? undefined : expiryOf(header, record) - header.nowMs;
+    const nowMs = Math.max(header.nowMs, this.atMs);
+    const leftMs = ttlMs === 0 ? undefined : expiryOf(header, record) - nowMs;
     if (leftMs !== undefined && leftMs <= 0) return;
     if (tags.some((name) => (this.invalidTags.get(name) ?? 0) > revision)) return;
     const key = bytes.subarray(keyStart, keyEnd);
-    found.push({ key, value: bytes.subarray(valueStart, valueEnd), ttlMs: leftMs, tags });
+    const value = bytes.subarray(valueStart, valueEnd);
+    found.push({ key, value, ttlMs: leftMs, tags, lock: record.lockHolder !== undefined });
   }
 }
 

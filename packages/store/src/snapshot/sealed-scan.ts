@@ -143,6 +143,7 @@ function headerOf(source: SealSource): SnapshotHeader {
       formatOfNodes(source.nodes()),
       sessions.format,
       engine.tags.format,
+      engine.locks.format,
     ),
     groupId: genesis.groupId,
     hashSeed: genesis.hashSeed,

@@ -33,6 +33,7 @@ export const defaultSettings: Settings = {
   sessionWindow: 8,
   sessionBytesMax: 1 << 20,
   sessionIdleMs: 60_000,
+  ttlAfterRestart: 'reset',
 };
 
 /** What a record of these lengths counts. */

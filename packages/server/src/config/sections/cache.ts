@@ -34,6 +34,13 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
     flag: { name: '--default-ttl', argument: 'MS' },
     help: 'time to live of entries that are set without one; 0 or none: they do not expire',
   },
+  'cache.ttl_after_restart': {
+    ...settingOption('ttlAfterRestart'),
+    flag: { name: '--ttl-after-restart', argument: 'MODE' },
+    help:
+      'after a restart of all nodes: continue (TTLs count the downtime, by the wall clock) or ' +
+      'reset (they start again at full length, as those of locks always do)',
+  },
   'cache.entry_bytes': {
     ...settingOption('entryBytes'),
     help: 'what an entry counts beside key and value; 28 more with a time to live',

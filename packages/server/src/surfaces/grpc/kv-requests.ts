@@ -44,6 +44,7 @@ const field7Varint = tagOf(7, 0);
 const field8Varint = tagOf(8, 0);
 const field9Varint = tagOf(9, 0);
 const field10Varint = tagOf(10, 0);
+const field11Varint = tagOf(11, 0);
 const field12Bytes = tagOf(12, lengthDelimited);
 
 function tagOf(field: number, wireType: number): number {
@@ -181,6 +182,7 @@ function readSet(reader: WireReader): SetRequest {
   let ifPresent = false;
   let ifRevision: number | undefined;
   let returnPrevious = false;
+  let lock = false;
   let tags: Tags | undefined;
   readFields(reader, (tag) => {
     if (tag === field1Bytes) key = reader.string();
@@ -192,11 +194,12 @@ function readSet(reader: WireReader): SetRequest {
     else if (tag === field7Varint) ifPresent = reader.bool();
     else if (tag === field8Varint) ifRevision = reader.uint();
     else if (tag === field9Varint) returnPrevious = reader.bool();
+    else if (tag === field11Varint) lock = reader.bool();
     else if (tag === field12Bytes) tags = readInside(reader, readTags);
     else reader.skip(tag);
   });
   const condition = { ifAbsent, ifPresent, ifRevision };
-  return { key, value, ttlMs, keepTtl, noTtl, ...condition, returnPrevious, tags };
+  return { key, value, ttlMs, keepTtl, noTtl, ...condition, returnPrevious, lock, tags };
 }
 
 function readTags(reader: WireReader): Tags {

@@ -280,6 +280,53 @@ export function autoSplitToJSON(object: AutoSplit): string {
   }
 }
 
+/** What happens to TTLs when all replicas of a shard restart. The TTLs of locks always start again. */
+export const TtlAfterRestart = {
+  /** UNSPECIFIED - Not specified; same as TTL_AFTER_RESTART_RESET. */
+  UNSPECIFIED: 0,
+  /** RESET - Every TTL starts again at its full length. */
+  RESET: 1,
+  /** CONTINUE - TTLs keep running: the downtime is measured by the new leader's wall clock. */
+  CONTINUE: 2,
+} as const;
+
+export type TtlAfterRestart = typeof TtlAfterRestart[keyof typeof TtlAfterRestart];
+
+export namespace TtlAfterRestart {
+  export type UNSPECIFIED = typeof TtlAfterRestart.UNSPECIFIED;
+  export type RESET = typeof TtlAfterRestart.RESET;
+  export type CONTINUE = typeof TtlAfterRestart.CONTINUE;
+}
+
+export function ttlAfterRestartFromJSON(object: any): TtlAfterRestart {
+  switch (object) {
+    case 0:
+    case "TTL_AFTER_RESTART_UNSPECIFIED":
+      return TtlAfterRestart.UNSPECIFIED;
+    case 1:
+    case "TTL_AFTER_RESTART_RESET":
+      return TtlAfterRestart.RESET;
+    case 2:
+    case "TTL_AFTER_RESTART_CONTINUE":
+      return TtlAfterRestart.CONTINUE;
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum TtlAfterRestart");
+  }
+}
+
+export function ttlAfterRestartToJSON(object: TtlAfterRestart): string {
+  switch (object) {
+    case TtlAfterRestart.UNSPECIFIED:
+      return "TTL_AFTER_RESTART_UNSPECIFIED";
+    case TtlAfterRestart.RESET:
+      return "TTL_AFTER_RESTART_RESET";
+    case TtlAfterRestart.CONTINUE:
+      return "TTL_AFTER_RESTART_CONTINUE";
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum TtlAfterRestart");
+  }
+}
+
 /** What a grant allows. */
 export const Verb = {
   /** UNSPECIFIED - Not stated; refused. */
@@ -472,7 +519,11 @@ export interface CacheSettings {
    * Bit set of the reasons to hold automatic splits, set by the cluster. 1: a client that cannot
    * follow a split has connected. 2: a release with such an SDK created the cluster.
    */
-  splitHolds?: number | undefined;
+  splitHolds?:
+    | number
+    | undefined;
+  /** What happens to TTLs when all nodes restart. */
+  ttlAfterRestart?: TtlAfterRestart | undefined;
 }
 
 /** GroupStatus describes one replica. */
@@ -802,7 +853,21 @@ export interface BackupEntry {
   /** As it was written. */
   value: Uint8Array;
   /** Time left, ms; absent: it does not expire. */
-  ttlMs?: number | undefined;
+  ttlMs?:
+    | number
+    | undefined;
+  /** The key's invalidation tags. Absent if it has none, and in backups of releases before 0.2.0. */
+  tags?:
+    | BackupTags
+    | undefined;
+  /** The key is a lock. */
+  lock?: boolean | undefined;
+}
+
+/** BackupTags lists the invalidation tags of one key. */
+export interface BackupTags {
+  /** In the order in which they were given. */
+  names: string[];
 }
 
 /** BackupEnd tells that nothing is missing. */
@@ -1009,7 +1074,11 @@ export interface SettingsChanges {
     | AutoSplit
     | undefined;
   /** Set by the cluster; a request that specifies it is rejected. */
-  splitHolds?: number | undefined;
+  splitHolds?:
+    | number
+    | undefined;
+  /** What happens to TTLs when all nodes restart; absent or unspecified: unchanged. */
+  ttlAfterRestart?: TtlAfterRestart | undefined;
 }
 
 /** GetSettingsRequest has no fields. */
@@ -1467,6 +1536,7 @@ function createBaseCacheSettings(): CacheSettings {
     slotsPerNode: 0,
     autoSplit: undefined,
     splitHolds: undefined,
+    ttlAfterRestart: undefined,
   };
 }
 
@@ -1507,6 +1577,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     }
     if (message.splitHolds !== undefined) {
       writer.uint32(176).uint32(message.splitHolds);
+    }
+    if (message.ttlAfterRestart !== undefined) {
+      writer.uint32(184).int32(message.ttlAfterRestart);
     }
     return writer;
   },
@@ -1620,6 +1693,14 @@ export const CacheSettings: MessageFns<CacheSettings> = {
             message.splitHolds = reader.uint32();
             continue;
           }
+          case 23: {
+            if (tag !== 184) {
+              break;
+            }
+
+            message.ttlAfterRestart = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1686,6 +1767,11 @@ export const CacheSettings: MessageFns<CacheSettings> = {
         : isSet(object.split_holds)
         ? globalThis.Number(object.split_holds)
         : undefined,
+      ttlAfterRestart: isSet(object.ttlAfterRestart)
+        ? ttlAfterRestartFromJSON(object.ttlAfterRestart)
+        : isSet(object.ttl_after_restart)
+        ? ttlAfterRestartFromJSON(object.ttl_after_restart)
+        : undefined,
     };
   },
 
@@ -1727,6 +1813,9 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     if (message.splitHolds !== undefined) {
       obj.splitHolds = Math.round(message.splitHolds);
     }
+    if (message.ttlAfterRestart !== undefined) {
+      obj.ttlAfterRestart = ttlAfterRestartToJSON(message.ttlAfterRestart);
+    }
     return obj;
   },
 
@@ -1747,6 +1836,7 @@ export const CacheSettings: MessageFns<CacheSettings> = {
     message.slotsPerNode = object.slotsPerNode ?? 0;
     message.autoSplit = object.autoSplit ?? undefined;
     message.splitHolds = object.splitHolds ?? undefined;
+    message.ttlAfterRestart = object.ttlAfterRestart ?? undefined;
     return message;
   },
 };
@@ -4841,7 +4931,7 @@ export const BackupEntries: MessageFns<BackupEntries> = {
 };
 
 function createBaseBackupEntry(): BackupEntry {
-  return { key: "", value: new Uint8Array(0), ttlMs: undefined };
+  return { key: "", value: new Uint8Array(0), ttlMs: undefined, tags: undefined, lock: undefined };
 }
 
 export const BackupEntry: MessageFns<BackupEntry> = {
@@ -4854,6 +4944,12 @@ export const BackupEntry: MessageFns<BackupEntry> = {
     }
     if (message.ttlMs !== undefined) {
       writer.uint32(24).uint64(message.ttlMs);
+    }
+    if (message.tags !== undefined) {
+      BackupTags.encode(message.tags, writer.uint32(34).fork()).join();
+    }
+    if (message.lock !== undefined) {
+      writer.uint32(40).bool(message.lock);
     }
     return writer;
   },
@@ -4895,6 +4991,22 @@ export const BackupEntry: MessageFns<BackupEntry> = {
             message.ttlMs = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.tags = BackupTags.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.lock = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4916,6 +5028,8 @@ export const BackupEntry: MessageFns<BackupEntry> = {
         : isSet(object.ttl_ms)
         ? globalThis.Number(object.ttl_ms)
         : undefined,
+      tags: isSet(object.tags) ? BackupTags.fromJSON(object.tags) : undefined,
+      lock: isSet(object.lock) ? globalThis.Boolean(object.lock) : undefined,
     };
   },
 
@@ -4930,6 +5044,12 @@ export const BackupEntry: MessageFns<BackupEntry> = {
     if (message.ttlMs !== undefined) {
       obj.ttlMs = Math.round(message.ttlMs);
     }
+    if (message.tags !== undefined) {
+      obj.tags = BackupTags.toJSON(message.tags);
+    }
+    if (message.lock !== undefined) {
+      obj.lock = message.lock;
+    }
     return obj;
   },
 
@@ -4941,6 +5061,77 @@ export const BackupEntry: MessageFns<BackupEntry> = {
     message.key = object.key ?? "";
     message.value = object.value ?? new Uint8Array(0);
     message.ttlMs = object.ttlMs ?? undefined;
+    message.tags = (object.tags !== undefined && object.tags !== null)
+      ? BackupTags.fromPartial(object.tags)
+      : undefined;
+    message.lock = object.lock ?? undefined;
+    return message;
+  },
+};
+
+function createBaseBackupTags(): BackupTags {
+  return { names: [] };
+}
+
+export const BackupTags: MessageFns<BackupTags> = {
+  encode(message: BackupTags, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.names) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupTags {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupTags();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.names.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): BackupTags {
+    return { names: globalThis.Array.isArray(object?.names) ? object.names.map((e: any) => globalThis.String(e)) : [] };
+  },
+
+  toJSON(message: BackupTags): unknown {
+    const obj: any = {};
+    if (message.names?.length) {
+      obj.names = message.names;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<BackupTags>): BackupTags {
+    return BackupTags.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BackupTags>): BackupTags {
+    const message = createBaseBackupTags();
+    message.names = object.names?.map((e) => e) || [];
     return message;
   },
 };
@@ -6186,6 +6377,7 @@ function createBaseSettingsChanges(): SettingsChanges {
     slotsPerNode: undefined,
     autoSplit: undefined,
     splitHolds: undefined,
+    ttlAfterRestart: undefined,
   };
 }
 
@@ -6238,6 +6430,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     }
     if (message.splitHolds !== undefined) {
       writer.uint32(176).uint32(message.splitHolds);
+    }
+    if (message.ttlAfterRestart !== undefined) {
+      writer.uint32(184).int32(message.ttlAfterRestart);
     }
     return writer;
   },
@@ -6383,6 +6578,14 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
             message.splitHolds = reader.uint32();
             continue;
           }
+          case 23: {
+            if (tag !== 184) {
+              break;
+            }
+
+            message.ttlAfterRestart = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6469,6 +6672,11 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
         : isSet(object.split_holds)
         ? globalThis.Number(object.split_holds)
         : undefined,
+      ttlAfterRestart: isSet(object.ttlAfterRestart)
+        ? ttlAfterRestartFromJSON(object.ttlAfterRestart)
+        : isSet(object.ttl_after_restart)
+        ? ttlAfterRestartFromJSON(object.ttl_after_restart)
+        : undefined,
     };
   },
 
@@ -6522,6 +6730,9 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     if (message.splitHolds !== undefined) {
       obj.splitHolds = Math.round(message.splitHolds);
     }
+    if (message.ttlAfterRestart !== undefined) {
+      obj.ttlAfterRestart = ttlAfterRestartToJSON(message.ttlAfterRestart);
+    }
     return obj;
   },
 
@@ -6546,6 +6757,7 @@ export const SettingsChanges: MessageFns<SettingsChanges> = {
     message.slotsPerNode = object.slotsPerNode ?? undefined;
     message.autoSplit = object.autoSplit ?? undefined;
     message.splitHolds = object.splitHolds ?? undefined;
+    message.ttlAfterRestart = object.ttlAfterRestart ?? undefined;
     return message;
   },
 };

@@ -516,6 +516,13 @@ export interface SetRequest {
   returnPrevious?:
     | boolean
     | undefined;
+  /**
+   * Write the key as a lock, which is never evicted; requires ttl_ms. Fails with RESOURCE_EXHAUSTED
+   * beyond the lock quota. A later write without it makes the key an ordinary entry again.
+   */
+  lock?:
+    | boolean
+    | undefined;
   /** Tags by which the key can be let go together with others. They replace those that it had. */
   tags?: Tags | undefined;
 }
@@ -1723,6 +1730,7 @@ function createBaseSetRequest(): SetRequest {
     ifPresent: undefined,
     ifRevision: undefined,
     returnPrevious: undefined,
+    lock: undefined,
     tags: undefined,
   };
 }
@@ -1755,6 +1763,9 @@ export const SetRequest: MessageFns<SetRequest> = {
     }
     if (message.returnPrevious !== undefined) {
       writer.uint32(72).bool(message.returnPrevious);
+    }
+    if (message.lock !== undefined) {
+      writer.uint32(88).bool(message.lock);
     }
     if (message.tags !== undefined) {
       Tags.encode(message.tags, writer.uint32(98).fork()).join();
@@ -1847,6 +1858,14 @@ export const SetRequest: MessageFns<SetRequest> = {
             message.returnPrevious = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.lock = reader.bool();
+            continue;
+          }
           case 12: {
             if (tag !== 98) {
               break;
@@ -1906,6 +1925,7 @@ export const SetRequest: MessageFns<SetRequest> = {
         : isSet(object.return_previous)
         ? globalThis.Boolean(object.return_previous)
         : undefined,
+      lock: isSet(object.lock) ? globalThis.Boolean(object.lock) : undefined,
       tags: isSet(object.tags) ? Tags.fromJSON(object.tags) : undefined,
     };
   },
@@ -1939,6 +1959,9 @@ export const SetRequest: MessageFns<SetRequest> = {
     if (message.returnPrevious !== undefined) {
       obj.returnPrevious = message.returnPrevious;
     }
+    if (message.lock !== undefined) {
+      obj.lock = message.lock;
+    }
     if (message.tags !== undefined) {
       obj.tags = Tags.toJSON(message.tags);
     }
@@ -1959,6 +1982,7 @@ export const SetRequest: MessageFns<SetRequest> = {
     message.ifPresent = object.ifPresent ?? undefined;
     message.ifRevision = object.ifRevision ?? undefined;
     message.returnPrevious = object.returnPrevious ?? undefined;
+    message.lock = object.lock ?? undefined;
     message.tags = (object.tags !== undefined && object.tags !== null) ? Tags.fromPartial(object.tags) : undefined;
     return message;
   },

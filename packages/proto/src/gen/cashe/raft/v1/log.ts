@@ -116,7 +116,10 @@ export interface EntryHeader {
   formatVersion: number;
   /** Cluster time, ms since genesis; never decreases along the log. */
   clusterTimeMs: number;
-  /** Restart every lease at its full length (clock fallback of rule R16). */
+  /**
+   * No voter knew the cluster time: restart every TTL at its full length, or only those of locks if
+   * cache.ttl_after_restart is continue.
+   */
   restartLeases: boolean;
   /** One per batch. */
   envelopes: BatchEnvelope[];
@@ -363,6 +366,8 @@ export interface MovedKey {
   expireAtMs: number;
   /** Its tags. */
   tags: string[];
+  /** The key is a lock (format 15). */
+  lock: boolean;
 }
 
 /** SetAccessCommand replaces the access policy if it still has the revision. */
@@ -2859,6 +2864,7 @@ function createBaseMovedKey(): MovedKey {
     ttlMs: 0,
     expireAtMs: 0,
     tags: [],
+    lock: false,
   };
 }
 
@@ -2884,6 +2890,9 @@ export const MovedKey: MessageFns<MovedKey> = {
     }
     for (const v of message.tags) {
       writer.uint32(58).string(v!);
+    }
+    if (message.lock !== false) {
+      writer.uint32(64).bool(message.lock);
     }
     return writer;
   },
@@ -2957,6 +2966,14 @@ export const MovedKey: MessageFns<MovedKey> = {
             message.tags.push(reader.string());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.lock = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2986,6 +3003,7 @@ export const MovedKey: MessageFns<MovedKey> = {
         ? globalThis.Number(object.expire_at_ms)
         : 0,
       tags: globalThis.Array.isArray(object?.tags) ? object.tags.map((e: any) => globalThis.String(e)) : [],
+      lock: isSet(object.lock) ? globalThis.Boolean(object.lock) : false,
     };
   },
 
@@ -3012,6 +3030,9 @@ export const MovedKey: MessageFns<MovedKey> = {
     if (message.tags?.length) {
       obj.tags = message.tags;
     }
+    if (message.lock !== false) {
+      obj.lock = message.lock;
+    }
     return obj;
   },
 
@@ -3027,6 +3048,7 @@ export const MovedKey: MessageFns<MovedKey> = {
     message.ttlMs = object.ttlMs ?? 0;
     message.expireAtMs = object.expireAtMs ?? 0;
     message.tags = object.tags?.map((e) => e) || [];
+    message.lock = object.lock ?? false;
     return message;
   },
 };

@@ -1,0 +1,123 @@
+/**
+ * The records that are locks: keys written with the `lock` flag, which eviction skips. Every lock
+ * has a TTL, and a holder: the session that wrote it last. A quota limits what all locks take, and
+ * what one holder takes of that, so that locks leave room for other entries and other holders.
+ */
+import { LOCKS_FORMAT } from '@cashe/codec';
+import { countedBytes } from '../record-bytes.js';
+import type { Capacity, LockUsage } from './capacity.js';
+import { NONE } from './records.js';
+
+/** The holder of a lock that came from another shard, until it is renewed: no session has id 0. */
+export const UNKNOWN_HOLDER = 0;
+
+/** A holder may take this fraction of the quota that the other holders leave free. */
+const HOLDER_FRACTION = 3 / 4;
+
+const QUOTA_FULL =
+  'the lock quota is used up: release locks, or raise cache.capacity or cache.max_bytes';
+const SHARE_FULL =
+  "this client's share of the lock quota is used up: release locks, or raise cache.capacity or " +
+  'cache.max_bytes';
+
+interface HeldLock {
+  readonly holder: number;
+  /** Bytes of its key, value and tags. */
+  readonly dataBytes: number;
+}
+
+const unused: LockUsage = { entries: 0, dataBytes: 0 };
+
+export class Locks {
+  private readonly capacity: Capacity;
+  private readonly byRecord: Map<number, HeldLock> = new Map();
+  private readonly byHolder: Map<number, LockUsage> = new Map();
+  /** The holders of the copies that a snapshot in progress keeps of changed locks. */
+  private readonly ghosts: Map<number, number> = new Map();
+
+  constructor(capacity: Capacity) {
+    this.capacity = capacity;
+  }
+
+  get size(): number {
+    return this.byRecord.size;
+  }
+
+  /** The oldest snapshot format that can hold the current locks. */
+  get format(): number {
+    return this.size > 0 ? LOCKS_FORMAT : 1;
+  }
+
+  has(record: number): boolean {
+    return this.size > 0 && this.byRecord.has(record);
+  }
+
+  /** In no particular order: replicas may differ. */
+  records(): number[] {
+    return [...this.byRecord.keys()];
+  }
+
+  /** Returns undefined if the record, which may be a ghost, is not a lock. */
+  holderOf(record: number): number | undefined {
+    if (this.size === 0 && this.ghosts.size === 0) return undefined;
+    return this.byRecord.get(record)?.holder ?? this.ghosts.get(record);
+  }
+
+  /**
+   * Returns why the quota rejects a lock of this size in place of the record `old`, if it does. A
+   * renewal is always accepted, so that a lowered limit takes no lock from its holder.
+   */
+  quotaProblem(holder: number, dataBytes: number, old: number): string | undefined {
+    const replaced = old === NONE ? undefined : this.byRecord.get(old);
+    if (replaced !== undefined && dataBytes <= replaced.dataBytes) return undefined;
+    const { lockQuota, lockUsage, settings } = this.capacity;
+    const without = (usage: LockUsage): LockUsage =>
+      replaced === undefined ? usage : changed(usage, replaced.dataBytes, -1);
+    const bytesOf = (usage: LockUsage): number =>
+      countedBytes(settings, usage.dataBytes, usage.entries, usage.entries);
+    const all = changed(without(lockUsage), dataBytes, 1);
+    if (all.entries > lockQuota.entries || bytesOf(all) > lockQuota.bytes) return QUOTA_FULL;
+    const held = this.byHolder.get(holder) ?? unused;
+    const own = changed(replaced?.holder === holder ? without(held) : held, dataBytes, 1);
+    if (own.entries === 1) return undefined;
+    const freeEntries = lockQuota.entries - (all.entries - own.entries);
+    const freeBytes = lockQuota.bytes - (bytesOf(all) - bytesOf(own));
+    const isWithinShare =
+      own.entries <= freeEntries * HOLDER_FRACTION && bytesOf(own) <= freeBytes * HOLDER_FRACTION;
+    return isWithinShare ? undefined : SHARE_FULL;
+  }
+
+  add(record: number, holder: number, dataBytes: number): void {
+    const lock = { holder, dataBytes };
+    this.byRecord.set(record, lock);
+    this.count(lock, 1);
+  }
+
+  /** Does nothing if the record is not a lock. */
+  remove(record: number): void {
+    const lock = this.size === 0 ? undefined : this.byRecord.get(record);
+    if (lock === undefined) return;
+    this.byRecord.delete(record);
+    this.count(lock, -1);
+  }
+
+  copyToGhost(record: number, ghost: number): void {
+    const holder = this.holderOf(record);
+    if (holder !== undefined) this.ghosts.set(ghost, holder);
+  }
+
+  forgetGhost(ghost: number): void {
+    if (this.ghosts.size > 0) this.ghosts.delete(ghost);
+  }
+
+  private count({ holder, dataBytes }: HeldLock, sign: 1 | -1): void {
+    const usage = changed(this.byHolder.get(holder) ?? unused, dataBytes, sign);
+    if (usage.entries === 0) this.byHolder.delete(holder);
+    else this.byHolder.set(holder, usage);
+    this.capacity.lockUsage = changed(this.capacity.lockUsage, dataBytes, sign);
+  }
+}
+
+function changed(usage: LockUsage, dataBytes: number, sign: 1 | -1): LockUsage {
+  return { entries: usage.entries + sign, dataBytes: usage.dataBytes + sign * dataBytes };
+}
