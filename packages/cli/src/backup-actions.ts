@@ -7,6 +7,7 @@ import type { OpenCluster } from './cluster-client.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
 import type { KvApi, OpenKv } from './kv-commands.js';
+import { restoreEntries } from './restore-entries.js';
 import { membersBetweenSplits } from './split-wait.js';
 import { withNode } from './with-node.js';
 
@@ -167,11 +168,8 @@ async function write(
   let ageMs = 0;
   let expired = 0;
   const send = async (batch: readonly BackupEntry[]): Promise<void> => {
-    const entries = batch.map(({ key, value, ttlMs }) => {
-      return { key, value, ttlMs: ttlMs === undefined ? null : ttlMs - ageMs };
-    });
-    await kv.callEach((cashe, left) => cashe.setMany(entries, left));
-    progress.add(entries.length);
+    const written = await kv.callEach((cashe, left) => restoreEntries(cashe, batch, ageMs, left));
+    progress.add(written);
   };
   for await (const { part } of readBackup(file)) {
     if (part?.$case === 'start' && !keepsTtl) ageMs = Math.max(0, Date.now() - part.value.timeMs);

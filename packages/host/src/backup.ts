@@ -34,17 +34,18 @@ export function openBackup(
   let giveUp = (): void => undefined;
   let isLeft = false;
   const refuse = (code: Code, message: string): void => done({ kind: 'refused', code, message });
-  const timeMs = Math.floor(clock.wallMs());
   const isQueued = replica.barrier(deadlineMs, (code, message) => {
     if (isLeft) return;
     if (code !== Code.OK) {
       refuse(code, message);
       return;
     }
+    const timeMs = Math.floor(clock.wallMs());
+    const saved = new SavedEntries(replica.clusterClock.hiddenUntil(clock.nowMs()));
     giveUp = snapshots.whenCovers(replica.store.appliedIndex, (error, reader) => {
       if (reader === undefined) refuse(Code.UNAVAILABLE, `no snapshot: ${error?.message}`);
       else if (isLeft) close(reader);
-      else begin(reader, { group, timeMs }, done);
+      else begin(reader, saved, { group, timeMs }, done);
     });
   });
   if (!isQueued) refuse(Code.BUSY, replica.readRefusal);
@@ -57,10 +58,10 @@ export function openBackup(
 /** Up to the header, which is in the first bytes. */
 function begin(
   reader: SnapshotReader,
+  saved: SavedEntries,
   { group, timeMs }: Pick<Backup, 'group' | 'timeMs'>,
   done: (answer: BackupAnswer) => void,
 ): void {
-  const saved = new SavedEntries();
   let first: readonly SavedEntry[] | undefined;
   const next: Backup['read'] = (taken) => {
     reader.read((error, bytes) => {

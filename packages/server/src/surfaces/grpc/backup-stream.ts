@@ -1,7 +1,8 @@
 /** Streams the entries of a group: read from the disk as fast as the caller takes them. */
 import { type Origin, Outcome } from '@cashe/codec';
 import type { Backup } from '@cashe/host';
-import type { BackupRequest, BackupResponse } from '@cashe/proto';
+import type { BackupEntry, BackupRequest, BackupResponse } from '@cashe/proto';
+import type { SavedEntry } from '@cashe/store';
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { type CallFailure, hostFailure, notInCluster } from '../shared/failure.js';
 import type { Front } from '../shared/front.js';
@@ -62,6 +63,18 @@ function open({ call, front, fail, origin, group, clusterId }: Opening): void {
   call.once('cancelled', giveUp);
 }
 
+/** The return type makes a new field of SavedEntry a compile error here until backups hold it. */
+function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry, unknown> {
+  const { key, value, ttlMs, tags, lock } = entry;
+  return {
+    key: Buffer.from(key).toString(),
+    value,
+    ttlMs,
+    tags: tags.length === 0 ? undefined : { names: [...tags] },
+    lock: lock || undefined,
+  };
+}
+
 function send(
   call: BackupCall,
   backup: Backup,
@@ -92,9 +105,7 @@ function send(
         call.end();
       } else {
         sent += saved.length;
-        const entries = saved.map(({ key, value: bytes, ttlMs }) => {
-          return { key: Buffer.from(key).toString(), value: bytes, ttlMs };
-        });
+        const entries = saved.map(backupEntryOf);
         // The callback comes when the connection has taken it: one piece waits at most.
         call.write({ part: { $case: 'entries', value: { entries } } }, next);
       }
