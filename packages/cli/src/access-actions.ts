@@ -1,6 +1,6 @@
 /** `cashe access`: reads the policy, changes it, and replaces it if nobody else did meanwhile. */
-import { readFileSync } from 'node:fs';
-import { type AccessPolicy, isOpenPolicy, validateAccessPolicy } from '@cashe/codec';
+import { type AccessPolicy, decodeText, isOpenPolicy, validateAccessPolicy } from '@cashe/codec';
+import { readTextFile } from '@cashe/server/calls';
 import { newToken, tokenSha256 } from '@cashe/server/operator';
 import type { AccessActions, EditOptions } from './access-command.js';
 import {
@@ -17,6 +17,7 @@ import type { CallOptions } from './call-options.js';
 import type { ClusterApi, OpenCluster } from './cluster-client.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
+import { reading, readStdin } from './text-input.js';
 import { withNode } from './with-node.js';
 
 export function accessActions(open: OpenCluster, io: Io): AccessActions {
@@ -37,7 +38,7 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
       return exitCodes.ok;
     },
     setAccess: async (file, options) => {
-      const given = readPolicy(await readText(file, io));
+      const given = await loadPolicy(file, io);
       const revision = await withNode(open, options, (api) => replace(api, given));
       await io.write(`policy at revision ${revision}\n`);
       return exitCodes.ok;
@@ -61,19 +62,10 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
 /** Files may be as large as a policy in any notation. */
 const fileBytesMax = 4 * 1024 * 1024;
 
-async function readText(file: string, io: Io): Promise<string> {
-  if (file !== '-') {
-    try {
-      return readFileSync(file, 'utf8');
-    } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new CommandError(exitCodes.usage, `the policy cannot be read: ${reason}`);
-    }
-  }
-  const bytes = await io.readAll(fileBytesMax);
-  if (bytes !== undefined) return new TextDecoder().decode(bytes);
-  const message = `standard input is larger than ${fileBytesMax} bytes`;
-  throw new CommandError(exitCodes.usage, message);
+async function loadPolicy(file: string, io: Io): Promise<PolicyFile> {
+  if (file !== '-') return reading(file, () => readPolicy(readTextFile(file, fileBytesMax), file));
+  const bytes = await readStdin(io, fileBytesMax, exitCodes.usage);
+  return reading('standard input', () => readPolicy(decodeText(bytes)));
 }
 
 /** A file without a revision replaces whatever is there. */

@@ -1,8 +1,8 @@
 /** An access policy as a file: the section `access` of a node's configuration, with a revision. */
-import type { AccessPolicy } from '@cashe/codec';
-import { parse, stringify } from 'yaml';
+import { type AccessPolicy, checkJson, lineAt, TextInputError, yamlProblem } from '@cashe/codec';
+import { parseYaml, printableYaml } from '@cashe/server/config';
+import { type Document, isNode } from 'yaml';
 import { z } from 'zod';
-import { CommandError, exitCodes } from './exit-codes.js';
 
 /** A policy and the revision of the cluster's that it is, or is to replace. */
 export interface PolicyFile {
@@ -15,7 +15,7 @@ const head = `# Who may do what: see docs/security.md. "cashe access set" takes 
 `;
 
 export function policyYaml(revision: number, policy: AccessPolicy): string {
-  return head + stringify(policyValue(revision, policy));
+  return head + printableYaml(policyValue(revision, policy));
 }
 
 export function policyJson(revision: number, policy: AccessPolicy): string {
@@ -38,26 +38,43 @@ const policyFile = z.strictObject({
   tokens: z.array(token).default([]),
 });
 
-/** Reads YAML or JSON; throws CommandError naming the place. */
-export function readPolicy(text: string): PolicyFile {
-  const result = policyFile.safeParse(parsed(text));
+/** Reads YAML or JSON; throws TextInputError. */
+export function readPolicy(text: string, file = ''): PolicyFile {
+  try {
+    return parsePolicy(text);
+  } catch (error) {
+    // YAML is accepted under any file name, but a broken JSON file is explained as JSON.
+    if (/\.json$/i.test(file)) checkJson(text);
+    throw error;
+  }
+}
+
+function parsePolicy(text: string): PolicyFile {
+  const { document, errors } = parseYaml(text);
+  if (errors[0] !== undefined) throw errors[0];
+  if (document.contents === null) throw new TextInputError('is empty: expected a policy');
+  const result = policyFile.safeParse(plainValue(document));
   if (!result.success) {
-    const [issue] = result.error.issues;
-    const place = issue === undefined || issue.path.length === 0 ? '' : `${issue.path.join('.')}: `;
-    throw refused(`${place}${issue?.message ?? 'it is no policy'}`);
+    const { path = [], message = '' } = result.error.issues[0] ?? {};
+    const place = path.length === 0 ? '' : `${path.join('.')}: `;
+    const line = lineAt(text, offsetOf(document, path));
+    throw new TextInputError(`is not a valid policy: ${place}${message}`, line);
   }
   const { revision, ...policy } = result.data;
   return { revision, policy };
 }
 
-function parsed(text: string): unknown {
+function plainValue(document: Document): unknown {
   try {
-    return parse(text);
+    return document.toJS();
   } catch (error) {
-    throw refused(error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error));
+    throw new TextInputError(`is not YAML: ${yamlProblem((error as Error).message)}`);
   }
 }
 
-function refused(problem: string): CommandError {
-  return new CommandError(exitCodes.usage, `the policy cannot be read: ${problem}`);
+/** Where the node at the path starts, or its nearest ancestor if it is missing. */
+function offsetOf(document: Document, path: readonly PropertyKey[]): number {
+  const node = document.getIn(path, true);
+  if (isNode(node) && node.range) return node.range[0];
+  return path.length === 0 ? 0 : offsetOf(document, path.slice(0, -1));
 }

@@ -1,9 +1,10 @@
 /** How a client command reaches the cluster, and as whom: flags that all of them share. */
-import { readFileSync } from 'node:fs';
-import { formatAddress, parseAddress } from '@cashe/server/calls';
+import { redactAddress } from '@cashe/codec';
+import { formatAddress, parseAddress, readTextFile } from '@cashe/server/calls';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type CallTls, callTls } from './call-tls.js';
 import { CommandError, exitCodes } from './exit-codes.js';
+import { reading } from './text-input.js';
 
 export interface CallOptions {
   readonly endpoints: readonly string[];
@@ -17,6 +18,7 @@ export interface CallOptions {
 export const callTimeoutMs = 5_000;
 const timeoutMsMax = 3_600_000;
 const endpointsMax = 64;
+const tokenFileBytesMax = 64 * 1024;
 
 export function withCallOptions(command: Command, timeoutMs: number): Command {
   return command
@@ -88,17 +90,18 @@ function checkedToken(token: string | undefined): string | undefined {
 }
 
 function readToken(file: string): string {
-  try {
-    return readFileSync(file, 'utf8').trim();
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new CommandError(exitCodes.usage, `the token cannot be read: ${reason}`);
-  }
+  // The token itself may have been given in place of its file.
+  const source = /^[\w+=-]{20,}$/.test(file) ? '--token-file' : `--token-file ${file}`;
+  return reading(source, () => readTextFile(file, tokenFileBytesMax)).trim();
 }
 
 function endpointWord(word: string, before: readonly string[] = []): readonly string[] {
   const parsed = parseAddress(word, 'dial');
-  if (!parsed.ok) throw new InvalidArgumentError(parsed.problem);
+  if (!parsed.ok) {
+    // Commander's error would repeat the argument, with its credentials.
+    if (redactAddress(word) === word) throw new InvalidArgumentError(parsed.problem);
+    throw new CommandError(exitCodes.usage, `--endpoint: ${parsed.problem}`);
+  }
   if (before.length >= endpointsMax) throw new InvalidArgumentError(`at most ${endpointsMax}`);
   const { host, port } = parsed.address;
   return [...before, formatAddress(host || 'localhost', port)];

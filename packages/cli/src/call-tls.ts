@@ -1,8 +1,11 @@
 /** TLS of the client commands: from flags to certificates. */
-import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { errorText } from '@cashe/server/calls';
+import { decodePem } from '@cashe/codec';
+import { errorText, readTextFile } from '@cashe/server/calls';
 import { CommandError, exitCodes } from './exit-codes.js';
+import { reading } from './text-input.js';
+
+const pemBytesMax = 4 * 1024 * 1024;
 
 /** PEM; `true`: TLS with the authorities that Node.js trusts. */
 export type CallTls =
@@ -44,9 +47,10 @@ export function contextOf(tls: CallTls): SecureContext {
 
 function read(file: string | undefined): Buffer | undefined {
   if (file === undefined) return undefined;
-  try {
-    return readFileSync(file);
-  } catch (error) {
-    throw new CommandError(exitCodes.usage, errorText(error));
+  if (/-----BEGIN|^LS0tLS1CRUdJTi/.test(file)) {
+    const message =
+      '--tls-ca, --tls-cert and --tls-key take the name of a PEM file, not its contents';
+    throw new CommandError(exitCodes.usage, message);
   }
+  return Buffer.from(reading(file, () => readTextFile(file, pemBytesMax, decodePem)));
 }

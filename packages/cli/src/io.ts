@@ -1,7 +1,9 @@
 /** Standard input and output of a command; tests put their own in their place. */
 import { createInterface } from 'node:readline';
+import { printable, redactSecrets } from '@cashe/codec';
 
 export interface Io {
+  readonly stdinIsTerminal: boolean;
   readonly stdoutIsTerminal: boolean;
   readonly stderrIsTerminal: boolean;
   /** How large the terminal is now that standard output goes to; undefined: to none. */
@@ -18,9 +20,26 @@ export interface Io {
   ask(question: string): Promise<string>;
 }
 
+/**
+ * Escapes control characters in all text that commands print, and hides credentials in messages.
+ * Bytes pass unchanged: they are stored values or the CLI's own terminal sequences.
+ */
+export function escapingIo(io: Io): Io {
+  const overrides: Pick<Io, 'write' | 'complain' | 'ask'> = {
+    write: (data) => io.write(typeof data === 'string' ? printable(data, '\n\t') : data),
+    complain: (line) => io.complain(printable(redactSecrets(line).replaceAll('\n', ' '))),
+    ask: (question) => io.ask(printable(question, '\n')),
+  };
+  // Inherits from `io` so that its getters stay live.
+  return Object.assign(Object.create(io) as Io, overrides);
+}
+
 export function processIo(): Io {
   const { stdin, stdout, stderr } = process;
   return {
+    get stdinIsTerminal() {
+      return stdin.isTTY === true;
+    },
     stdoutIsTerminal: stdout.isTTY === true,
     stderrIsTerminal: stderr.isTTY === true,
     get screen() {
@@ -44,7 +63,7 @@ export function processIo(): Io {
         });
       }),
     complain: (line) => {
-      stderr.write(`${line.replaceAll('\n', ' ')}\n`);
+      stderr.write(`${line}\n`);
     },
     readAll: async (bytesMax) => {
       const chunks: Uint8Array[] = [];

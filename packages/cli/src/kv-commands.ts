@@ -11,9 +11,10 @@ import {
   integerWord,
   withCallOptions,
 } from './call-options.js';
-import { entryJson } from './entry-text.js';
+import { entryJson, terminalText } from './entry-text.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
+import { readStdin } from './text-input.js';
 
 /** The SDK for one command. */
 export interface KvApi {
@@ -47,6 +48,8 @@ interface SetFlags {
   readonly ifRevision?: number;
   readonly returnPrevious?: boolean;
   readonly tags?: readonly string[];
+  /** No value was given, and `--tags` took several words: the last may be meant as the value. */
+  readonly isValueAmbiguous?: boolean;
 }
 
 interface DeleteFlags {
@@ -82,11 +85,7 @@ export function keyActions(open: OpenKv, io: Io) {
       text: string | undefined,
       options: CallOptions & SetFlags,
     ): Promise<number> => {
-      const value = text ?? (await io.readAll(valueBytesMax));
-      if (value === undefined) {
-        const message = `standard input is larger than ${valueBytesMax} bytes`;
-        throw new CommandError(exitCodes.refused, message);
-      }
+      const value = text ?? (await valueFromStdin(options, io));
       const { ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision, returnPrevious, tags } = options;
       const given = { ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision, returnPrevious, tags };
       return withKv(open, options, async (kv) => {
@@ -122,7 +121,10 @@ export function addKeyCommands(
 ): void {
   type Call = CallOptions;
   withCallOptions(program.command('get'), callTimeoutMs)
-    .description('print the value of a key, byte by byte; exit code 1 when there is none')
+    .description(
+      'print the value of a key, escaped on a terminal and byte for byte elsewhere; exit code 1 ' +
+        'when there is none',
+    )
     .argument('<key>')
     .option('--stale', stale, false)
     .option('--json', 'print JSON with its revision, and the value in base64', false)
@@ -157,14 +159,17 @@ export function addKeyCommands(
       revisionOption('only over the value that this revision wrote; 0: when there is none', 0),
     )
     .option('--return-previous', 'print the value that was there')
-    .option('--tags <TAG...>', 'tags by which many keys can be let go at once')
-    .action((key: string, value: string | undefined, options: Call & TtlFlag & SetFlags) =>
-      finish(
-        actions.set(key, value === '-' ? undefined : value, {
-          ...callOptions(options),
-          ttlMs: ttlMsOf(options),
-        }),
-      ),
+    .option('--tag <TAG>', 'a tag for invalidate-tag; may be repeated', appended)
+    .option('--tags <TAG...>', 'several tags; takes all words that follow, so put it last')
+    .action(
+      (key: string, value: string | undefined, options: Call & TtlFlag & SetFlags & TagFlag) =>
+        finish(
+          actions.set(key, value === '-' ? undefined : value, {
+            ...callOptions(options),
+            ...tagsOf(value, options),
+            ttlMs: ttlMsOf(options),
+          }),
+        ),
     );
   withCallOptions(program.command('delete'), callTimeoutMs)
     .description('remove a key; exit code 1 when nothing was removed')
@@ -174,6 +179,35 @@ export function addKeyCommands(
     .action((key: string, options: Call & DeleteFlags) =>
       finish(actions.delete(key, callOptions(options))),
     );
+}
+
+interface TagFlag {
+  readonly tag?: readonly string[];
+}
+
+function appended(word: string, before: readonly string[] = []): readonly string[] {
+  return [...before, word];
+}
+
+function tagsOf(
+  value: string | undefined,
+  { tag = [], tags = [] }: SetFlags & TagFlag,
+): Pick<SetFlags, 'tags' | 'isValueAmbiguous'> {
+  if (tag.length + tags.length === 0) return {};
+  if (value !== undefined || tags.length < 2) return { tags: [...tag, ...tags] };
+  if (tags.at(-1) === '-') return { tags: [...tag, ...tags.slice(0, -1)] };
+  return { tags: [...tag, ...tags], isValueAmbiguous: true };
+}
+
+/** Standard input as bytes: a value is never decoded. */
+async function valueFromStdin({ isValueAmbiguous }: SetFlags, io: Io): Promise<Uint8Array> {
+  if (!isValueAmbiguous) return readStdin(io, valueBytesMax);
+  const value = io.stdinIsTerminal ? undefined : await readStdin(io, valueBytesMax);
+  if (value !== undefined && value.length > 0) return value;
+  const message =
+    'no value: --tags takes all words that follow it. Put the value first ' +
+    '(cashe set KEY VALUE --tags A B) or use --tag for each tag';
+  throw new CommandError(exitCodes.usage, message);
 }
 
 export interface TtlFlag {
@@ -191,8 +225,7 @@ export function ttlMsOf({ ttl }: TtlFlag): number | null | undefined {
 }
 
 export async function printValue(value: Uint8Array, io: Io): Promise<void> {
-  await io.write(value);
-  if (io.stdoutIsTerminal) await io.write('\n');
+  await io.write(io.stdoutIsTerminal ? `${terminalText(value)}\n` : value);
 }
 
 function revisionOption(description: string, minimum = 1): Option {

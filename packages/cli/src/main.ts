@@ -2,12 +2,14 @@
 import { readFileSync } from 'node:fs';
 import type { Source } from '@cashe/server/config';
 import type { Actions } from './actions.js';
+import { hasGarbledArgument } from './argument-encoding.js';
 import type { ClusterActions } from './cluster-commands.js';
 import type { ConfigActions } from './config-command.js';
 import { optimizeEarly } from './early-optimization.js';
+import { exitCodes } from './exit-codes.js';
 import { type IncrementActions, incrementActions } from './increment-command.js';
 import type { Io } from './io.js';
-import { processIo } from './io.js';
+import { escapingIo, processIo } from './io.js';
 import { type KeyActions, keyActions, type OpenKv } from './kv-commands.js';
 import { type ManyActions, manyActions } from './many-commands.js';
 import { runProgram } from './program.js';
@@ -20,7 +22,11 @@ import { type WatchActions, watchActions } from './watch-command.js';
 
 /** Runs the command line and ends the process: what is still dialled would keep it for minutes. */
 export async function main(argv: readonly string[]): Promise<void> {
-  const io = processIo();
+  const io = escapingIo(processIo());
+  if (hasGarbledArgument(argv)) {
+    io.complain('cashe: an argument is not UTF-8 (probably Latin-1 or Windows-1252); convert it');
+    process.exit(exitCodes.usage);
+  }
   const here = actions(io);
   const serve: Actions['serve'] = async (...args) => {
     (await import('./own-runtime.js')).enterOwnRuntime();
@@ -31,7 +37,8 @@ export async function main(argv: readonly string[]): Promise<void> {
 
 /** Resolves to the exit code of the command line; only `serve` ends the process. */
 export function runHere(argv: readonly string[], io: Io): Promise<number> {
-  return runProgram(argv, actions(io), io, version());
+  const escaping = escapingIo(io);
+  return runProgram(argv, actions(escaping), escaping, version());
 }
 
 function version(): string {

@@ -5,8 +5,9 @@ import { type CallOptions, callOptions, callTimeoutMs, withCallOptions } from '.
 import { base64Of, keyText, valueText } from './entry-text.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
-import { readJson } from './json-input.js';
 import { notFound, type OpenKv, stale, withKv } from './kv-commands.js';
+import { checkKeys, checkSetEntries, namingFailures } from './many-input.js';
+import { readJson } from './text-input.js';
 
 /** What the commands do; each resolves to the exit code. */
 export type ManyActions = ReturnType<typeof manyActions>;
@@ -35,23 +36,26 @@ export function manyActions(open: OpenKv, io: Io) {
     return value !== undefined;
   };
   return {
-    getMany: (keys: readonly string[], options: CallOptions & GetFlags): Promise<number> =>
-      withKv(open, options, async (kv) => {
+    getMany: async (keys: readonly string[], options: CallOptions & GetFlags): Promise<number> => {
+      checkKeys(keys, io, 'read');
+      return withKv(open, options, async (kv) => {
         const consistency = options.stale ? 'stale' : 'linearizable';
-        const values = await kv.call((cashe, left) => {
-          return cashe.getMany(keys, { ...left, consistency });
-        });
+        const call = kv.call((cashe, left) => cashe.getMany(keys, { ...left, consistency }));
+        const values = await namingFailures(call, keys, io);
         let found = 0;
         for (const [at, key] of keys.entries()) {
           if (await print(key, values[at], options.json)) found += 1;
         }
         return found === keys.length ? exitCodes.ok : exitCodes.negative;
-      }),
+      });
+    },
     /** An undefined text comes from standard input. */
     setMany: async (text: string | undefined, options: CallOptions): Promise<number> => {
-      const entries = (await readJson(text, io, 'what is to be set')) as SetEntries;
+      const entries = (await readJson(text, io)) as SetEntries;
+      const keys = checkSetEntries(entries, io);
       return withKv(open, options, async (kv) => {
-        const results = await kv.call((cashe, left) => cashe.setMany(entries, left));
+        const call = kv.call((cashe, left) => cashe.setMany(entries, left));
+        const results = await namingFailures(call, keys, io);
         await io.write(`${JSON.stringify(results.map(shown))}\n`);
         return results.every(({ applied }) => applied) ? exitCodes.ok : exitCodes.negative;
       });
@@ -70,16 +74,16 @@ export function manyActions(open: OpenKv, io: Io) {
         );
       }
       const entries = isRead ? await readKeys(io) : given;
+      const keys = checkKeys(entries, io, 'deleted');
       return withKv(open, options, async (kv) => {
-        const removed = await kv.call(async (cashe, left) => {
+        const call = kv.call(async (cashe, left) => {
           if (returnPrevious) return cashe.deleteMany(entries, { ...left, returnPrevious });
           const found = await cashe.deleteMany(entries, left);
           return found.map((applied) => ({ applied, previous: undefined }));
         });
-        for (const [at, { previous }] of removed.entries()) {
-          const entry = entries[at] ?? '';
-          const key = typeof entry === 'string' ? entry : entry.key;
-          if (returnPrevious) await print(key, previous?.value, json);
+        const removed = await namingFailures(call, keys, io);
+        for (const [at, key] of keys.entries()) {
+          if (returnPrevious) await print(key, removed[at]?.previous?.value, json);
         }
         return removed.every(({ applied }) => applied) ? exitCodes.ok : exitCodes.negative;
       });
@@ -93,7 +97,7 @@ function shown({ previous, ...done }: SetResult<Uint8Array>): object {
 }
 
 async function readKeys(io: Io): Promise<readonly (string | DeleteEntry)[]> {
-  const keys = await readJson(undefined, io, 'what is to be removed');
+  const keys = await readJson(undefined, io);
   if (Array.isArray(keys)) return keys as readonly (string | DeleteEntry)[];
   throw new CommandError(exitCodes.usage, 'what is to be removed is a list of keys');
 }

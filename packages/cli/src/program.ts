@@ -74,6 +74,8 @@ function complain(error: unknown, program: Command, argv: readonly string[], io:
     const text = error.message
       .replace(/^error: /, '')
       .replace(/^(unknown option '[^'=]+)=[^']*'/, "$1'")
+      // What follows a short option may be a password, as in `-pSECRET`.
+      .replace(/^(unknown option '-[^-']).*'/s, "$1'")
       .replaceAll('\n', ' ');
     io.complain(`cashe: ${text}${flagHint(text, program, argv)} (see cashe --help)`);
     return exitCodes.usage;

@@ -8,7 +8,7 @@ import {
   integerWord,
   withCallOptions,
 } from './call-options.js';
-import { entryJson } from './entry-text.js';
+import { entryJson, keyLine } from './entry-text.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
 import { type OpenKv, withKv } from './kv-commands.js';
@@ -74,7 +74,7 @@ export function rangeActions(open: OpenKv, io: Io) {
         await kv.call(async (cashe) => {
           let left = limit;
           for await (const entry of cashe.scan({ ...range, timeoutMs: options.timeoutMs })) {
-            await io.write(json ? scannedJson(entry) : `${entry.key}\n`);
+            await io.write(json ? scannedJson(entry) : keyLine(entry.key));
             left -= 1;
             if (left === 0 || io.isUnread) break;
           }

@@ -1,4 +1,5 @@
 /** One text in place of the one before it. */
+import { printable } from '@cashe/codec';
 import type { Io } from './io.js';
 
 /** Control sequences of ECMA-48, which every terminal has. */
@@ -26,8 +27,8 @@ export class Screen {
       return;
     }
     const lines = fitting(text.trimEnd().split('\n'), screen);
-    const drawn = lines.map((line) => `${line}${END_OF_LINE}\n`).join('');
-    await this.#io.write(`${isFirst ? CLEAR : ''}${HOME}${drawn}${END_OF_SCREEN}`);
+    const drawn = lines.map((line) => `${printable(line)}${END_OF_LINE}\n`).join('');
+    await this.#io.write(Buffer.from(`${isFirst ? CLEAR : ''}${HOME}${drawn}${END_OF_SCREEN}`));
   }
 }
 

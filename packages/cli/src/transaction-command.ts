@@ -5,8 +5,8 @@ import { type CallOptions, callOptions, callTimeoutMs, withCallOptions } from '.
 import { countsFromJson, countToJson } from './counts.js';
 import { exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
-import { readJson } from './json-input.js';
 import { type OpenKv, withKv } from './kv-commands.js';
+import { readJson } from './text-input.js';
 
 /** What the commands do; each resolves to the exit code. */
 export type TransactionActions = ReturnType<typeof transactionActions>;
@@ -19,7 +19,7 @@ export function transactionActions(open: OpenKv, io: Io) {
   return {
     /** An undefined text comes from standard input. */
     transaction: async (text: string | undefined, options: CallOptions): Promise<number> => {
-      const read = await readJson(text, io, 'the transaction', countsFromJson);
+      const read = await readJson(text, io, countsFromJson);
       const asked = read as TransactionRequest;
       return withKv(open, options, async (kv) => {
         const done = await kv.call((cashe, left) => {

@@ -132,7 +132,7 @@ cluster:
     expect(await run(['check', '/nowhere'])).toEqual({
       code: 2,
       out: '',
-      complaints: ['cashe: /nowhere: cannot be read (ENOENT)'],
+      complaints: ['cashe: /nowhere: cannot be read (ENOENT): no such file'],
     });
   });
 });

@@ -115,7 +115,7 @@ describe('transaction', () => {
     const asked = ['{"then":[{"get":"k"}]}', '{"else":[]}'];
     expect(kv.log).toEqual(asked.flatMap((json) => [`transaction ${json} as string`, 'close']));
     await expect(transaction('{then', call)).rejects.toMatchObject({
-      ...{ exitCode: 2, message: expect.stringContaining('the transaction is no JSON') },
+      ...{ exitCode: 2, message: expect.stringContaining('the argument, line 1, is not JSON') },
     });
   });
 

@@ -153,6 +153,7 @@ export {
 } from './ops-decoder.js';
 export { encodedOpBytes, OpsEncoder } from './ops-encoder.js';
 export { quoted } from './quoted.js';
+export { isPrintable, printable, redactAddress, redactSecrets } from './safe-text.js';
 export {
   type CountPage,
   decodeCountPage,
@@ -223,6 +224,8 @@ export {
   type Step,
   stepProblem,
 } from './step.js';
+export { decodePem, decodeText, lineAt, TextInputError } from './text-input.js';
+export { checkJson, checkYamlDepth, yamlProblem } from './text-syntax.js';
 export {
   formatTraceparent,
   parseTraceparent,

@@ -7,3 +7,4 @@ export { formatAddress, parseAddress } from './net/address.js';
 export { AddressInUseError, BindError, errorCode, errorText } from './net/errors.js';
 export { plainReason } from './net/plain-reason.js';
 export { acceptsConnections } from './net/port-probe.js';
+export { readTextFile, unreadable } from './text-file.js';

@@ -24,6 +24,7 @@ export function fakeIo(
     out,
     complaints,
     questions,
+    stdinIsTerminal: terminal && options.stdin === undefined,
     stdoutIsTerminal: terminal,
     stderrIsTerminal: terminal,
     screen: options.screen,

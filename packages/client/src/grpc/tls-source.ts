@@ -1,6 +1,7 @@
 /** The certificates of a client: given as they are, or as files that are read again on change. */
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
+import { decodePem, TextInputError } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 
 /** Each is PEM, or the path of a file that holds it and is read again when it changes. */
@@ -69,10 +70,10 @@ export class TlsSource {
     const given = this.#options[part];
     const file = fileOf(given);
     if (given === undefined) return undefined;
-    if (file === undefined) return Buffer.from(given);
     try {
-      return await readFile(file);
+      return Buffer.from(decodePem(file === undefined ? Buffer.from(given) : await readFile(file)));
     } catch (error) {
+      if (error instanceof TextInputError) throw invalid(error.describe(file ?? `tls.${part}`));
       throw invalid(`tls.${part} cannot be read: ${textOf(error)}`);
     }
   }

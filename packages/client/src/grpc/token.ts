@@ -1,5 +1,6 @@
 /** Bearer tokens (RFC 6750) as the header `authorization`. */
 import { readFile } from 'node:fs/promises';
+import { decodeText, TextInputError } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 
 /**
@@ -16,7 +17,16 @@ export function authorizationOf(source: TokenSource | undefined): Authorization 
   if (source === undefined) return undefined;
   if (typeof source === 'string') return headerOf(source);
   if (typeof source === 'function') return async () => headerOf(await source());
-  return async () => headerOf(await readFile(source.file, 'utf8'));
+  return async () => headerOf(await readToken(source.file));
+}
+
+async function readToken(file: string): Promise<string> {
+  try {
+    return decodeText(await readFile(file));
+  } catch (error) {
+    if (!(error instanceof TextInputError)) throw error;
+    throw new CasheError('INVALID_ARGUMENT', error.describe(file), { outcome: 'notCommitted' });
+  }
 }
 
 function headerOf(text: string): string {

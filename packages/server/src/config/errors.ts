@@ -1,3 +1,5 @@
+import { printable, redactAddress, redactSecrets } from '@cashe/codec';
+
 /** Where a value was stated. */
 export interface ConfigPlace {
   /** The option: `--capacity` for a flag, `cache.capacity` in a file. */
@@ -14,7 +16,7 @@ export class ConfigError extends Error {
   readonly line: number | undefined;
 
   constructor(place: ConfigPlace, problem: string, options?: ErrorOptions) {
-    super(`${placeText(place)}: ${problem}`, options);
+    super(printable(`${redactSecrets(placeText(place))}: ${redactSecrets(problem)}`), options);
     this.name = 'ConfigError';
     this.key = place.key;
     this.file = place.file;
@@ -28,10 +30,15 @@ function placeText({ key, file, line }: ConfigPlace): string {
   return key === '' ? position : `${position}: ${key}`;
 }
 
-/** A refused value as people read it in a message: short, on one line. */
+/** A rejected value for a message: short, on one line and without credentials. */
 export function show(value: unknown): string {
-  const text = JSON.stringify(value) ?? String(value);
+  const text = JSON.stringify(value, withoutSecrets) ?? String(value);
   return text.length > shownCharactersMax ? `${text.slice(0, shownCharactersMax)}…` : text;
+}
+
+function withoutSecrets(name: string, value: unknown): unknown {
+  if (/token|secret|passw|sha256/i.test(name)) return '***';
+  return typeof value === 'string' ? redactAddress(redactSecrets(value)) : value;
 }
 
 const shownCharactersMax = 60;

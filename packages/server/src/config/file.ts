@@ -1,5 +1,6 @@
 /** Reads a configuration file, YAML or JSON, as one source of option values. */
-import { readFileSync, statSync } from 'node:fs';
+import { TextInputError } from '@cashe/codec';
+import { readTextFile } from '../text-file.js';
 import { ConfigError } from './errors.js';
 import { isMinicache, minicacheSource } from './minicache.js';
 import { sectionsSource } from './sections-file.js';
@@ -21,13 +22,11 @@ export function readConfigFile(file: string): Source {
 
 export function readConfigText(file: string): string {
   try {
-    const { size } = statSync(file);
-    if (size <= configBytesMax) return readFileSync(file, 'utf8');
-    throw new ConfigError({ key: '', file }, `is larger than ${configBytesMax} bytes`);
+    return readTextFile(file, configBytesMax);
   } catch (error) {
-    if (error instanceof ConfigError) throw error;
-    const reason = (error as NodeJS.ErrnoException).code ?? String(error);
-    throw new ConfigError({ key: '', file }, `cannot be read (${reason})`, { cause: error });
+    if (!(error instanceof TextInputError)) throw error;
+    const { line, message } = error;
+    throw new ConfigError({ key: '', file, ...(line !== undefined && { line }) }, message);
   }
 }
 

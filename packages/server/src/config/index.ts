@@ -21,3 +21,4 @@ export {
 export { groupsMax } from './sections/cluster.js';
 export { settingOption } from './setting-option.js';
 export type { Given, Source } from './source.js';
+export { parseYaml, printableYaml } from './yaml-text.js';

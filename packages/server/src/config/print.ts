@@ -1,9 +1,9 @@
 /** The effective configuration as text: a file that states the same, with each value's origin. */
-import { stringify } from 'yaml';
 import type { Effective } from './effective.js';
 import { defaultText, type OptionSpec } from './option.js';
 import type { Origin } from './resolve.js';
 import { type OptionKey, optionSpecs, sectionOf } from './schema.js';
+import { printableYaml } from './yaml-text.js';
 
 /** YAML that a node takes again, a comment behind each value. */
 export function effectiveYaml(values: readonly Effective[]): string {
@@ -27,7 +27,7 @@ const valueColumns = 36;
 /** On one line. */
 export function yamlText(value: unknown): string {
   const oneLine = { blockQuote: false, collectionStyle: 'flow', lineWidth: 0 } as const;
-  return stringify(value, oneLine).trimEnd();
+  return printableYaml(value, oneLine).trimEnd();
 }
 
 function unstated(spec: OptionSpec<unknown>): string {

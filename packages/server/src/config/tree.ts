@@ -1,6 +1,8 @@
 /** A parsed file: what stands at a path, and in which line. */
-import { type Document, isMap, isNode, isScalar, LineCounter, parseDocument } from 'yaml';
+import { type TextInputError, yamlProblem } from '@cashe/codec';
+import { type Document, isMap, isNode, isScalar, LineCounter } from 'yaml';
 import { ConfigError, type ConfigPlace, show } from './errors.js';
+import { parseYaml } from './yaml-text.js';
 
 type Path = readonly PropertyKey[];
 
@@ -13,38 +15,22 @@ export class Tree {
   readonly file: string;
   readonly #content: string;
   readonly #lines: LineCounter = new LineCounter();
-  readonly #document: Document.Parsed;
+  readonly #document: Document;
+  readonly #syntaxErrors: readonly TextInputError[];
 
   constructor(content: string, file: string) {
     this.file = file;
     this.#content = content;
-    const options = { lineCounter: this.#lines, prettyErrors: false };
-    // A carriage return alone ends a line of YAML, but to the parser all after it is a comment.
-    this.#document = parseDocument(content.replaceAll(/\r(?!\n)/g, '\n'), options);
+    const { document, errors } = parseYaml(content, file, this.#lines);
+    this.#document = document;
+    this.#syntaxErrors = errors;
   }
 
   syntaxErrors(): ConfigError[] {
     if (this.#content.trim() === '') {
       return [this.error('', undefined, 'is empty; state an option there, or name no file')];
     }
-    const { errors, warnings } = this.#document;
-    const broken = [...errors, ...warnings].map(({ pos, message }) =>
-      this.error('', this.#lineAt(pos[0]), message.replaceAll('\n', ' ')),
-    );
-    return broken.length === 0 && /\.json$/i.test(this.file) ? this.#jsonErrors() : broken;
-  }
-
-  /** What ends in .json is JSON for every reader of it, not only for those that take YAML. */
-  #jsonErrors(): ConfigError[] {
-    try {
-      JSON.parse(this.#content);
-      return [];
-    } catch (error) {
-      const message = (error as SyntaxError).message.replaceAll('\n', ' ');
-      const position = /at position ([0-9]+)/.exec(message)?.[1];
-      const line = this.#lineAt(position === undefined ? undefined : Number(position));
-      return [this.error('', line, `is not JSON: ${message}`)];
-    }
+    return this.#syntaxErrors.map(({ line, message }) => this.error('', line, message));
   }
 
   /** The keys of the map at the path; nothing (`cache:` with all below commented) is fine. */
@@ -83,7 +69,7 @@ export class Tree {
         (isNode(node) ? node.toJS(this.#document, { maxAliasCount: aliasesMax }) : node) ?? null
       );
     } catch (error) {
-      throw this.error(key, this.line(path), (error as Error).message.replaceAll('\n', ' '));
+      throw this.error(key, this.line(path), yamlProblem((error as Error).message));
     }
   }
 

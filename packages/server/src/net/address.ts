@@ -1,4 +1,5 @@
 import { isIPv4, isIPv6 } from 'node:net';
+import { redactAddress } from '@cashe/codec';
 
 export interface HostPort {
   /**
@@ -35,6 +36,10 @@ export function parseAddress(text: string, use: AddressUse): ParsedAddress {
     ok: false,
     problem: `${reason} (allowed: ${allowed[use]}, IPv6 as [::1]:3000)`,
   });
+  const redacted = redactAddress(text);
+  if (redacted !== text) {
+    return refuse(`${JSON.stringify(redacted)} is not an address: credentials do not belong in it`);
+  }
   const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]+)$/.exec(text);
   if (match === null) return refuse(malformed(text));
   const bracketed = match[1];

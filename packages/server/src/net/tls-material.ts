@@ -3,6 +3,7 @@
  * then, and files that cannot be used leave what was read before in use.
  */
 import { readFile, stat } from 'node:fs/promises';
+import { decodePem, TextInputError } from '@cashe/codec';
 import type { Logger, Scheduler, TimerHandle } from '@cashe/host';
 import { verifyChain } from './chain-check.js';
 import { errorCode, errorText } from './errors.js';
@@ -211,8 +212,9 @@ async function readPieces({ files, nodeId }: TlsMaterialOptions): Promise<TlsPie
 async function readPem(file: string): Promise<Buffer> {
   try {
     const { size } = await stat(file);
-    if (size <= FILE_BYTES_MAX) return await readFile(file);
+    if (size <= FILE_BYTES_MAX) return Buffer.from(decodePem(await readFile(file)));
   } catch (error) {
+    if (error instanceof TextInputError) throw new TlsMaterialError(error.describe(file));
     throw new TlsMaterialError(`${file} cannot be read: ${errorText(error)}`);
   }
   throw new TlsMaterialError(`${file} is too large for a certificate`);

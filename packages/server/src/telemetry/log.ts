@@ -5,6 +5,7 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Writable } from 'node:stream';
+import { printable, redactSecrets } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { createLogger as createWinston, format, transports, type Logger as Winston } from 'winston';
 import { ConfigError } from '../config/errors.js';
@@ -195,7 +196,7 @@ interface Line {
 }
 
 function jsonLine({ fields, ...line }: Line): string {
-  return JSON.stringify({ ...line, ...withoutNames(fields, line) }, replacer);
+  return printable(JSON.stringify({ ...line, ...withoutNames(fields, line) }, replacer));
 }
 
 /** A field named like a part of every line would hide it. */
@@ -209,7 +210,7 @@ function prettyLine({ time, level, node, message, fields }: Line): string {
   const pairs = Object.entries(fields ?? {})
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => ` ${key}=${prettyValue(value)}`);
-  return `${time} ${level.padEnd(5)} ${node} ${escapeControls(message)}${pairs.join('')}`;
+  return `${time} ${level.padEnd(5)} ${node} ${escapeControls(redactSecrets(message))}${pairs.join('')}`;
 }
 
 function prettyValue(value: unknown): string {
@@ -220,16 +221,18 @@ function prettyValue(value: unknown): string {
 
 /** What a peer sent may be in a message; it must not start a line or move a terminal's cursor. */
 function escapeControls(text: string): string {
-  return text.replace(/\p{Cc}/gu, (control) => {
+  const escaped = text.replace(/\p{Cc}/gu, (control) => {
     return `\\x${control.charCodeAt(0).toString(16).padStart(2, '0')}`;
   });
+  return printable(escaped);
 }
 
 function replacer(_key: string, value: unknown): unknown {
+  if (typeof value === 'string') return redactSecrets(value);
   if (typeof value === 'bigint') return value.toString();
   if (value instanceof Map) return Object.fromEntries(value);
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
-  return isError(value) ? errorText(value) : value;
+  return isError(value) ? redactSecrets(errorText(value)) : value;
 }
 
 /** Errors of Node's core are not always instances of this realm's Error. */

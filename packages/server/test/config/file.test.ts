@@ -178,9 +178,11 @@ describe('a file on disk', () => {
   it('that is missing, a directory or too large is refused by name', () => {
     const missing = join(directory, 'none.yaml');
     expect(problemOf(() => readConfigFile(missing))).toBe(
-      `ConfigError: ${missing}: cannot be read (ENOENT)`,
+      `ConfigError: ${missing}: cannot be read (ENOENT): no such file`,
     );
-    expect(problemOf(() => readConfigFile(directory))).toContain('cannot be read (EISDIR)');
+    expect(problemOf(() => readConfigFile(directory))).toContain(
+      'cannot be read (EISDIR): it is a directory',
+    );
     const large = join(directory, 'large.yaml');
     writeFileSync(large, '#'.repeat(configBytesMax + 1));
     expect(problemOf(() => readConfigFile(large))).toContain(`larger than ${configBytesMax} bytes`);

@@ -23,6 +23,9 @@ const binding = record('a binding', { principal: text('a principal'), role: text
 const sha256Error = 'must be the SHA-256 of the token, 64 of 0-9 a-f';
 const sha256 = z.string({ error: sha256Error }).regex(/^[0-9a-f]{64}$/, { error: sha256Error });
 const token = record('a token', { name: text('a name'), sha256 });
+// Not listOf, whose error would show a token that was written in place of the list.
+const tokensError = { error: 'must be a list of at most 1024 tokens, each { name, sha256 }' };
+const tokenList = z.array(token, tokensError).max(1024, tokensError);
 
 export const accessOptions: OptionSpecs<AccessValues> = {
   'access.roles': {
@@ -43,7 +46,7 @@ export const accessOptions: OptionSpecs<AccessValues> = {
     example: '[{ principal: client/app, role: app }]',
   },
   'access.tokens': {
-    schema: listOf('tokens', token),
+    schema: tokenList,
     structured: true,
     replicated: true,
     help: 'bearer tokens, each { name, sha256 }: the SHA-256 of the token in hex, never the token',

@@ -12,28 +12,33 @@ export interface TlsValues {
   readonly 'tls.client_auth': ClientAuth;
 }
 
+// Messages and `config print` show file names, so a key must never be accepted as one.
+const pemFile = text('a file').refine((name) => !/-----BEGIN|^LS0tLS1CRUdJTi/.test(name), {
+  error: 'must be the name of a PEM file, not its contents',
+});
+
 export const tlsOptions: OptionSpecs<TlsValues> = {
   'tls.cert': {
-    schema: text('a file'),
+    schema: pemFile,
     flag: { name: '--tls-cert', argument: 'FILE' },
     help: 'PEM certificate of this node, with its chain; turns TLS on, on every port',
     defaultText: 'none: no TLS',
     example: './certs/cashe0.crt',
   },
   'tls.key': {
-    schema: text('a file'),
+    schema: pemFile,
     flag: { name: '--tls-key', argument: 'FILE' },
     help: 'PEM private key of the certificate',
     example: './certs/cashe0.key',
   },
   'tls.ca': {
-    schema: text('a file'),
+    schema: pemFile,
     flag: { name: '--tls-ca', argument: 'FILE' },
     help: 'PEM certificates of the CA that signs nodes, clients and admins',
     example: './certs/ca.crt',
   },
   'tls.crl': {
-    schema: text('a file'),
+    schema: pemFile,
     flag: { name: '--tls-crl', argument: 'FILE' },
     help: 'PEM revocation lists of the CA: certificates in them are refused on every port',
     defaultText: 'none',

@@ -1,6 +1,8 @@
 /** Bodies as they are sent, bounded one by one and all together. */
+import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { promisify } from 'node:util';
+import { checkJson, decodeText, TextInputError } from '@cashe/codec';
 import type { Shares } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -113,19 +115,26 @@ function readBody(
   });
 }
 
-/** Strict UTF-8: replacing bad bytes would read or write another key (R20). */
+/** Accepts UTF-8 and UTF-16 only: replacing invalid bytes would read or write another key. */
 export function parseJson(body: Buffer): unknown {
-  if (isDeep(body)) throw invalidArgument('the body is nested too deeply');
-  let text: string;
   try {
-    text = new TextDecoder('utf-8', { fatal: true }).decode(body);
-  } catch {
-    throw invalidArgument('the body is not UTF-8');
+    // JSON in UTF-8 has no zero byte; the native decoder is faster for that common case.
+    const isPlain = isUtf8(body) && !body.includes(0);
+    const text = isPlain ? new TextDecoder().decode(body) : decodeText(body);
+    if (isDeep(isPlain ? body : Buffer.from(text)))
+      throw new TextInputError('is nested too deeply');
+    return parseOrExplain(text);
+  } catch (error) {
+    throw error instanceof TextInputError ? invalidArgument(error.describe('the body')) : error;
   }
+}
+
+function parseOrExplain(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw invalidArgument(`the body is not JSON: ${(error as Error).message}`);
+    checkJson(text);
+    throw error;
   }
 }
 

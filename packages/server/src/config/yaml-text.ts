@@ -1,0 +1,73 @@
+/** Reads and writes the YAML, or JSON, of configuration files, variables and access policies. */
+import {
+  checkJson,
+  checkYamlDepth,
+  isPrintable,
+  printable,
+  TextInputError,
+  yamlProblem,
+} from '@cashe/codec';
+import {
+  Document,
+  Lexer,
+  LineCounter,
+  Parser,
+  parseDocument,
+  type ToStringOptions,
+  visit,
+} from 'yaml';
+
+const errorsMax = 20;
+
+interface ParsedYaml {
+  readonly document: Document;
+  /** The document is usable only if there are none. */
+  readonly errors: readonly TextInputError[];
+}
+
+/** A file named `*.json` must be strict JSON, so that other programs can read it too. */
+export function parseYaml(
+  content: string,
+  file = '',
+  lineCounter: LineCounter = new LineCounter(),
+): ParsedYaml {
+  // A lone CR ends a line in YAML, but the parser does not treat it so.
+  const text = content.replaceAll(/\r(?!\n)/g, '\n');
+  const isJson = /\.json$/i.test(file);
+  const fatal =
+    (isJson ? errorOf(() => checkJson(text)) : undefined) ??
+    errorOf(() => checkYamlDepth(text, { Lexer, Parser }));
+  if (fatal !== undefined) return { document: new Document(), errors: [fatal] };
+  const document = parseDocument(text, { lineCounter, prettyErrors: false });
+  const format = /^\s*[[{]/.test(text) ? 'YAML or JSON' : 'YAML';
+  const problems = [...document.errors, ...document.warnings].slice(0, errorsMax);
+  const errors = problems.map(({ code, message, pos }) => {
+    const { line } = lineCounter.linePos(pos[0]);
+    if (code === 'DUPLICATE_KEY') return new TextInputError(message, line);
+    const source = text.slice(lineCounter.lineStarts[line - 1], lineCounter.lineStarts[line]);
+    const hint = source.includes('\u00a0') ? ' (the line has a no-break space)' : '';
+    return new TextInputError(`is not ${format}: ${yamlProblem(message)}${hint}`, line);
+  });
+  return { document, errors };
+}
+
+/** YAML in which strings with control characters are quoted and escaped. */
+export function printableYaml(value: unknown, options: ToStringOptions = {}): string {
+  const document = new Document(value);
+  visit(document, {
+    Scalar: (_key, node) => {
+      if (typeof node.value === 'string' && !isPrintable(node.value)) node.type = 'QUOTE_DOUBLE';
+    },
+  });
+  return printable(document.toString({ ...options, doubleQuotedAsJSON: true }), '\n');
+}
+
+function errorOf(check: () => void): TextInputError | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (error) {
+    if (error instanceof TextInputError) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,47 @@
+/** Reads the text files that users provide: configuration, policies, tokens and PEM files. */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { decodeText, TextInputError } from '@cashe/codec';
+import { errorCode } from './net/errors.js';
+
+const reasons: ReadonlyMap<string | undefined, string> = new Map([
+  ['ENOENT', 'no such file'],
+  ['EISDIR', 'it is a directory'],
+  ['EACCES', 'permission denied'],
+]);
+
+/** Throws TextInputError. The limit also holds for pipes and devices, which report no size. */
+export function readTextFile(
+  file: string,
+  bytesMax: number,
+  decode: (bytes: Uint8Array) => string = decodeText,
+): string {
+  const bytes = readUpTo(file, bytesMax + 1);
+  if (bytes.length > bytesMax) throw new TextInputError(`is larger than ${bytesMax} bytes`);
+  return decode(bytes);
+}
+
+/** Describes a file system error without Node's message, which repeats the path. */
+export function unreadable(error: unknown): string {
+  const code = errorCode(error);
+  const reason = reasons.get(code);
+  return `cannot be read (${code ?? 'unknown error'})${reason === undefined ? '' : `: ${reason}`}`;
+}
+
+function readUpTo(file: string, bytesMax: number): Buffer {
+  const buffer = Buffer.allocUnsafe(bytesMax);
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(file, 'r');
+    let length = 0;
+    while (length < bytesMax) {
+      const count = readSync(descriptor, buffer, length, bytesMax - length, null);
+      if (count === 0) break;
+      length += count;
+    }
+    return buffer.subarray(0, length);
+  } catch (error) {
+    throw new TextInputError(unreadable(error));
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
