@@ -1,0 +1,49 @@
+// Runs the examples in docs/grpc.md as printed, except for the address, and compares their output
+// with the page's. Needs grpcurl, protoc and Debian's python3-grpcio.
+import { readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { ClusterProcess } from '@cashe/bench';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { Project, repository } from './support/projects.js';
+
+const project = new Project();
+let cluster: ClusterProcess;
+
+const runners = {
+  sh: (code) => project.run('bash', '-e', '-o', 'pipefail', '-c', code),
+  js: (code) => project.run('node', '--input-type=module', '--eval', code),
+  // Debian's interpreter sees Debian's packages, whichever Python is first on the PATH.
+  python: (code) => project.run('/usr/bin/python3', '-c', code),
+  ts: async (code) => {
+    project.write('example.mts', code);
+    const flags = ['--strict', '--erasableSyntaxOnly', '--module', 'nodenext', '--types', 'node'];
+    await project.run('node_modules/.bin/tsc', ...flags, '--skipLibCheck', 'example.mts');
+    return project.run('node', 'example.mjs');
+  },
+};
+
+const sections = readFileSync(join(repository, 'docs/grpc.md'), 'utf8')
+  .split(/^## /m)
+  .map((text) => ({
+    title: text.split('\n')[0],
+    blocks: [...text.matchAll(/^```(\w+)\n(.*?)^```$/gms)],
+  }))
+  .filter(({ blocks }) => blocks.length > 0);
+
+beforeAll(async () => {
+  symlinkSync(join(repository, 'node_modules'), project.path('node_modules'));
+  cluster = await ClusterProcess.start({ size: 1 });
+});
+
+afterAll(async () => {
+  project.remove();
+  await cluster?.stop('kill');
+});
+
+it.each(sections)('$title', async ({ blocks }) => {
+  let printed = '';
+  for (const [, language, code] of blocks.slice(0, -1)) {
+    printed += await runners[language](code.replaceAll('localhost:3000', cluster.endpoints[0]));
+  }
+  expect(printed).toBe(blocks.at(-1)[2]);
+});

@@ -1,0 +1,170 @@
+// Installs Cashe into empty projects by both documented routes, with engine-strict and the oldest
+// Node.js on the PATH, and uses what arrived. Needs git and the npm registry.
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, lstatSync, readFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { ClusterProcess, freePorts } from '@cashe/bench';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { ServerProcess } from '../processes/support/server-process.js';
+import { Project, repository } from './support/projects.js';
+
+const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8'));
+
+/** The directory of the oldest supported Node.js on the PATH; CI has 20 behind 24. */
+function oldestNodeDirectory() {
+  const found = (process.env.PATH ?? '')
+    .split(delimiter)
+    .filter((directory) => existsSync(join(directory, 'node')))
+    .map((directory) => {
+      const printed = execFileSync(join(directory, 'node'), ['--version'], { encoding: 'utf8' });
+      const [major, minor] = printed.slice(1).split('.').map(Number);
+      return { directory, rank: major * 1000 + minor };
+    });
+  return found.filter(({ rank }) => rank >= 20_019).sort((a, b) => a.rank - b.rank)[0].directory;
+}
+
+/** Commits the working tree to a new repository, so that uncommitted changes are tested too. */
+async function gitUrl(source) {
+  const listed = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+  for (const file of (await source.run('git', '-C', repository, ...listed)).split('\0')) {
+    const path = join(repository, file);
+    if (file === '' || !lstatSync(path, { throwIfNoEntry: false })) continue;
+    cpSync(path, source.path(file), { recursive: true, verbatimSymlinks: true });
+  }
+  await source.run('git', 'init', '--quiet');
+  await source.run('git', 'add', '--all');
+  const identity = ['-c', 'user.name=Test', '-c', 'user.email=test@example.com'];
+  await source.run('git', ...identity, 'commit', '--quiet', '--no-gpg-sign', '-m', 'Snapshot');
+  return `git+file://${source.directory}`;
+}
+
+describe.each([
+  {
+    route: 'tarballs',
+    specs: (source) => source.pack(),
+    nameOf: (name) => `@cashe/${name}`,
+    protos: '@cashe/proto/proto',
+  },
+  {
+    route: 'a git URL',
+    specs: async (source) => [await gitUrl(source), 'keyv@5'],
+    nameOf: (name) => (name === 'client' ? 'cashe' : `cashe/${name}`),
+    protos: 'cashe/proto',
+  },
+])('installed from $route', ({ specs, nameOf, protos }) => {
+  const source = new Project();
+  const project = new Project();
+  const command = project.path('node_modules/.bin/cashe');
+  const evaluate = (code) => project.run('node', '--input-type=module', '--eval', code);
+
+  beforeAll(async () => {
+    project.env.PATH = `${oldestNodeDirectory()}${delimiter}${project.env.PATH}`;
+    project.write('package.json', '{ "private": true, "type": "module" }');
+    // The project's own commander keeps npm from hoisting the one that Cashe needs.
+    const wanted = [...(await specs(source)), 'commander@2'];
+    await project.run('npm', 'install', '--engine-strict', '--no-audit', ...wanted);
+  });
+  afterAll(() => {
+    source.remove();
+    project.remove();
+  });
+
+  it('has the command', async () => {
+    expect(await project.run(command, '--version')).toBe(`${version}\n`);
+  });
+
+  it('keeps a write when the leader of three nodes is killed', async () => {
+    const cluster = await ClusterProcess.start({ command });
+    const call = (expression) =>
+      evaluate(`
+        import { connect } from '${nameOf('client')}';
+        const endpoints = ${JSON.stringify(cluster.endpoints)};
+        const cashe = await connect({ endpoints, lazy: true, timeoutMs: 100_000 });
+        console.log(await ${expression});
+        await cashe.close();`);
+    try {
+      await call("cashe.set('greeting', 'hello')");
+      await (await cluster.leader()).kill();
+      expect(await call("cashe.get('greeting')")).toBe('hello\n');
+    } finally {
+      await cluster.stop('kill');
+    }
+  });
+
+  it('starts a local cluster with cashe dev, and names the SDK as it is installed', async () => {
+    const [port] = await freePorts(1);
+    const flags = ['--nodes=2', `--base-port=${port}`, `--data-dir=${project.path('dev')}`];
+    const dev = new ServerProcess(['dev', ...flags], command);
+    try {
+      await dev.printed('Ctrl-C stops it');
+      expect(dev.stdout).toContain('Cashe serves: 2 nodes');
+      expect(dev.stdout).toContain(`import { connect } from '${nameOf('client')}';`);
+    } finally {
+      expect(await dev.stop()).toEqual({ code: 0, signal: null });
+    }
+  });
+
+  it('embeds a node and uses it through Keyv', async () => {
+    const printed = await evaluate(`
+      import { createKeyv } from '${nameOf('keyv')}';
+      import { startNode } from '${nameOf('server')}';
+      const node = await startNode({ dataDir: 'embedded', listen: ':0', raftListen: ':0' });
+      const keyv = createKeyv({ endpoints: [node.clientAddress], timeoutMs: 100_000 });
+      await keyv.set('greeting', 'hello');
+      console.log(await keyv.get('greeting'));
+      await keyv.disconnect();
+      await node.stop();`);
+    expect(printed).toBe('hello\n');
+  });
+
+  it('has the .proto files, and loads with require', async () => {
+    const printed = await project.run(
+      'node',
+      '--print',
+      `require('${nameOf('client')}');
+      fs.readFileSync(require.resolve('${protos}/cashe/v1/kv.proto'), 'utf8')`,
+    );
+    expect(printed).toContain('service KV {');
+  });
+
+  it('has types for every entry point', async () => {
+    project.write(
+      'types.ts',
+      `import { connect } from '${nameOf('client')}';
+      import { createKeyv } from '${nameOf('keyv')}';
+      import { KVClient } from '${nameOf('proto')}';
+      import { startCluster } from '${nameOf('server')}';
+      import { TestCluster } from '${nameOf('testing')}';
+      export const used = [connect, createKeyv, KVClient, startCluster, TestCluster];
+      // @ts-expect-error The key must be a string.
+      new TestCluster().connect().get(1);`,
+    );
+    const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
+    const compiler = join(repository, 'node_modules/.bin/tsc');
+    expect(await project.run(compiler, ...flags, 'types.ts')).toBe('');
+  });
+});
+
+describe('the release script', () => {
+  const project = new Project();
+  // Nothing here may reach a registry.
+  project.env.npm_config_offline = 'true';
+  const release = (...args) =>
+    project.run('node', join(repository, 'scripts/release.mjs'), ...args);
+  const listed = (printed) => [...printed.matchAll(/^\+ @cashe\/(\w+)@/gm)].map(([, name]) => name);
+  afterAll(() => project.remove());
+
+  it('lists the public packages in a dry run, dependencies first', async () => {
+    const order = listed(await release('--dry-run'));
+    const chain = ['codec', 'store', 'host', 'server'];
+    expect(order.filter((name) => chain.includes(name))).toEqual(chain);
+    expect(order.indexOf('keyv')).toBeGreaterThan(order.indexOf('client'));
+    expect(order).not.toContain('bench');
+    const last = order.at(-1);
+    expect(listed(await release('--dry-run', '--from', `@cashe/${last}`))).toEqual([last]);
+  });
+
+  it('rejects an unknown package', async () => {
+    await expect(release('--dry-run', '--from', 'x')).rejects.toThrow('not a published package');
+  });
+});

@@ -1,0 +1,58 @@
+// Runs Keyv's conformance suite on the packed store against three real nodes. The suite and Keyv 6
+// are installed from keyv/package.json, which keeps them out of the root's `npm ci`.
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { ClusterProcess } from '@cashe/bench';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { Project, repository } from './support/projects.js';
+
+const project = new Project();
+let cluster: ClusterProcess;
+
+beforeAll(async () => {
+  cpSync(join(__dirname, 'keyv'), project.directory, { recursive: true });
+  const tarballs = (await project.pack()).filter((path) =>
+    /cashe-(client|codec|keyv|proto)-[^/]*$/.test(path),
+  );
+  await project.run('npm', 'install', '--ignore-scripts', '--no-audit', ...tarballs);
+  cluster = await ClusterProcess.start();
+});
+
+afterAll(async () => {
+  project.remove();
+  await cluster?.stop('kill');
+});
+
+it.each([
+  ['5', 'keyv'],
+  ['6', 'keyv6'],
+])('conforms and type-checks under Keyv %s', async (major, installedAs) => {
+  // In this directory `keyv` resolves to the wanted version, for the test and for the store.
+  const copy = (from, to = from) =>
+    cpSync(project.path(from), project.path(`v${major}/${to}`), { recursive: true });
+  copy(`node_modules/${installedAs}`, 'node_modules/keyv');
+  copy('node_modules/@cashe/keyv');
+  copy('conformance.js');
+  project.env.KEYV_MAJOR = major;
+  project.env.CASHE_ENDPOINTS = cluster.endpoints.join(',');
+  const script = `v${major}/conformance.js`;
+  const report = await project.run('node', '--test', '--test-reporter=tap', script);
+  expect(report).toContain('# fail 0\n');
+  expect(Number(/^# pass (\d+)$/m.exec(report)?.[1])).toBeGreaterThanOrEqual(42);
+
+  project.write(
+    `v${major}/types.ts`,
+    `import { createKeyv, KeyvCashe } from '@cashe/keyv';
+    import { Keyv } from 'keyv';
+    const connection = { endpoints: ['localhost:3000'] };
+    export const instances: Keyv<number>[] = [
+      createKeyv<number>(connection, { namespace: 'n', ttl: 1 }),
+      new Keyv<number>(new KeyvCashe(connection)),
+      new Keyv<number>({ store: new KeyvCashe(connection) }),
+    ];`,
+  );
+  const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];
+  const typeRoots = ['--typeRoots', join(repository, 'node_modules/@types')];
+  const compiler = join(repository, 'node_modules/.bin/tsc');
+  expect(await project.run(compiler, ...flags, ...typeRoots, `v${major}/types.ts`)).toBe('');
+});

@@ -1,0 +1,48 @@
+/** Temporary npm projects outside the checkout, as a user would have them. */
+import { execFile } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+
+export const repository = join(__dirname, '../../..');
+
+/** What `npm run` passes down about the checkout; the registry settings are kept. */
+const fromCheckout =
+  /^npm_(package_|lifecycle_|config_(local_prefix|ignore_scripts|engine_strict)$)|^GIT_/i;
+
+export class Project {
+  readonly directory = mkdtempSync(join(tmpdir(), 'cashe-project-'));
+  readonly env = Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !fromCheckout.test(name)),
+  );
+
+  path(file: string): string {
+    return join(this.directory, file);
+  }
+
+  write(file: string, text: string): void {
+    mkdirSync(dirname(this.path(file)), { recursive: true });
+    writeFileSync(this.path(file), text);
+  }
+
+  /** Resolves to standard output; a failure carries everything that the command printed. */
+  run(command: string, ...args: readonly string[]): Promise<string> {
+    const options = { cwd: this.directory, env: this.env };
+    return new Promise((resolve, reject) => {
+      execFile(command, args, options, (error, stdout) => {
+        if (error === null) resolve(stdout);
+        else reject(new Error(`${error.message}\n${stdout}`));
+      });
+    });
+  }
+
+  /** Packs the published packages into this project and returns the tarballs' paths. */
+  async pack(): Promise<string[]> {
+    const paths = await this.run('node', join(repository, 'scripts/pack.mjs'), 'tarballs');
+    return paths.trim().split('\n');
+  }
+
+  remove(): void {
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+  }
+}
