@@ -56,7 +56,7 @@ export function consequencesText(report: RecoveryReport): string {
     ...(report.isWhole
       ? [
           `- ${others}: out for good. Never start them on the data directories they had; on`,
-          '  empty ones they join again.',
+          `  empty ones, with --leaderaddr set to ${nodeId}, they join again.`,
         ]
       : [`- ${others}: out of ${namesOf(report)} for good, but not of the others.`]),
     '- If another node survived, too, recover only one: the one with the highest LAST TERM, among',
@@ -75,8 +75,10 @@ export function afterText(report: RecoveryReport): string {
   const { nodeId, isWhole } = report;
   const next = isWhole
     ? [
-        'Start it with its usual command; when it serves, start new nodes on empty directories,',
-        'with their usual commands or with --leaderaddr.',
+        'Start it with its usual command. When it serves, start every other node on an empty',
+        `directory with --leaderaddr=${report.clientAddress} (the client address of ${nodeId}),`,
+        'in place of any other --leaderaddr, also with a genesis file. Without it they would',
+        'bootstrap a second, empty cluster.',
       ]
     : [
         'Start it with its usual command. The other nodes that are left get replicas again by',

@@ -12,6 +12,7 @@ import { fakeIo } from './support/io.js';
 const newestEntry = '2026-01-02T03:04:05.678Z';
 const lost: RecoveryReport = {
   ...{ directory: '/d', clusterId: 'c1', nodeId: 'n1', isAlone: false, refusal: undefined },
+  clientAddress: 'n1:3000',
   isWhole: true,
   lostGroups: [],
   groups: [
@@ -81,6 +82,7 @@ describe('recover', () => {
     expect(text).toContain('What follows entry 40 of group 0 here may never have been');
     expect(text).toContain('n2, n3: out for good. Never start them on the data directories');
     expect(text).toMatch(/n1 is the only voter of group 0\.\nStart it with its usual command/);
+    expect(text).toContain('directory with --leaderaddr=n1:3000');
   });
 
   it('says of a part of the groups that the others keep the rest', async () => {

@@ -70,15 +70,15 @@ function* tlsProblems(options: Stated): Generator<Problem> {
   }
 }
 
-/** A node founds, joins or waits to be added; two of these contradict each other. */
+/**
+ * Waiting to be added contradicts bootstrapping and joining. An initial member may be given a join
+ * address, as after a recovery: it then joins and never bootstraps.
+ */
 function* entryProblems(options: Stated): Generator<Problem> {
   const joins = options['cluster.join_addr'] !== undefined;
   const waits = withFallback(options, 'cluster.wait_for_join');
   const founder = ownEntry(options);
   const conflict = `cluster.genesis names ${founder?.id} as a founder, and a founder does not`;
-  if (founder !== undefined && joins) {
-    yield { key: 'cluster.join_addr', text: `${conflict} join; remove one of the two` };
-  }
   if (founder !== undefined && waits) {
     yield { key: 'cluster.wait_for_join', text: `${conflict} wait; remove one of the two` };
   }

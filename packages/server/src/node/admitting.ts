@@ -3,6 +3,7 @@
 import type { NodeOptions } from '../config/options.js';
 import type { FoundAnswer, FoundHandler, FoundRequest } from '../rpc/index.js';
 import { type Admission, type AdmissionContext, AdmissionError } from './admission.js';
+import { recordProblem } from './directory-owner.js';
 import { Founding } from './founding.js';
 import { join, type MemberClient } from './joining.js';
 import type { GenesisTerms, Identity } from './records.js';
@@ -35,6 +36,8 @@ export function existingAdmission(
   const genesis = storage.genesis();
   const identity = storage.identity();
   if (genesis === undefined || identity === undefined) return undefined;
+  const mixed = recordProblem({ genesis, identity }, storage.nodeUid);
+  if (mixed !== undefined) throw new AdmissionError(`${options.dataDir}: ${mixed}`);
   if (identity.nodeId !== options.id) {
     throw new AdmissionError(
       `${options.dataDir} belongs to node ${identity.nodeId}, not ${options.id}: ` +

@@ -6,7 +6,13 @@
 import { createHash } from 'node:crypto';
 import { type Room, roomProblem } from '@cashe/host';
 import type { Founder } from '../config/options.js';
-import type { FoundAnswer, FoundHandler, FoundRequest, LocalIdentity } from '../rpc/index.js';
+import type {
+  FoundAnswer,
+  FoundHandler,
+  FoundRequest,
+  LocalIdentity,
+  RecoveryNotice,
+} from '../rpc/index.js';
 import { type Admission, type AdmissionContext, AdmissionError, pause } from './admission.js';
 import {
   type FoundNode,
@@ -71,6 +77,8 @@ export class Founding implements FoundHandler {
   #news: AbortController = new AbortController();
   /** The nodeUids of who answered in the last round. */
   #heard: ReadonlySet<string> = new Set();
+  /** The client address of a recovered node whose cluster this node belonged to. */
+  #recoveredAt: string | undefined;
 
   constructor(context: AdmissionContext, options: FoundingOptions) {
     this.#context = context;
@@ -88,7 +96,7 @@ export class Founding implements FoundHandler {
       blank: this.#genesis === undefined,
       foundersHash: this.#hash,
       genesis: this.#genesis?.bytes,
-      joining: false,
+      joining: this.#recoveredAt !== undefined,
       roomBytes: this.#context.roomBytes,
       zone: this.#context.zone,
     };
@@ -107,8 +115,9 @@ export class Founding implements FoundHandler {
   }
 
   /** A record is adopted at once; who asks and did not answer before has just come up. */
-  #learn({ genesis, nodeUid }: FoundRequest): void {
+  #learn({ genesis, nodeUid, recovery }: FoundRequest): void {
     if (this.#genesis !== undefined || this.#offered !== undefined) return;
+    if (recovery?.toNodeId === this.#context.nodeId) this.#recoveredAt = recovery.clientAddress;
     this.#offered = genesis && this.#naming(genesis);
     if (this.#offered !== undefined) this.#offer.abort();
     if (this.#offered !== undefined || !this.#heard.has(nodeUid)) this.#news.abort();
@@ -116,6 +125,7 @@ export class Founding implements FoundHandler {
 
   async #round(): Promise<FoundingResult | undefined> {
     const asked = await this.#askAll();
+    if (this.#recoveredAt !== undefined) return { kind: 'join', addresses: [this.#recoveredAt] };
     if (this.#offered !== undefined) return this.#adopt(this.#offered);
     for (const one of asked) {
       if (!('answer' in one) || one.answer.genesis === undefined) continue;
@@ -182,6 +192,8 @@ export class Founding implements FoundHandler {
       } else if (one.answer.nodeId !== id) {
         const what = `founder ${id}: ${raft} answers as ${one.answer.nodeId}`;
         return `${what}; two nodes may have one id, or the file is wrong`;
+      } else if (one.answer.joining) {
+        return `founder ${id} to join the recovered cluster that it belonged to`;
       } else if (one.answer.foundersHash !== this.#hash) {
         const what = `founder ${id} to be started with the same founders, settings and access`;
         return `${what} as this node; its file disagrees`;
@@ -242,13 +254,21 @@ export class Founding implements FoundHandler {
 /** Answers founders that are late or started anew, once this node belongs to a cluster. */
 export class FoundedAnswers implements FoundHandler {
   readonly #answer: FoundAnswer;
+  readonly #onRecovery: ((notice: RecoveryNotice) => void) | undefined;
 
-  constructor({ nodeId, nodeUid, roomBytes, zone }: LocalIdentity, genesis: Genesis, hash: string) {
+  constructor(
+    { nodeId, nodeUid, roomBytes, zone }: LocalIdentity,
+    genesis: Genesis,
+    hash: string,
+    onRecovery?: (notice: RecoveryNotice) => void,
+  ) {
+    this.#onRecovery = onRecovery;
     const record = { blank: false, foundersHash: hash, genesis: genesis.bytes, joining: false };
     this.#answer = { nodeId, nodeUid, ...record, roomBytes, zone };
   }
 
-  onFound(_request: FoundRequest): FoundAnswer {
+  onFound({ recovery }: FoundRequest): FoundAnswer {
+    if (recovery?.toNodeId === this.#answer.nodeId) this.#onRecovery?.(recovery);
     return this.#answer;
   }
 }

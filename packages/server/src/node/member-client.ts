@@ -22,6 +22,39 @@ const FINAL: ReadonlySet<status> = new Set([
 interface AskedMember extends MemberClient {
   view(): Promise<MemberView>;
   places(): Promise<PlacesView>;
+  contact(): Promise<Contact>;
+}
+
+type Addresses = Pick<NodeRecord, 'nodeUid' | 'clientAddress' | 'raftAddress'>;
+
+/** A node's cluster, its addresses, and the newest addresses that it knows of the others. */
+export interface Contact {
+  /** Empty if it belongs to no cluster yet. */
+  readonly clusterId: string;
+  readonly self: Addresses;
+  readonly members: readonly Addresses[];
+}
+
+/** Resolves with undefined if the node does not respond, or when `signal` aborts. */
+export async function contactAt(
+  address: string,
+  material: PeerMaterial,
+  signal: AbortSignal,
+): Promise<Contact | undefined> {
+  let client: AskedMember | undefined;
+  const close = (): void => client?.close();
+  signal.addEventListener('abort', close);
+  try {
+    client = memberAt(address, material);
+    // This call also resolves a REST address to the client port behind it.
+    await client.nodeUid();
+    return await client.contact();
+  } catch {
+    return undefined;
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
 }
 
 /** What a node knows. */
@@ -56,6 +89,7 @@ export function memberAt(address: string, material: PeerMaterial): AskedMember {
     },
     view: () => client.view(),
     places: () => client.places(),
+    contact: () => client.contact(),
     addMember: (call) => client.addMember(call),
     close: () => {
       closed.abort();
@@ -86,6 +120,10 @@ function memberClient(address: string, material: PeerMaterial): AskedMember {
       return { groups: groups.map(({ group }) => group), members: recordsOf(members) };
     },
     places: () => topologyOf(client),
+    contact: async () => {
+      const self = await status();
+      return { clusterId: self.clusterId, self, members: self.members };
+    },
     addMember: async (call) => {
       const answer = await asked<Parameters<AddMemberDone>[1]>((options, done) => {
         client.addMember(call, new Metadata(), options, done);

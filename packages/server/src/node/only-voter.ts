@@ -29,7 +29,7 @@ import {
  * So far above this replica's own indexes and revisions the new ones begin: further than any lost
  * replica was ahead, were it by months at full speed.
  */
-const HISTORY_STEP = 1e12;
+export const HISTORY_STEP = 1e12;
 /** Revisions are kept in 48 bits: room for 280 recoveries. */
 const REVISION_MAX = 2 ** 48 - HISTORY_STEP;
 /**

@@ -52,6 +52,8 @@ export interface RecoveryReport {
   readonly directory: string;
   readonly clusterId: string;
   readonly nodeId: string;
+  /** Where the other nodes join afterwards, unless this node moves. */
+  readonly clientAddress: string;
   readonly groups: readonly RecoverableGroup[];
   /** These begin anew without a key, if that was asked for; else it is refused. */
   readonly lostGroups: readonly LostGroup[];
@@ -201,6 +203,7 @@ async function reportOf(
   const lostGroups = lost.map((group) => ({ group, nodes: hostsOf(survivor, group) }));
   return {
     ...{ directory: path, clusterId: genesis.clusterId, nodeId, members, isWhole, lostGroups },
+    clientAddress: nodesOf(survivor).find((node) => node.nodeId === nodeId)?.clientAddress ?? '',
     isAlone: isAlone && lost.length === 0,
     groups: found.map((one) => groupReport(survivor, one)),
     refusal:
@@ -326,7 +329,7 @@ function lossOf(nodeId: string, lost: readonly LostGroup[]): string | undefined 
 async function write(
   options: RecoveryOptions,
   survivor: Survivor,
-  { found, lost }: RecoveryPlan,
+  { found, lost, isWhole }: RecoveryPlan,
 ): Promise<void> {
   const storage = await Storage.open(survivor.path, storageSizes(options.raft));
   try {
@@ -336,6 +339,10 @@ async function write(
       const what = `${survivor.identity.nodeId} has run meanwhile`;
       throw new RecoveryRefusal(`${what}, and has more than was shown: begin again`);
     }
+    // The recovered node contacts these former members, so that they form no second cluster.
+    const members = nodesOf(survivor);
+    if (isWhole && members.length > 1)
+      await storage.updateIdentity({ ...survivor.identity, members });
     const known = found.map(({ group }) => group);
     const empty = lost.map((group) => emptyGroup({ ...survivor, groups: known }, group));
     await makeOnlyVoter(survivor, [...known, ...empty], ports);

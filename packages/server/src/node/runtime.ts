@@ -21,6 +21,7 @@ import {
   createTransport,
   type PeerHandler,
   type PeerTransport,
+  type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
 import { GrpcServer } from '../surfaces/grpc/grpc-server.js';
@@ -38,13 +39,20 @@ import {
   type Pausing,
 } from './admission.js';
 import { admit, existingAdmission } from './admitting.js';
+import {
+  isNewCluster,
+  isRecovered,
+  notifyFormerMembers,
+  secondClusterText,
+} from './former-members.js';
 import { FoundedAnswers, foundersHash } from './founding.js';
 import { HttpPorts } from './http-ports.js';
 import { lastWrite } from './last-write.js';
-import { memberAt } from './member-client.js';
+import { contactAt, memberAt } from './member-client.js';
 import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
 import { Observation } from './observation.js';
 import { type GenesisTerms, genesisTerms } from './records.js';
+import { Rediscovery } from './rediscovery.js';
 import { checkSettings } from './settings-check.js';
 import { warnAtStart } from './start-warnings.js';
 import type { Storage, StorageSizes } from './storage.js';
@@ -71,6 +79,8 @@ interface Owned {
 
 /** Time for peers' connections to end by themselves. */
 const PEER_GRACE_MS = 500;
+/** Timeout of a recovery notice to a former member. */
+const NOTICE_MS = 5_000;
 
 export class NodeRuntime implements RunningNode {
   readonly id: string;
@@ -106,6 +116,8 @@ export class NodeRuntime implements RunningNode {
   #ending: Promise<void> | undefined;
   #exit: ExitReason | undefined;
   #http: HttpPorts | undefined;
+  #rediscovery: Rediscovery | undefined;
+  #hasReportedRecovery = false;
 
   private constructor(options: NodeOptions, log: Logger, tuning: NodeTuning, owned: Owned) {
     const { storage, material } = owned;
@@ -232,6 +244,7 @@ export class NodeRuntime implements RunningNode {
       if (admission === undefined || this.#stopping.signal.aborted) return;
       this.#introductions.belongsTo(admission.genesis.clusterId);
       await this.#startCluster(admission);
+      this.#lookForPeers(admission, existing === undefined);
     } catch (error) {
       this.#fail(error as Error);
     }
@@ -301,13 +314,63 @@ export class NodeRuntime implements RunningNode {
     });
     const { founders = [] } = this.#options;
     const hash = foundersHash(founders, this.#genesisTerms);
-    this.#transport.serveFounders(new FoundedAnswers(this.#addresses, genesis, hash));
+    this.#transport.serveFounders(
+      new FoundedAnswers(this.#addresses, genesis, hash, (notice) =>
+        this.#onRecovery(notice, genesis.clusterId),
+      ),
+    );
     this.#watchServing();
     checkSettings(this.#calls, this.#options, this.#pausing, this.#log);
     cluster.start();
     keepRecordCurrent(this.#calls, this.#addresses, this.#log, this.#pausing, cluster);
     const { clusterId } = genesis;
     this.#log.info('member of a cluster', { clusterId, replicaId: identity.replicaId });
+  }
+
+  /** Starts the background searches for peers that have moved and for former members. */
+  #lookForPeers(admission: Admission, isNewMember: boolean): void {
+    const cluster = this.#cluster;
+    if (cluster === undefined) return;
+    const { clusterId } = admission.genesis;
+    const { join, founders = [] } = this.#options;
+    const others = founders.filter(({ id }) => id !== this.id);
+    this.#rediscovery = new Rediscovery({
+      clusterId,
+      seeds: join === undefined ? others.map(({ client }) => client) : [join],
+      log: this.#log,
+      pausing: this.#pausing,
+      ask: (address) => contactAt(address, this.#material, this.#stopping.signal),
+      records: () => this.#calls.topology().members,
+      unreachable: () => {
+        const lost = this.#transport.peers().filter(({ connected }) => !connected);
+        return cluster.members().filter(({ nodeId }) => lost.some((one) => one.nodeId === nodeId));
+      },
+      introduce: (peer) => cluster.onPeerHello(peer),
+    });
+    this.#rediscovery.run(isNewMember).catch((error: Error) => this.#fail(error));
+    if (!isRecovered(admission, this.#calls.topology().appliedIndex)) return;
+    const { nodeId, nodeUid, clientAddress } = this.#addresses;
+    notifyFormerMembers(admission, {
+      log: this.#log,
+      pausing: this.#pausing,
+      members: () => cluster.members(),
+      notify: (member) => {
+        const recovery = { clusterId, clientAddress, toNodeId: member.nodeId };
+        const request = { nodeId, nodeUid, foundersHash: '', genesis: undefined, recovery };
+        const address = this.#options.peerRoutes.get(member.nodeId) ?? member.raftAddress;
+        return this.#transport.askFounder(address, request, NOTICE_MS);
+      },
+    });
+  }
+
+  /** A recovered node counts this node's id and address among its former members. */
+  #onRecovery(notice: RecoveryNotice, clusterId: string): void {
+    if (notice.clusterId === clusterId || this.#hasReportedRecovery) return;
+    this.#hasReportedRecovery = true;
+    const { groups, uptimeMs } = this.#status();
+    const text = secondClusterText(notice, clusterId);
+    if (isNewCluster(groups, uptimeMs)) this.#fail(new AdmissionError(text));
+    else this.#log.error(text);
   }
 
   #watchServing(): void {
@@ -330,6 +393,11 @@ export class NodeRuntime implements RunningNode {
       onForwarded: this.#observation.forwarded(this.#calls),
       onPeerHello: (peer) => cluster.onPeerHello(peer),
       onForeignCluster: (clusterId) => this.#onForeignCluster(clusterId),
+      onDuplicate: (reason) => {
+        if (this.#ending !== undefined) return;
+        const remedy = 'to add a node, start it on an empty data directory with an id of its own';
+        this.#fail(new AdmissionError(`${reason}; ${remedy}`));
+      },
     };
   }
 
@@ -346,7 +414,14 @@ export class NodeRuntime implements RunningNode {
   }
 
   #status(): NodeView {
-    const { members, replicas } = this.#calls.topology();
+    const { members: records, replicas } = this.#calls.topology();
+    // Without a leader the records cannot follow a change of address, but peers announce theirs.
+    const peers = this.#cluster?.members() ?? [];
+    const members = records.map((record) => {
+      const { clientAddress, raftAddress } =
+        peers.find((one) => one.nodeUid === record.nodeUid) ?? record;
+      return { ...record, clientAddress, raftAddress };
+    });
     return {
       clusterId: this.#admission?.genesis.clusterId ?? '',
       nodeId: this.id,
@@ -354,7 +429,8 @@ export class NodeRuntime implements RunningNode {
       clientAddress: this.clientAddress,
       raftAddress: this.raftAddress,
       formatVersionMax: FORMAT_VERSION,
-      waitingFor: this.#cluster?.historyProblem ?? this.#waitingFor,
+      waitingFor:
+        this.#cluster?.historyProblem ?? this.#rediscovery?.waitingFor ?? this.#waitingFor,
       groups: this.#cluster?.groups() ?? [],
       members,
       replicas,

@@ -4,7 +4,8 @@ import { deriveLimits, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
 import { realClock, realScheduler } from '../real-time.js';
 import { type FileWal, type OpenedStorage, openStorage, syncWorkerUrl } from '../wal/index.js';
-import type { Admission } from './admission.js';
+import { type Admission, AdmissionError } from './admission.js';
+import { logProblem, mixedFiles } from './directory-owner.js';
 import {
   decodeIdentity,
   encodeIdentity,
@@ -119,9 +120,22 @@ export class Storage {
     });
   }
 
-  /** The log of an admitted node. */
+  /** Replaces the identity, to keep a newer list of members in it. */
+  updateIdentity(identity: Identity): Promise<void> {
+    return this.#write('identity', encodeIdentity(identity));
+  }
+
+  /** The log of an admitted node. Throws an AdmissionError if the files are of different nodes. */
   async log(admission: Admission): Promise<OpenLog> {
     const wal = await this.#openWal(admission.genesis.settings.valueBytesMax, true);
+    const problem = logProblem(admission, wal.groupLog(0));
+    if (problem !== undefined) throw new AdmissionError(problem);
+    const owner = (await this.#opened.claimLog?.()) ?? this.nodeUid;
+    if (owner !== this.nodeUid) {
+      throw new AdmissionError(
+        mixedFiles(`"wal" belongs to uid ${owner}, "node-uid" is ${this.nodeUid}`),
+      );
+    }
     return { wal, snapshots: this.#opened.snapshots };
   }
 

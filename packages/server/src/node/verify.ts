@@ -23,6 +23,7 @@ import {
   type SegmentView,
   StorageError,
 } from '../wal/index.js';
+import { logProblem, recordProblem } from './directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from './records.js';
 
 /** Entries read from the log at a time. */
@@ -105,6 +106,12 @@ class Verifier {
     const tombstone = await this.#record('tombstone', decodeIdentity);
     const removed = identity !== undefined && tombstone?.replicaId === identity.replicaId;
     if (identity !== undefined) await this.#requireGroups(genesis);
+    if (genesis !== undefined && identity !== undefined && nodeUid !== undefined && !removed) {
+      const admission = { genesis, identity };
+      const meta = storage.groupLogs.find(({ group }) => group === 0);
+      const mixed = recordProblem(admission, nodeUid) ?? logProblem(admission, meta);
+      if (mixed !== undefined) this.#problems.push(`${path}: ${mixed}`);
+    }
     const snapshots = await this.#snapshots();
     const groups: VerifiedGroup[] = [];
     for (const log of storage.groupLogs) groups.push(await this.#group(log, genesis));

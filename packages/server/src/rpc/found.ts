@@ -3,6 +3,7 @@
  * bytes their first founder wrote, so that all nodes hold equal ones whatever release they run.
  */
 import { CodecError, createReader, createWriter } from '@cashe/codec';
+import { RecoveryNotice as NoticeMessage } from '@cashe/proto';
 import { type handleUnaryCall, status } from '@grpc/grpc-js';
 import { answererProblem, callAddress } from './address-call.js';
 import { tryDecode } from './errors.js';
@@ -17,6 +18,14 @@ export interface FoundRequest {
   readonly foundersHash: string;
   /** Encoded GenesisRecord, handed over by the first founder. */
   readonly genesis: Uint8Array | undefined;
+  readonly recovery?: RecoveryNotice | undefined;
+}
+
+/** Tells a former member where its cluster continues after `cashe recover`. */
+export interface RecoveryNotice {
+  readonly clusterId: string;
+  readonly clientAddress: string;
+  readonly toNodeId: string;
 }
 
 export interface FoundAnswer {
@@ -90,6 +99,8 @@ export function encodeFoundRequest(request: FoundRequest): Buffer {
   writer.string(2, request.nodeUid);
   writer.string(3, request.foundersHash);
   if (request.genesis !== undefined) writer.bytesAlways(4, request.genesis);
+  if (request.recovery !== undefined)
+    writer.bytesAlways(5, NoticeMessage.encode(request.recovery).finish());
   return asBuffer(writer.finish());
 }
 
@@ -99,14 +110,25 @@ export function decodeFoundRequest(bytes: Uint8Array): FoundRequest {
   let nodeUid = '';
   let foundersHash = '';
   let genesis: Uint8Array | undefined;
+  let recovery: RecoveryNotice | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) nodeId = reader.string();
     else if (tag === 0x12) nodeUid = reader.string();
     else if (tag === 0x1a) foundersHash = reader.string();
     else if (tag === 0x22) genesis = new Uint8Array(reader.view());
+    else if (tag === 0x2a) recovery = decodeNotice(reader.view());
     else reader.skip(tag);
   }
-  return { nodeId, nodeUid, foundersHash, genesis };
+  return { nodeId, nodeUid, foundersHash, genesis, recovery };
+}
+
+/** Its fields end up in log lines and error messages, so only well-formed ones are accepted. */
+function decodeNotice(bytes: Uint8Array): RecoveryNotice {
+  const notice = tryDecode(() => NoticeMessage.decode(bytes));
+  if (notice instanceof CodecError) throw notice;
+  if (/^[0-9a-f]{32}$/.test(notice.clusterId) && /^[!-~]{1,300}$/.test(notice.clientAddress))
+    return notice;
+  throw new CodecError('malformed recovery notice');
 }
 
 export function encodeFoundAnswer(answer: FoundAnswer): Buffer {

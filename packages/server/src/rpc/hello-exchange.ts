@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import type { Logger, PeerIntroduction, TransportHandler } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
@@ -10,6 +11,8 @@ import { callerProblem, type PeerMaterial } from './peer-tls.js';
 export interface PeerHandler extends TransportHandler {
   /** A member of another cluster counts this node, by its node id, as a member too (R25). */
   onForeignCluster?(clusterId: string, peer: PeerIntroduction): void;
+  /** A peer is connected to another process with this node's identity. */
+  onDuplicate?(reason: string): void;
 }
 
 /** The cluster a node belongs to; known only once it founded or joined one. */
@@ -26,11 +29,13 @@ const REMEMBERED_MS = 600_000;
 
 /** Says who this node is, and decides by their hellos which nodes are served. */
 export class HelloExchange {
+  readonly processId: string = randomUUID();
   readonly #identity: LocalIdentity;
   readonly #logger: Logger;
   readonly #material: PeerMaterial;
   /** The id of the member with that data directory. */
   readonly #ownerOf: (nodeUid: string) => string | undefined;
+  readonly #checkDuplicate: (hello: PeerHello) => Refusal | undefined;
   readonly #logged = new Set<string>();
   #rememberedSinceMs = performance.now();
   #attachment: Attachment | undefined;
@@ -38,7 +43,9 @@ export class HelloExchange {
   constructor(
     { identity, logger, tls }: Pick<TransportOptions, 'identity' | 'logger' | 'tls'>,
     ownerOf: (nodeUid: string) => string | undefined,
+    checkDuplicate: (hello: PeerHello) => Refusal | undefined,
   ) {
+    this.#checkDuplicate = checkDuplicate;
     this.#identity = identity;
     this.#logger = logger;
     this.#material = tls;
@@ -56,12 +63,13 @@ export class HelloExchange {
   /** This node's hello; it has no clusterId before the node belongs to a cluster. */
   hello(toNodeId: string): PeerHello {
     const attached = this.#attachment;
-    return buildHello(
+    const hello = buildHello(
       this.#identity,
       attached?.clusterId ?? '',
       attached?.settingsHash ?? 0,
       toNodeId,
     );
+    return { ...hello, processId: this.processId };
   }
 
   /** The refusal of a peer that introduced itself in this call, or what it may talk to. */
@@ -78,8 +86,12 @@ export class HelloExchange {
     }
     const { nodeId, nodeUid } = this.#identity;
     const expected = { clusterId: attached.clusterId, nodeId, nodeUid };
-    const refusal = checkHello(hello, expected) ?? this.#checkOwner(hello);
+    const refusal =
+      checkHello(hello, expected) ??
+      this.#checkOwner(hello) ??
+      (hello && this.#checkDuplicate(hello));
     if (refusal === undefined) return attached;
+    if (refusal.code === status.UNAVAILABLE) return refusal;
     this.logOnce(`peer refused: ${refusal.details}`);
     if (hello !== undefined && hello.clusterId !== '' && hello.toNodeId === nodeId) {
       if (hello.clusterId !== attached.clusterId) {

@@ -4,6 +4,7 @@ export {
   FounderUnreachableError,
   type FoundHandler,
   type FoundRequest,
+  type RecoveryNotice,
 } from './found.js';
 export type { LocalIdentity } from './hello.js';
 export type { PeerHandler } from './hello-exchange.js';

@@ -71,7 +71,10 @@ function decoded<T>(decode: () => T): T {
 
 type Served = handleUnaryCall<Buffer, Buffer>;
 
-export function serveIntroduce(handler: () => IntroductionHandler | undefined): Served {
+export function serveIntroduce(
+  handler: () => IntroductionHandler | undefined,
+  processId: string,
+): Served {
   return (call, callback) => {
     const request = tryDecode(() => IntroduceRequest.decode(call.request));
     if (request instanceof CodecError) {
@@ -79,8 +82,12 @@ export function serveIntroduce(handler: () => IntroductionHandler | undefined): 
       return;
     }
     const present = handler();
-    if (present === undefined) callback(notUp);
-    else callback(null, asBuffer(IntroduceResponse.encode(present.onIntroduce(request)).finish()));
+    if (present === undefined) {
+      callback(notUp);
+      return;
+    }
+    const response = { ...present.onIntroduce(request), processId };
+    callback(null, asBuffer(IntroduceResponse.encode(response).finish()));
   };
 }
 

@@ -34,6 +34,8 @@ interface LinkEvents {
   onMessages(link: PeerLink, messages: readonly GroupedMessage[]): void;
   /** Another connection took over from an old one: what was under way on that may be lost. */
   onRenewed(link: PeerLink): void;
+  /** The peer ended a stream with these details. */
+  onStatus(details: string): void;
 }
 
 /** A stream that waits for the peer's hello. */
@@ -89,6 +91,7 @@ export class PeerLink {
   /** Where it was last open: until that refuses once, a refused connect means a dead process. */
   #openIp: string | undefined;
   #lastProblem = '';
+  #processId: string | undefined;
 
   constructor(
     peer: LinkPeer,
@@ -104,6 +107,11 @@ export class PeerLink {
 
   get isOpen(): boolean {
     return this.#state.name === 'open';
+  }
+
+  /** The id of the process at the other end, while the link is open. */
+  get processId(): string | undefined {
+    return this.isOpen ? this.#processId : undefined;
   }
 
   /** The channel for unary calls; they may be made as soon as it is being connected. */
@@ -216,7 +224,10 @@ export class PeerLink {
     );
     stream.on('data', (bytes: Buffer) => this.#onFrame(stream, bytes));
     stream.on('error', () => undefined); // 'status' follows and says the same.
-    stream.on('status', (ended: StatusObject) => this.#onEnd(stream, plainReason(ended.details)));
+    stream.on('status', (ended: StatusObject) => {
+      this.#onEnd(stream, plainReason(ended.details));
+      this.#events.onStatus(ended.details);
+    });
     stream.write(encodeHelloFrame(this.#hellos.hello(nodeId)));
     return { target, client, stream, timer };
   }
@@ -262,6 +273,7 @@ export class PeerLink {
     this.#state = { name: 'open', target, client, stream, outbox, ...timers, next: undefined };
     this.#attempts = 0;
     this.#openIp = target.ip;
+    this.#processId = hello.processId;
     this.#lastProblem = '';
     if (isRenewal) {
       this.#losses = 0; // The one before lasted, however soon it is called old.

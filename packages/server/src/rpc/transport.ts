@@ -11,6 +11,7 @@ import {
 } from '@cashe/host';
 import type { InstallSnapshotRequest } from '@cashe/raft';
 import type { HostPort } from '../net/address.js';
+import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
 import { ForwardClient } from './forward-client.js';
 import { ForwardServer } from './forward-server.js';
 import {
@@ -83,9 +84,14 @@ export class PeerTransport implements Transport {
 
   constructor(options: TransportOptions) {
     this.#options = options;
+    const duplicates = new DuplicateGuard({
+      linkTo: (nodeUid) => this.#registry.nodeByUid(nodeUid)?.link,
+      processAt: (address) => this.#processAt(address),
+    });
     const hellos = new HelloExchange(
       options,
       (nodeUid) => this.#registry.nodeByUid(nodeUid)?.peer.nodeId,
+      (hello) => duplicates.check(hello),
     );
     const mayCarry = this.#registry.mayCarry.bind(this.#registry);
     this.#hellos = hellos;
@@ -108,7 +114,7 @@ export class PeerTransport implements Transport {
       installSnapshot: this.#receiver.onInstallSnapshot,
       forward: (call) => this.#forwards.accept(call),
       found: serveFound(() => this.#foundHandler, options.tls),
-      introduce: serveIntroduce(() => this.#introductionHandler),
+      introduce: serveIntroduce(() => this.#introductionHandler, hellos.processId),
       admit: serveAdmit(() => this.#introductionHandler),
     });
   }
@@ -289,6 +295,14 @@ export class PeerTransport implements Transport {
     });
   }
 
+  #processAt(address: string): Promise<string | undefined> {
+    const request = { nodeId: '', genesisRecord: new Uint8Array(0), cache: undefined };
+    return this.introduce(address, request, this.#options.limits.connectTimeoutMs).then(
+      ({ processId }) => processId,
+      () => undefined,
+    );
+  }
+
   #handler(): PeerHandler | undefined {
     return this.#hellos.attachment?.handler;
   }
@@ -310,6 +324,9 @@ export class PeerTransport implements Transport {
         this.#options.logger.debug('connection to a peer renewed', { nodeId, address });
         this.#forReplicas(peer, (handler, replica) => handler.onUnreachable(replica));
         this.#onConnected(peer);
+      },
+      onStatus: (details) => {
+        if (details.startsWith(DUPLICATE_NODE)) this.#handler()?.onDuplicate?.(details);
       },
       onMessages: (_link, messages) => this.#deliverFrom(peer, messages),
     });

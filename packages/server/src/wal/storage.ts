@@ -4,6 +4,7 @@ import { openDataDirectory } from './data-directory.js';
 import { completed } from './disk.js';
 import type { FileWal, WalEnvironment, WalSizes } from './file-wal.js';
 import { lockDirectory } from './lock.js';
+import { claimLog } from './log-owner.js';
 import { closeToOthers, openNodeDisk } from './node-disk.js';
 import { openWal } from './open-wal.js';
 import { openSnapshotStore } from './snapshot-store.js';
@@ -24,6 +25,8 @@ export interface OpenedStorage {
    * log means lost files.
    */
   openLog(options: WalSizes & { readonly mustExist: boolean }): Promise<FileWal>;
+  /** Returns the uid of the node that owns the log; an unowned log becomes this node's. */
+  claimLog?(): Promise<string>;
   /** Closes the log, ends the thread, gives the lock back; no append is outstanding. */
   close(): Promise<void>;
 }
@@ -53,7 +56,7 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
         wal = await openWal({ ...sizes, parent: disk.root, environment });
         return wal;
       };
-      return { data, snapshots, openLog, close };
+      return { data, snapshots, openLog, claimLog: () => claimLog(disk.root, data.nodeUid), close };
     } catch (error) {
       await lock.release();
       throw error;

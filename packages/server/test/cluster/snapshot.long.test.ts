@@ -119,7 +119,10 @@ describe('a log with small bounds', () => {
     const { leader } = await groupOf('s0');
     away = ids.find((id) => id !== leader?.nodeId) ?? '';
     const others = ids.filter((id) => id !== away);
-    const segmentsOf = (id: string): string[] => readdirSync(join(directory, id, 'wal')).sort();
+    const segmentsOf = (id: string): string[] =>
+      readdirSync(join(directory, id, 'wal'))
+        .filter((name) => !name.startsWith('.'))
+        .sort();
     await nodes.get(away)?.stop();
     // All but the prepared one: what the node lacks begins in the last of them.
     const needed = new Map(others.map((id) => [id, segmentsOf(id).slice(0, -1)]));

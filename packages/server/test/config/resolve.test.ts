@@ -159,11 +159,9 @@ describe('a founder', () => {
     expect(open.listen).toEqual({ host: '', port: 3200 });
   });
 
-  it('does not join', () => {
+  it('may be told to join, as after a recovery', () => {
     const given = { 'node.id': 'b', 'cluster.join_addr': ':3000' };
-    expect(problemOf(() => resolve(given, founders('127.0.0.1')))).toMatch(
-      /--leaderaddr: cluster\.genesis names b as a founder/,
-    );
+    expect(resolve(given, founders('127.0.0.1')).options.join).toMatch(/:3000$/);
   });
 });
 

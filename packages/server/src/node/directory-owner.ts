@@ -1,0 +1,43 @@
+/** Detects a data directory whose files come from different nodes or clusters. */
+import type { GroupLog } from '@cashe/host';
+import type { Admission } from './admission.js';
+
+const REMEDY = 'restore the complete directory of one node, or replace the node';
+
+export function mixedFiles(what: string): string {
+  return `the data directory mixes files of different nodes: ${what}; ${REMEDY}`;
+}
+
+/** Compares `identity` with `node-uid` and `genesis`; undefined if they belong together. */
+export function recordProblem(
+  { genesis, identity }: Admission,
+  nodeUid: string,
+): string | undefined {
+  const { nodeId, replicaId, members } = identity;
+  const own = members.find((member) => member.replicaId === replicaId);
+  if (own !== undefined && own.nodeUid !== nodeUid) {
+    return mixedFiles(
+      `"identity" is that of ${nodeId} with uid ${own.nodeUid}, "node-uid" is ${nodeUid}`,
+    );
+  }
+  // Replica ids are never reused, so those of initial members name the same nodes for ever.
+  const isForeign = genesis.founders.some((founder) =>
+    members.some((one) => one.replicaId === founder.replicaId && one.nodeUid !== founder.nodeUid),
+  );
+  if (!isForeign) return undefined;
+  return mixedFiles(
+    `"genesis" is that of cluster ${genesis.clusterId}, "identity" of another cluster`,
+  );
+}
+
+/** Compares the log of the meta group with `identity`; undefined if they belong together. */
+export function logProblem(
+  { identity }: Admission,
+  meta: GroupLog | undefined,
+): string | undefined {
+  if (meta === undefined || meta.replicaId === identity.replicaId) return undefined;
+  const { nodeId, replicaId } = identity;
+  return mixedFiles(
+    `"wal" is the log of replica ${meta.replicaId}, but ${nodeId} is replica ${replicaId}`,
+  );
+}
