@@ -1,22 +1,22 @@
 /** backup and restore: the entries of a cluster in a file, and back into this or another one. */
-import type { BackupEntry, BackupResponse, BackupStart, ListMembersResponse } from '@cashe/proto';
+import { setTimeout } from 'node:timers/promises';
+import type { ListMembersResponse } from '@cashe/proto';
 import type { BackupActions } from './backup-command.js';
-import { BackupWriter, readBackup } from './backup-file.js';
+import { BackupWriter } from './backup-file.js';
+import { Progress } from './backup-progress.js';
 import type { CallOptions } from './call-options.js';
-import type { OpenCluster } from './cluster-client.js';
+import type { ClusterApi, OpenCluster } from './cluster-client.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
-import type { KvApi, OpenKv } from './kv-commands.js';
-import { restoreEntries } from './restore-entries.js';
+import type { OpenKv } from './kv-commands.js';
+import { restore } from './restore.js';
 import { membersBetweenSplits } from './split-wait.js';
-import { withNode } from './with-node.js';
+import { isUnavailable, withNode } from './with-node.js';
 
 /** Of one group, as a leader may be lost on the way; and of all, as one may be split. */
 const attemptsMax = 10;
-const progressEveryMs = 1_000;
-const batchEntriesMax = 1_000;
-const batchBytesMax = 512 * 1024;
-const batchesInFlightMax = 8;
+/** The pauses between attempts add up to more than an election takes. */
+const retryStepMs = 100;
 
 export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io): BackupActions {
   return {
@@ -24,14 +24,15 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       const writer = await BackupWriter.create(file).catch(cannotWrite);
       const progress = new Progress(io, 'saved');
       try {
-        const saving = { writer, progress };
+        const { clusterId } = await withNode(openCluster, options, (api) => api.status());
+        const saving = { writer, progress, clusterId };
         const { bytes } = writer;
         for (let attempt = 1; !(await saveAll(openCluster, options, io, saving)); attempt += 1) {
           if (attempt === attemptsMax) throw splitAgain();
           await writer.goBack(bytes);
           progress.entries = 0;
         }
-        await writer.finish();
+        await writer.finish().catch(cannotWrite);
       } catch (error) {
         await writer.abandon();
         throw error;
@@ -39,20 +40,7 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       await io.write(`${progress.entries} entries saved, ${writer.bytes} bytes\n`);
       return exitCodes.ok;
     },
-    restore: async (file, options) => {
-      const expected = await examined(file);
-      const progress = new Progress(io, 'restored');
-      progress.expected = expected;
-      const kv = await openKv(options);
-      try {
-        const expired = await write(file, kv, options.keepTtl, progress);
-        const gone = expired === 0 ? '' : `, ${expired} have expired since`;
-        await io.write(`${progress.entries} entries restored${gone}\n`);
-      } finally {
-        await kv.close();
-      }
-      return exitCodes.ok;
-    },
+    restore: (file, options) => restore(openKv, io, file, options),
   };
 }
 
@@ -100,6 +88,8 @@ function splitAgain(): CommandError {
 interface Saving {
   readonly writer: BackupWriter;
   readonly progress: Progress;
+  /** Behind a port mapping, an advertised address may lead to another cluster. */
+  readonly clusterId: string;
 }
 
 /** False when a group is being split. */
@@ -107,127 +97,46 @@ async function saveGroup(
   open: OpenCluster,
   options: CallOptions,
   group: number,
-  { writer, progress }: Saving,
+  { writer, progress, clusterId }: Saving,
 ): Promise<boolean> {
   const [bytes, entries] = [writer.bytes, progress.entries];
+  const save = async (api: ClusterApi): Promise<void> => {
+    await writer.goBack(bytes).catch(cannotWrite);
+    progress.entries = entries;
+    let isComplete = false;
+    for await (const response of api.backup(group)) {
+      if (response.part?.$case === 'start' && response.part.value.clusterId !== clusterId) {
+        throw new CommandError(exitCodes.unavailable, 'a node of another cluster responded');
+      }
+      await writer.add(response).catch(cannotWrite);
+      progress.note(response);
+      isComplete = response.part?.$case === 'end';
+    }
+    if (isComplete) return;
+    throw new CommandError(exitCodes.unavailable, `the backup of group ${group} ended early`);
+  };
   for (let attempt = 1; ; attempt += 1) {
     const members = await withNode(open, options, (api) => api.listMembers());
     if (members.splitting !== undefined) return false;
-    const found = groupsOf(members).find((one) => one.group === group);
-    const leader = found?.address ?? '';
-    const api = open(leader === '' ? (options.endpoints[0] ?? '') : leader, options);
-    try {
-      for await (const part of api.backup(group)) {
-        await writer.add(part);
-        progress.note(part);
-      }
-      return true;
-    } catch (error) {
-      const mayChange = error instanceof CommandError && error.exitCode === exitCodes.unavailable;
-      if (!mayChange || attempt === attemptsMax) throw error;
-      await writer.goBack(bytes);
-      progress.entries = entries;
-    } finally {
-      api.close();
+    const leader = groupsOf(members).find((one) => one.group === group)?.address ?? '';
+    const failure = await withNode(open, options, save).then(() => undefined, unlessUnavailable);
+    if (failure === undefined) return true;
+    // Older releases do not relay a backup: only the leader serves it.
+    if (leader !== '' && !options.endpoints.includes(leader)) {
+      const api = open(leader, options);
+      const direct = await save(api)
+        .then(() => undefined, unlessUnavailable)
+        .finally(() => api.close());
+      if (direct === undefined) return true;
     }
+    if (attempt === attemptsMax) throw failure;
+    await setTimeout(attempt * retryStepMs);
   }
 }
 
-/** Reads all of it before anything is written; returns how many entries it has. */
-async function examined(file: string): Promise<number> {
-  let [total, sent] = [0, 0];
-  let start: BackupStart | undefined;
-  for await (const { part } of readBackup(file)) {
-    if (part?.$case === 'start') {
-      start = part.value;
-      sent = 0;
-    } else if (part?.$case === 'entries') {
-      sent += part.value.entries.length;
-    } else if (part?.$case === 'end') {
-      if (part.value.entries !== sent) throw incomplete(file, start);
-      start = undefined;
-      total += sent;
-    }
-  }
-  if (start !== undefined) throw incomplete(file, start);
-  return total;
-}
-
-function incomplete(file: string, start: BackupStart | undefined): CommandError {
-  return new CommandError(exitCodes.refused, `${file}: group ${start?.group} is not complete`);
-}
-
-/** Returns how many entries have expired since the backup. */
-async function write(
-  file: string,
-  kv: KvApi,
-  keepsTtl: boolean,
-  progress: Progress,
-): Promise<number> {
-  const inFlight = new Set<Promise<void>>();
-  let ageMs = 0;
-  let expired = 0;
-  const send = async (batch: readonly BackupEntry[]): Promise<void> => {
-    const written = await kv.callEach((cashe, left) => restoreEntries(cashe, batch, ageMs, left));
-    progress.add(written);
-  };
-  for await (const { part } of readBackup(file)) {
-    if (part?.$case === 'start' && !keepsTtl) ageMs = Math.max(0, Date.now() - part.value.timeMs);
-    if (part?.$case !== 'entries') continue;
-    const { entries } = part.value;
-    const alive = entries.filter(({ ttlMs }) => ttlMs === undefined || ttlMs > ageMs);
-    expired += entries.length - alive.length;
-    for (const batch of batchesOf(alive)) {
-      const sent = send(batch).finally(() => inFlight.delete(sent));
-      inFlight.add(sent);
-      if (inFlight.size >= batchesInFlightMax) await Promise.race(inFlight);
-    }
-  }
-  await Promise.all(inFlight);
-  return expired;
-}
-
-function* batchesOf(entries: readonly BackupEntry[]): Generator<readonly BackupEntry[]> {
-  let batch: BackupEntry[] = [];
-  let bytes = 0;
-  for (const entry of entries) {
-    const size = entry.key.length + entry.value.length;
-    if (batch.length === batchEntriesMax || (batch.length > 0 && bytes + size > batchBytesMax)) {
-      yield batch;
-      batch = [];
-      bytes = 0;
-    }
-    batch.push(entry);
-    bytes += size;
-  }
-  if (batch.length > 0) yield batch;
-}
-
-/** Counts entries, and tells a terminal now and then. */
-class Progress {
-  readonly #io: Io;
-  readonly #what: string;
-  #toldAtMs: number = performance.now();
-  entries = 0;
-  expected = 0;
-
-  constructor(io: Io, what: string) {
-    this.#io = io;
-    this.#what = what;
-  }
-
-  note({ part }: BackupResponse): void {
-    if (part?.$case === 'start') this.expected = this.entries + part.value.held;
-    else if (part?.$case === 'entries') this.add(part.value.entries.length);
-  }
-
-  add(entries: number): void {
-    this.entries += entries;
-    const nowMs = performance.now();
-    if (!this.#io.stderrIsTerminal || nowMs - this.#toldAtMs < progressEveryMs) return;
-    this.#toldAtMs = nowMs;
-    this.#io.complain(`${this.entries} of ${this.expected} entries ${this.#what}`);
-  }
+function unlessUnavailable(error: unknown): unknown {
+  if (isUnavailable(error)) return error;
+  throw error;
 }
 
 function cannotWrite(error: unknown): never {

@@ -3,10 +3,11 @@
  * CRC and one BackupResponse, as each group's leader sent them, and an empty frame as the end. It
  * appears under its name only when it is whole and on the disk.
  */
-import { createReadStream } from 'node:fs';
-import { type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { createReadStream, type Stats } from 'node:fs';
+import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { BackupResponse } from '@cashe/proto';
+import { unreadable } from '@cashe/server/calls';
 import { CommandError, exitCodes } from './exit-codes.js';
 
 const FIRST_LINE = Buffer.from('cashe backup 1\n');
@@ -27,6 +28,9 @@ export class BackupWriter {
   }
 
   static async create(file: string): Promise<BackupWriter> {
+    const existing = await stat(file).catch(() => undefined);
+    // Renaming would fail on a directory, and would replace a device or a pipe.
+    if (existing?.isFile() === false) throw new Error(`${file} is ${kindOf(existing)}`);
     const partial = `${file}.partial`;
     const writer = new BackupWriter(file, partial, await open(partial, 'w', 0o600));
     await writer.#append(FIRST_LINE);
@@ -68,26 +72,66 @@ export class BackupWriter {
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
-    await this.#handle.write(bytes, 0, bytes.length, this.#bytes);
-    this.#bytes += bytes.length;
+    // A write is short when the disk fills up.
+    for (let at = 0; at < bytes.length; ) {
+      const { bytesWritten } = await this.#handle.write(bytes, at, bytes.length - at, this.#bytes);
+      at += bytesWritten;
+      this.#bytes += bytesWritten;
+    }
   }
 }
 
 /** Every part in order; throws a CommandError that says where the file is damaged. */
 export async function* readBackup(file: string): AsyncGenerator<BackupResponse> {
-  const input = new ByteSource(createReadStream(file, { highWaterMark: 1024 * 1024 }));
-  const first = await input.take(FIRST_LINE.length);
-  if (first === undefined || !first.equals(FIRST_LINE)) throw broken(file, 'it is no backup');
-  for (;;) {
-    const at = input.taken;
-    const head = await input.take(HEAD_BYTES);
-    const length = head?.readUInt32LE(0) ?? 0;
-    const payload = length > FRAME_BYTES_MAX ? undefined : await input.take(length);
-    if (head === undefined || payload === undefined) throw broken(file, `it ends at byte ${at}`);
-    if (crc32(payload) !== head.readUInt32LE(4)) throw broken(file, `it is damaged at byte ${at}`);
-    if (length === 0) return;
-    yield BackupResponse.decode(payload);
+  const cannotRead = (error: unknown): never => {
+    throw new CommandError(exitCodes.usage, `${file} ${unreadable(error)}`);
+  };
+  const stats = await stat(file).catch(cannotRead);
+  if (!stats.isFile()) {
+    throw new CommandError(exitCodes.usage, `${file} is ${kindOf(stats)}, not a backup file`);
   }
+  const { size } = stats;
+  if (size === 0) throw broken(file, 'it is empty');
+  const stream = createReadStream(file, { highWaterMark: 1024 * 1024 });
+  const input = new ByteSource(stream);
+  const take = async (length: number): Promise<Buffer> => {
+    const bytes = await input.take(length).catch(cannotRead);
+    if (bytes === undefined) throw broken(file, `it is truncated: it ends at byte ${size}`);
+    return bytes;
+  };
+  try {
+    const first = await take(Math.min(size, FIRST_LINE.length));
+    if (!first.equals(FIRST_LINE.subarray(0, size))) throw broken(file, foreignFormat(first));
+    for (;;) {
+      const at = input.taken;
+      const head = await take(HEAD_BYTES);
+      const length = head.readUInt32LE(0);
+      const payload = length > FRAME_BYTES_MAX ? undefined : await take(length);
+      const isIntact = payload !== undefined && crc32(payload) === head.readUInt32LE(4);
+      // A run of zeros looks like the final frame, so nothing may follow that frame.
+      if (!isIntact || (length === 0 && input.taken < size)) {
+        throw broken(file, `it is damaged at byte ${at}`);
+      }
+      if (length === 0) return;
+      yield BackupResponse.decode(payload);
+    }
+  } finally {
+    stream.destroy();
+  }
+}
+
+function kindOf(stats: Stats): string {
+  return stats.isDirectory() ? 'a directory' : 'a pipe or a device';
+}
+
+function foreignFormat(first: Buffer): string {
+  const text = first.toString('latin1');
+  if (first[0] === 0x1f && first[1] === 0x8b) return 'it is gzip data; decompress it first';
+  if (/^cashe backup \d\r|^\xff\xfec.a.|^\xef\xbb\xbfcashe/.test(text)) {
+    return 'it was damaged by being copied as text';
+  }
+  if (/^cashe backup \d/.test(text)) return 'it was written by a newer release; upgrade cashe';
+  return 'it is not a Cashe backup';
 }
 
 function broken(file: string, why: string): CommandError {

@@ -9,6 +9,7 @@ import {
   ListMembersResponse,
   Member,
   ReplicaPlace,
+  StatusResponse,
 } from '@cashe/proto';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { backupActions } from '../src/backup-actions.js';
@@ -51,6 +52,7 @@ function played(listings: readonly ListMembersResponse[], timeoutMs = 60_000) {
         asked += 1;
         return listings[Math.min(asked, listings.length) - 1]!;
       },
+      status: async () => StatusResponse.create({ clusterId: 'c1' }),
       backup: keysOf,
       watchTopology: (changed) => {
         const timer = setInterval(changed, 1);

@@ -71,6 +71,8 @@ export {
   type RaftServer,
   RaftService,
   RecoveryNotice,
+  RelayRequest,
+  RelayResponse,
   RequestVoteRequest,
   RequestVoteResponse,
   TimeoutNowRequest,

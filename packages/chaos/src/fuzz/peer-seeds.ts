@@ -40,6 +40,12 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
     found: FoundRequest.fromPartial({ ...itself, foundersHash: '00'.repeat(32) }),
     introduce: IntroduceRequest.fromPartial({ nodeId: 'n9', genesisRecord: value }),
     admit: { ...itself, replicaId: 77, genesisRecord: value, members: [] },
+    relay: {
+      hello,
+      principal: 'anonymous',
+      address: '',
+      call: { $case: 'status', value: {} } as const,
+    },
     appendEntries: appendMessages(hello),
     installSnapshot: snapshotMessages(place),
     forward: forwardMessages(hello, facts.nodeId),

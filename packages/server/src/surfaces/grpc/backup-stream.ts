@@ -1,10 +1,11 @@
 /** Streams the entries of a group: read from the disk as fast as the caller takes them. */
-import { type Origin, Outcome } from '@cashe/codec';
+import { Code, type Origin, Outcome } from '@cashe/codec';
 import type { Backup } from '@cashe/host';
 import type { BackupEntry, BackupRequest, BackupResponse } from '@cashe/proto';
 import type { SavedEntry } from '@cashe/store';
 import type { ServerWritableStream } from '@grpc/grpc-js';
-import { type CallFailure, hostFailure, notInCluster } from '../shared/failure.js';
+import type { Relay, RelaySink } from '../../wire/relay.js';
+import { hostFailure, notInCluster } from '../shared/failure.js';
 import type { Front } from '../shared/front.js';
 import type { PrincipalOf } from './principal.js';
 import type { Received } from './received.js';
@@ -17,50 +18,54 @@ interface BackupOptions {
   readonly front: Front;
   readonly backups: StreamGuard;
   readonly principalOf: PrincipalOf;
+  readonly relay: Relay | undefined;
 }
 
 /** Until the snapshot begins to be read: it may have to be written first. */
 const OPEN_MS = 600_000;
 
 export function streamBackup(call: BackupCall, options: BackupOptions): void {
-  const { front, backups, principalOf } = options;
-  const fail = (failure: CallFailure): void => {
-    call.emit('error', toStatus(failure));
+  const { front, backups, principalOf, relay } = options;
+  const sink: RelaySink = {
+    write: (response, written) => {
+      if (response.$case === 'backup') call.write(response.value, written);
+    },
+    end: (failure) => (failure === undefined ? call.end() : call.emit('error', failure)),
+    onClosed: (listener) => (call.cancelled ? listener() : call.once('cancelled', listener)),
   };
   const caller = principalOf(call);
-  const hello = front.calls.hello();
-  if (!caller.ok) {
-    fail(caller.failure);
-  } else if (!call.request.ok) {
-    fail(call.request.failure);
-  } else if (hello === undefined) {
-    fail(notInCluster(front.calls));
-  } else if (backups.take(call)) {
-    const { group } = call.request.value;
-    open({ call, front, fail, origin: caller.origin, group, clusterId: hello.clusterId });
+  if (!caller.ok) sink.end(toStatus(caller.failure));
+  else if (!call.request.ok) sink.end(toStatus(call.request.failure));
+  else if (backups.take(call))
+    serveBackup(front, call.request.value.group, caller.origin, sink, relay);
+}
+
+/** Streams the backup if this node leads the group, and otherwise relays the leader's. */
+export function serveBackup(
+  { calls }: Front,
+  group: number,
+  origin: Origin,
+  sink: RelaySink,
+  relay: Relay | undefined,
+): void {
+  const hello = calls.hello();
+  if (hello === undefined) {
+    sink.end(toStatus(notInCluster(calls)));
+    return;
   }
-}
-
-interface Opening {
-  readonly call: BackupCall;
-  readonly front: Front;
-  readonly fail: (failure: CallFailure) => void;
-  readonly origin: Origin;
-  readonly group: number;
-  readonly clusterId: string;
-}
-
-function open({ call, front, fail, origin, group, clusterId }: Opening): void {
-  const giveUp = front.calls.backup(group, origin, OPEN_MS, (answer) => {
-    if (answer.kind === 'refused') {
-      fail(hostFailure(answer.code, Outcome.NOT_COMMITTED, answer.message));
+  const giveUp = calls.backup(group, origin, OPEN_MS, (answer) => {
+    if (answer.kind === 'backup') {
+      send(sink, answer.backup, hello.clusterId);
       return;
     }
-    const { backup } = answer;
-    if (call.cancelled) backup.close();
-    else send(call, backup, clusterId, fail);
+    const leader = calls.leaders().find((one) => one.group === group)?.nodeId;
+    if (answer.code === Code.NOT_LEADER && relay && leader && leader !== hello.nodeId) {
+      relay(leader, { $case: 'backup', value: { group } }, origin, sink);
+    } else {
+      sink.end(toStatus(hostFailure(answer.code, Outcome.NOT_COMMITTED, answer.message)));
+    }
   });
-  call.once('cancelled', giveUp);
+  sink.onClosed(giveUp);
 }
 
 /** The return type makes a new field of SavedEntry a compile error here until backups hold it. */
@@ -75,12 +80,10 @@ function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry
   };
 }
 
-function send(
-  call: BackupCall,
-  backup: Backup,
-  clusterId: string,
-  fail: (failure: CallFailure) => void,
-): void {
+function send(sink: RelaySink, backup: Backup, clusterId: string): void {
+  const write = (part: BackupResponse['part'], written: () => void): void => {
+    sink.write({ $case: 'backup', value: { part } }, written);
+  };
   const { group, state, timeMs } = backup;
   const { revision, entries: held } = state;
   const value = { clusterId, group, revision, held, timeMs };
@@ -90,7 +93,7 @@ function send(
     if (!isOver) backup.close();
     isOver = true;
   };
-  call.once('cancelled', end);
+  sink.onClosed(end);
   const next = (): void => {
     if (isOver) return;
     backup.read((error, saved) => {
@@ -98,18 +101,17 @@ function send(
       if (error !== undefined) {
         end();
         const message = `the snapshot cannot be read: ${error.message}`;
-        fail({ code: 'UNAVAILABLE', outcome: 'notCommitted', message });
+        sink.end(toStatus({ code: 'UNAVAILABLE', outcome: 'notCommitted', message }));
       } else if (saved === undefined) {
         end();
-        call.write({ part: { $case: 'end', value: { entries: sent } } });
-        call.end();
+        write({ $case: 'end', value: { entries: sent } }, () => sink.end());
       } else {
         sent += saved.length;
         const entries = saved.map(backupEntryOf);
         // The callback comes when the connection has taken it: one piece waits at most.
-        call.write({ part: { $case: 'entries', value: { entries } } }, next);
+        write({ $case: 'entries', value: { entries } }, next);
       }
     });
   };
-  call.write({ part: { $case: 'start', value } }, next);
+  if (!isOver) write({ $case: 'start', value }, next);
 }

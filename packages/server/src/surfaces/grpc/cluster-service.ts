@@ -39,6 +39,7 @@ import type { Server, ServerWritableStream } from '@grpc/grpc-js';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { changesOf, settingsMessage } from '../../wire/cluster-settings.js';
 import { memberMessage, membersMessage } from '../../wire/members.js';
+import type { Relay } from '../../wire/relay.js';
 import {
   addMemberCall,
   cordonCall,
@@ -50,7 +51,7 @@ import {
   throwRefusal,
   transferCall,
 } from '../shared/admin-calls.js';
-import { invalidArgument } from '../shared/failure.js';
+import { invalidArgument, shown } from '../shared/failure.js';
 import type { Front } from '../shared/front.js';
 import { watchProblem, watchTopology } from '../shared/topology-watch.js';
 import { type BackupCall, streamBackup } from './backup-stream.js';
@@ -58,6 +59,7 @@ import { leaderMessage, statusResponse, topologyResponse } from './cluster-views
 import type { NodeConfiguration } from './node-configuration.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receiving } from './received.js';
+import { relayedStatus } from './relayed-calls.js';
 import type { ServedMethods, UnaryHandler } from './served-methods.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
@@ -69,6 +71,7 @@ interface ClusterServiceOptions {
   readonly backups: StreamGuard;
   readonly configuration: NodeConfiguration;
   readonly principalOf: PrincipalOf;
+  readonly relay: Relay | undefined;
   /** Version of the software, for Status. */
   readonly version: string;
 }
@@ -124,9 +127,16 @@ export class ClusterService {
     });
   }
 
-  readonly #status: UnaryHandler<StatusRequest, StatusResponse> = async (_request, call) => {
-    const { front, version } = this.#options;
-    return statusResponse({ node: call.status(), limits: front.calls.hello()?.limits, version });
+  readonly #status: UnaryHandler<StatusRequest, StatusResponse> = async ({ nodeId }, call) => {
+    const { front, relay, version } = this.#options;
+    const node = call.status();
+    if (nodeId && nodeId !== node.nodeId && relay !== undefined) {
+      if (!node.members.some((member) => member.nodeId === nodeId)) {
+        throw invalidArgument(`${shown(nodeId)} is not a member`);
+      }
+      return relayedStatus(relay, nodeId, call.origin);
+    }
+    return statusResponse({ node, limits: front.calls.hello()?.limits, version });
   };
 
   readonly #listMembers: UnaryHandler<ListMembersRequest, ListMembersResponse> = async (

@@ -12,6 +12,7 @@ import type { PortTls } from '../../net/tls-acceptor.js';
 import { TrafficGuard, type TrafficRefusal } from '../../net/traffic-guard.js';
 import { realScheduler } from '../../real-time.js';
 import { packageVersion } from '../../version.js';
+import type { Relay, RelayHandler } from '../../wire/relay.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { Front } from '../shared/front.js';
 import { ClusterService } from './cluster-service.js';
@@ -21,6 +22,7 @@ import type { GrpcLimits } from './limits.js';
 import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
+import { relayHandler } from './relayed-calls.js';
 import { ServedMethods } from './served-methods.js';
 import { SessionService, sessionMethod } from './session-service.js';
 import { StreamGuard } from './stream-guard.js';
@@ -36,6 +38,8 @@ interface GrpcServerOptions {
   readonly version?: string;
   /** Without it the port speaks plain text. */
   readonly tls?: PortTls | undefined;
+  /** Reaches other members; without it the node serves only its own status and backups. */
+  readonly relay?: Relay | undefined;
 }
 
 /** What the client port carries now. */
@@ -51,6 +55,8 @@ interface GrpcLoad {
 const backupStreamsMax = 4;
 
 export class GrpcServer {
+  /** Serves the calls that other members relay to this node. */
+  readonly serveRelayed: RelayHandler;
   readonly #front: Front;
   readonly #limits: GrpcLimits;
   readonly #log: Logger;
@@ -105,7 +111,8 @@ export class GrpcServer {
     });
     const streams = { watches: topology, backups };
     const cluster = { front, unary, ...streams, configuration, version, principalOf };
-    new ClusterService(cluster).addToServer(this.#server);
+    new ClusterService({ ...cluster, relay: options.relay }).addToServer(this.#server);
+    this.serveRelayed = relayHandler(front, version, backupStreamsMax);
     this.#health.addToServer(this.#server, health);
     addReflection(this.#server, reflection);
     // A changed policy is told as a changed topology is.

@@ -445,8 +445,13 @@ export function logLevelToJSON(object: LogLevel): string {
   }
 }
 
-/** StatusRequest has no fields. */
+/** StatusRequest selects the node to describe. */
 export interface StatusRequest {
+  /**
+   * Another member, whose status is fetched over the peer port. Absent: the node that responds.
+   * Older releases ignore this field, so check node_id in the response.
+   */
+  nodeId?: string | undefined;
 }
 
 /** StatusResponse describes one node. */
@@ -1156,11 +1161,14 @@ export interface ConfigureNodeResponse {
 }
 
 function createBaseStatusRequest(): StatusRequest {
-  return {};
+  return { nodeId: undefined };
 }
 
 export const StatusRequest: MessageFns<StatusRequest> = {
-  encode(_: StatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: StatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== undefined) {
+      writer.uint32(10).string(message.nodeId);
+    }
     return writer;
   },
 
@@ -1177,6 +1185,14 @@ export const StatusRequest: MessageFns<StatusRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1189,20 +1205,30 @@ export const StatusRequest: MessageFns<StatusRequest> = {
     }
   },
 
-  fromJSON(_: any): StatusRequest {
-    return {};
+  fromJSON(object: any): StatusRequest {
+    return {
+      nodeId: isSet(object.nodeId)
+        ? globalThis.String(object.nodeId)
+        : isSet(object.node_id)
+        ? globalThis.String(object.node_id)
+        : undefined,
+    };
   },
 
-  toJSON(_: StatusRequest): unknown {
+  toJSON(message: StatusRequest): unknown {
     const obj: any = {};
+    if (message.nodeId !== undefined) {
+      obj.nodeId = message.nodeId;
+    }
     return obj;
   },
 
   create(base?: DeepPartial<StatusRequest>): StatusRequest {
     return StatusRequest.fromPartial(base ?? {});
   },
-  fromPartial(_: DeepPartial<StatusRequest>): StatusRequest {
+  fromPartial(object: DeepPartial<StatusRequest>): StatusRequest {
     const message = createBaseStatusRequest();
+    message.nodeId = object.nodeId ?? undefined;
     return message;
   },
 };
@@ -7641,7 +7667,7 @@ export const ClusterService = {
   },
   /**
    * Backup sends the entries of one group as they are at one moment, not before the request came.
-   * Needs the right admin. Only the leader of the group answers; another node says who that is.
+   * Needs the right admin. A node that does not lead the group relays the leader's stream.
    */
   backup: {
     path: "/cashe.v1.Cluster/Backup" as const,
@@ -7733,7 +7759,7 @@ export interface ClusterServer extends UntypedServiceImplementation {
   configureNode: handleUnaryCall<ConfigureNodeRequest, ConfigureNodeResponse>;
   /**
    * Backup sends the entries of one group as they are at one moment, not before the request came.
-   * Needs the right admin. Only the leader of the group answers; another node says who that is.
+   * Needs the right admin. A node that does not lead the group relays the leader's stream.
    */
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
   /** WatchTopology sends the topology at once and after every change, until cancelled. */
@@ -8018,7 +8044,7 @@ export interface ClusterClient extends Client {
   ): ClientUnaryCall;
   /**
    * Backup sends the entries of one group as they are at one moment, not before the request came.
-   * Needs the right admin. Only the leader of the group answers; another node says who that is.
+   * Needs the right admin. A node that does not lead the group relays the leader's stream.
    */
   backup(request: BackupRequest, options?: Partial<CallOptions>): ClientReadableStream<BackupResponse>;
   backup(

@@ -9,10 +9,12 @@ import {
   Client,
   type ClientDuplexStream,
   type ClientOptions,
+  type ClientReadableStream,
   type ClientUnaryCall,
   type ClientWritableStream,
   type handleBidiStreamingCall,
   type handleClientStreamingCall,
+  type handleServerStreamingCall,
   type handleUnaryCall,
   makeGenericClientConstructor,
   type Metadata,
@@ -22,6 +24,8 @@ import {
 import {
   AddMemberRequest,
   AddMemberResponse,
+  BackupRequest,
+  BackupResponse,
   CacheSettings,
   ChangeSettingsRequest,
   CordonMemberRequest,
@@ -42,6 +46,8 @@ import {
   SetAccessResponse,
   SplitGroupRequest,
   SplitGroupResponse,
+  StatusRequest,
+  StatusResponse,
   TransferLeadershipRequest,
   TransferLeadershipResponse,
   UncordonMemberRequest,
@@ -782,6 +788,40 @@ export interface AdmitRequest {
 
 /** AdmitResponse is sent once the node keeps it durably; it has no fields. */
 export interface AdmitResponse {
+}
+
+/** RelayRequest is a client's call that only the receiving node can serve. */
+export interface RelayRequest {
+  /** The relaying node. */
+  hello:
+    | PeerHello
+    | undefined;
+  /** Principal that the relaying node authenticated. */
+  principal: string;
+  /** Address and port that the client connected from. */
+  address: string;
+  /** The call. It is never relayed a second time. */
+  call:
+    | //
+    /** Has one response. */
+    { $case: "status"; value: StatusRequest }
+    | //
+    /** Has a stream of responses. */
+    { $case: "backup"; value: BackupRequest }
+    | undefined;
+}
+
+/** RelayResponse is one response to a relayed call. */
+export interface RelayResponse {
+  /** Matches the call. */
+  response:
+    | //
+    /** The node's status. */
+    { $case: "status"; value: StatusResponse }
+    | //
+    /** One part of the backup. */
+    { $case: "backup"; value: BackupResponse }
+    | undefined;
 }
 
 function createBasePeerHello(): PeerHello {
@@ -6821,6 +6861,258 @@ export const AdmitResponse: MessageFns<AdmitResponse> = {
   },
 };
 
+function createBaseRelayRequest(): RelayRequest {
+  return { hello: undefined, principal: "", address: "", call: undefined };
+}
+
+export const RelayRequest: MessageFns<RelayRequest> = {
+  encode(message: RelayRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.hello !== undefined) {
+      PeerHello.encode(message.hello, writer.uint32(10).fork()).join();
+    }
+    if (message.principal !== "") {
+      writer.uint32(18).string(message.principal);
+    }
+    if (message.address !== "") {
+      writer.uint32(26).string(message.address);
+    }
+    switch (message.call?.$case) {
+      case "status":
+        StatusRequest.encode(message.call.value, writer.uint32(34).fork()).join();
+        break;
+      case "backup":
+        BackupRequest.encode(message.call.value, writer.uint32(42).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RelayRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRelayRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hello = PeerHello.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.call = { $case: "status", value: StatusRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.call = { $case: "backup", value: BackupRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): RelayRequest {
+    return {
+      hello: isSet(object.hello) ? PeerHello.fromJSON(object.hello) : undefined,
+      principal: isSet(object.principal) ? globalThis.String(object.principal) : "",
+      address: isSet(object.address) ? globalThis.String(object.address) : "",
+      call: isSet(object.status)
+        ? { $case: "status", value: StatusRequest.fromJSON(object.status) }
+        : isSet(object.backup)
+        ? { $case: "backup", value: BackupRequest.fromJSON(object.backup) }
+        : undefined,
+    };
+  },
+
+  toJSON(message: RelayRequest): unknown {
+    const obj: any = {};
+    if (message.hello !== undefined) {
+      obj.hello = PeerHello.toJSON(message.hello);
+    }
+    if (message.principal !== "") {
+      obj.principal = message.principal;
+    }
+    if (message.address !== "") {
+      obj.address = message.address;
+    }
+    if (message.call?.$case === "status") {
+      obj.status = StatusRequest.toJSON(message.call.value);
+    } else if (message.call?.$case === "backup") {
+      obj.backup = BackupRequest.toJSON(message.call.value);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<RelayRequest>): RelayRequest {
+    return RelayRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RelayRequest>): RelayRequest {
+    const message = createBaseRelayRequest();
+    message.hello = (object.hello !== undefined && object.hello !== null)
+      ? PeerHello.fromPartial(object.hello)
+      : undefined;
+    message.principal = object.principal ?? "";
+    message.address = object.address ?? "";
+    switch (object.call?.$case) {
+      case "status": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "status", value: StatusRequest.fromPartial(object.call.value) };
+        }
+        break;
+      }
+      case "backup": {
+        if (object.call?.value !== undefined && object.call?.value !== null) {
+          message.call = { $case: "backup", value: BackupRequest.fromPartial(object.call.value) };
+        }
+        break;
+      }
+    }
+    return message;
+  },
+};
+
+function createBaseRelayResponse(): RelayResponse {
+  return { response: undefined };
+}
+
+export const RelayResponse: MessageFns<RelayResponse> = {
+  encode(message: RelayResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.response?.$case) {
+      case "status":
+        StatusResponse.encode(message.response.value, writer.uint32(10).fork()).join();
+        break;
+      case "backup":
+        BackupResponse.encode(message.response.value, writer.uint32(18).fork()).join();
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RelayResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRelayResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.response = { $case: "status", value: StatusResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.response = { $case: "backup", value: BackupResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): RelayResponse {
+    return {
+      response: isSet(object.status)
+        ? { $case: "status", value: StatusResponse.fromJSON(object.status) }
+        : isSet(object.backup)
+        ? { $case: "backup", value: BackupResponse.fromJSON(object.backup) }
+        : undefined,
+    };
+  },
+
+  toJSON(message: RelayResponse): unknown {
+    const obj: any = {};
+    if (message.response?.$case === "status") {
+      obj.status = StatusResponse.toJSON(message.response.value);
+    } else if (message.response?.$case === "backup") {
+      obj.backup = BackupResponse.toJSON(message.response.value);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<RelayResponse>): RelayResponse {
+    return RelayResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RelayResponse>): RelayResponse {
+    const message = createBaseRelayResponse();
+    switch (object.response?.$case) {
+      case "status": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "status", value: StatusResponse.fromPartial(object.response.value) };
+        }
+        break;
+      }
+      case "backup": {
+        if (object.response?.value !== undefined && object.response?.value !== null) {
+          message.response = { $case: "backup", value: BackupResponse.fromPartial(object.response.value) };
+        }
+        break;
+      }
+    }
+    return message;
+  },
+};
+
 /** Raft is served on the peer port, for nodes of the same cluster only. */
 export type RaftService = typeof RaftService;
 export const RaftService = {
@@ -6910,6 +7202,16 @@ export const RaftService = {
     responseSerialize: (value: AdmitResponse): Buffer => Buffer.from(AdmitResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AdmitResponse => AdmitResponse.decode(value),
   },
+  /** Relay serves a client's Status or Backup call that another member received. */
+  relay: {
+    path: "/cashe.raft.v1.Raft/Relay" as const,
+    requestStream: false as const,
+    responseStream: true as const,
+    requestSerialize: (value: RelayRequest): Buffer => Buffer.from(RelayRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RelayRequest => RelayRequest.decode(value),
+    responseSerialize: (value: RelayResponse): Buffer => Buffer.from(RelayResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RelayResponse => RelayResponse.decode(value),
+  },
 } as const;
 
 export interface RaftServer extends UntypedServiceImplementation {
@@ -6932,6 +7234,8 @@ export interface RaftServer extends UntypedServiceImplementation {
   introduce: handleUnaryCall<IntroduceRequest, IntroduceResponse>;
   /** Admit tells a node that waits to be added that the cluster admitted it; repeating it is safe. */
   admit: handleUnaryCall<AdmitRequest, AdmitResponse>;
+  /** Relay serves a client's Status or Backup call that another member received. */
+  relay: handleServerStreamingCall<RelayRequest, RelayResponse>;
 }
 
 export interface RaftClient extends Client {
@@ -7046,6 +7350,13 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: AdmitResponse) => void,
   ): ClientUnaryCall;
+  /** Relay serves a client's Status or Backup call that another member received. */
+  relay(request: RelayRequest, options?: Partial<CallOptions>): ClientReadableStream<RelayResponse>;
+  relay(
+    request: RelayRequest,
+    metadata?: Metadata,
+    options?: Partial<CallOptions>,
+  ): ClientReadableStream<RelayResponse>;
 }
 
 export const RaftClient = makeGenericClientConstructor(RaftService, "cashe.raft.v1.Raft") as unknown as {

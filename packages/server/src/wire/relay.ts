@@ -1,0 +1,25 @@
+/**
+ * Cluster calls that only one particular node can serve, relayed to it over the peer port. They
+ * let a client work through a single endpoint when it cannot reach the other members.
+ */
+import type { Origin } from '@cashe/codec';
+import type { RelayRequest, RelayResponse } from '@cashe/proto';
+import type { StatusObject } from '@grpc/grpc-js';
+
+export type RelayedCall = NonNullable<RelayRequest['call']>;
+
+/** Receives the responses of a call. */
+export interface RelaySink {
+  /** The sender waits for `written` before it writes again. */
+  write(response: NonNullable<RelayResponse['response']>, written: () => void): void;
+  /** Ends the call, with a status if it failed. */
+  end(failure?: Partial<StatusObject>): void;
+  /** Calls the listener once the call is over for any reason; at once if it already is. */
+  onClosed(listener: () => void): void;
+}
+
+/** Serves a call on this node, for a client that the relaying node authenticated. */
+export type RelayHandler = (call: RelayedCall, origin: Origin, sink: RelaySink) => void;
+
+/** Sends a call to a member. */
+export type Relay = (nodeId: string, call: RelayedCall, origin: Origin, sink: RelaySink) => void;
