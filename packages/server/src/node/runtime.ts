@@ -29,6 +29,7 @@ import { defaultGrpcLimits, type GrpcLimits } from '../surfaces/grpc/limits.js';
 import { NodeConfiguration } from '../surfaces/grpc/node-configuration.js';
 import { createFront, type Front } from '../surfaces/shared/front.js';
 import { levelSetter } from '../telemetry/log.js';
+import type { Relay } from '../wire/relay.js';
 import { createAccess, type NodeAccess } from './access-wiring.js';
 import { AddressBook } from './address-book.js';
 import {
@@ -162,7 +163,8 @@ export class NodeRuntime implements RunningNode {
     const { limits } = configuration;
     this.#front = createFront({ calls: this.#calls, limits, authenticator, reporters, tracing });
     const tls = portTls(options.tls, material);
-    this.#grpc = new GrpcServer({ front: this.#front, configuration, log, tls });
+    const relay: Relay = (...args) => this.#transport.relay(...args);
+    this.#grpc = new GrpcServer({ front: this.#front, configuration, log, tls, relay });
     this.#transport = createTransport({
       identity: this.#addresses,
       scheduler: realScheduler,
@@ -172,6 +174,7 @@ export class NodeRuntime implements RunningNode {
       peerRoutes: options.peerRoutes,
       random: Math.random,
     });
+    this.#transport.serveRelayed(this.#grpc.serveRelayed);
     this.#introductions = new Introductions(this.#addresses);
     this.#transport.serveIntroductions(this.#introductions);
   }

@@ -67,7 +67,7 @@ export class PeerServer {
       limits: limits.traffic,
       originOf: connectionOrigins(),
       streamingPaths: new Set(streaming.map(({ path }) => path)),
-      watchPaths: [],
+      watchPaths: [rawRaftService.relay.path],
       onRefused,
     });
     if (!guard.watch(this.#server)) {

@@ -11,6 +11,7 @@ import {
   type ClientWritableStream,
   type handleBidiStreamingCall,
   type handleClientStreamingCall,
+  type handleServerStreamingCall,
   type handleUnaryCall,
   type MethodDefinition,
   type ServerDuplexStream,
@@ -37,6 +38,7 @@ export interface RawRaftServer {
   readonly found: handleUnaryCall<Buffer, Buffer>;
   readonly introduce: handleUnaryCall<Buffer, Buffer>;
   readonly admit: handleUnaryCall<Buffer, Buffer>;
+  readonly relay: handleServerStreamingCall<Buffer, Buffer>;
 }
 
 type MethodName = keyof RawRaftServer;
@@ -67,6 +69,7 @@ export const rawRaftService: Readonly<Record<MethodName, MethodDefinition<Buffer
   found: raw('found'),
   introduce: raw('introduce'),
   admit: raw('admit'),
+  relay: raw('relay'),
 };
 
 export function openStream(client: Client, name: 'appendEntries' | 'forward'): OutgoingStream {

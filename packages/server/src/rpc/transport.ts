@@ -11,6 +11,7 @@ import {
 } from '@cashe/host';
 import type { InstallSnapshotRequest } from '@cashe/raft';
 import type { HostPort } from '../net/address.js';
+import type { Relay, RelayHandler } from '../wire/relay.js';
 import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
 import { ForwardClient } from './forward-client.js';
 import { ForwardServer } from './forward-server.js';
@@ -39,6 +40,7 @@ import { type LinkPeer, PeerLink } from './peer-link.js';
 import { PeerRegistry } from './peer-registry.js';
 import { PeerServer } from './peer-server.js';
 import type { GroupedMessage, StreamMessage } from './raft-codec.js';
+import { PeerRelay } from './relay.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { requestVote, timeoutNow, VoteServer } from './vote-calls.js';
@@ -73,6 +75,7 @@ export class PeerTransport implements Transport {
   readonly #votes: VoteServer;
   readonly #receiver: SnapshotReceiver;
   readonly #forwards: ForwardServer;
+  readonly #relay: PeerRelay;
   readonly #server: PeerServer;
   /** Each with the uid of the node that receives. */
   readonly #senders = new Map<SnapshotSender, string>();
@@ -107,7 +110,9 @@ export class PeerTransport implements Transport {
     this.#votes = new VoteServer(options, hellos, mayCarry);
     this.#receiver = new SnapshotReceiver(options, hellos, mayCarry);
     this.#forwards = new ForwardServer(options, hellos);
+    this.#relay = new PeerRelay(options, hellos, this.#registry);
     this.#server = new PeerServer(options, {
+      relay: (call) => this.#relay.accept(call),
       appendEntries: (call) => this.#incoming.accept(call),
       requestVote: this.#votes.onRequestVote,
       timeoutNow: this.#votes.onTimeoutNow,
@@ -156,6 +161,15 @@ export class PeerTransport implements Transport {
   admitAt(address: string, request: Admitting, timeoutMs: number): Promise<void> {
     return admitAt(this.#options, address, request, timeoutMs);
   }
+
+  /** Sets the handler of the client calls that other members relay to this node. */
+  serveRelayed(handler: RelayHandler): void {
+    this.#relay.handler = handler;
+  }
+
+  readonly relay: Relay = (nodeId, call, origin, sink) => {
+    this.#relay.send(nodeId, call, origin, sink);
+  };
 
   setPeers(peers: readonly PeerIdentity[]): void {
     if (this.#hellos.attachment === undefined) throw new Error('setPeers before attach');

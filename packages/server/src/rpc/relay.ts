@@ -1,0 +1,117 @@
+/** Both ends of the Relay call between nodes. */
+import type { Origin } from '@cashe/codec';
+import { RaftService, RelayRequest, RelayResponse } from '@cashe/proto';
+import { type ServerWritableStream, type ServiceError, status } from '@grpc/grpc-js';
+import { plainReason } from '../net/plain-reason.js';
+import type { RelayedCall, RelayHandler, RelaySink } from '../wire/relay.js';
+import { createPeerClient } from './dial.js';
+import { tryDecode } from './errors.js';
+import { type HelloExchange, isRefusal } from './hello-exchange.js';
+import type { TransportOptions } from './options.js';
+import type { PeerRegistry } from './peer-registry.js';
+import { malformed } from './service.js';
+
+/** Status calls share the connection that carries votes, which they must not crowd out. */
+const STATUS_CALLS_MAX = 256;
+const STATUS_TIMEOUT_MS = 5_000;
+
+export class PeerRelay {
+  readonly #options: TransportOptions;
+  readonly #hellos: HelloExchange;
+  readonly #registry: PeerRegistry;
+  #statusCalls = 0;
+  handler: RelayHandler | undefined;
+
+  constructor(options: TransportOptions, hellos: HelloExchange, registry: PeerRegistry) {
+    this.#options = options;
+    this.#hellos = hellos;
+    this.#registry = registry;
+  }
+
+  accept(stream: ServerWritableStream<Buffer, Buffer>): void {
+    const sink: RelaySink = {
+      write: (response, written) => {
+        stream.write(Buffer.from(RelayResponse.encode({ response }).finish()), written);
+      },
+      end: (failure) => (failure === undefined ? stream.end() : stream.emit('error', failure)),
+      onClosed: (listener) => (stream.cancelled ? listener() : stream.once('cancelled', listener)),
+    };
+    const request = tryDecode(() => RelayRequest.decode(stream.request));
+    if (request instanceof Error) {
+      sink.end(malformed(request));
+      return;
+    }
+    const { hello, call, principal, address } = request;
+    const verdict = this.#hellos.check(hello, stream);
+    if (isRefusal(verdict)) {
+      sink.end(verdict);
+    } else if (call === undefined || this.handler === undefined) {
+      sink.end({ code: status.UNIMPLEMENTED, details: 'this node cannot serve the relayed call' });
+    } else {
+      this.handler(call, { principal, address }, sink);
+    }
+  }
+
+  send(nodeId: string, call: RelayedCall, origin: Origin, sink: RelaySink): void {
+    const unavailable = (reason: string): void => {
+      sink.end({ code: status.UNAVAILABLE, details: `cannot relay to ${nodeId}: ${reason}` });
+    };
+    const link = [...this.#registry.nodes()].find(({ peer }) => peer.nodeId === nodeId)?.link;
+    const isStatus = call.$case === 'status';
+    if (link?.target === undefined || link.client === undefined) {
+      unavailable('not connected to it');
+      return;
+    }
+    if (isStatus && this.#statusCalls === STATUS_CALLS_MAX) {
+      unavailable('too many calls');
+      return;
+    }
+    if (isStatus) this.#statusCalls += 1;
+    // A backup gets its own connection, so that it does not delay heartbeats.
+    const client = isStatus
+      ? link.client
+      : createPeerClient(link.target, this.#options, { nodeId });
+    const { path, requestSerialize, responseDeserialize } = RaftService.relay;
+    const { principal, address } = origin;
+    const stream = client.makeServerStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      { hello: this.#hellos.hello(nodeId), principal, address, call },
+      isStatus ? { deadline: Date.now() + STATUS_TIMEOUT_MS } : {},
+    );
+    let isOver = false;
+    const finish = (report: () => void): void => {
+      if (isOver) return;
+      isOver = true;
+      stream.cancel();
+      if (isStatus) this.#statusCalls -= 1;
+      else client.close();
+      report();
+    };
+    stream.on('data', ({ response }: RelayResponse) => {
+      if (isOver || response === undefined) return;
+      stream.pause();
+      sink.write(response, () => stream.resume());
+    });
+    // Both the status and the last response must have arrived; they come in either order.
+    let pending = 2;
+    const succeeded = (): void => {
+      if (--pending === 0) finish(() => sink.end());
+    };
+    stream.on('end', succeeded).on('status', succeeded);
+    stream.on('error', ({ code, details, metadata }: ServiceError) => {
+      finish(() => {
+        // Only failures meant for the client carry this trailer; others concern the peer link.
+        if (metadata.get('cashe-code').length === 0) {
+          unavailable(code === status.UNIMPLEMENTED ? 'upgrade it' : plainReason(details));
+        } else {
+          metadata.remove('content-type');
+          metadata.remove('date');
+          sink.end({ code, details, metadata });
+        }
+      });
+    });
+    sink.onClosed(() => finish(() => undefined));
+  }
+}
