@@ -1,6 +1,10 @@
-// Sources and packages are loaded once per worker, as a process of Cashe loads them, not once per
-// test file: loading took as long as most quick tests do, and code that is new is slow. Sources keep
-// no state in their modules (a rule checks that). Tests and their support are loaded for each file.
+// Loads sources and dependencies once per Jest worker instead of once per test file. Jest has no
+// option for this, so this class edits its private module registries, and Jest's version is pinned.
+// With the standard runtime, reloading modules and losing their optimized code for every file takes
+// the quick tests past their three-minute budget on two cores.
+//
+// Sharing is safe because sources keep no module-level state (the tidy test checks that). Tests and
+// their support modules are still loaded per file.
 const { default: Runtime } = require('jest-runtime');
 
 const isShared = (path) => /\/node_modules\/(?!jest-circus\/)|\/packages\/[^/]+\/src\//.test(path);
