@@ -13,6 +13,7 @@ const script = `
   import { startNode } from '@cashe/server';
   const [dataDir] = process.argv.slice(1);
   const node = await startNode({ dataDir, listen: ':0', raftListen: ':0' });
+  await node.ready;
   const cashe = await connect({ endpoints: [node.clientAddress], timeoutMs: 100_000 });
   await cashe.set('greeting', 'hello');
   console.log(await cashe.get('greeting'));
