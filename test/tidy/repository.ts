@@ -3,6 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { parseSource, type Source } from './source.js';
 
+const { scratchFiles } = require('../../scripts/project-paths.cjs');
+
 export interface Manifest {
   readonly exports: ReadonlyMap<string, string>;
   readonly dependencies: ReadonlySet<string>;
@@ -29,9 +31,10 @@ export function readSources(root: string, wanted: RegExp): readonly Source[] {
   const folders = packagesOf(root).flatMap((name) =>
     ['src', 'test', 'bin'].map((area) => `packages/${name}/${area}`),
   );
+  const scratch = new Set(scratchFiles(root));
   return [...folders, 'test']
     .flatMap((folder) => listFiles(root, folder))
-    .filter((file) => wanted.test(file) && !generated.test(file))
+    .filter((file) => wanted.test(file) && !generated.test(file) && !scratch.has(file))
     .map((file) => parseSource(file, readFileSync(join(root, file), 'utf8')));
 }
 
