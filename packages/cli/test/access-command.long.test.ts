@@ -81,7 +81,7 @@ describe('cashe access', () => {
   });
 
   it.each([
-    ['no YAML', '{', 'the policy cannot be read'],
+    ['no YAML', '{', 'standard input, line 1, is not YAML or JSON'],
     ['an unknown key', 'rolls: []', 'Unrecognized key'],
     ['an unknown verb', 'roles: [{name: a, grants: [{verb: fly, prefix: ""}]}]', 'roles.0.grants'],
   ])('refuses a file with %s as a mistake of usage', async (_what, text, message) => {

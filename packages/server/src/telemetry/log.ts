@@ -210,7 +210,8 @@ function prettyLine({ time, level, node, message, fields }: Line): string {
   const pairs = Object.entries(fields ?? {})
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => ` ${key}=${prettyValue(value)}`);
-  return `${time} ${level.padEnd(5)} ${node} ${escapeControls(redactSecrets(message))}${pairs.join('')}`;
+  const text = escapeControls(redactSecrets(message));
+  return `${time} ${level.padEnd(5)} ${node} ${text}${pairs.join('')}`;
 }
 
 function prettyValue(value: unknown): string {

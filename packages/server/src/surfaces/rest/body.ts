@@ -121,11 +121,14 @@ export function parseJson(body: Buffer): unknown {
     // JSON in UTF-8 has no zero byte; the native decoder is faster for that common case.
     const isPlain = isUtf8(body) && !body.includes(0);
     const text = isPlain ? new TextDecoder().decode(body) : decodeText(body);
-    if (isDeep(isPlain ? body : Buffer.from(text)))
+    if (isDeep(isPlain ? body : Buffer.from(text))) {
       throw new TextInputError('is nested too deeply');
+    }
     return parseOrExplain(text);
   } catch (error) {
-    throw error instanceof TextInputError ? invalidArgument(error.describe('the body')) : error;
+    if (!(error instanceof TextInputError)) throw error;
+    const { line, message } = error;
+    throw invalidArgument(`the body ${message}${line === undefined ? '' : `; see line ${line}`}`);
   }
 }
 
