@@ -1,18 +1,21 @@
 import { readFile } from 'node:fs/promises';
 import { CasheError } from './core/index.js';
 
-/** Client addresses of the founders named in a JSON or YAML file: `cluster.genesis`. */
+/** Client addresses from a JSON or YAML file: `cluster.genesis`, or a node list of minicache. */
 export async function endpointsFrom(file: string): Promise<string[]> {
   try {
     const document = await parseDocument(await readFile(file, 'utf8'));
     const genesis = member(member(document, 'cluster'), 'genesis');
+    const nodes = Object.entries(member(document, 'nodes') ?? {});
+    if (genesis === undefined && nodes.length > 0) return nodes.map(minicacheAddress);
     if (!Array.isArray(genesis) || genesis.length === 0) {
       throw new Error('cluster.genesis is no list of founders');
     }
     return genesis.map(clientAddress);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const expected = 'cluster.genesis: [{ id, client, raft }]';
+    const expected =
+      'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';
     const message = `${file} names no founders (${expected}): ${reason}`;
     throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', cause });
   }
@@ -36,6 +39,15 @@ function clientAddress(founder: unknown, index: number): string {
   const address = member(founder, 'client');
   if (typeof address === 'string' && address !== '') return address;
   throw new Error(`cluster.genesis[${index}].client is no address`);
+}
+
+function minicacheAddress([name, node]: [string, unknown]): string {
+  const host = member(node, 'host');
+  const port = member(node, 'grpc_port');
+  if (typeof host !== 'string' || host === '' || !/^[0-9]+$/.test(String(port))) {
+    throw new Error(`nodes.${name} needs a host and a grpc_port`);
+  }
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 function member(value: unknown, name: string): unknown {
