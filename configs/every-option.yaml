@@ -108,12 +108,13 @@ cache:
 
 tls:
   # --tls-cert, CASHE_TLS_CERT: PEM certificate of this node, with its chain; turns TLS on, on
-  # every port. Default: none: no TLS.
+  # every port. <id> in the path stands for the node id. Default: none: no TLS.
   # cert: ./certs/cashe0.crt
-  # --tls-key, CASHE_TLS_KEY: PEM private key of the certificate. Default: none.
-  # key: ./certs/cashe0.key
-  # --tls-ca, CASHE_TLS_CA: PEM certificates of the CA that signs nodes, clients and admins.
+  # --tls-key, CASHE_TLS_KEY: PEM private key of the certificate; <id> stands for the node id.
   # Default: none.
+  # key: ./certs/cashe0.key
+  # --tls-ca, CASHE_TLS_CA: PEM certificates of the CA that signs nodes, clients and admins,
+  # including its root. Default: none.
   # ca: ./certs/ca.crt
   # --tls-crl, CASHE_TLS_CRL: PEM revocation lists of the CA: certificates in them are refused on
   # every port. Default: none.

@@ -11,6 +11,7 @@ import {
   readConfigText,
   referenceMarkdown,
   type Source,
+  translateLegacy,
   type Variables,
 } from '@cashe/server/config';
 import type { Command } from 'commander';
@@ -82,7 +83,8 @@ export function configActions(variables: Variables, io: Io): ConfigActions {
     },
     checkConfig: async (file, flags) => {
       const { source, errors } = examineConfig(readConfigText(file), file);
-      const all = [...errors, ...configErrors([flags, source])];
+      const { sources } = translateLegacy({ flags, environment: new Map(), file: source });
+      const all = [...errors, ...configErrors(sources)];
       for (const { message } of all) io.complain(message);
       if (all.length > 0) return exitCodes.usage;
       await io.write(`${file}: no problems\n`);

@@ -3,7 +3,6 @@
 import {
   defaultText,
   type Given,
-  type OptionKey,
   type OptionSpec,
   optionKeys,
   optionSpecs,
@@ -12,6 +11,7 @@ import {
   sectionTitles,
 } from '@cashe/server/config';
 import { type Command, Option } from 'commander';
+import { addLegacyFlags, legacyFlagValues } from './legacy-flags.js';
 
 export function addConfigFlags(command: Command): void {
   for (const key of optionKeys) {
@@ -30,10 +30,11 @@ export function addConfigFlags(command: Command): void {
       command.addOption(new Option(flag.name.replace('--', '--no-')).hideHelp());
     }
   }
+  addLegacyFlags(command);
 }
 
 export function flagSource(command: Command): Source {
-  const source = new Map<OptionKey, Given>();
+  const source = new Map<string, Given>(legacyFlagValues(command));
   for (const key of optionKeys) {
     const { flag }: OptionSpec<unknown> = optionSpecs[key];
     if (flag === undefined) continue;

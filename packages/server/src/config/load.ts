@@ -2,6 +2,7 @@
 
 import { environmentConfig, type Variables } from './environment.js';
 import { readConfigFile } from './file.js';
+import { translateLegacy } from './legacy-flags.js';
 import { nodeMemory } from './memory.js';
 import { type Resolved, resolveOptions } from './resolve.js';
 import type { Source } from './source.js';
@@ -24,11 +25,14 @@ export interface Loaded extends Resolved {
 export function loadConfig(input: LoadInput): Loaded {
   const environment = environmentConfig(input.variables);
   const file = input.configFile ?? environment.configFile;
-  const sources = [input.flags, environment.source];
-  if (file !== undefined) sources.push(readConfigFile(file));
+  const { sources, notes } = translateLegacy({
+    flags: input.flags,
+    environment: environment.source,
+    file: file === undefined ? new Map() : readConfigFile(file),
+  });
   const resolved = resolveOptions(sources, {
     terminal: input.terminal,
     memoryBytes: nodeMemory().bytes,
   });
-  return { ...resolved, warnings: environment.warnings };
+  return { ...resolved, warnings: [...environment.warnings, ...notes] };
 }

@@ -2,6 +2,7 @@
  * Reads minicache's node list: a map `nodes` of { id, host, rest_port, grpc_port } with switches
  * for TLS and names of log files. What it states is translated; errors point at its own keys.
  */
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { didYouMean } from '@cashe/codec';
 import { z } from 'zod';
@@ -42,13 +43,25 @@ const topFields = {
 /** Of minicache's client, which is not this process. */
 const ignoredTopKeys: ReadonlySet<string> = new Set(['client_logfile', 'client_errfile']);
 
-/** minicache reads its certificates from these files, always. */
-const certificates = {
-  'tls.ca': 'certs/ca-cert.pem',
-  'tls.cert': 'certs/server-cert.pem',
-  'tls.key': 'certs/server-key.pem',
-} as const;
-const raftPortOffset = 1000;
+export const RAFT_PORT_OFFSET = 1000;
+
+/**
+ * minicache has one certificate for all nodes, but a Cashe certificate names its node. So the files
+ * are those of `./gen.sh certs`, unless there is a certificate under minicache's name.
+ */
+export function minicacheCertificates(): ReadonlyMap<OptionKey, string> {
+  const hasOldNames = existsSync('certs/server-cert.pem');
+  return new Map([
+    ['tls.ca', hasOldNames ? 'certs/ca-cert.pem' : 'certs/ca.crt'],
+    ['tls.cert', hasOldNames ? 'certs/server-cert.pem' : 'certs/<id>.crt'],
+    ['tls.key', hasOldNames ? 'certs/server-key.pem' : 'certs/<id>.key'],
+  ]);
+}
+
+/** Whether `source` was read from a node list. */
+export function isMinicacheSource(source: Source): boolean {
+  return source.get('cluster.genesis')?.key === 'nodes';
+}
 
 interface Node {
   /** Its key in the map. */
@@ -84,9 +97,7 @@ export function minicacheSource(
     source.set('node.id', { value: own[0].id, key: at.join('.'), from: 'file', place });
   }
   if (top.enable_https) {
-    for (const [key, file] of Object.entries(certificates)) {
-      state(key as keyof typeof certificates, file, 'enable_https');
-    }
+    for (const [key, file] of minicacheCertificates()) state(key, file, 'enable_https');
     const mode = top.enable_client_auth ? 'require' : 'none';
     state('tls.client_auth', mode, 'enable_client_auth');
   }
@@ -157,7 +168,7 @@ function foundersGiven(tree: Tree, nodes: readonly Node[]): Given {
   const value = nodes.map(({ id, host, grpc_port, rest_port, raft_port }) => ({
     id,
     client: formatAddress(host, grpc_port),
-    raft: formatAddress(host, raft_port ?? grpc_port + raftPortOffset),
+    raft: formatAddress(host, raft_port ?? grpc_port + RAFT_PORT_OFFSET),
     ...(rest_port !== undefined && { rest: formatAddress(host, rest_port) }),
   }));
   const place: Given['place'] = ([index, field]) => {

@@ -199,9 +199,9 @@ export class TlsMaterial {
 async function readPieces({ files, nodeId }: TlsMaterialOptions): Promise<TlsPieces> {
   const { certFile, keyFile, caFile, crlFile } = files;
   const [cert, key, ca, crl] = await Promise.all([
-    readPem(certFile),
-    readPem(keyFile),
-    readPem(caFile),
+    readPem(certFile, nodeId),
+    readPem(keyFile, nodeId),
+    readPem(caFile, nodeId),
     crlFile === undefined ? undefined : readPem(crlFile),
   ]);
   const pieces = checkedPieces({ cert, key, ca, crl }, files, nodeId, Date.now());
@@ -209,13 +209,18 @@ async function readPieces({ files, nodeId }: TlsMaterialOptions): Promise<TlsPie
   return pieces;
 }
 
-async function readPem(file: string): Promise<Buffer> {
+async function readPem(file: string, nodeId?: string): Promise<Buffer> {
   try {
     const { size } = await stat(file);
     if (size <= FILE_BYTES_MAX) return Buffer.from(decodePem(await readFile(file)));
   } catch (error) {
     if (error instanceof TextInputError) throw new TlsMaterialError(error.describe(file));
-    throw new TlsMaterialError(`${file} cannot be read: ${errorText(error)}`);
+    const isGenerated = nodeId !== undefined && /^(\.\/)?certs\/[^/]+\.(crt|key)$/.test(file);
+    const hint =
+      isGenerated && errorCode(error) === 'ENOENT'
+        ? `; for development, create it with: CASHE_NODES=${nodeId} ./gen.sh certs`
+        : '';
+    throw new TlsMaterialError(`${file} cannot be read: ${errorText(error)}${hint}`);
   }
   throw new TlsMaterialError(`${file} is too large for a certificate`);
 }

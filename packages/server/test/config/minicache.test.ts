@@ -63,12 +63,12 @@ describe('minicache’s file', () => {
     });
   });
 
-  it('with TLS names the files that minicache reads, and a flag wins over them', () => {
+  it('with TLS names the files of gen.sh certs, and a flag wins over them', () => {
     const content = untidy(file(docker, settings(true, true)));
     const { options, origins } = read(content, { 'node.id': 'node2', 'tls.ca': 'other.crt' });
     expect(options.tls).toEqual({
-      certFile: 'certs/server-cert.pem',
-      keyFile: 'certs/server-key.pem',
+      certFile: 'certs/node2.crt',
+      keyFile: 'certs/node2.key',
       caFile: 'other.crt',
       clientAuth: 'require',
     });

@@ -21,20 +21,22 @@ export const tlsOptions: OptionSpecs<TlsValues> = {
   'tls.cert': {
     schema: pemFile,
     flag: { name: '--tls-cert', argument: 'FILE' },
-    help: 'PEM certificate of this node, with its chain; turns TLS on, on every port',
+    help:
+      'PEM certificate of this node, with its chain; turns TLS on, on every port. ' +
+      '<id> in the path stands for the node id',
     defaultText: 'none: no TLS',
     example: './certs/cashe0.crt',
   },
   'tls.key': {
     schema: pemFile,
     flag: { name: '--tls-key', argument: 'FILE' },
-    help: 'PEM private key of the certificate',
+    help: 'PEM private key of the certificate; <id> stands for the node id',
     example: './certs/cashe0.key',
   },
   'tls.ca': {
     schema: pemFile,
     flag: { name: '--tls-ca', argument: 'FILE' },
-    help: 'PEM certificates of the CA that signs nodes, clients and admins',
+    help: 'PEM certificates of the CA that signs nodes, clients and admins, including its root',
     example: './certs/ca.crt',
   },
   'tls.crl': {

@@ -1,0 +1,243 @@
+/**
+ * The command lines of the systems that Cashe replaces: raft-cache, minicache and minicacher. Their
+ * flags and defaults are translated into ordinary option sources; see docs/migration.md.
+ */
+import { hostname } from 'node:os';
+import { isLoopback, parseAddress } from '../net/address.js';
+import { ConfigError, show } from './errors.js';
+import { isMinicacheSource, minicacheCertificates, RAFT_PORT_OFFSET } from './minicache.js';
+import type { OptionKey } from './schema.js';
+import type { FounderEntry } from './sections/cluster.js';
+import { anyHost } from './sections/listen.js';
+import type { Given, Source } from './source.js';
+
+const systems = ['raft-cache', 'minicache', 'minicacher'] as const;
+type System = (typeof systems)[number];
+
+interface LegacyFlag {
+  /** The system that the flag selects. */
+  readonly system?: System;
+  /** A Go boolean: on when given alone, or `=true` or `=false`. */
+  readonly isSwitch?: true;
+  /** The option that it sets; without one, the flag is handled below or has no meaning here. */
+  readonly key?: OptionKey;
+  readonly read?: (value: string) => unknown;
+  /** Why it has no effect. */
+  readonly ignored?: string;
+}
+
+/** Added to the flags by the CLI when `-config` has one dash, which only the old systems use. */
+export const GO_CONFIG_FLAG = '--go-config';
+
+/** A flag source carries these under their own names, with the text that was given. */
+export const legacyFlags: ReadonlyMap<string, LegacyFlag> = new Map<string, LegacyFlag>([
+  ['--defaults', {}],
+  [GO_CONFIG_FLAG, { isSwitch: true }],
+  ['--local-id', { system: 'raft-cache', key: 'node.id' }],
+  ['--raft-addr', { system: 'raft-cache', key: 'listen.raft' }],
+  ['--raft-dir', { system: 'raft-cache', key: 'node.data_dir' }],
+  ['--port', { system: 'raft-cache', key: 'http.rest', read: anyHost }],
+  ['--leader-api-endpoint', { system: 'raft-cache', key: 'cluster.join_addr', read: addressOfUrl }],
+  [
+    '--leader-addr',
+    { system: 'raft-cache', ignored: 'a node joins through --leader-api-endpoint' },
+  ],
+  ['--max-pool', { system: 'raft-cache', ignored: 'peer connections are not pooled' }],
+  ['--timeout', { system: 'raft-cache', ignored: 'see the raft.* options for timeouts' }],
+  ['--snapshot-retain', { system: 'raft-cache', ignored: 'only the newest snapshot is kept' }],
+  ['--grpc_port', { system: 'minicache', key: 'listen.client', read: anyHost }],
+  ['--rest_port', { system: 'minicache', key: 'http.rest', read: anyHost }],
+  ['--enable_https', { system: 'minicache', isSwitch: true }],
+  ['--enable_client_auth', { system: 'minicache', isSwitch: true }],
+  // minicache's, but too common a name to select that system's ports and TLS.
+  ['--verbose', { isSwitch: true }],
+]);
+
+interface Sources {
+  readonly flags: Source;
+  readonly environment: Source;
+  readonly file: Source;
+}
+
+/**
+ * Returns the sources in order of precedence, and lines for the log. Without anything of an old
+ * system, the sources are unchanged. Throws ConfigError.
+ */
+export function translateLegacy(
+  given: Sources,
+  thisHost: string = hostname(),
+): { readonly sources: readonly Source[]; readonly notes: readonly string[] } {
+  const translation = new Translation(given);
+  const system = systemOf(given);
+  if (system === 'raft-cache') raftCache(translation);
+  else if (system === 'minicache') minicache(translation, thisHost);
+  else if (system === 'minicacher') minicacher(translation);
+  else minicacherVariables(translation);
+  return translation;
+}
+
+class Translation {
+  readonly flags: Map<string, Given>;
+  readonly environment: Source;
+  readonly file: Map<string, Given>;
+  readonly notes: string[] = [];
+  readonly #defaults = new Map<string, Given>();
+
+  constructor({ flags, environment, file }: Sources) {
+    this.flags = new Map(flags);
+    this.environment = environment;
+    this.file = new Map(file);
+    for (const [name, { key, read, ignored }] of legacyFlags) {
+      const text = this.text(name);
+      if (text === undefined) continue;
+      if (ignored !== undefined) this.notes.push(`${name} is ignored: ${ignored}`);
+      if (key !== undefined) this.set(key, read === undefined ? text : read(text), name);
+    }
+  }
+
+  get sources(): readonly Source[] {
+    return [this.flags, this.environment, this.file, this.#defaults];
+  }
+
+  /** The text of a legacy flag. Go programs treat an empty one as absent. */
+  text(name: string): string | undefined {
+    return String(this.flags.get(name)?.value ?? '') || undefined;
+  }
+
+  isOn(name: string): boolean | undefined {
+    const text = this.text(name);
+    if (text === undefined) return undefined;
+    if (/^(1|t|true)$/i.test(text)) return true;
+    if (/^(0|f|false)$/i.test(text)) return false;
+    throw new ConfigError({ key: name }, `must be true or false, not ${show(text)}`);
+  }
+
+  given(key: OptionKey): Given | undefined {
+    return this.sources.find((source) => source.has(key))?.get(key);
+  }
+
+  set(key: OptionKey, value: unknown, flag: string): void {
+    const other = this.flags.get(key);
+    if (other !== undefined) {
+      throw new ConfigError({ key: flag }, `sets the same option as ${other.key}; use only one`);
+    }
+    this.flags.set(key, givenBy(flag, value));
+  }
+
+  setDefault(key: OptionKey, value: unknown): void {
+    if (this.given(key) === undefined) this.#defaults.set(key, givenBy(`default of ${key}`, value));
+  }
+}
+
+/** `isAlias` makes the client port follow from the Raft port: the old systems have no such port. */
+function givenBy(name: string, value: unknown): Given {
+  return { value, key: name, from: 'flag', isAlias: true, place: () => ({}) };
+}
+
+function systemOf({ flags, file }: Sources): System | undefined {
+  const named = flags.get('--defaults')?.value;
+  let system = systems.find((one) => one === named);
+  if (named !== undefined && system === undefined) {
+    const message = `must be one of ${systems.join(', ')}, not ${show(named)}`;
+    throw new ConfigError({ key: '--defaults' }, message);
+  }
+  for (const [name, flag] of legacyFlags) {
+    if (flag.system === undefined || !flags.has(name)) continue;
+    system ??= flag.system;
+    if (system !== flag.system) {
+      throw new ConfigError({ key: name }, `is a flag of ${flag.system}, not of ${system}`);
+    }
+  }
+  const isVerbose = flags.has('--verbose');
+  if (isMinicacheSource(file) && (isVerbose || flags.has(GO_CONFIG_FLAG))) system ??= 'minicache';
+  if (isVerbose && system !== 'minicache') {
+    throw new ConfigError({ key: '--verbose' }, 'is a flag of minicache; use --log-level debug');
+  }
+  return system ?? (flags.has(GO_CONFIG_FLAG) ? 'minicacher' : undefined);
+}
+
+function raftCache(options: Translation): void {
+  options.setDefault('node.id', 'node1');
+  options.setDefault('node.data_dir', 'temp/');
+  options.setDefault('listen.raft', 'localhost:8081');
+  options.setDefault('http.rest', ':8000');
+  options.setDefault('http.compat', true);
+  const leader = options.text('--leader-addr');
+  const isOwn = leader === options.given('listen.raft')?.value;
+  // Otherwise a node that is meant to join would silently start a cluster of its own.
+  if (leader !== undefined && !isOwn && options.given('cluster.join_addr') === undefined) {
+    const message =
+      'needs --leader-api-endpoint, the HTTP address of a member (did you mean --leaderaddr?)';
+    throw new ConfigError({ key: '--leader-addr' }, message);
+  }
+}
+
+function addressOfUrl(text: string): string {
+  const url = text.includes('://') ? text : `http://${text.replace(/^:/, 'localhost:')}`;
+  const parsed = URL.canParse(url) ? new URL(url) : undefined;
+  if (parsed?.protocol === 'http:') return `${parsed.hostname}:${parsed.port || 80}`;
+  const message = 'must be a URL such as http://localhost:8000; with TLS, use --leaderaddr';
+  throw new ConfigError({ key: '--leader-api-endpoint' }, message);
+}
+
+function minicacher(options: Translation): void {
+  const raft = options.given('listen.raft');
+  const isCasheFile =
+    options.given('cluster.genesis') !== undefined || (raft !== undefined && !raft.isAlias);
+  if (!isCasheFile) {
+    options.setDefault('listen.raft', ':12000');
+    options.setDefault('http.rest', ':11000');
+  }
+  if (options.given('http.rest') !== undefined) options.setDefault('http.compat', true);
+}
+
+/** minicacher also runs on `DCACHE_` variables alone. The client and Raft ports stay Cashe's. */
+function minicacherVariables(options: Translation): void {
+  const { flags, file, environment } = options;
+  const names = [...environment.values()].map(({ key }) => key);
+  if (flags.size + file.size > 0 || names.length === 0) return;
+  if (!names.every((name) => name.startsWith('DCACHE_'))) return;
+  // With ports of its own it may be one of several nodes on this machine.
+  if (!environment.has('listen.client') && !environment.has('listen.raft')) {
+    options.setDefault('http.rest', ':11000');
+  }
+  if (options.given('http.rest') !== undefined) options.setDefault('http.compat', true);
+}
+
+function minicache(options: Translation, thisHost: string): void {
+  const hasNodeList = isMinicacheSource(options.file);
+  const nodes = hasNodeList ? (options.given('cluster.genesis')?.value as FounderEntry[]) : [];
+  const port = addressOf(options.given('listen.client')?.value)?.port ?? 5005;
+  // minicache finds its entry by host name; several nodes on one machine differ in the port.
+  const local = nodes.find(({ client }) => {
+    const address = addressOf(client);
+    if (address?.port !== port) return false;
+    return isLoopback(address.host) || address.host.toLowerCase() === thisHost.toLowerCase();
+  });
+  options.setDefault('node.id', local?.id ?? (hasNodeList ? `node-${port}-${thisHost}` : 'node0'));
+  const own = nodes.find(({ id }) => id === options.given('node.id')?.value);
+  if (own === undefined) {
+    options.setDefault('listen.client', `:${port}`);
+    options.setDefault('listen.raft', `:${port === 0 ? 0 : port + RAFT_PORT_OFFSET}`);
+  }
+  if (own?.rest === undefined) options.setDefault('http.rest', ':8080');
+  options.setDefault('http.compat', true);
+  if (options.isOn('--verbose') === true) options.file.delete('logging.file');
+
+  const fileHasTls = options.file.has('tls.cert');
+  const usesTls = options.isOn('--enable_https') ?? (fileHasTls || !hasNodeList);
+  const clientAuth = options.isOn('--enable_client_auth');
+  for (const [key, path] of minicacheCertificates()) {
+    if (usesTls) options.setDefault(key, path);
+    else options.file.delete(key);
+  }
+  if (!usesTls) options.file.delete('tls.client_auth');
+  else if (clientAuth !== undefined) {
+    options.set('tls.client_auth', clientAuth ? 'require' : 'none', '--enable_client_auth');
+  }
+}
+
+function addressOf(value: unknown): { readonly host: string; readonly port: number } | undefined {
+  const parsed = parseAddress(String(value), 'listen');
+  return parsed.ok ? parsed.address : undefined;
+}
