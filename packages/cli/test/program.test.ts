@@ -104,6 +104,7 @@ describe('serve', () => {
             rest: { host: '', port: 3080 },
             clientAuth: 'none',
             compat: true,
+            browsers: { allowedHosts: [], trustedOrigins: [] },
             metrics: { host: '', port: 3090 },
           },
           access: { roles: [], bindings: [], tokens: [] },
