@@ -10,7 +10,7 @@ import { connect, createServer } from 'node:net';
 import { errorCode, StorageError, systemError } from './errors.js';
 
 const WINDOWS_PIPES = '\\\\.\\pipe\\';
-/** A holder that does not report its process id in time, perhaps suspended, still holds the lock. */
+/** A holder that does not reply in time, perhaps because it is suspended, still holds the lock. */
 const REPLY_MS_MAX = 2000;
 const UNKNOWN_PID = 0;
 

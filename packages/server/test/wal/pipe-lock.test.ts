@@ -1,15 +1,13 @@
-// Linux's abstract sockets stand in for Windows named pipes: both have exclusive names outside the
-// file system that vanish with their process.
+// Outside Windows, Unix sockets stand in for named pipes: only one server can listen on a name.
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { lockByPipe, pipeHolder } from '../../src/wal/pipe-lock.js';
 
-const namespace = process.platform === 'win32' ? undefined : '\0';
-const describeWithPipes = ['linux', 'win32'].includes(process.platform) ? describe : describe.skip;
+const namespace = process.platform === 'win32' ? undefined : '/tmp/';
 
-describeWithPipes('the named pipe lock', () => {
+describe('the named pipe lock', () => {
   let root = '';
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), 'cashe-pipe-'));

@@ -101,8 +101,9 @@ describe('deploy/alerts.yaml and deploy/grafana-dashboard.json', () => {
   });
 
   it('aggregate what every replica of a shard reports by shard or by node first', () => {
-    const replicated =
-      /(?:(\w+)(?: by \(([^)]*)\) )?\()?(?:rate\()?cashe_(?:keys|stored_bytes|sessions|evictions_total|expiries_total)\b/g;
+    const names = 'cashe_(?:keys|stored_bytes|sessions|evictions_total|expiries_total)';
+    const aggregation = /(?:(\w+)(?: by \(([^)]*)\) )?\()?(?:rate\()?/.source;
+    const replicated = new RegExp(`${aggregation}${names}\\b`, 'g');
     const uses = expressions.flatMap(([where, expression]) =>
       [...expression.matchAll(replicated)].map(([, operator, labels = '']) => ({
         where,
