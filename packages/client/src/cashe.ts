@@ -50,6 +50,7 @@ import type {
   Watching,
   WatchOptions,
 } from './options.js';
+import { OwnWrites } from './own-writes.js';
 import { ReadThrough } from './read-through.js';
 import { entriesOf, type Page, rangeOf } from './scan.js';
 import { checkedTags, deleteOps, listed, setOp, setOps, withTerms } from './set-entries.js';
@@ -72,6 +73,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #core: Core;
   readonly #values: F;
   readonly #calls: Calls;
+  readonly #ownWrites: OwnWrites;
   readonly #lines: WaitingLines;
   readonly #lockVerbs: LockVerbs;
   readonly #readThrough: ReadThrough;
@@ -91,7 +93,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ) {
     this.#core = core;
     this.#values = settings.values;
-    this.#calls = new Calls(core, settings);
+    const ownWrites = new OwnWrites((scope, name) => this.#readThrough.written(scope, name));
+    this.#ownWrites = ownWrites;
+    this.#calls = new Calls(core, { ...settings, ownWrites });
     this.#lines = new WaitingLines(settings.time, (key) => this.watch({ key, as: 'bytes' }));
     // The monitor's reads are not the application's calls, so they make no spans.
     const untraced = new Calls(core, { ...settings, startSpan: undefined });
@@ -108,7 +112,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
     this.#elections = new Elections(this.#lockVerbs, this.#lines, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
-    this.#watches = new Watches(core, settings.watches);
+    this.#watches = new Watches(core, settings.watches && { ...settings.watches, ownWrites });
   }
 
   /**
@@ -149,7 +153,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   /**
    * The value; when there is none, what `load` brings, which is then kept. One load per key runs
    * for all callers of this client, and goes on when they leave; an error of `load` is theirs, and
-   * is not kept.
+   * is not kept. A write of this client to the key detaches a load in flight: later callers load
+   * again, and the outdated value is not stored.
    */
   async getOrSet<R extends Loaded, A extends ValueFormat = F>(
     key: string,
@@ -363,7 +368,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): Promise<TransactionResult<Asked, ValueOf<A>>> {
     const convert = converts[options?.as ?? this.#values];
     const { conversion, key, op } = prepared<Asked, ValueOf<A>>(asked, convert);
-    return this.#calls.single(takers.transaction, key, () => op, conversion, options);
+    const makeOp = (): Op => {
+      this.#ownWrites.startedTransaction(asked);
+      return op;
+    };
+    return this.#calls.single(takers.transaction, key, makeOp, conversion, options);
   }
 
   /** Lets all keys go that have the tag now, however many they are, as one write. */

@@ -1,0 +1,169 @@
+// A client's own writes detach its loads in flight and update its near caches immediately.
+import { nearCache } from '@cashe/client';
+import { afterAll, afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { TestCluster } from '../src/index.js';
+
+const KEY = 'users:1';
+const TAG = 'users:team';
+const cluster = new TestCluster();
+let cashe: ReturnType<TestCluster['connect']>;
+
+beforeEach(() => {
+  cashe = cluster.connect({ timeoutMs: 600_000 });
+});
+afterEach(async () => {
+  await cashe.clear({ all: true });
+  await cashe.close();
+});
+afterAll(() => cluster.close());
+
+const users = () => cashe.namespace('users');
+
+/** Each of these leaves KEY absent. */
+const removals = {
+  delete: () => cashe.delete(KEY),
+  deleteMany: () => cashe.deleteMany(['other', KEY]),
+  'clear by prefix': () => cashe.clear({ prefix: 'us' }),
+  'clear of all keys': () => cashe.clear({ all: true }),
+  invalidateTag: () => cashe.invalidateTag(TAG),
+  'a transaction': () => cashe.transaction(JSON.parse(`{"then":[{"delete":"${KEY}"}]}`)),
+  'the else branch of a transaction': () =>
+    cashe.transaction({ if: [{ key: KEY, value: 'never' }], else: [{ delete: KEY }] }),
+  'a set that expires': async () => {
+    await cashe.set(KEY, 'brief', { ttlMs: 1 });
+    await cluster.advance(2);
+  },
+  'an increment that expires': async () => {
+    await cashe.increment(KEY, 1, { ttlMs: 1, renewTtl: true });
+    await cluster.advance(2);
+  },
+  'delete in a namespace': () => users().delete('1'),
+  'clear of a namespace': () => users().clear(),
+  'invalidateTag in a namespace': () => users().invalidateTag('team'),
+};
+
+/** Starts a getOrSet whose loader returns '1' when `finish` is called. */
+async function slowLoad(options, key = KEY) {
+  let finish = () => {};
+  let result = Promise.resolve('');
+  await new Promise((started) => {
+    const load = () =>
+      new Promise((resolve) => {
+        finish = () => resolve('1');
+        started(undefined);
+      });
+    result = cashe.getOrSet(key, load, options);
+  });
+  return async () => {
+    finish();
+    const value = await result;
+    await cluster.advance(0);
+    return value;
+  };
+}
+
+describe.each([undefined, 'cluster'])('getOrSet with lock: %s', (lock) => {
+  const options = { lock, tags: [TAG], ttlMs: 60_000 };
+
+  describe.each(Object.entries(removals))('after %s', (_name, remove) => {
+    it('does not store a value loaded before', async () => {
+      const finish = await slowLoad(options);
+      await remove();
+      expect(await finish()).toBe('1');
+      expect(await cashe.get(KEY)).toBeUndefined();
+    });
+
+    it('loads again without waiting for the outdated load', async () => {
+      const finish = await slowLoad(options);
+      await remove();
+      const later = cashe.getOrSet(KEY, () => 'new', options);
+      await cluster.advance(100);
+      expect(await later).toBe('new');
+      await finish();
+      expect(await cashe.get(KEY)).toBe('new');
+    });
+
+    it('does not join a background refresh', async () => {
+      const grace = { ...options, staleWhileRevalidateMs: 60_000 };
+      await cashe.set(KEY, '0', { ttlMs: 30_000, tags: [TAG] });
+      const finish = await slowLoad(grace);
+      await remove();
+      const later = cashe.getOrSet(KEY, () => 'new', grace);
+      await cluster.advance(100);
+      expect([await later, await finish(), await cashe.get(KEY)]).toEqual(['new', '0', 'new']);
+    });
+  });
+
+  it('keeps a load through unrelated writes', async () => {
+    const finish = await slowLoad(options);
+    await cashe.delete('users:10');
+    await cashe.clear({ prefix: 'users:2' });
+    await cashe.invalidateTag('other');
+    await cashe.touch(KEY, { ttlMs: 1 });
+    await cashe.transaction({ else: [{ get: KEY }], if: [{ key: KEY, exists: true }] });
+    const joined = cashe.getOrSet(KEY, () => 'loaded twice', options);
+    await cluster.advance(0);
+    expect([await finish(), await joined, await cashe.get(KEY)]).toEqual(['1', '1', '1']);
+  });
+
+  it('loads once for callers that arrive while the value is being stored', async () => {
+    const finish = await slowLoad(options);
+    const joined = cashe.getOrSet(KEY, () => 'loaded twice', options);
+    expect([await finish(), await joined]).toEqual(['1', '1']);
+  });
+
+  it('returns a value that was set during the load', async () => {
+    const finish = await slowLoad(options);
+    await cashe.setMany({ [KEY]: 'set' });
+    expect([await finish(), await cashe.get(KEY)]).toEqual(['set', 'set']);
+  });
+
+  it('detaches a load that is too old to be joined', async () => {
+    const finishFirst = await slowLoad(options);
+    await cluster.advance(61_000);
+    const finishSecond = await slowLoad(options);
+    await cashe.delete(KEY);
+    await finishFirst();
+    await finishSecond();
+    expect(await cashe.get(KEY)).toBeUndefined();
+  });
+});
+
+it('a caller does not join an untagged load that began before its tag was invalidated', async () => {
+  const finish = await slowLoad({});
+  await cashe.invalidateTag(TAG);
+  expect(await cashe.getOrSet(KEY, () => 'new', { tags: [TAG] })).toBe('new');
+  await finish();
+  expect(await cashe.get(KEY)).toBe('new');
+});
+
+describe.each([
+  ['the client', () => [nearCache(cashe, { prefix: 'users' }), KEY]],
+  ['a namespace', () => [nearCache(users()), '1']],
+])('a near cache of %s', (_source, open) => {
+  it.each(Object.entries(removals))('stores no old value during %s', async (_name, remove) => {
+    await cashe.set(KEY, '7', { tags: [TAG] });
+    const [near, key] = open();
+    await near.ready;
+    const before = near.get(key);
+    const removed = remove();
+    const during = near.get(key);
+    await Promise.allSettled([before, during]);
+    await removed;
+    expect(await near.get(key)).toBeUndefined();
+  });
+
+  it('drops a value when the write is called, and keeps the others', async () => {
+    await cashe.setMany({ [KEY]: '7', [`${KEY}0`]: '8' });
+    const [near, key] = open();
+    await near.ready;
+    await Promise.all([near.get(key), near.get(`${key}0`)]);
+    const written = cashe.set(KEY, '9');
+    expect(near.size).toBe(1);
+    expect(String(await near.get(key))).toBe('9');
+    await written;
+    const invalidated = cashe.invalidateTag(TAG);
+    expect(near.size).toBe(0);
+    await invalidated;
+  });
+});
