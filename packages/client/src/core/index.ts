@@ -24,6 +24,7 @@ export type {
   WatchHandler,
   WatchStream,
 } from './ports.js';
+export { isFakeTimer, realTimers } from './real-timers.js';
 export { soonOf } from './soon.js';
 export type {
   ClientStatus,
