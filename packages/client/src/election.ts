@@ -96,6 +96,8 @@ export class Elections {
         const { holder } = seen;
         if (event.kind === 'gap') seen = await this.#seen(key, stop);
         else seen = { holder: holderAfter(event), revision: event.revision };
+        // An aborted read says nothing about the leader.
+        if (stop.aborted) return;
         // A holder writes its name again and again.
         if (seen.holder !== holder) yield seen.holder?.slice(ID_CHARACTERS);
       }

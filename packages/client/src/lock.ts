@@ -107,6 +107,7 @@ export async function tryToAcquire(
     const isUnknown = error.outcome === 'unknown';
     // It may be ours now, which nobody would know. A read sees that, or it never will be.
     if (isUnknown) giveBack(verbs, key, owner).catch(() => false);
+    if (error.code === 'CLOSED') throw error;
     const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
     if (isTimeout && wasHeld && deadlineMs - sentMs < CONCLUSIVE_ATTEMPT_MS) return undefined;
     if (!isUnknown) throw error;
