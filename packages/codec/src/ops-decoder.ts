@@ -3,8 +3,10 @@ import type { DecodedOp } from './decoded-op.js';
 import { CodecError } from './errors.js';
 import type { Refusal } from './key.js';
 import { type DerivedLimits, INTEGER_MAX, TAG_BYTES } from './limits.js';
-import { kindOfTag, OpParser } from './op-parser.js';
+import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
 import { type OpsKind, opRule } from './ops.js';
+import { quoted } from './quoted.js';
+import { slotOfKey } from './slot.js';
 import { opWeight } from './transaction.js';
 import type { Verdict } from './types.js';
 import { readLength } from './varint.js';
@@ -60,9 +62,12 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     if (length > 0 && isOtherKind(bytes[start]!, kind)) {
       return malformed(`op ${ops.length} is no ${kind}`);
     }
-    const op = length > opBytesMax ? undefined : parser.parse(start, start + length);
+    const parsed = length > opBytesMax ? undefined : parser.parse(start, start + length);
+    const misrouted = parsed?.kind === 'transaction' ? routingRefusal(parsed) : undefined;
+    const op = misrouted === undefined ? parsed : undefined;
     if (op === undefined) {
-      const refusal = length > opBytesMax ? opTooLarge(length, opBytesMax) : parser.refusal;
+      const refusal =
+        length > opBytesMax ? opTooLarge(length, opBytesMax) : (misrouted ?? parser.refusal);
       verdicts.push({ index: ops.length, code: refusal.code, message: refusal.message });
     }
     ops.push(op);
@@ -106,6 +111,20 @@ export function decodeOpsForApply(
   }
   if (verdict !== verdicts.length) throw new CodecError('a verdict names no op of the batch');
   return ops;
+}
+
+/**
+ * Routing and slot ownership go by the transaction's own key, so the keys inside must be in its
+ * slot; the parser has checked that they share one. `apply` does not repeat this check, because old
+ * logs may hold such transactions and must replay to the same state.
+ */
+function routingRefusal(op: DecodedOp): Refusal | undefined {
+  const { conditions, ops, elseOps } = decodeTransaction(op);
+  const first = conditions[0] ?? ops[0] ?? elseOps[0];
+  if (first === undefined || slotOfKey(first.key) === slotOfKey(op.key)) return undefined;
+  const keys = `routing key ${quoted(op.key)} is not in the slot of its key ${quoted(first.key)}`;
+  const message = `the transaction's ${keys}: route a transaction by its first key`;
+  return { code: Code.INVALID_ARGUMENT, message };
 }
 
 function parseWrite(parser: OpParser, start: number, end: number, index: number): DecodedOp {

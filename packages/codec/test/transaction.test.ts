@@ -3,6 +3,7 @@
 import {
   BATCH_OPS_MAX,
   decodeOps,
+  decodeOpsForApply,
   decodeTransactionResult,
   deriveLimits,
   encodeTransaction,
@@ -34,6 +35,26 @@ function refusal(transaction: Transaction): string | undefined {
   const decoded = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
   return decoded.kind === 'refused' ? decoded.message : decoded.verdicts[0]?.message;
 }
+
+describe('the routing key of a transaction', () => {
+  it.each([
+    ['an op', { ops: [set('{u}a')] }],
+    ['an else op', { elseOps: [set('{u}a')] }],
+    ['a condition', { conditions: [{ key: '{u}a', exists: true }] }],
+  ])('is rejected when %s has a key of another slot', (_, fields) => {
+    expect(refusal(asked(fields))).toBe(
+      `the transaction's routing key "{t}" is not in the slot of its key "{u}a": ` +
+        'route a transaction by its first key',
+    );
+  });
+
+  it('is not checked in a committed entry, so that old logs replay unchanged', () => {
+    const encoder = new OpsEncoder();
+    encoder.add(opFor.transaction('{t}', encodeTransaction(asked({ ops: [set('{u}a')] }))));
+    const [op] = decodeOpsForApply(encoder.finish(new Uint8Array(8)), 1, []);
+    expect(op).toMatchObject({ kind: 'transaction', key: '{t}' });
+  });
+});
 
 describe('a transaction', () => {
   it.each<[string, Partial<Transaction>, string]>([

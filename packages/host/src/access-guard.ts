@@ -202,7 +202,7 @@ export class AccessGuard {
     for (const [index, op] of before.entries()) {
       if (op === undefined) continue;
       const tally = after[index] === undefined ? denied : allowed;
-      if (tally.ops === 0) tally.target = op.key;
+      if (tally.ops === 0) tally.target = firstKeyOf(op);
       tally.ops += 1;
     }
     if (denied.ops > 0) this.#audit.record({ origin, action, ...denied, outcome: 'denied' });
@@ -219,6 +219,13 @@ const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
 ]);
 
 const VIEWING: readonly AccessRight[] = ['node', 'read', 'write', 'admin'];
+
+/** The client chooses a transaction's routing key, which need not be a key that it touches. */
+function firstKeyOf(op: DecodedOp): string {
+  if (op.kind !== 'transaction') return op.key;
+  const { conditions, ops, elseOps } = decodeTransaction(op);
+  return (conditions[0] ?? ops[0] ?? elseOps[0] ?? op).key;
+}
 
 function emptyTally(): { target: string; ops: number } {
   return { target: '', ops: 0 };
