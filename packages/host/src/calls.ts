@@ -21,6 +21,7 @@ import type { StoreStats } from '@cashe/store';
 import type { AccessRefusal } from './access-guard.js';
 import type { Changes } from './audited-changes.js';
 import type { BackupAnswer } from './backup.js';
+import type { Lineage } from './group-lineage.js';
 import type {
   AdminAnswer,
   AdminCall,
@@ -101,6 +102,7 @@ export interface Calls {
   hello(): HelloView | undefined;
   /** Groups that may have the key now; undefined: any key. */
   groupsWith(key: string | undefined): readonly number[];
+  lineageOf(group: number): Lineage;
   /** A client that may be unable to follow a split has connected: holds automatic splits. */
   oldClientConnected(origin: Origin): void;
   /** Executes here when this node leads the group, else forwards once (R30). */

@@ -18,6 +18,9 @@ export interface FeedRange extends WatchedRange {
   readonly previousValues: boolean;
 }
 
+/** Before the first change of any group. */
+export const FIRST_POSITION: ChangePosition = { revision: 1, ordinal: 0 };
+
 /** What a change takes beside its bytes, most of it for three arrays; measured. */
 const CHANGE_OBJECT_BYTES = 704;
 /** Of changes with one revision in one part: clients take messages of 4 MiB without being told. */

@@ -4,7 +4,7 @@
  * nobody watches, and a range in which little happens is remembered for long beside a busy one.
  * What it may take is shared by who watches: who has most of it forgets first.
  */
-import type { Change, ChangePosition, Origin } from '@cashe/codec';
+import type { Change, ChangePosition, KeySpan, Origin } from '@cashe/codec';
 import type { ChangeObserver } from '@cashe/store';
 import { ChangeFeed, type FeedRange, feedBytes } from './change-feed.js';
 import { callerName, Shares } from './shares.js';
@@ -39,6 +39,8 @@ export class ChangeHistory implements ChangeObserver {
   /** Those that the next change concerns. */
   readonly #found: ChangeFeed[] = [];
   #changed = new Set<ChangeFeed>();
+  /** Feeds that lack a removal; they restart once the current entries are applied. */
+  readonly #incomplete = new Set<ChangeFeed>();
   /** That of all changes, while it is only recalled and nobody has asked for just that. */
   #recall: ChangeFeed | undefined;
   #recallsLeft: number = RECALLED_CHANGES_MAX;
@@ -87,13 +89,28 @@ export class ChangeHistory implements ChangeObserver {
     if (known !== undefined) return known;
     // As if the range were the caller's connection.
     const owner = { principal: origin.principal, address: id, network: callerName(origin) };
+    return this.#create(range, owner, head);
+  }
+
+  /** Without the feed of all changes that a restarted replica keeps for a few seconds. */
+  get watchedFeeds(): ChangeFeed[] {
+    return [...this.#feeds.values()].filter((feed) => feed !== this.#recall);
+  }
+
+  /** Starts to record a range that another group records, on the same owner's quota. */
+  inherit(other: ChangeFeed, head: ChangePosition): void {
+    const feed = this.#feeds.get(idOf(other.range)) ?? this.#create(other.range, other.owner, head);
+    if (feed !== undefined) feed.keptAtMs = Math.max(feed.keptAtMs, other.keptAtMs, other.readAtMs);
+  }
+
+  #create(range: FeedRange, owner: Origin, head: ChangePosition): ChangeFeed | undefined {
     if (!this.#shares.take(owner, FEED_BYTES)) return undefined;
     const feeds = this.#feeds;
     const wider =
       feeds.get(idOf({ ...range, previousValues: true })) ?? feeds.get(idOf(everything));
     const feed = new ChangeFeed(range, owner, wider ?? head);
     if (wider !== undefined) this.#copy(wider, feed);
-    this.#feeds.set(id, feed);
+    this.#feeds.set(idOf(range), feed);
     this.#ranges.add(feed);
     return feed;
   }
@@ -140,6 +157,21 @@ export class ChangeHistory implements ChangeObserver {
     if (this.#recall !== undefined) this.#boundRecall(this.#recall);
   }
 
+  missed(key: KeySpan | undefined): void {
+    const feeds = key === undefined ? [...this.#feeds.values()] : [];
+    if (key !== undefined) this.#ranges.find(key, feeds);
+    for (const feed of feeds) this.#incomplete.add(feed);
+  }
+
+  get hasIncomplete(): boolean {
+    return this.#incomplete.size > 0;
+  }
+
+  /** Watchers of a range that lacks a removal get a gap up to `head`. */
+  restartIncomplete(head: ChangePosition): void {
+    for (const feed of this.#incomplete) this.#restart(feed, head);
+  }
+
   #boundRecall(feed: ChangeFeed): void {
     if (this.#recallsLeft > 0) this.#recallsLeft -= 1;
     else if (this.#hasStarted) this.#forget(feed);
@@ -166,12 +198,15 @@ export class ChangeHistory implements ChangeObserver {
 
   /** The state came from elsewhere, and stands there now. */
   restart(head: ChangePosition): void {
-    for (const feed of this.#feeds.values()) {
-      this.#shares.give(feed.owner, feed.grantedBytes);
-      feed.grantedBytes = 0;
-      feed.restart(head);
-      this.#changed.add(feed);
-    }
+    for (const feed of this.#feeds.values()) this.#restart(feed, head);
+  }
+
+  #restart(feed: ChangeFeed, head: ChangePosition): void {
+    this.#shares.give(feed.owner, feed.grantedBytes);
+    feed.grantedBytes = 0;
+    feed.restart(head);
+    this.#incomplete.delete(feed);
+    this.#changed.add(feed);
   }
 
   /** Forgets ranges that nobody has watched for long. */
@@ -185,6 +220,7 @@ export class ChangeHistory implements ChangeObserver {
     this.#shares.give(feed.owner, FEED_BYTES + feed.grantedBytes);
     this.#feeds.delete(idOf(feed.range));
     this.#ranges.remove(feed);
+    this.#incomplete.delete(feed);
     if (feed === this.#recall) this.#recall = undefined;
   }
 }

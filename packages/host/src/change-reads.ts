@@ -9,6 +9,7 @@ import {
   type ChangesQuery,
   Code,
   CodecError,
+  Consistency,
   type DecodedOp,
   decodeChangesQuery,
   encodeWatchPart,
@@ -18,7 +19,7 @@ import {
 } from '@cashe/codec';
 import type { SlotState, StateMachine } from '@cashe/store';
 import type { AccessGuard } from './access-guard.js';
-import { type ChangeFeed, isBefore } from './change-feed.js';
+import { type ChangeFeed, FIRST_POSITION, isBefore } from './change-feed.js';
 import { ChangeHistory } from './change-history.js';
 import { HistoryKeepers, KEPT_MS } from './history-keepers.js';
 import { type BarrierDone, type QueuedRead, refusedRead } from './reads.js';
@@ -66,7 +67,6 @@ export class ChangeReads {
   #hasNews = false;
   #isSpreading = false;
   #slots: SlotState;
-  #slotCount: number;
 
   /** `history`: what the replica recalled when it started. */
   constructor(replica: WatchedReplica, context: ReplicaContext, history?: ChangeHistory) {
@@ -76,13 +76,17 @@ export class ChangeReads {
     this.#history.recalled(context.clock.nowMs());
     this.#keepers = new HistoryKeepers(replica, context.transport);
     this.#slots = replica.store.slots.state;
-    this.#slotCount = replica.store.slots.count;
+    this.#history.restartIncomplete(this.#head());
     this.#follow();
   }
 
   /** What is remembered here, and who waits for more. */
   get bytes(): number {
     return this.#history.bytes;
+  }
+
+  get watched(): readonly ChangeFeed[] {
+    return this.#history.watchedFeeds;
   }
 
   /** A batch that has ops of this kind. */
@@ -114,6 +118,7 @@ export class ChangeReads {
   /** Entries were applied. */
   applied(): void {
     if (this.#slots !== this.#replica.store.slots.state) this.#slotsMoved();
+    if (this.#history.hasIncomplete) this.#history.restartIncomplete(this.#head());
     const nowMs = this.#context.clock.nowMs();
     for (const feed of this.#history.takeChanged()) {
       this.#hasNews ||= Math.max(feed.readAtMs, feed.keptAtMs) + KEPT_MS > nowMs;
@@ -145,8 +150,12 @@ export class ChangeReads {
     this.#ticks += 1;
     if (this.#history.isEmpty || this.#ticks % LOOK_TICKS !== 0) return;
     const nowMs = this.#context.clock.nowMs();
+    // A new replica has no changes from before it joined: watchers get the current position now,
+    // while the replicas that can vouch for the time before are still there.
+    const isReconfigured = this.#keepers.noteConfiguration(nowMs);
     for (const [feed, all] of this.#waiting) {
-      for (const one of all) this.#look(feed, one, nowMs);
+      // A copy, because a local watcher sends its next query from within the response.
+      for (const one of [...all]) this.#look(feed, one, nowMs, isReconfigured);
       if (all.size === 0) this.#waiting.delete(feed);
     }
     this.#keepers.tick(this.#history.feeds, nowMs);
@@ -161,18 +170,24 @@ export class ChangeReads {
 
   /** The state machine is another one: what changed in between nobody knows here. */
   restart(): void {
-    this.#history.restart(this.#head());
+    this.#history.restart(this.#recordedFrom());
     this.#follow();
     this.applied();
   }
 
-  /** Keys that came from another group came without their changes (R41). */
+  /** A group that imports slots records what their source records, before it serves them. */
   #slotsMoved(): void {
-    const { slots } = this.#replica.store;
-    const had = this.#slotCount;
-    this.#slots = slots.state;
-    this.#slotCount = slots.count;
-    if (slots.count > had) this.#history.restart(this.#head());
+    const source = (this.#replica.store.slots.state.taking ?? this.#slots.taking)?.group;
+    this.#slots = this.#replica.store.slots.state;
+    if (source === undefined) return;
+    const from = this.#recordedFrom();
+    for (const feed of this.#context.watchedIn(source)) this.#history.inherit(feed, from);
+  }
+
+  /** From where a feed that starts now is complete. A shard without slots has had no changes. */
+  #recordedFrom(): ChangePosition {
+    const { group, store } = this.#replica;
+    return group > 0 && !store.slots.state.map.includes(group) ? FIRST_POSITION : this.#head();
   }
 
   /** The replica ends. */
@@ -233,7 +248,7 @@ export class ChangeReads {
   }
 
   /** Ends a wait that is over, or in which nothing can be said of what is waited for. */
-  #look(feed: ChangeFeed, waiting: Waiting, nowMs: number): void {
+  #look(feed: ChangeFeed, waiting: Waiting, nowMs: number, endsEarly = false): void {
     const { after, read, sinceMs, untilMs } = waiting;
     const isBehind = isBefore(this.#head(), after);
     if (!this.#isInTouch()) {
@@ -242,7 +257,7 @@ export class ChangeReads {
     } else if (isBehind && nowMs >= Math.min(untilMs, sinceMs + BEHIND_MS_MAX)) {
       this.#leave(feed, waiting);
       this.#refuse(read, Code.RETRY, 'this node has yet to apply what the watch has seen');
-    } else if (nowMs >= untilMs) {
+    } else if (nowMs >= untilMs || (endsEarly && !isBehind)) {
       this.#tell(feed, waiting);
     }
   }
@@ -252,6 +267,11 @@ export class ChangeReads {
     const { after, read } = waiting;
     const denied = this.#denialOf(read);
     const gap = feed.gapAfter(after);
+    const isLastResort = read.batch.consistency !== Consistency.STALE;
+    if (denied === undefined && gap === 'compacted' && isLastResort) {
+      this.#tellFromPeers(feed, waiting);
+      return;
+    }
     this.#history.leave(read.origin);
     if (denied !== undefined) {
       this.#answer(read, [denied]);
@@ -262,6 +282,15 @@ export class ChangeReads {
       const options = { group, head: this.#head(), bytesMax: PART_BYTES_MAX };
       this.#answer(read, [{ ...done, value: feed.partAfter(after, options) }]);
     }
+  }
+
+  /** A leader that joined the group recently lacks changes that older replicas still have. */
+  #tellFromPeers({ range }: ChangeFeed, { after, read }: Waiting): void {
+    this.#keepers.fetch(range, after, read.origin.principal, (part) => {
+      this.#history.leave(read.origin);
+      const result = part ? { ...done, value: part } : this.#partAt(this.#head(), 'compacted');
+      this.#answer(read, [result]);
+    });
   }
 
   /** By the permissions applied now. */
@@ -281,7 +310,7 @@ export class ChangeReads {
   #feedOf(read: QueuedRead, { key }: DecodedOp, query: ChangesQuery): ChangeFeed | undefined {
     const { end, isKey, previousValues = false, start } = query;
     const range = { prefix: key, isKey, start, end, previousValues };
-    return this.#history.feedOf(range, read.origin, this.#head());
+    return this.#history.feedOf(range, read.origin, this.#recordedFrom());
   }
 
   /** Behind all that is applied: a revision has all its changes in one entry. */

@@ -12,6 +12,7 @@ import {
   encodeWatchPart,
   type GapReason,
   type ReadAnswer,
+  type WatchPart,
 } from '@cashe/codec';
 import { isBefore } from './change-feed.js';
 import type { Clock, Scheduler } from './ports.js';
@@ -19,6 +20,8 @@ import type { Clock, Scheduler } from './ports.js';
 export interface GroupWatchPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  /** Whether the group was created by a split that has not ended. */
+  isReceiving(): boolean;
   /** `query` is about the watched range. */
   ask(query: ChangesQuery, consistency: Consistency, done: (answer: ReadAnswer) => void): void;
 }
@@ -35,6 +38,11 @@ interface GroupWatchEvents {
   heard(part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void): void;
   /** Nobody who could be asked will answer. */
   failed(code: Code, message: string): void;
+}
+
+interface Failure {
+  readonly code: Code;
+  readonly message: string;
 }
 
 /** After this time without a change a group says that there was none. */
@@ -65,6 +73,9 @@ export class GroupWatch {
   #leaderUntilMs = 0;
   #heardAtMs: number;
   #isOver = false;
+  readonly #catchingUp = new Set<() => void>();
+  /** Called once, when the position next advances. */
+  #onAdvance: (() => void)[] = [];
 
   constructor(
     ports: GroupWatchPorts,
@@ -93,6 +104,65 @@ export class GroupWatch {
     this.#isOver = true;
   }
 
+  /** Stops after the group's last change of the watched keys was taken. */
+  finish(): void {
+    this.stop();
+    const waiting = [...this.#catchingUp];
+    this.#catchingUp.clear();
+    for (const caughtUp of waiting) caughtUp();
+  }
+
+  /** Calls back once the watcher has taken every change that was committed before this call. */
+  catchUp(caughtUp: () => void): void {
+    this.#catchingUp.add(caughtUp);
+    const done = (): void => {
+      if (this.#catchingUp.delete(caughtUp)) caughtUp();
+    };
+    this.#askLeader({}, ({ positions: [head] }) => {
+      if (head === undefined) throw new Error('a group did not report its position');
+      this.#reach(head, done);
+    });
+  }
+
+  /** The regular query waits for a change, so a second one checks whether there is none. */
+  #reach(head: ChangePosition, done: () => void): void {
+    const after = this.#position;
+    const again = (): void => this.#reach(head, done);
+    if (after === undefined) this.#onAdvance.push(again);
+    else if (!isBefore(after, head)) done();
+    else {
+      this.#askLeader({ after }, ({ changes, gap, positions: [position = after] }) => {
+        const isEmpty = gap === undefined && changes.length === 0;
+        if (isEmpty && !isBefore(position, head)) done();
+        else if (this.#position !== after) again();
+        else if (isEmpty) this.#ports.scheduler.after(RETRY_MS, again);
+        else this.#onAdvance.push(again);
+      });
+    }
+  }
+
+  #askLeader(
+    query: ChangesQuery,
+    answered: (part: WatchPart) => void,
+    sinceMs = this.#ports.clock.nowMs(),
+  ): void {
+    if (this.#isOver) return;
+    this.#ports.ask(query, Consistency.LINEARIZABLE, (answer) => {
+      if (this.#isOver) return;
+      const [result] = answer.results;
+      if (answer.code === Code.OK && result?.found === true) {
+        answered(decodeWatchPart(result.value));
+      } else if (!this.#givesUp(answer.code === Code.OK && result ? result : answer, sinceMs)) {
+        this.#ports.scheduler.after(RETRY_MS, () => this.#askLeader(query, answered, sinceMs));
+      }
+    });
+  }
+
+  #advance(position: ChangePosition): void {
+    this.#position = position;
+    for (const run of this.#onAdvance.splice(0)) run();
+  }
+
   #ask(query: ChangesQuery, consistency: Consistency): void {
     const isNear = consistency === Consistency.STALE;
     this.#ports.ask(query, consistency, (answer) => {
@@ -112,8 +182,10 @@ export class GroupWatch {
     this.#heardAtMs = this.#ports.clock.nowMs();
     // A place where the group has never been: of another cluster, or of a state that was lost.
     const isUnknown = this.#position !== undefined && isBefore(head, this.#position);
-    if (this.#position === undefined || isUnknown) this.#position = head;
-    this.#events.begun(this.#position, isUnknown ? 'compacted' : undefined);
+    const position = this.#position === undefined || isUnknown ? head : this.#position;
+    this.#position = position;
+    this.#events.begun(position, isUnknown ? 'compacted' : undefined);
+    this.#advance(this.#position);
   }
 
   #heard(bytes: Uint8Array, isNear: boolean): void {
@@ -128,8 +200,8 @@ export class GroupWatch {
     }
     const position = positions[0] ?? this.#position!;
     if (gap === undefined && changes.length === 0) {
-      this.#position = position;
       this.#events.quiet(position);
+      this.#advance(position);
       this.go();
       return;
     }
@@ -138,24 +210,27 @@ export class GroupWatch {
     const isOther = gap !== undefined && reason !== undefined && reason !== gap.reason;
     const told = isOther ? encodeWatchPart({ ...part, gap: { ...gap, reason } }) : bytes;
     this.#events.heard(told, reason, (isTaken) => {
-      if (isTaken) this.#position = position;
+      if (isTaken) this.#advance(position);
       this.#isLive ||= isTaken;
       if (isTaken) this.go();
       else this.#ports.scheduler.after(RETRY_MS, () => this.go());
     });
   }
 
-  #failed(
-    { code, message }: { readonly code: Code; readonly message: string },
-    isNear: boolean,
-  ): void {
-    const nowMs = this.#ports.clock.nowMs();
-    if (LASTING.has(code)) {
-      this.#events.failed(code, message);
-    } else if (nowMs - this.#heardAtMs > UNANSWERED_MS_MAX) {
-      this.#events.failed(Code.UNAVAILABLE, message);
-    } else if (isNear) {
-      this.#leaderUntilMs = nowMs + LEADER_MS;
+  /** Ends the watch if retrying is pointless, or if nobody has responded since `sinceMs`. */
+  #givesUp({ code, message }: Failure, sinceMs: number): boolean {
+    // A new group has the cluster's initial access policy until it receives the current one.
+    const lacksPolicy = code === Code.PERMISSION_DENIED && this.#ports.isReceiving();
+    const isLasting = LASTING.has(code) && !lacksPolicy;
+    if (!isLasting && this.#ports.clock.nowMs() - sinceMs <= UNANSWERED_MS_MAX) return false;
+    this.#events.failed(isLasting ? code : Code.UNAVAILABLE, message);
+    return true;
+  }
+
+  #failed(failure: Failure, isNear: boolean): void {
+    if (this.#givesUp(failure, this.#heardAtMs)) return;
+    if (isNear) {
+      this.#leaderUntilMs = this.#ports.clock.nowMs() + LEADER_MS;
       this.go();
     } else {
       this.#leaderUntilMs = 0;

@@ -101,6 +101,7 @@ export class Host {
       access: ports.access,
       members: ports.members,
       putsOffNewReplicas: ports.putsOffNewReplicas,
+      watchedIn: (group) => this.replicas.get(group)?.changes.watched ?? [],
       wake: () => this.wake(),
       send: (group, message) => this.#replicas.send(group, message),
       fail: (group, error) => this.#replicas.fail(group, error),

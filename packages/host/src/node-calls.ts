@@ -25,6 +25,7 @@ import { type BackupAnswer, openBackup } from './backup.js';
 import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
 import type { ClusterParts } from './cluster-parts.js';
 import { strangerProblem } from './forwarders.js';
+import { type Lineage, lineageOf } from './group-lineage.js';
 import { GroupShares } from './group-shares.js';
 import { Listeners } from './listeners.js';
 import { notServed } from './not-served.js';
@@ -96,6 +97,10 @@ export class NodeCalls implements Calls {
   }
   groupsWith(key: string | undefined): readonly number[] {
     return this.#cluster?.groupsWith(key) ?? [];
+  }
+  lineageOf(group: number): Lineage {
+    const groups = this.#cluster?.replicas.get(0)?.store.groups();
+    return groups === undefined ? { sources: [], isReceiving: false } : lineageOf(groups, group);
   }
   oldClientConnected(origin: Origin): void {
     // A caller without any permission must not be able to hold splits.

@@ -9,6 +9,7 @@ import type {
 } from '@cashe/raft';
 import type { AppliedEntry, NodeRecord, StateMachine } from '@cashe/store';
 import type { AccessPorts } from './access-guard.js';
+import type { ChangeFeed } from './change-feed.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { GroupCommit } from './group-commit.js';
 import type { HostConfig } from './host-config.js';
@@ -51,6 +52,8 @@ export interface ReplicaContext {
   readonly members: () => readonly NodeRecord[];
   /** What the group holds is about to go elsewhere: it is not worth copying now (R41). */
   putsOffNewReplicas(group: number): boolean;
+  /** The watched ranges of this node's replica of another group. */
+  watchedIn(group: number): readonly ChangeFeed[];
   /** Something changed that the next turn must look at. */
   wake(): void;
   /** To another replica of the group, at the end of the turn. */

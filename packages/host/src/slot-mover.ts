@@ -199,8 +199,9 @@ export class SlotMover {
   ): boolean {
     const { attempt, end, first, group } = move;
     const walk = this.#walk;
-    const [portions, revision] =
-      step === 'open' ? [walk?.portions ?? 0, walk?.store.stats().revision ?? 0] : [0, 0];
+    // Opening takes a revision of its own, so that a gap there lies after every watcher's position.
+    const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
+    const [portions, revision] = step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, 0];
     const slots = { group, first, end, attempt, portions, revision };
     const command: EntryCommand = { kind: 'moveSlots', step, ...slots };
     this.#isWaiting = replica.command(command, Infinity, ({ code, index, message }) => {

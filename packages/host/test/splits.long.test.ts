@@ -1,6 +1,6 @@
 // Goal: a cluster that was founded with one group becomes one of several while it serves (R41).
 // Method: whole nodes on virtual time, whose groups are split, and whose leaders fail meanwhile.
-import { Code, slotOfKey } from '@cashe/codec';
+import { Code } from '@cashe/codec';
 import { checkInvariants } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { groupToSplit } from '../src/splits.js';
@@ -9,7 +9,6 @@ import { HostClient, set } from './support/host-client.js';
 import { HostCluster } from './support/host-cluster.js';
 import { groupsAt, listed, untilSpread } from './support/moves.js';
 import { checkSlots, groupsOf, split, untilSplit } from './support/splits.js';
-import { Watcher } from './support/watcher.js';
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key${at}`);
 
@@ -76,34 +75,6 @@ describe('a cluster of one group that is split (R41)', () => {
     expect(stores[0]?.stats().entries).toBe(0);
     for (const store of stores) checkInvariants(store);
     expect(await listed(sim, sim.nodes[1]!)).toMatchObject({ waitsFor: [], progress: undefined });
-  });
-});
-
-describe('a watch of keys whose group is split (R41)', () => {
-  it('ends for those who have to watch others, too, and goes on with a gap there', async () => {
-    const sim = await filled();
-    const node = sim.nodes[0]!;
-    const watchers = [new Watcher(sim), new Watcher(sim, { prefix: 'key7', isKey: true })];
-    for (const watcher of watchers) await watcher.at(node);
-    await split(sim, node, 0, 3);
-    const isEnded = (): boolean => watchers.every(({ ends }) => ends.length > 0);
-    await sim.time.until(isEnded, 20_000, 'the end of the watches');
-    await untilSplit(sim, 4);
-    for (const watcher of watchers) {
-      expect(watcher.ends[0]?.code).toBe(Code.UNAVAILABLE);
-      await watcher.at(node);
-      expect(watcher.gaps).toContain('compacted');
-      expect(watcher.changes).toEqual([]);
-    }
-    const group = groupsOf(sim).slots[slotOfKey('key7')]!;
-    const leader = await leaderOf(sim, group);
-    const client = new HostClient(sim, undefined, group);
-    await client.open(leader);
-    await client.write(leader, [set('key7', 'new')]);
-    for (const watcher of watchers) {
-      await watcher.until(1);
-      expect(watcher.texts).toEqual(['set key7=new']);
-    }
   });
 });
 

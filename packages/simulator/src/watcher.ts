@@ -110,6 +110,8 @@ export class Watcher {
         clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
         scheduler: { after, defer: (run) => void after(0, run), every: unused },
         groupsWith: (key) => calls.groupsWith(key),
+        lineageOf: (group) => calls.lineageOf(group),
+        onTopology: (listener) => calls.onTopology(listener),
         untaken: node.load,
         read: (batch, origin, done) => calls.read(batch, origin, done),
       },

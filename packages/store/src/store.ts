@@ -42,6 +42,7 @@ import { SessionTable } from './sessions/session-table.js';
 import { SettingsTable } from './settings-table.js';
 import { elsewhere, moveKeys, withSlots } from './slots/answers.js';
 import { EngineWalk } from './slots/key-walk.js';
+import { LostCopies } from './slots/lost-copies.js';
 import { SlotTable } from './slots/slot-table.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
 import { SealedScan } from './snapshot/sealed-scan.js';
@@ -184,7 +185,7 @@ export class Store implements StateMachine {
   }
 
   watchChanges(observer: ChangeObserver | undefined): void {
-    this.engine.changes = observer && new Changes(this.engine, observer);
+    this.engine.changes = observer && new Changes(this.engine, observer, new LostCopies(this.slots, observer));
   }
 
   settledBytes(session: number, first: number): number {
@@ -347,7 +348,10 @@ export class Store implements StateMachine {
     }
     if (command.kind === 'changeSettings') return this.changeSettings(command);
     if (command.kind === 'moveSlots') return this.moveSlots(command, index);
-    if (command.kind === 'moveKeys') return moveKeys(this, command);
+    if (command.kind === 'moveKeys') {
+      this.engine.changes?.lostCopies.importing(command.keys);
+      return moveKeys(this, command);
+    }
     const { groupId } = this.genesis;
     if (command.kind === 'setAccess') return this.accessTable.apply(command, groupId);
     if (groupId !== 0) {
@@ -392,6 +396,9 @@ export class Store implements StateMachine {
   private moveSlots(command: MoveSlots, index: number): CommandAnswer {
     const answer = this.slots.apply(command, index);
     if (answer.code !== Code.OK) return answer;
+    if (command.step === 'open' || command.step === 'drop') {
+      this.engine.changes?.lostCopies.ended(command.step === 'open');
+    }
     // When they are opened: what was written elsewhere has lower ones for ever (R19).
     this.engine.revision = Math.max(this.engine.revision, command.revision);
     this.share();

@@ -124,6 +124,8 @@ export interface ChangeObserver {
   wants(key: KeySpan): 'nothing' | 'change' | 'withPrevious';
   /** Its bytes are the observer's to keep. */
   changed(change: Change): void;
+  /** The key was removed during a slot migration, without a change; undefined: any key may be. */
+  missed?(key: KeySpan | undefined): void;
 }
 
 /** The keys that begin alike, or a part of them (R22). */

@@ -77,6 +77,8 @@ export class Watcher {
           },
         },
         groupsWith: (key) => node.calls?.groupsWith(key) ?? [],
+        lineageOf: (group) => node.calls?.lineageOf(group) ?? { sources: [], isReceiving: false },
+        onTopology: (listener) => node.calls?.onTopology(listener) ?? (() => undefined),
         untaken: this.untaken,
         read: (batch, origin, done) => {
           // A node that is gone answers nobody.

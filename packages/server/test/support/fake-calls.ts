@@ -145,6 +145,10 @@ export class FakeCalls implements Calls {
   /** By session and sequence, for exactly-once. */
   readonly #answers: Map<string, WriteAnswer> = new Map();
 
+  lineageOf() {
+    return { sources: [], isReceiving: false };
+  }
+
   oldClientConnected(): void {
     this.oldClients += 1;
   }

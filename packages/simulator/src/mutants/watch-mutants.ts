@@ -7,7 +7,7 @@ export const watchMutants: readonly Mutant[] = [
     breaks: 'a watch asks again for what it was told',
     standsFor: 'B45, R23',
     test: 'hears of each kind of change in its range, with what was there before',
-    find: 'if (isTaken) this.#position = position;',
+    find: 'if (isTaken) this.#advance(position);',
     put: '',
   },
   {

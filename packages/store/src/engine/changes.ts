@@ -3,6 +3,7 @@
  * the same on every replica: its revision, and how many changes that revision had before.
  */
 import type { Change, ChangeKind, KeySpan } from '@cashe/codec';
+import type { LostCopies } from '../slots/lost-copies.js';
 import type { ChangeObserver } from '../types.js';
 import type { Pages } from './pages.js';
 import { Counter, NONE, type Records } from './records.js';
@@ -17,13 +18,15 @@ interface ChangingState {
 }
 
 export class Changes {
+  readonly lostCopies: LostCopies;
   private readonly engine: ChangingState;
   private readonly observer: ChangeObserver;
   private revision = 0;
   /** Changes of this revision so far. */
   private count = 0;
 
-  constructor(engine: ChangingState, observer: ChangeObserver) {
+  constructor(engine: ChangingState, observer: ChangeObserver, lostCopies: LostCopies) {
+    this.lostCopies = lostCopies;
     this.engine = engine;
     this.observer = observer;
   }
@@ -46,6 +49,8 @@ export class Changes {
   removed(kind: ChangeKind, record: number): void {
     const ordinal = this.next();
     const key = this.engine.pages.peek(record);
+    // Only the migration itself deletes keys of foreign slots.
+    if (kind !== 'delete' && this.engine.isForeign?.(key)) this.lostCopies.removed(key);
     const wanted = this.wants(key);
     if (wanted === 'nothing') return;
     this.tell(kind, key, ordinal, record, wanted === 'withPrevious', noValue);

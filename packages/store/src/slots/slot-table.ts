@@ -69,6 +69,13 @@ export class SlotTable implements SlotsView {
     return taking !== undefined && slot >= taking.first && slot < taking.end;
   }
 
+  /** Whether the key's slot was given away in a migration that has not finished. */
+  gives({ bytes, keyStart, keyEnd }: KeyPlace): boolean {
+    const { giving } = this.#state;
+    const slot = slotOfKeyAt(bytes, keyStart, keyEnd);
+    return giving !== undefined && slot >= giving.first && slot < giving.end;
+  }
+
   restore(state: SlotState): void {
     this.isAsFounded = false;
     this.#state = state;

@@ -35,6 +35,8 @@ export function watchKeys(
     clock: realClock,
     scheduler: realScheduler,
     groupsWith: calls.groupsWith.bind(calls),
+    lineageOf: calls.lineageOf.bind(calls),
+    onTopology: calls.onTopology.bind(calls),
     untaken,
     read: calls.read.bind(calls),
     onGap: (reason: GapReason) => reporters?.missed(reason),
