@@ -21,6 +21,7 @@ import {
   type StatusResponse,
   type TransferLeadershipResponse,
   type UncordonMemberResponse,
+  type WatchTopologyResponse,
 } from '@cashe/proto';
 import { plainReason } from '@cashe/server/calls';
 import { changesMessage, policyMessage, policyOf, settingsOf } from '@cashe/server/operator';
@@ -61,7 +62,7 @@ export interface ClusterApi {
    * Calls `changed` at once and after each change of members, leaders and replicas; `ended` once
    * when the node tells no more. Returns how to stop.
    */
-  watchTopology(changed: () => void, ended: () => void): () => void;
+  watchTopology(changed: (topology: WatchTopologyResponse) => void, ended: () => void): () => void;
   /** The entries of a group that the node leads; ends when nothing comes for so long. */
   backup(group: number): AsyncIterable<BackupResponse>;
   /** Of the node that is connected to; without any field it only asks. */

@@ -8,6 +8,7 @@ import { CommandError, exitCodes } from './exit-codes.js';
 import { groupsJson, groupsText } from './groups-text.js';
 import type { Io } from './io.js';
 import { untilLeft } from './leave-progress.js';
+import { findOutages, localLayout, metaLayout } from './outages.js';
 import { collectStatus, showStatus } from './status-command.js';
 import { withNode } from './with-node.js';
 
@@ -28,12 +29,7 @@ export type ClusterActions = Pick<
 export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
   return {
     status: (options) => showStatus(open, io, options),
-    groups: async (options) => {
-      const places = await withNode(open, options, (api) => api.listMembers());
-      const answers = answersOf(await collectStatus(open, options));
-      await io.write((options.json ? groupsJson : groupsText)(answers, places));
-      return exitCodes.ok;
-    },
+    groups: (options) => showGroups(open, io, options),
     members: async (options) => {
       const { members } = await withNode(open, options, (api) => api.listMembers());
       await io.write((options.json ? membersJson : membersText)(members));
@@ -86,6 +82,22 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       return exitCodes.ok;
     },
   };
+}
+
+async function showGroups(
+  open: OpenCluster,
+  io: Io,
+  options: CallOptions & { readonly json: boolean },
+): Promise<number> {
+  const answers = answersOf(await collectStatus(open, options));
+  // ListMembers needs the meta group's leader.
+  const isMetaDown = findOutages(answers, metaLayout(answers)).length > 0;
+  const places = isMetaDown
+    ? { ...(await localLayout(open, options)), waitsFor: [], progress: undefined }
+    : await withNode(open, options, (api) => api.listMembers());
+  const outages = findOutages(answers, places);
+  await io.write((options.json ? groupsJson : groupsText)(answers, places, outages));
+  return outages.length > 0 ? exitCodes.unavailable : exitCodes.ok;
 }
 
 function membersJson(members: readonly Member[]): string {

@@ -10,6 +10,7 @@ import {
   roleToJSON,
   type StatusResponse,
 } from '@cashe/proto';
+import { heldSplits, heldSplitsText } from './split-hold-text.js';
 import { table } from './table.js';
 
 /** What a member answered, or why it did not. */
@@ -133,6 +134,8 @@ function summary(reports: readonly NodeReport[]): string {
     const who = leader === undefined ? 'no leader known' : `leader ${leader.nodeId}`;
     lines.push(`cluster ${best.clusterId || '(none yet)'}, ${who}, ${reports.length} nodes`);
     lines.push(settingsText(best));
+    const held = heldSplits(best, hasSeveralGroups(reports));
+    if (held !== undefined) lines.push(heldSplitsText(held));
     const changing = best.members.filter(({ becomes }) => becomes !== undefined);
     for (const member of changing) lines.push(`${member.nodeId} is a ${partText(member)}`);
     for (const { nodeId } of best.members.filter((one) => one.leaving)) {

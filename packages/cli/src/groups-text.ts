@@ -1,5 +1,4 @@
 /** Groups of keys, who has them, and what is still to move, as people and programs read it. */
-import { foundedSlots, unpackSlots } from '@cashe/codec';
 import {
   type GroupStatus,
   type ListMembersResponse,
@@ -7,6 +6,7 @@ import {
   ReplicaPlace,
   type StatusResponse,
 } from '@cashe/proto';
+import { type Outage, outagesText, slotRanges } from './outages.js';
 import { isArriving, movesText, newestOf } from './progress-text.js';
 import { table } from './table.js';
 
@@ -23,8 +23,8 @@ interface GroupLine {
   readonly replicas: readonly ReplicaPlace[];
 }
 
-export function groupsText(answers: readonly StatusResponse[], places: Places): string {
-  const rows = groupLines(answers, places).map(({ group, leader, slots, status, replicas }) => [
+export function groupsText(answers: readonly StatusResponse[], places: Places, outages: readonly Outage[]): string {
+  const rows = groupLines(answers, places, outages).map(({ group, leader, slots, status, replicas }) => [
     String(group),
     slots?.join('-') ?? 'none',
     String(status?.entries ?? ''),
@@ -33,29 +33,29 @@ export function groupsText(answers: readonly StatusResponse[], places: Places): 
     replicas.map((replica) => replica.nodeId + mark(replica, replicas)).join(', '),
   ]);
   const head = ['GROUP', 'SLOTS', 'ENTRIES', 'BYTES', 'LEADER', 'ON'];
-  return `${table(head, rows)}\n${movesText(answers, places)}\n`;
+  const state = outages.length > 0 ? outagesText(outages) : movesText(answers, places);
+  return `${table(head, rows)}\n${state}\n`;
 }
 
-export function groupsJson(answers: readonly StatusResponse[], places: Places): string {
-  const groups = groupLines(answers, places).map(({ status, replicas, ...line }) => ({
+export function groupsJson(answers: readonly StatusResponse[], places: Places, outages: readonly Outage[]): string {
+  const groups = groupLines(answers, places, outages).map(({ status, replicas, ...line }) => ({
     ...{ ...line, entries: status?.entries, bytes: status?.bytes },
     replicas: replicas.map(ReplicaPlace.toJSON),
   }));
   const { progress, waitsFor } = places;
-  return `${JSON.stringify({ groups, waitsFor, progress }, null, 2)}\n`;
+  return `${JSON.stringify({ groups, waitsFor, progress, unavailable: outages }, null, 2)}\n`;
 }
 
-function groupLines(answers: readonly StatusResponse[], places: Places): GroupLine[] {
-  const { replicas } = places;
-  const count = Math.max(0, ...replicas.map(({ group }) => group + 1));
-  const slots = places.slots.length === 0 ? foundedSlots(count) : unpackSlots(places.slots);
-  return Array.from({ length: count }, (_, group) => {
-    const first = slots.indexOf(group);
-    const own = replicas.filter((replica) => replica.group === group);
+function groupLines(answers: readonly StatusResponse[], places: Places, outages: readonly Outage[]): GroupLine[] {
+  return slotRanges(places).map((slots, group) => {
+    const isDown = outages.some((outage) => outage.group === group);
+    const own = places.replicas
+      .filter((replica) => replica.group === group)
+      .map((replica) => ({ ...replica, leader: replica.leader && !isDown }));
     return {
       group,
       leader: own.find((replica) => replica.leader)?.nodeId ?? '',
-      ...(first < 0 ? {} : { slots: [first, slots.lastIndexOf(group)] as const }),
+      ...(slots && { slots }),
       status: newestOf(group, answers),
       replicas: own,
     };

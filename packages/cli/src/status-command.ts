@@ -1,5 +1,5 @@
 /** `cashe status`: once, or again and again with `--watch`. */
-import { StatusResponse } from '@cashe/proto';
+import { Role, StatusResponse } from '@cashe/proto';
 import type { CallOptions } from './call-options.js';
 import type { OpenCluster } from './cluster-client.js';
 import {
@@ -12,8 +12,10 @@ import {
 import { ClusterWatch } from './cluster-watch.js';
 import { exitCodes } from './exit-codes.js';
 import type { Io } from './io.js';
+import { findOutages, localLayout, metaLayout, type Outage, outagesText } from './outages.js';
 import { movesText, snapshotsText } from './progress-text.js';
 import { Screen } from './screen.js';
+import { heldSplits } from './split-hold-text.js';
 import { messageOf, withNode } from './with-node.js';
 
 export interface StatusFlags {
@@ -31,11 +33,12 @@ export async function showStatus(
 ): Promise<number> {
   if (options.watch) return watchStatus(open, io, options);
   const reports = await collectStatus(open, options);
+  const outages = await outagesOf(open, options, reports);
   const text = options.json
-    ? `${JSON.stringify(reports.map(jsonOf), null, 2)}\n`
-    : await textOf(open, options, reports);
+    ? `${JSON.stringify(documentOf(reports, outages), null, 2)}\n`
+    : await textOf(open, options, reports, outages);
   await io.write(text);
-  return isHealthy(reports) ? exitCodes.ok : exitCodes.negative;
+  return outages.length === 0 && isHealthy(reports) ? exitCodes.ok : exitCodes.negative;
 }
 
 /** Only what it finds at first ends it: later it waits for nodes that went away. */
@@ -52,8 +55,10 @@ async function watchStatus(
       const seen = await watch
         .look(async (through, asked) => {
           const reports = await collectStatus(through, asked);
-          const text = options.json ? '' : await textOf(through, { ...options, ...asked }, reports);
-          return { reports, text };
+          const outages = await outagesOf(through, asked, reports);
+          const shown = { ...options, ...asked };
+          const text = options.json ? '' : await textOf(through, shown, reports, outages);
+          return { reports, outages, text };
         })
         .catch((error: unknown) => {
           if (isFirst) throw error;
@@ -71,7 +76,7 @@ async function watchStatus(
 }
 
 type Seen =
-  | { readonly reports: readonly NodeReport[]; readonly text: string }
+  | { readonly reports: readonly NodeReport[]; readonly outages: readonly Outage[]; readonly text: string }
   | { readonly error: string };
 
 function textsTo(io: Io): (seen: Seen) => Promise<void> {
@@ -83,7 +88,7 @@ function textsTo(io: Io): (seen: Seen) => Promise<void> {
 function documentsTo(io: Io): (seen: Seen) => Promise<void> {
   let last = '';
   return async (seen) => {
-    const document = 'error' in seen ? seen : seen.reports.map(jsonOf);
+    const document = 'error' in seen ? seen : documentOf(seen.reports, seen.outages);
     const news = JSON.stringify(document, (name, value: unknown) =>
       name === 'uptimeMs' || name === 'clusterTimeMs' ? undefined : value,
     );
@@ -118,11 +123,31 @@ export async function collectStatus(
   return reports.toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
 }
 
+async function outagesOf(
+  open: OpenCluster,
+  options: CallOptions,
+  reports: readonly NodeReport[],
+): Promise<Outage[]> {
+  const answers = answersOf(reports);
+  if (!hasSeveralGroups(reports)) return findOutages(answers, metaLayout(answers));
+  const replicas = answers.flatMap(({ groups }) => groups);
+  const led = new Set(replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group));
+  const allServe = answers.length === reports.length && replicas.every(({ group }) => led.has(group));
+  if (allServe) return [];
+  // Without the layout, the table of nodes is still worth showing.
+  const layout = await localLayout(open, options).catch(() => undefined);
+  return layout === undefined ? [] : findOutages(answers, layout);
+}
+
 async function textOf(
   open: OpenCluster,
   options: CallOptions & Pick<StatusFlags, 'replicas'>,
   reports: readonly NodeReport[],
+  outages: readonly Outage[],
 ): Promise<string> {
+  if (outages.length > 0) {
+    return statusText(reports, { moves: outagesText(outages), showsReplicas: options.replicas });
+  }
   const isLeaving = answersOf(reports).some(({ members }) => members.some((one) => one.leaving));
   const moves =
     hasSeveralGroups(reports) || isLeaving
@@ -152,8 +177,14 @@ function isHealthy(reports: readonly NodeReport[]): boolean {
   return serving.length === reports.length && leaderOf(answers) !== undefined;
 }
 
-function jsonOf({ nodeId, clientAddress, answer }: NodeReport): unknown {
-  return 'error' in answer
-    ? { nodeId, clientAddress, error: answer.error }
-    : StatusResponse.toJSON(answer);
+/** The document is an array of nodes, so each node that responds carries the cluster-wide findings. */
+function documentOf(reports: readonly NodeReport[], outages: readonly Outage[]): unknown[] {
+  return reports.map(({ nodeId, clientAddress, answer }) => {
+    if ('error' in answer) return { nodeId, clientAddress, error: answer.error };
+    return {
+      ...(StatusResponse.toJSON(answer) as object),
+      splittingHeld: heldSplits(answer, hasSeveralGroups(reports)),
+      unavailable: outages.length > 0 ? outages : undefined,
+    };
+  });
 }

@@ -38,6 +38,8 @@ import { handedOver } from './split-leaders.js';
 
 /** Between two looks at who leads what: the last change has settled by then. */
 const LEADER_SPREAD_TICKS = 200;
+/** A shard's leader reports to every node once a second. */
+const LEADER_SILENCE_MS_MAX = 3_000;
 /** Shorter than a heartbeat interval, the least that the repair of a rollback takes. */
 const HISTORY_CHECK_TICKS = 2;
 
@@ -249,9 +251,19 @@ export class Cluster {
     const groups = Array.from({ length: this.#groupCount }, (_, group) => {
       const here = this.host.replicas.get(group)?.raft.status().configurationCommitted;
       const configuration = this.#notices.of(group)?.configuration ?? here;
-      return { group, leaderId: this.#leadership(group).leaderId, configuration };
+      return { group, leaderId: this.#liveLeaderId(group), configuration };
     });
     return replicaPlaces(this.#meta().store, groups);
+  }
+
+  /** 0 if the last known leader has gone silent. Only a successor would announce that it is gone. */
+  #liveLeaderId(group: number): ReplicaId {
+    const { leaderId, address } = this.#leadership(group);
+    const heard = this.#notices.of(group);
+    if (heard === undefined || address.group === group) return leaderId;
+    const { clock, transport } = this.#ports;
+    const isReachable = heard.from === this.#identity.replicaId || transport.isConnected(address);
+    return isReachable && clock.nowMs() - heard.heardMs <= LEADER_SILENCE_MS_MAX ? leaderId : 0;
   }
 
   leaders(): GroupLeader[] {

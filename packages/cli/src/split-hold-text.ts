@@ -1,0 +1,23 @@
+/** Says in `cashe status` that automatic splits are held, why, and how to release them. */
+import { describeSplitHolds } from '@cashe/codec';
+import { AutoSplit, type StatusResponse } from '@cashe/proto';
+
+export interface HeldSplits {
+  readonly reasons: readonly string[];
+  readonly release: string;
+}
+
+const releaseCommand = 'cashe config set cluster.auto_split on';
+
+export function heldSplits({ cache }: StatusResponse, isSharded: boolean): HeldSplits | undefined {
+  if (cache?.autoSplit === AutoSplit.OFF) {
+    return { reasons: ['cluster.auto_split is off'], release: `run ${releaseCommand}` };
+  }
+  const reasons = describeSplitHolds(cache?.splitHolds ?? 0);
+  if (cache?.autoSplit === AutoSplit.ON || isSharded || reasons.length === 0) return undefined;
+  return { reasons, release: `upgrade all clients, then run ${releaseCommand}` };
+}
+
+export function heldSplitsText({ reasons, release }: HeldSplits): string {
+  return `splitting is held: ${reasons.join('; ')}\nto release it, ${release}`;
+}
