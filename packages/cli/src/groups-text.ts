@@ -23,21 +23,31 @@ interface GroupLine {
   readonly replicas: readonly ReplicaPlace[];
 }
 
-export function groupsText(answers: readonly StatusResponse[], places: Places, outages: readonly Outage[]): string {
-  const rows = groupLines(answers, places, outages).map(({ group, leader, slots, status, replicas }) => [
-    String(group),
-    slots?.join('-') ?? 'none',
-    String(status?.entries ?? ''),
-    String(status?.bytes ?? ''),
-    leader || 'none known',
-    replicas.map((replica) => replica.nodeId + mark(replica, replicas)).join(', '),
-  ]);
+export function groupsText(
+  answers: readonly StatusResponse[],
+  places: Places,
+  outages: readonly Outage[],
+): string {
+  const rows = groupLines(answers, places, outages).map(
+    ({ group, leader, slots, status, replicas }) => [
+      String(group),
+      slots?.join('-') ?? 'none',
+      String(status?.entries ?? ''),
+      String(status?.bytes ?? ''),
+      leader || 'none known',
+      replicas.map((replica) => replica.nodeId + mark(replica, replicas)).join(', '),
+    ],
+  );
   const head = ['GROUP', 'SLOTS', 'ENTRIES', 'BYTES', 'LEADER', 'ON'];
   const state = outages.length > 0 ? outagesText(outages) : movesText(answers, places);
   return `${table(head, rows)}\n${state}\n`;
 }
 
-export function groupsJson(answers: readonly StatusResponse[], places: Places, outages: readonly Outage[]): string {
+export function groupsJson(
+  answers: readonly StatusResponse[],
+  places: Places,
+  outages: readonly Outage[],
+): string {
   const groups = groupLines(answers, places, outages).map(({ status, replicas, ...line }) => ({
     ...{ ...line, entries: status?.entries, bytes: status?.bytes },
     replicas: replicas.map(ReplicaPlace.toJSON),
@@ -46,7 +56,11 @@ export function groupsJson(answers: readonly StatusResponse[], places: Places, o
   return `${JSON.stringify({ groups, waitsFor, progress, unavailable: outages }, null, 2)}\n`;
 }
 
-function groupLines(answers: readonly StatusResponse[], places: Places, outages: readonly Outage[]): GroupLine[] {
+function groupLines(
+  answers: readonly StatusResponse[],
+  places: Places,
+  outages: readonly Outage[],
+): GroupLine[] {
   return slotRanges(places).map((slots, group) => {
     const isDown = outages.some((outage) => outage.group === group);
     const own = places.replicas

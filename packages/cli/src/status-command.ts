@@ -76,7 +76,11 @@ async function watchStatus(
 }
 
 type Seen =
-  | { readonly reports: readonly NodeReport[]; readonly outages: readonly Outage[]; readonly text: string }
+  | {
+      readonly reports: readonly NodeReport[];
+      readonly outages: readonly Outage[];
+      readonly text: string;
+    }
   | { readonly error: string };
 
 function textsTo(io: Io): (seen: Seen) => Promise<void> {
@@ -131,8 +135,11 @@ async function outagesOf(
   const answers = answersOf(reports);
   if (!hasSeveralGroups(reports)) return findOutages(answers, metaLayout(answers));
   const replicas = answers.flatMap(({ groups }) => groups);
-  const led = new Set(replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group));
-  const allServe = answers.length === reports.length && replicas.every(({ group }) => led.has(group));
+  const led = new Set(
+    replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group),
+  );
+  const allServe =
+    answers.length === reports.length && replicas.every(({ group }) => led.has(group));
   if (allServe) return [];
   // Without the layout, the table of nodes is still worth showing.
   const layout = await localLayout(open, options).catch(() => undefined);

@@ -50,7 +50,11 @@ describe('a group without a majority', () => {
     {
       name: 'a shard',
       voters: ['abc', 'abc', 'cde'],
-      roles: { a: [LEADER, LEADER], b: [FOLLOWER, FOLLOWER], c: [FOLLOWER, FOLLOWER, PRE_CANDIDATE] },
+      roles: {
+        a: [LEADER, LEADER],
+        b: [FOLLOWER, FOLLOWER],
+        c: [FOLLOWER, FOLLOWER, PRE_CANDIDATE],
+      },
       line: 'keys in slots 512-1023 (about 50% of all keys): group 2 has no majority (voters c, d, e; missing d, e)',
       outage: { group: 2, slots: [512, 1023], voters: ['c', 'd', 'e'], missing: ['d', 'e'] },
     },

@@ -2,7 +2,17 @@
  * Tells the other replicas of a group what is watched at this one, so that they remember its
  * changes as well: a watch goes on there when this node is gone (R23). Lost words are said again.
  */
-import { BATCH_OPS_MAX, type ChangePosition, Code, Consistency, decodeWatchPart, OpsEncoder, opFor, type ReadAnswer, type ReadBatch } from '@cashe/codec';
+import {
+  BATCH_OPS_MAX,
+  type ChangePosition,
+  Code,
+  Consistency,
+  decodeWatchPart,
+  OpsEncoder,
+  opFor,
+  type ReadAnswer,
+  type ReadBatch,
+} from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import { type ChangeFeed, type FeedRange, isBefore } from './change-feed.js';
 import type { Transport } from './ports.js';
@@ -41,7 +51,11 @@ export class HistoryKeepers {
   }
 
   /** Says again what was read here of late, unless it has within `everyMs`. */
-  tick(feeds: Iterable<ChangeFeed>, nowMs: number, everyMs: number = this.#intervalMs(nowMs)): void {
+  tick(
+    feeds: Iterable<ChangeFeed>,
+    nowMs: number,
+    everyMs: number = this.#intervalMs(nowMs),
+  ): void {
     const byOwner = new Map<string, ChangeFeed[]>();
     for (const feed of feeds) {
       const isRead = feed.readAtMs + KEPT_MS > nowMs;

@@ -10,7 +10,7 @@
 import {
   type ChangePosition,
   type ChangesQuery,
-  Code,
+  type Code,
   type Consistency,
   encodeWatchPart,
   type GapReason,

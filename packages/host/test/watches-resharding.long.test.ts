@@ -48,8 +48,8 @@ async function watched(options) {
 }
 
 async function untilBalanced(sim) {
-  let waitsFor;
-  for (let attempt = 0; attempt < 60 && waitsFor?.length !== 0; attempt++) {
+  let waitsFor = ['not asked yet'];
+  for (let attempt = 0; attempt < 60 && waitsFor.length > 0; attempt++) {
     await sim.time.run(300);
     ({ waitsFor } = await listed(sim, sim.nodes[0]));
   }
@@ -66,7 +66,7 @@ async function splitTwice(sim) {
 }
 
 describe('a watch during resharding', () => {
-  it.each([3, 1])('has no gap while 3 nodes grow to 6 and shrink, factor %i', async (factor) => {
+  it.each([3, 1])('has no gap while %i nodes grow to 6 and shrink', async (factor) => {
     const { sim, all, one, check } = await watched({
       nodes: factor,
       joiners: 6 - factor,

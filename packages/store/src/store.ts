@@ -185,7 +185,8 @@ export class Store implements StateMachine {
   }
 
   watchChanges(observer: ChangeObserver | undefined): void {
-    this.engine.changes = observer && new Changes(this.engine, observer, new LostCopies(this.slots, observer));
+    this.engine.changes =
+      observer && new Changes(this.engine, observer, new LostCopies(this.slots, observer));
   }
 
   settledBytes(session: number, first: number): number {

@@ -4,8 +4,8 @@
  * its watchers get a gap. This state is local to a replica and is not replicated.
  */
 import { decodeMovedKeys, type KeySpan } from '@cashe/codec';
-import type { SlotTable } from './slot-table.js';
 import type { ChangeObserver } from '../types.js';
+import type { SlotTable } from './slot-table.js';
 
 /** Beyond this many, every watched range gets a gap. */
 const KEYS_MAX = 4096;
