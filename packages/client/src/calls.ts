@@ -9,7 +9,8 @@ import {
   watchSignal,
 } from './callers.js';
 import type { Core } from './core/index.js';
-import { invalid, requireKnown, type Taker } from './known-options.js';
+import type { OptionTable } from './core/option-check.js';
+import { checkedOptions, invalid } from './known-options.js';
 import { ManyCaller } from './many-caller.js';
 import type { ReadOptions, TouchOptions } from './options.js';
 import type { OwnWrites } from './own-writes.js';
@@ -17,7 +18,6 @@ import type { OwnWrites } from './own-writes.js';
 /** Of who states none: there is nothing to check. */
 export const noOptions: Readonly<Record<never, never>> = {};
 const lockTtlMs = 10_000;
-const timeoutMsMax: number = 2 ** 31 - 1;
 
 export interface CallSettings {
   readonly timeoutMs: number;
@@ -41,19 +41,19 @@ export class Calls {
     this.#settings = settings;
   }
 
-  single<T>(
-    taker: Taker,
+  single<T, O extends ReadOptions = ReadOptions>(
+    table: OptionTable,
     key: string,
-    makeOp: () => Op,
+    makeOp: (options: O) => Op,
     conversion: Conversion<T>,
-    options: ReadOptions,
+    given: O,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (options !== noOptions) requireKnown(options, taker);
-      const waiting = this.waiting(options, key, taker);
       requireKey(key);
-      const op = makeOp();
-      const span = this.#settings.startSpan?.(taker.name, 1);
+      const options = given === noOptions ? given : checkedOptions(given, table, key);
+      const waiting = this.waiting(options, key, table);
+      const op = makeOp(options);
+      const span = this.#settings.startSpan?.(table.name, 1);
       this.#settings.ownWrites?.started(op);
       const { isForAll, isRemoval } = opRule(op.kind);
       const settle =
@@ -66,22 +66,22 @@ export class Calls {
     });
   }
 
-  many<T>(
-    taker: Taker,
-    makeOps: () => Op[],
+  many<T, O extends ReadOptions = ReadOptions>(
+    table: OptionTable,
+    makeOps: (options: O) => Op[],
     conversion: Conversion<T>,
-    options: ReadOptions,
+    given: O,
   ): Promise<T[]> {
     return new Promise((resolve, reject) => {
-      if (options !== noOptions) requireKnown(options, taker);
-      const waiting = this.waiting(options, undefined, taker);
-      const ops = makeOps();
+      const options = given === noOptions ? given : checkedOptions(given, table);
+      const waiting = this.waiting(options, undefined, table);
+      const ops = makeOps(options);
       for (const { key } of ops) requireKey(key);
       if (ops.length === 0) {
         resolve([]);
         return;
       }
-      const span = this.#settings.startSpan?.(taker.name, ops.length);
+      const span = this.#settings.startSpan?.(table.name, ops.length);
       for (const op of ops) this.#settings.ownWrites?.started(op);
       const settle = this.#reporting(ops, { resolve, reject });
       const caller = new ManyCaller(this.#core, ops, waiting, conversion, settle, span);
@@ -106,22 +106,15 @@ export class Calls {
     };
   }
 
-  /** How long the caller of these options waits; throws what is wrong with them. */
-  waiting(options: ReadOptions, key: string | undefined, taker: Taker): Waiting {
+  /** How long a call with these checked options waits. Throws if its signal is already aborted. */
+  waiting(options: ReadOptions, key: string | undefined, table: OptionTable): Waiting {
     const { consistency, failOpen = this.#settings.failOpen, signal, timeoutMs } = options;
-    if (signal !== undefined) {
-      if (typeof signal?.addEventListener !== 'function') throw invalid('signal: no AbortSignal');
-      if (signal.aborted) throw abortedError(signal, key);
-    }
-    const waitMs = timeoutMs ?? this.#settings.timeoutMs;
-    if (!(waitMs > 0 && waitMs <= timeoutMsMax)) {
-      throw invalid(`timeoutMs is a number above 0 up to ${timeoutMsMax}`);
-    }
+    if (signal?.aborted) throw abortedError(signal, key);
     return {
-      deadlineMs: this.#settings.time.nowMs() + waitMs,
+      deadlineMs: this.#settings.time.nowMs() + (timeoutMs ?? this.#settings.timeoutMs),
       isStale: consistency === 'stale',
       // Only what has the option can do without an answer.
-      failsOpen: failOpen === true && 'failOpen' in taker.options,
+      failsOpen: failOpen === true && 'failOpen' in table.rules,
     };
   }
 }
@@ -130,10 +123,9 @@ export function requireKey(key: unknown): void {
   if (typeof key !== 'string') throw invalid('a key is a string');
 }
 
-/** How long a lock stays with a holder that is gone; throws for what is no such time. */
+/** How long a lock stays with a holder that is gone. */
 export function lockTtlOf({ ttlMs = lockTtlMs }: { readonly ttlMs?: number | undefined }): number {
-  if (Number.isInteger(ttlMs) && ttlMs >= 1 && ttlMs <= timeoutMsMax) return ttlMs;
-  throw invalid(`ttlMs of a lock is an integer from 1 to ${timeoutMsMax}`);
+  return ttlMs;
 }
 
 export function touchedMs(verb: string, { ttlMs }: TouchOptions): number {

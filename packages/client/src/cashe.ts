@@ -15,7 +15,7 @@ import {
 import type { ClientStatus, Core, StatusEvent } from './core/index.js';
 import { incrementOp } from './counting.js';
 import { Elections } from './election.js';
-import { invalid, requireKnown, takers } from './known-options.js';
+import { checkedOptions, invalid, optionTables } from './known-options.js';
 import { acquire, type LockVerbs } from './lock.js';
 import { LockMonitor } from './lock-monitor.js';
 import { Namespace } from './namespace.js';
@@ -105,7 +105,13 @@ export class Cashe<F extends ValueFormat = 'string'> {
       delete: (key, options) => this.delete(key, options),
       monitor: new LockMonitor(settings.time, (key, timeoutMs) => {
         const options = { timeoutMs, failOpen: false };
-        return untraced.single(takers.ttl, key, () => opFor.ttl(key), revisionIfFound, options);
+        return untraced.single(
+          optionTables.ttl,
+          key,
+          () => opFor.ttl(key),
+          revisionIfFound,
+          options,
+        );
       }),
     };
     this.#readThrough = new ReadThrough(this, this.#lines);
@@ -124,12 +130,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     value: string | Uint8Array,
     options: SetOptions<A> = noOptions,
   ): Promise<SetResult<ValueOf<A>>> {
-    const makeOp = (): Op => {
-      const op = withTerms(setOp({ key, value }, options), options);
+    const makeOp = (checked: SetOptions): Op => {
+      const op = withTerms(setOp({ key, value }, checked), checked);
       return (options as LockFlagged)[lockFlag] ? asLock(op) : op;
     };
     const conversion = this.#conversions(options).set as Conversion<SetResult<ValueOf<A>>>;
-    return this.#calls.single(takers.set, key, makeOp, conversion, options);
+    return this.#calls.single(optionTables.set, key, makeOp, conversion, options);
   }
 
   /** The value; undefined when there is none. */
@@ -138,7 +144,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: GetOptions<A> = noOptions,
   ): Promise<ValueOf<A> | undefined> {
     const conversion = this.#conversions(options).value as Conversion<Value<A>>;
-    return this.#calls.single(takers.get, key, () => opFor.get(key), conversion, options);
+    return this.#calls.single(optionTables.get, key, () => opFor.get(key), conversion, options);
   }
 
   /** The value with its revision, version and remaining time to live. */
@@ -147,7 +153,13 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: GetOptions<A> = noOptions,
   ): Promise<Entry<ValueOf<A>> | undefined> {
     const conversion = this.#conversions(options).entry as Conversion<Found<A>>;
-    return this.#calls.single(takers.getEntry, key, () => opFor.get(key), conversion, options);
+    return this.#calls.single(
+      optionTables.getEntry,
+      key,
+      () => opFor.get(key),
+      conversion,
+      options,
+    );
   }
 
   /**
@@ -161,9 +173,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     load: (key: string) => R | Promise<R>,
     options: GetOrSetOptions & Pick<GetOptions<A>, 'as'> = noOptions,
   ): Promise<ValueOf<A> | Extract<R, undefined>> {
-    requireKnown(options, takers.getOrSet);
+    options = checkedOptions(options, optionTables.getOrSet);
+    if (options.tags !== undefined) checkedTags(options.tags);
     if (typeof load !== 'function') throw invalid('getOrSet takes a function that loads');
-    const waiting = this.#calls.waiting(options, key, takers.getOrSet);
+    const waiting = this.#calls.waiting(options, key, optionTables.getOrSet);
     const value = await this.#readThrough.get(key, load, options, waiting);
     const convert = converts[options.as ?? this.#values];
     // Without a value `load` brought undefined, which R then has.
@@ -175,13 +188,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
-    requireKnown(options, takers.namespace);
-    return new Namespace(this, name, options);
+    return new Namespace(this, name, checkedOptions(options, optionTables.namespace));
   }
 
   /** Whether the key exists; does not count as a use for eviction. */
   has(key: string, options: ReadOptions = noOptions): Promise<boolean> {
-    return this.#calls.single(takers.has, key, () => opFor.has(key), existence, options);
+    return this.#calls.single(optionTables.has, key, () => opFor.has(key), existence, options);
   }
 
   /**
@@ -197,10 +209,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     key: string,
     options: DeleteOptions = noOptions,
   ): Promise<boolean | DeleteResult<string | Uint8Array>> {
-    const makeOp = (): Op => withTerms(opFor.delete(key), options);
+    const makeOp = (checked: DeleteOptions): Op => withTerms(opFor.delete(key), checked);
     const conversion = options?.returnPrevious ? this.#conversions(options).removed : existence;
-    return this.#calls.single<boolean | DeleteResult<string | Uint8Array>>(
-      takers.delete,
+    return this.#calls.single<boolean | DeleteResult<string | Uint8Array>, DeleteOptions>(
+      optionTables.delete,
       key,
       makeOp,
       conversion,
@@ -224,8 +236,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     by: number | bigint = 1,
     options: IncrementOptions<number | bigint> = noOptions,
   ): Promise<IncrementResult<number | bigint>> {
-    const makeOp = (): Op => incrementOp(key, by, options);
-    return this.#calls.single(takers.increment, key, makeOp, incrementedAs(by), options);
+    const makeOp = (checked: typeof options): Op => incrementOp(key, by, checked);
+    return this.#calls.single(optionTables.increment, key, makeOp, incrementedAs(by), options);
   }
 
   /**
@@ -233,8 +245,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * key existed.
    */
   touch(key: string, options: TouchOptions): Promise<boolean> {
-    const makeOp = (): Op => opFor.touch(key, touchedMs('touch', options));
-    return this.#calls.single(takers.touch, key, makeOp, existence, options);
+    const makeOp = (checked: TouchOptions): Op => opFor.touch(key, touchedMs('touch', checked));
+    return this.#calls.single(optionTables.touch, key, makeOp, existence, options);
   }
 
   /**
@@ -246,13 +258,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: TouchOptions & Formatted<A>,
   ): Promise<ValueOf<A> | undefined> {
     const conversion = this.#conversions(options).found as Conversion<Value<A>>;
-    const makeOp = (): Op => opFor.getAndTouch(key, touchedMs('getAndTouch', options));
-    return this.#calls.single(takers.getAndTouch, key, makeOp, conversion, options);
+    const makeOp = (checked: TouchOptions): Op =>
+      opFor.getAndTouch(key, touchedMs('getAndTouch', checked));
+    return this.#calls.single(optionTables.getAndTouch, key, makeOp, conversion, options);
   }
 
   /** What is left of a key's time to live, ms; null: it does not expire; undefined: no such key. */
   ttl(key: string, options: ReadOptions = noOptions): Promise<number | null | undefined> {
-    return this.#calls.single(takers.ttl, key, () => opFor.ttl(key), timeLeft, options);
+    return this.#calls.single(optionTables.ttl, key, () => opFor.ttl(key), timeLeft, options);
   }
 
   /**
@@ -261,13 +274,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * portion; whoever gives up ends it behind the one under way, and may call it again.
    */
   async clear(options: ClearOptions): Promise<number> {
-    requireKnown(options, takers.clear);
-    const { all = false, onProgress, prefix = '' } = options;
+    const { all = false, onProgress, prefix = '' } = checkedOptions(options, optionTables.clear);
     if (all === (prefix !== '')) throw invalid('clear takes a prefix, or all: true for every key');
     let [total, next]: [number, Uint8Array | undefined] = [0, undefined];
     do {
       const makeOp = (): Op => opFor.clear(prefix, next);
-      const page = await this.#calls.single(takers.clear, prefix, makeOp, clearPage, options);
+      const page = await this.#calls.single(optionTables.clear, prefix, makeOp, clearPage, options);
       total += page.removed;
       next = page.next;
       onProgress?.(total);
@@ -280,11 +292,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * or not.
    */
   async count(options: CountOptions = noOptions): Promise<number> {
-    const prefix = options?.prefix ?? '';
+    options = checkedOptions(options, optionTables.count);
+    const prefix = options.prefix ?? '';
     let [total, start]: [number, string | undefined] = [0, undefined];
     do {
       const makeOp = (): Op => opFor.count(prefix, rangeOf(options, start));
-      const page = await this.#calls.single(takers.count, prefix, makeOp, countPage, options);
+      const page = await this.#calls.single(optionTables.count, prefix, makeOp, countPage, options);
       total += page.count;
       start = page.cursor;
     } while (start !== undefined);
@@ -301,9 +314,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): AsyncIterableIterator<ScannedEntry<ValueOf<A>>> {
     const page = this.#conversions(options).page as Conversion<Page<ValueOf<A>>>;
     return entriesOf((start) => {
-      const prefix = options?.prefix ?? '';
-      const makeOp = (): Op => opFor.scan(prefix, rangeOf(options, start));
-      return this.#calls.single(takers.scan, prefix, makeOp, page, options);
+      const checked = checkedOptions(options, optionTables.scan);
+      const prefix = checked.prefix ?? '';
+      const makeOp = (): Op => opFor.scan(prefix, rangeOf(checked, start));
+      return this.#calls.single(optionTables.scan, prefix, makeOp, page, checked);
     });
   }
 
@@ -313,17 +327,26 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * others.
    */
   watch<A extends ValueFormat = F>(options: WatchOptions<A> = noOptions): Watching<ValueOf<A>> {
-    const convert = converts[options?.as ?? this.#values] ?? converts.string;
-    return this.#watches.open(options, convert as Convert<ValueOf<A>>);
+    const checked = checkedOptions(options, optionTables.watch);
+    const convert = converts[checked.as ?? this.#values];
+    return this.#watches.open(checked, convert as Convert<ValueOf<A>>);
   }
 
   /** Writes many keys; the results in the order of the entries. */
   setMany<A extends ValueFormat = F>(
     entries: SetEntries,
+    options?: SetOptions<A>,
+  ): Promise<SetResult<ValueOf<A>>[]>;
+  setMany<A extends ValueFormat = F>(
+    entries: SetEntries,
     options: SetOptions<A> = noOptions,
+    batches?: unknown,
   ): Promise<SetResult<ValueOf<A>>[]> {
+    // In `batches.map(cashe.setMany, cashe)`, the number is an index and not a misplaced TTL.
+    if (typeof options === 'number' && Array.isArray(batches)) return this.setMany(entries);
+    const makeOps = (checked: SetOptions): Op[] => setOps(entries, checked);
     const conversion = this.#conversions(options).set as Conversion<SetResult<ValueOf<A>>>;
-    return this.#calls.many(takers.setMany, () => setOps(entries, options), conversion, options);
+    return this.#calls.many(optionTables.setMany, makeOps, conversion, options);
   }
 
   /** The values in the order of the keys; undefined where there is none. */
@@ -333,7 +356,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): Promise<(ValueOf<A> | undefined)[]> {
     const conversion = this.#conversions(options).value;
     const ops = (): Op[] => Array.from(listed(keys), (key) => opFor.get(key));
-    return this.#calls.many(takers.getMany, ops, conversion as Conversion<Value<A>>, options);
+    return this.#calls.many(optionTables.getMany, ops, conversion as Conversion<Value<A>>, options);
   }
 
   /**
@@ -350,9 +373,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: DeleteManyOptions = noOptions,
   ): Promise<(boolean | DeleteResult<string | Uint8Array>)[]> {
     const conversion = options?.returnPrevious ? this.#conversions(options).removed : existence;
-    return this.#calls.many<boolean | DeleteResult<string | Uint8Array>>(
-      takers.deleteMany,
-      () => deleteOps(keys, options),
+    return this.#calls.many<boolean | DeleteResult<string | Uint8Array>, DeleteManyOptions>(
+      optionTables.deleteMany,
+      (checked) => deleteOps(keys, checked),
       conversion,
       options,
     );
@@ -372,13 +395,13 @@ export class Cashe<F extends ValueFormat = 'string'> {
       this.#ownWrites.startedTransaction(asked);
       return op;
     };
-    return this.#calls.single(takers.transaction, key, makeOp, conversion, options);
+    return this.#calls.single(optionTables.transaction, key, makeOp, conversion, options);
   }
 
   /** Lets all keys go that have the tag now, however many they are, as one write. */
   async invalidateTag(tag: string, options: CallOptions = noOptions): Promise<void> {
     const makeOp = (): Op => opFor.invalidateTag(checkedTags([tag])[0] ?? '');
-    await this.#calls.single(takers.invalidateTag, tag, makeOp, existence, options);
+    await this.#calls.single(optionTables.invalidateTag, tag, makeOp, existence, options);
   }
 
   /**
@@ -386,10 +409,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * the deadline. The key is that of a value like others, so it needs a name of its own.
    */
   async lock(key: string, options: LockOptions = noOptions): Promise<Lock> {
-    requireKnown(options, takers.lock);
+    options = checkedOptions(options, optionTables.lock);
     const { signal } = options;
     const ttlMs = lockTtlOf(options);
-    const { deadlineMs } = this.#calls.waiting(options, key, takers.lock);
+    const { deadlineMs } = this.#calls.waiting(options, key, optionTables.lock);
     return acquire(this.#lockVerbs, key, ttlMs, { deadlineMs, signal }, this.#lines);
   }
 
@@ -418,7 +441,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     lead: (leadership: Leadership) => T | Promise<T>,
     options: ElectOptions = noOptions,
   ): Promise<T | undefined> {
-    requireKnown(options, takers.elect);
+    options = checkedOptions(options, optionTables.elect);
     requireKey(name);
     if (typeof lead !== 'function') throw invalid('elect takes a function that leads');
     return this.#elections.elect(name, lead, options, lockTtlOf(options));
@@ -426,7 +449,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
 
   /** The candidate that leads; undefined: nobody does. */
   async elected(name: string, options: CallOptions = noOptions): Promise<string | undefined> {
-    requireKnown(options, takers.elected);
+    options = checkedOptions(options, optionTables.elected);
     return this.#elections.elected(name, options);
   }
 
@@ -435,7 +458,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: Pick<CallOptions, 'signal'> = noOptions,
   ): AsyncIterableIterator<string | undefined> {
-    return this.#elections.follow(name, options.signal);
+    return this.#elections.follow(name, checkedOptions(options, optionTables.followElected).signal);
   }
 
   /** What the client knows of the cluster. */

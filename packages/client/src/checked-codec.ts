@@ -12,9 +12,6 @@ export function checkedCodec<T, Given>(
   schema: StandardSchema<Given, T>,
   codec: ValueCodec<unknown>,
 ): ValueCodec<T, Given> {
-  if (typeof schema?.['~standard']?.validate !== 'function') {
-    throw new TypeError('schema is a validator that knows the Standard Schema interface');
-  }
   return {
     encode: (value) => {
       checked(schema, value);

@@ -1,77 +1,137 @@
-/** What `connect` was given, checked by hand: a schema library would be most of this package. */
+/** The options of `connect`, checked by hand: a schema library would be most of this package. */
 import { CLIENT_NAME_BYTES_MAX } from '@cashe/codec';
+import { LOCAL_URL, parseConnectionUrl } from './connection-url.js';
 import { breakAfterMsOf, type CoreOptions, coreDefaults } from './core/index.js';
-import type { TlsOptions } from './grpc/tls-source.js';
 import {
-  flag,
-  formats,
-  invalid,
-  requireKnown,
-  type Taker,
-  type ValuesOf,
-} from './known-options.js';
+  DELAY_MS_MAX,
+  numberRule,
+  type OptionRules,
+  type OptionTable,
+  rule,
+  timeoutRule,
+} from './core/option-check.js';
+import type { TlsOptions } from './grpc/tls-source.js';
+import { checkedOptions, flag, format, invalid, text } from './known-options.js';
 import type { ConnectOptions } from './options.js';
 
-const tuning: ValuesOf<NonNullable<ConnectOptions['tuning']>> = {
-  linksMax: 'any',
-  gatherMs: 'any',
-  sweepMs: 'any',
-  silenceMs: 'any',
-  silenceMaxMs: 'any',
-  reconnectMinMs: 'any',
-  reconnectMaxMs: 'any',
-  resendMinMs: 'any',
-  resendMaxMs: 'any',
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
+const isPath = (value: unknown): boolean => typeof value === 'string' || value instanceof URL;
+
+const delay = numberRule('a number of at least 0', (ms) => ms >= 0, DELAY_MS_MAX);
+const limit = numberRule('a number of at least 1', (value) => value >= 1);
+const pem = rule(
+  'PEM text, PEM bytes or the path of a file',
+  (value) => typeof value === 'string' || ArrayBuffer.isView(value),
+);
+
+const tuningRules: OptionRules<NonNullable<ConnectOptions['tuning']>> = {
+  linksMax: limit,
+  gatherMs: delay,
+  sweepMs: delay,
+  silenceMs: delay,
+  silenceMaxMs: delay,
+  reconnectMinMs: delay,
+  reconnectMaxMs: delay,
+  resendMinMs: delay,
+  resendMaxMs: delay,
 };
 
-const numbers = {
-  timeoutMs: 'any',
-  connectTimeoutMs: 'any',
-  closeTimeoutMs: 'any',
-  waitingOpsMax: 'any',
-  waitingBytesMax: 'any',
-  breakAfterMs: 'any',
-} as const;
+const tlsRules: OptionRules<TlsOptions> = { ca: pem, cert: pem, key: pem, serverName: text };
 
-const options: ValuesOf<ConnectOptions> = {
-  ...numbers,
-  endpoints: 'any',
-  config: 'any',
-  values: formats,
-  clusterId: 'any',
-  clientName: 'any',
-  tls: 'any',
-  token: 'any',
+const connectRules: OptionRules<ConnectOptions> = {
+  endpoints: rule(
+    "an array of host:port, such as ['localhost:3000']",
+    (value) => isObject(value) && Symbol.iterator in value,
+  ),
+  config: rule('the path of a file', isPath),
+  values: format,
+  timeoutMs: timeoutRule,
+  connectTimeoutMs: delay,
+  closeTimeoutMs: delay,
+  breakAfterMs: numberRule(delay.expected, (ms) => ms >= 0),
+  waitingOpsMax: limit,
+  waitingBytesMax: limit,
+  clusterId: text,
+  clientName: rule(
+    `a string of at most ${CLIENT_NAME_BYTES_MAX} bytes`,
+    (value) => typeof value === 'string' && Buffer.byteLength(value) <= CLIENT_NAME_BYTES_MAX,
+  ),
+  tls: rule('true, false or an object', (value) => typeof value === 'boolean' || isObject(value)),
+  token: rule('a string, a function or { file }', (value) => {
+    if (isObject(value)) return isPath(Reflect.get(value, 'file'));
+    return typeof value === 'string' || typeof value === 'function';
+  }),
   lazy: flag,
   failOpen: flag,
-  tuning: 'any',
+  tuning: rule('an object', isObject),
 };
 
-const tls: ValuesOf<TlsOptions> = { ca: 'any', cert: 'any', key: 'any', serverName: 'any' };
+const connectTable: OptionTable = {
+  name: 'connect',
+  rules: connectRules,
+  example: "{ endpoints: ['localhost:3000'] }",
+  foreignNames: [[/^(ssl|use_?(tls|ssl))$/i, 'tls']],
+};
+const tlsTable: OptionTable = {
+  name: 'tls',
+  rules: tlsRules,
+  example: "{ ca: 'ca.crt' }",
+  foreignNames: [
+    [/^ca_?(cert|file|path)/i, 'ca'],
+    [/^cert_?(ificate|file|path)/i, 'cert'],
+    [/^(private_?key|key_?(file|path))/i, 'key'],
+  ],
+};
+const tuningTable: OptionTable = { name: 'tuning', rules: tuningRules, example: '{ linksMax: 4 }' };
 
-const connect: Taker = { name: 'connect', options, example: "{ endpoints: ['localhost:3000'] }" };
-const connectTls: Taker = { name: 'tls', options: tls, example: "{ ca: 'ca.crt' }" };
-const connectTuning: Taker = { name: 'tuning', options: tuning, example: '{ linksMax: 4 }' };
+/** If one of these is present, the caller meant a specific cluster, and not the default one. */
+const addressNames =
+  /^(endpoints?|config|ur[li]s?|host(name)?s?|port|addr(ess(es)?)?|nodes|servers?|socket)$/i;
 
-/** Throws CasheError for what `connect` does not take. */
-export function requireConnectOptions(given: ConnectOptions): void {
-  requireKnown(given, connect);
-  requireNumbers(given, Object.keys(numbers));
-  for (const name of ['config', 'clusterId', 'clientName'] as const) {
-    const value: unknown = given[name];
-    if (value !== undefined && typeof value !== 'string') throw invalid(`${name} is a string`);
+/**
+ * Checks the arguments of `connect` and merges them into one options object. Without a URL,
+ * endpoints or a config file, `defaultUrl` is used, and without that the local node.
+ */
+export function connectOptionsOf(
+  first: string | URL | ConnectOptions | undefined,
+  second: ConnectOptions | undefined,
+  defaultUrl: string | undefined,
+): ConnectOptions {
+  const isUrl = typeof first === 'string' || first instanceof URL;
+  const given = isUrl || first === undefined ? (second ?? {}) : first;
+  const options = checkedConnectOptions(given);
+  const hasAddress = options.endpoints !== undefined || options.config !== undefined;
+  if (isUrl) {
+    if (hasAddress) throw invalid('connect takes a URL, or endpoints or config, but not both');
+    return withUrl(options, String(first), 'the URL given to connect');
   }
-  const { endpoints, clientName = '', tls: secured, tuning: tuned } = given;
-  if (endpoints !== undefined && !isStrings(endpoints)) {
-    throw invalid("endpoints is an array of host:port, such as ['localhost:3000']");
+  if (hasAddress) return options;
+  if (!isObject(given) || Object.keys(given).some((name) => addressNames.test(name))) {
+    throw invalid(`connect needs endpoints, a config file, or a URL such as '${LOCAL_URL}'`);
   }
-  if (Buffer.byteLength(clientName) > CLIENT_NAME_BYTES_MAX) {
-    throw invalid(`clientName has more than ${CLIENT_NAME_BYTES_MAX} bytes`);
+  return withUrl(options, defaultUrl || LOCAL_URL, 'CASHE_URL');
+}
+
+function checkedConnectOptions(given: ConnectOptions): ConnectOptions {
+  const options = checkedOptions(given, connectTable);
+  const endpoints = options.endpoints && [...options.endpoints];
+  if (endpoints?.some((endpoint) => typeof endpoint !== 'string')) {
+    throw invalid(`endpoints of connect must be ${connectRules.endpoints.expected}`);
   }
-  if (secured !== undefined && typeof secured !== 'boolean') requireKnown(secured, connectTls);
-  if (tuned === undefined) return;
-  requireKnown(tuned, connectTuning);
-  requireNumbers(tuned, Object.keys(tuning));
+  const { tls, tuning } = options;
+  return {
+    ...options,
+    endpoints,
+    tls: isObject(tls) ? checkedOptions(tls, tlsTable) : tls,
+    // Copying drops properties that are undefined, which would replace the defaults.
+    tuning: tuning && checkedOptions(Object.create(tuning), tuningTable),
+  };
+}
+
+function withUrl(options: ConnectOptions, url: string, source: string): ConnectOptions {
+  const { endpoints, isTls, token } = parseConnectionUrl(url, source);
+  if (isTls && options.tls === false) throw invalid(`${source} asks for TLS, but tls is false`);
+  return { ...options, endpoints, tls: options.tls ?? isTls, token: options.token ?? token };
 }
 
 /** What the core is told, where the caller does not say otherwise. */
@@ -87,16 +147,4 @@ export function coreOptionsOf(given: ConnectOptions, endpoints: readonly string[
     closeTimeoutMs: given.closeTimeoutMs ?? coreDefaults.closeTimeoutMs,
     breakAfterMs: breakAfterMsOf(given),
   };
-}
-
-function requireNumbers(given: object, names: readonly string[]): void {
-  for (const name of names) {
-    const value: unknown = Reflect.get(given, name);
-    if (value === undefined || (typeof value === 'number' && value >= 0)) continue;
-    throw invalid(`${name} is a number of at least 0`);
-  }
-}
-
-function isStrings(value: unknown): boolean {
-  return Array.isArray(value) && value.every((one) => typeof one === 'string');
 }

@@ -1,6 +1,6 @@
-import { quoted } from '@cashe/codec';
+import { quoted, redactAddress } from '@cashe/codec';
 import { Cashe } from './cashe.js';
-import { coreOptionsOf, requireConnectOptions } from './connect-options.js';
+import { connectOptionsOf, coreOptionsOf } from './connect-options.js';
 import { CasheError, type CasheErrorCode, type Core, createCore } from './core/index.js';
 import { realTimers } from './core/real-timers.js';
 import { endpointsFrom } from './founders-file.js';
@@ -19,15 +19,30 @@ const timeoutMsDefault = 5_000;
 /**
  * Connects to a cluster through any of its nodes; resolves once one has answered, or at once with
  * `lazy`. Nodes that do not answer yet are tried again and again.
+ *
+ * The cluster is given by `endpoints`, by `config`, or by a URL such as
+ * `cashe://host1:3000,host2:3000` (`cashes://` for TLS). The default is the URL in the environment
+ * variable `CASHE_URL`, and without that `localhost:3000`.
  */
 export function connect(
-  options: ConnectOptions<'string'> & { readonly values?: 'string' | undefined },
+  options?: ConnectOptions<'string'> & { readonly values?: 'string' | undefined },
 ): Promise<Cashe<'string'>>;
+export function connect(
+  url: string | URL | undefined,
+  options?: ConnectOptions<'string'> & { readonly values?: 'string' | undefined },
+): Promise<Cashe<'string'>>;
+export function connect<F extends ValueFormat>(
+  url: string | URL | undefined,
+  options: ConnectOptions<F> & { readonly values: F },
+): Promise<Cashe<F>>;
 export function connect<F extends ValueFormat>(
   options: ConnectOptions<F> & { readonly values: F },
 ): Promise<Cashe<F>>;
-export async function connect(options: ConnectOptions): Promise<Cashe<ValueFormat>> {
-  requireConnectOptions(options);
+export async function connect(
+  first?: string | URL | ConnectOptions,
+  second?: ConnectOptions,
+): Promise<Cashe<ValueFormat>> {
+  const options = connectOptionsOf(first, second, process.env['CASHE_URL']);
   const endpoints = await endpointsOf(options);
   const tls = options.tls ? new TlsSource(options.tls) : undefined;
   // Rejects at once for files that cannot be used.
@@ -56,14 +71,16 @@ export async function connect(options: ConnectOptions): Promise<Cashe<ValueForma
 
 async function endpointsOf({ endpoints = [], config }: ConnectOptions): Promise<string[]> {
   const fromFile = config === undefined ? [] : await endpointsFrom(config);
-  // `:3000`, as in the nodes' configuration, is this machine.
+  // `:3000`, as in the nodes' configuration, is this machine. `dns:///` is gRPC's default scheme.
   const all = [...endpoints, ...fromFile].map((one) =>
-    one.startsWith(':') ? `localhost${one}` : one,
+    one.replace(/^dns:(\/\/\/)?(?=.+:)/, '').replace(/^:/, 'localhost:'),
   );
   if (all.length === 0) throw invalid('connect needs endpoints or a config file');
   const unreadable = all.find((one) => endpointOf(one) === undefined);
   if (unreadable === undefined) return [...new Set(all)];
-  throw invalid(`${quoted(unreadable)} is no endpoint: host:port, such as localhost:3000`);
+  const hint = /^cashes?:\/\//i.test(unreadable) ? '; pass a URL as the first argument' : '';
+  const shown = quoted(redactAddress(unreadable));
+  throw invalid(`${shown} is no endpoint: host:port, such as localhost:3000${hint}`);
 }
 
 function firstNode(core: Core, timeoutMs: number): Promise<void> {

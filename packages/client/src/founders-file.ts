@@ -17,7 +17,9 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     const expected =
       'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';
     const message = `${file} names no founders (${expected}): ${reason}`;
-    throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', cause });
+    // The cause of a failed read repeats the path, and a URL given as one may hold a password.
+    const details = { cause: String(file).includes('@') ? undefined : cause };
+    throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', ...details });
   }
 }
 
@@ -31,7 +33,8 @@ async function parseDocument(text: string): Promise<unknown> {
       const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
       throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
     });
-    return parse(text);
+    // The parser's default messages quote the file, which may hold secrets.
+    return parse(text, { prettyErrors: false, logLevel: 'error' });
   }
 }
 

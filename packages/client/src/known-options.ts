@@ -1,9 +1,15 @@
-/**
- * Options are refused when they are none. JavaScript would ignore a misspelt one, and so would the
- * client: a value that was to expire would stay for ever, and nobody would hear of it.
- */
-import { didYouMean, quoted } from '@cashe/codec';
-import { CasheError } from './core/index.js';
+/** The type and range of every call's options. Those of `connect` are in `connect-options.ts`. */
+import {
+  DELAY_MS_MAX,
+  numberRule,
+  type OptionRule,
+  type OptionRules,
+  type OptionTable,
+  oneOf,
+  rule,
+  strictRule,
+  timeoutRule,
+} from './core/option-check.js';
 import type {
   CallOptions,
   ClearOptions,
@@ -28,81 +34,160 @@ import type {
 } from './options.js';
 import type { ValueFormat } from './values.js';
 
-/** The values of an option; `any`: whoever uses it looks. */
-type Values = 'any' | readonly unknown[];
+export { checkedOptions, invalid } from './core/option-check.js';
 
-/** Every option by name: a type error until a new one is named here, too. */
-export type ValuesOf<O> = { readonly [K in keyof Required<O>]: Values };
+const isInteger = (value: unknown, min: number, max = Number.MAX_SAFE_INTEGER): boolean =>
+  typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max;
+const hasMethod = (value: unknown, name: string): boolean =>
+  typeof Reflect.get(Object(value), name) === 'function';
 
-/** Somebody who takes options, as messages call it, with an example of them. */
-export interface Taker {
-  readonly name: string;
-  readonly options: Readonly<Record<string, Values>>;
-  readonly example: string;
-}
+export const flag: OptionRule = oneOf(true, false);
+export const format: OptionRule = oneOf('string', 'bytes');
+export const text: OptionRule = rule('a string', (value) => typeof value === 'string');
+export const callback: OptionRule = rule('a function', (value) => typeof value === 'function');
+export const wholeNumber: OptionRule = numberRule('an integer of at least 0', (value) =>
+  isInteger(value, 0),
+);
+/** For keys and values, which are checked when their op is encoded. */
+export const payload: OptionRule = strictRule('anything', () => true);
 
-export const formats: readonly ValueFormat[] = ['string', 'bytes'];
-const consistencies: readonly ReadOptions['consistency'][] = ['linearizable', 'stale'];
-export const flag: readonly boolean[] = [true, false];
+// `null` is rejected where reading it as "not set" would widen a range or drop a condition.
+const bound = strictRule('a string', (value) => typeof value === 'string');
+const revision = strictRule('the revision of an entry, or 0 for no entry', (value) =>
+  isInteger(value, 0),
+);
+const ttl = strictRule(
+  'an integer of at least 1, or null for no expiry',
+  (value) => value === null || isInteger(value, 1),
+);
+const lockTtl = strictRule(`an integer from 1 to ${DELAY_MS_MAX}`, (value) =>
+  isInteger(value, 1, DELAY_MS_MAX),
+);
+const counter = strictRule(
+  'a safe integer or a bigint',
+  (value) => typeof value === 'bigint' || Number.isSafeInteger(value),
+);
+const tags = rule(
+  'an array of strings',
+  (value) => Array.isArray(value) && value.every((tag) => typeof tag === 'string'),
+);
+const signal = rule('an AbortSignal', (value) => hasMethod(value, 'addEventListener'));
 
-const call: ValuesOf<CallOptions> = { timeoutMs: 'any', signal: 'any' };
-const read: ValuesOf<ReadOptions> = { ...call, consistency: consistencies, failOpen: flag };
-const get: ValuesOf<GetOptions<ValueFormat>> = { ...read, as: formats };
-const clear: ValuesOf<ClearOptions> = { prefix: 'any', all: flag, onProgress: 'any', ...call };
-const count: ValuesOf<CountOptions> = { prefix: 'any', start: 'any', end: 'any', ...call };
-const scan: ValuesOf<ScanOptions<ValueFormat>> = {
-  ...count,
-  ...{ delimiter: 'any', keysOnly: flag, as: formats },
-};
-const touch: ValuesOf<TouchOptions> = { ttlMs: 'any', ...call };
-const watch: ValuesOf<WatchOptions<ValueFormat>> = {
-  ...{ key: 'any', prefix: 'any', start: 'any', end: 'any' },
-  ...{ previousValues: flag, after: 'any', signal: 'any', as: formats },
-};
-const expiry: ValuesOf<Expiry> = { ttlMs: 'any', keepTtl: flag };
-const condition: ValuesOf<Condition> = { ifAbsent: flag, ifPresent: flag, ifRevision: 'any' };
-const returnPrevious = flag;
-const set: ValuesOf<SetOptions> = {
-  ...{ ...expiry, ...condition, returnPrevious },
-  ...{ ...call, as: formats, tags: 'any' },
-};
-const removeMany: ValuesOf<DeleteManyOptions> = { returnPrevious, ...call, as: formats };
-const remove: ValuesOf<DeleteOptions> = { ifRevision: 'any', ...removeMany };
-const getOrSet: ValuesOf<GetOrSetOptions & Pick<GetOptions<ValueFormat>, 'as'>> = {
-  ttlMs: 'any',
-  lock: ['cluster'],
+const call: OptionRules<CallOptions> = { timeoutMs: timeoutRule, signal };
+const read: OptionRules<ReadOptions> = {
+  ...call,
+  consistency: oneOf('linearizable', 'stale'),
   failOpen: flag,
-  staleWhileRevalidateMs: 'any',
-  staleIfErrorMs: 'any',
-  tags: 'any',
-  ...call,
-  as: formats,
 };
-const increment: ValuesOf<IncrementOptions> = {
-  initial: 'any',
-  min: 'any',
-  max: 'any',
-  ttlMs: 'any',
+const get: OptionRules<GetOptions<ValueFormat>> = { ...read, as: format };
+const clear: OptionRules<ClearOptions> = {
+  prefix: bound,
+  all: strictRule('true or false', (value) => typeof value === 'boolean'),
+  onProgress: callback,
+  ...call,
+};
+const count: OptionRules<CountOptions> = { prefix: text, start: bound, end: bound, ...call };
+const scan: OptionRules<ScanOptions<ValueFormat>> = {
+  ...count,
+  delimiter: bound,
+  keysOnly: flag,
+  as: format,
+};
+const touch: OptionRules<TouchOptions> = { ttlMs: ttl, ...call };
+const watch: OptionRules<WatchOptions<ValueFormat>> = {
+  key: bound,
+  prefix: bound,
+  start: bound,
+  end: bound,
+  previousValues: flag,
+  after: bound,
+  signal,
+  as: format,
+};
+const expiry: OptionRules<Expiry> = { ttlMs: ttl, keepTtl: flag };
+const condition: OptionRules<Condition> = { ifAbsent: flag, ifPresent: flag, ifRevision: revision };
+const set: OptionRules<SetOptions> = {
+  ...expiry,
+  ...condition,
+  returnPrevious: flag,
+  ...call,
+  as: format,
+  tags,
+};
+const removeMany: OptionRules<DeleteManyOptions> = { returnPrevious: flag, ...call, as: format };
+const remove: OptionRules<DeleteOptions> = { ifRevision: revision, ...removeMany };
+const getOrSet: OptionRules<GetOrSetOptions & Pick<GetOptions<ValueFormat>, 'as'>> = {
+  ttlMs: ttl,
+  lock: oneOf('cluster'),
+  failOpen: flag,
+  staleWhileRevalidateMs: wholeNumber,
+  staleIfErrorMs: wholeNumber,
+  tags,
+  ...call,
+  as: format,
+};
+const counting: OptionRules<Omit<IncrementOptions, keyof CallOptions>> = {
+  initial: counter,
+  min: counter,
+  max: counter,
+  ttlMs: ttl,
   renewTtl: flag,
-  ...call,
 };
-const elect: ValuesOf<ElectOptions> = { candidate: 'any', ttlMs: 'any', signal: 'any' };
-const lock: ValuesOf<LockOptions> = { ttlMs: 'any', ...call };
-const namespace: ValuesOf<NamespaceOptions<unknown>> = {
-  codec: 'any',
-  schema: 'any',
-  ttlMs: 'any',
+const elect: OptionRules<ElectOptions> = { candidate: text, ttlMs: lockTtl, signal };
+const lock: OptionRules<LockOptions> = { ttlMs: lockTtl, ...call };
+const namespace: OptionRules<NamespaceOptions<unknown>> = {
+  codec: rule(
+    'an object with encode and decode, such as jsonCodec()',
+    (value) => hasMethod(value, 'encode') || hasMethod(value, 'decode'),
+  ),
+  schema: rule('a validator with the Standard Schema interface', (value) =>
+    hasMethod(Reflect.get(Object(value), '~standard'), 'validate'),
+  ),
+  ttlMs: ttl,
 };
-const entry: ValuesOf<SetEntry> = {
-  ...{ key: 'any', value: 'any', ...expiry },
-  ...{ ...condition, returnPrevious, tags: 'any' },
+const entry: OptionRules<SetEntry> = {
+  key: payload,
+  value: payload,
+  ...expiry,
+  // A TTL that is out of range fails only its own entry, when the op is submitted.
+  ttlMs: strictRule(ttl.expected, (value) => value === null || typeof value === 'number'),
+  ...condition,
+  returnPrevious: flag,
+  tags,
 };
-const deleteEntry: ValuesOf<DeleteEntry> = { key: 'any', ifRevision: 'any' };
+const deleteEntry: OptionRules<DeleteEntry> = { key: payload, ifRevision: revision };
+
+const foreignNames: NonNullable<OptionTable['foreignNames']> = [
+  [/^(ttl|[ep]x(at)?$|exp$|p?expir|max_?age|lifetime|time_?to_?live)/i, 'ttlMs'],
+  [/^(nx|if_?not_?exists?|only_?if_?absent)$/i, 'ifAbsent'],
+  [/^(xx|if_?exists?|only_?if_?present)$/i, 'ifPresent'],
+  [/^(cas|if_?match|if_?version|expected_?revision)$/i, 'ifRevision'],
+  [/^(return_?prev|prev_?kv)$/i, 'returnPrevious'],
+  [/^abort_?(signal|controller)$/i, 'signal'],
+];
+
+// Options that a call does not have, and without which it would write or select something else.
+const conditions = 'ifAbsent|ifPresent|ifRevision|nx|xx';
+const onRemoval = new RegExp(`^(${conditions})$`, 'i');
+const onWrite = new RegExp(`^(${conditions}|keepTtl|tags)$`, 'i');
+const onStep = new RegExp(`^(${conditions}|keepTtl|tags|as|returnPrevious)$`, 'i');
+const onRange = /^(keys?|start|end|match|pattern|glob|limit|reverse|tags?|delimiter)$/i;
+const anything = /^/;
+
+function table(
+  name: string,
+  rules: OptionTable['rules'],
+  example: string,
+  unsupported?: RegExp,
+): OptionTable {
+  return { name, rules, example, foreignNames, ...(unsupported && { unsupported }) };
+}
 
 const waits = '{ timeoutMs: 1000 }';
 const expires = '{ ttlMs: 60000 }';
+const ranges = "{ prefix: 'user:' }";
 
-type Verb =
+type TableName =
   | 'set'
   | 'get'
   | 'getEntry'
@@ -112,6 +197,7 @@ type Verb =
   | 'lock'
   | 'elect'
   | 'elected'
+  | 'followElected'
   | 'delete'
   | 'touch'
   | 'getAndTouch'
@@ -124,78 +210,71 @@ type Verb =
   | 'getMany'
   | 'deleteMany'
   | 'transaction'
-  | 'invalidateTag';
+  | 'invalidateTag'
+  | 'namespace'
+  | 'entry'
+  | 'deleteEntry';
 
-export const takers: Readonly<Record<Verb | 'entry' | 'deleteEntry' | 'namespace', Taker>> = {
-  set: { name: 'set', options: set, example: expires },
-  get: { name: 'get', options: get, example: waits },
-  getEntry: { name: 'getEntry', options: get, example: waits },
-  getOrSet: { name: 'getOrSet', options: getOrSet, example: expires },
-  has: { name: 'has', options: read, example: waits },
-  delete: { name: 'delete', options: remove, example: waits },
-  increment: { name: 'increment', options: increment, example: '{ max: 100, ttlMs: 60000 }' },
-  lock: { name: 'lock', options: lock, example: expires },
-  elect: { name: 'elect', options: elect, example: "{ candidate: 'worker-1' }" },
-  elected: { name: 'elected', options: call, example: waits },
-  touch: { name: 'touch', options: touch, example: expires },
-  getAndTouch: { name: 'getAndTouch', options: { ...touch, as: formats }, example: expires },
-  ttl: { name: 'ttl', options: read, example: waits },
-  clear: { name: 'clear', options: clear, example: "{ prefix: 'user:' }" },
-  count: { name: 'count', options: count, example: "{ prefix: 'user:' }" },
-  watch: { name: 'watch', options: watch, example: "{ prefix: 'user:' }" },
-  scan: { name: 'scan', options: scan, example: "{ prefix: 'user:' }" },
-  setMany: { name: 'setMany', options: set, example: expires },
-  getMany: { name: 'getMany', options: get, example: waits },
-  deleteMany: { name: 'deleteMany', options: removeMany, example: waits },
-  transaction: { name: 'transaction', options: { ...call, as: formats }, example: waits },
-  invalidateTag: { name: 'invalidateTag', options: call, example: waits },
-  namespace: { name: 'namespace', options: namespace, example: expires },
-  deleteEntry: { name: 'a key of deleteMany', options: deleteEntry, example: "{ key: 'k' }" },
-  entry: { name: 'an entry of setMany', options: entry, example: "{ key: 'k', value: 'v' }" },
+export const optionTables: Readonly<Record<TableName, OptionTable>> = {
+  set: table('set', set, expires),
+  get: table('get', get, waits),
+  getEntry: table('getEntry', get, waits),
+  getOrSet: table('getOrSet', getOrSet, expires, onWrite),
+  has: table('has', read, waits),
+  delete: table('delete', remove, waits, onRemoval),
+  increment: table('increment', { ...counting, ...call }, '{ max: 100 }', /^by$|^(if[A-Z]|tags$)/),
+  lock: table('lock', lock, expires),
+  elect: table('elect', elect, "{ candidate: 'worker-1' }"),
+  elected: table('elected', call, waits),
+  followElected: table('followElected', { signal }, '{ signal }'),
+  touch: table('touch', touch, expires, onWrite),
+  getAndTouch: table('getAndTouch', { ...touch, as: format }, expires, onWrite),
+  ttl: table('ttl', read, waits),
+  clear: table('clear', clear, ranges, onRange),
+  count: table('count', count, ranges, onRange),
+  watch: table('watch', watch, ranges, onRange),
+  scan: table('scan', scan, ranges, onRange),
+  setMany: table('setMany', set, expires),
+  getMany: table('getMany', get, waits),
+  deleteMany: table('deleteMany', removeMany, waits, onRemoval),
+  transaction: table('transaction', { ...call, as: format }, waits, onWrite),
+  invalidateTag: table('invalidateTag', call, waits),
+  namespace: table('namespace', namespace, expires, onWrite),
+  entry: table('an entry of setMany', entry, "{ key: 'k', value: 'v' }"),
+  deleteEntry: table('a key of deleteMany', deleteEntry, "{ key: 'k' }", onRemoval),
 };
 
-/** Throws CasheError for what is no object, for a name that is no option and for a wrong value. */
-export function requireKnown(options: object, taker: Taker): void {
-  if (typeof options !== 'object' || options === null) throw noObject(options, taker);
-  for (const name in options) {
-    const values = taker.options[name];
-    if (values === 'any') continue;
-    // What somebody added to all objects is nobody's option.
-    if (name in Object.prototype) continue;
-    if (values === undefined) throw unknown(name, taker);
-    const value: unknown = Reflect.get(options, name);
-    if (value !== undefined && !values.includes(value)) throw wrongValue(name, values, taker);
-  }
+const list = strictRule('an array', Array.isArray);
+
+function step(command: string, rules: OptionTable['rules'], example: string): OptionTable {
+  return table(`a ${command} of a transaction`, { [command]: payload, ...rules }, example, onStep);
 }
 
-/** Options of which something is taken before the call that checks them. */
-export function given<Options extends object>(options: Options): Options {
-  if (typeof options === 'object' && options !== null) return options;
-  throw invalid(`options are an object such as ${waits}`);
-}
+type TransactionPart = 'request' | 'condition' | 'get' | 'set' | 'delete' | 'touch' | 'increment';
 
-export function invalid(message: string): CasheError {
-  return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
-}
-
-function noObject(given: unknown, { name, example }: Taker): CasheError {
-  const what = typeof given === 'string' ? quoted(given) : given === null ? 'null' : typeof given;
-  return invalid(`${name} takes its options as an object such as ${example}, not ${what}`);
-}
-
-function wrongValue(option: string, values: readonly unknown[], { name }: Taker): CasheError {
-  const list = values.map((value) => JSON.stringify(value)).join(' or ');
-  return invalid(`${option} of ${name} is ${list}`);
-}
-
-/** What other caches call the time to live; some of them count it in seconds. */
-const otherTtl = /^(ttl|ex$|px$|expir|max_?age$|lifetime$)/i;
-
-function unknown(option: string, { name, options }: Taker): CasheError {
-  const names = Object.keys(options);
-  const hint =
-    'ttlMs' in options && otherTtl.test(option)
-      ? '; did you mean ttlMs, which is in milliseconds?'
-      : didYouMean(option, names) || `; it takes ${names.join(', ')}`;
-  return invalid(`${name} has no option ${quoted(option)}${hint}`);
-}
+/** An unknown property of a request or a condition could be a check, so none is ignored. */
+export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> = {
+  request: table(
+    'transaction',
+    { if: list, then: list, else: list },
+    "{ then: [{ set: 'k', value: 'v' }] }",
+    anything,
+  ),
+  condition: table(
+    'a condition of a transaction',
+    {
+      key: payload,
+      exists: strictRule('true or false', (value) => typeof value === 'boolean'),
+      revision,
+      version: strictRule('an integer of at least 0', (value) => isInteger(value, 0)),
+      value: payload,
+    },
+    "{ key: 'k', exists: true }",
+    anything,
+  ),
+  get: step('get', {}, "{ get: 'k' }"),
+  set: step('set', { value: payload, ...expiry, tags }, "{ set: 'k', value: 'v' }"),
+  delete: step('delete', {}, "{ delete: 'k' }"),
+  touch: step('touch', { ttlMs: ttl }, "{ touch: 'k', ttlMs: 60000 }"),
+  increment: step('increment', { by: counter, ...counting }, "{ increment: 'k', by: 1 }"),
+};

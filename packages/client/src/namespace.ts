@@ -3,7 +3,8 @@ import { checkedCodec } from './checked-codec.js';
 import { jsonCodec } from './codecs.js';
 import { lostPrevious } from './conversions.js';
 import { CasheError } from './core/index.js';
-import { given, invalid, requireKnown, takers } from './known-options.js';
+import type { OptionTable } from './core/option-check.js';
+import { checkedOptions, invalid, optionTables } from './known-options.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import type {
   CallOptions,
@@ -132,7 +133,7 @@ export class Namespace<T, Given = T> {
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
     const full = this.#full(key);
     const bytes = this.#encode(full, value);
-    const result = await this.#cashe.set(full, bytes, this.#expiring(options));
+    const result = await this.#cashe.set(full, bytes, this.#expiring(options, optionTables.set));
     return this.#telling(full, result);
   }
 
@@ -143,7 +144,7 @@ export class Namespace<T, Given = T> {
   /** The value with its revision, version and remaining time to live. */
   async getEntry(key: string, options: ReadOptions = {}): Promise<Entry<T> | undefined> {
     const full = this.#full(key);
-    const entry = await this.#cashe.getEntry(full, { ...options, as: 'bytes' });
+    const entry = await this.#cashe.getEntry(full, asBytes(options, optionTables.getEntry));
     return entry && { ...entry, value: this.#decode(full, entry.value) };
   }
 
@@ -170,7 +171,7 @@ export class Namespace<T, Given = T> {
   /** The value, with a new time to live from now on. */
   async getAndTouch(key: string, options: TouchOptions): Promise<T | undefined> {
     const full = this.#full(key);
-    const bytes = await this.#cashe.getAndTouch(full, { ...options, as: 'bytes' });
+    const bytes = await this.#cashe.getAndTouch(full, asBytes(options, optionTables.getAndTouch));
     return bytes && this.#decode(full, bytes);
   }
 
@@ -193,18 +194,19 @@ export class Namespace<T, Given = T> {
     by?: number | bigint,
     options: IncrementOptions<number | bigint> = {},
   ): Promise<IncrementResult<number | bigint>> {
-    const { ttlMs = this.#ttlMs } = given(options);
-    return this.#cashe.increment(this.#full(key), by, { ...options, ttlMs });
+    const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(options, optionTables.increment);
+    return this.#cashe.increment(this.#full(key), by, { ...rest, ttlMs });
   }
 
   /** Removes all its keys, or those that begin with `prefix` behind its name. */
   async clear(options: Omit<ClearOptions, 'all'> = {}): Promise<number> {
-    return this.#cashe.clear({ ...options, prefix: this.#full(given(options).prefix ?? '') });
+    const { prefix = '', ...rest } = checkedOptions(options, optionTables.clear);
+    return this.#cashe.clear({ ...rest, prefix: this.#full(prefix) });
   }
 
   /** How many keys it has. */
-  count(range: NamespaceRange = {}): Promise<number> {
-    return this.#cashe.count(this.#inside(range));
+  async count(range: NamespaceRange = {}): Promise<number> {
+    return this.#cashe.count(this.#inside(range, optionTables.count));
   }
 
   async setMany(
@@ -216,13 +218,16 @@ export class Namespace<T, Given = T> {
       const tags = entry.tags && this.#tags(entry.tags);
       return { ...entry, key: full, value: this.#encode(full, entry.value), tags };
     });
-    const results = await this.#cashe.setMany(encoded, this.#expiring(options));
+    const results = await this.#cashe.setMany(
+      encoded,
+      this.#expiring(options, optionTables.setMany),
+    );
     return results.map((result, at) => this.#telling(encoded[at]?.key ?? '', result));
   }
 
   async getMany(keys: Iterable<string>, options: ReadOptions = {}): Promise<(T | undefined)[]> {
     const full = Array.from(listed(keys), (key) => this.#full(key));
-    const values = await this.#cashe.getMany(full, { ...options, as: 'bytes' });
+    const values = await this.#cashe.getMany(full, asBytes(options, optionTables.getMany));
     return values.map((value, at) => value && this.#decode(full[at] ?? '', value));
   }
 
@@ -240,8 +245,8 @@ export class Namespace<T, Given = T> {
   ): Promise<(boolean | DeleteResult<T>)[]> {
     const full = Array.from(listed(keys), (item) => {
       if (typeof item !== 'object') return { key: this.#full(item) };
-      requireKnown(item, takers.deleteEntry);
-      return { ...item, key: this.#full(item.key) };
+      const entry = checkedOptions(item, optionTables.deleteEntry);
+      return { ...entry, key: this.#full(entry.key) };
     });
     if (!isTelling(options)) return this.#cashe.deleteMany(full, options);
     const results = await this.#cashe.deleteMany(full, { ...options, as: 'bytes' });
@@ -263,9 +268,8 @@ export class Namespace<T, Given = T> {
       const value = await load(key);
       return value === undefined ? undefined : this.#encode(full, value);
     };
-    const { ttlMs = this.#ttlMs } = given(options);
-    const tags = options.tags && this.#tags(options.tags);
-    const how = { ...options, ttlMs, tags, as: 'bytes' } as const;
+    const { ttlMs = this.#ttlMs, tags, ...rest } = asBytes(options, optionTables.getOrSet);
+    const how = { ...rest, ttlMs, tags: tags && this.#tags(tags) };
     const decoded = (bytes: Uint8Array | undefined): T | Extract<R, undefined> =>
       // Without bytes `load` brought undefined, which R then has.
       bytes === undefined ? (undefined as Extract<R, undefined>) : this.#decode(full, bytes);
@@ -288,7 +292,7 @@ export class Namespace<T, Given = T> {
       (key) => this.#full(key),
       (key, value) => this.#encode(key, value as Given),
     );
-    const done = await this.#cashe.transaction(full, { ...options, as: 'bytes' });
+    const done = await this.#cashe.transaction(full, asBytes(options, optionTables.transaction));
     const steps = (done.succeeded ? full.then : full.else) ?? [];
     const results = done.results.map((answer, at) => {
       const step = steps[at];
@@ -321,13 +325,13 @@ export class Namespace<T, Given = T> {
 
   /** Tells what changes in it from now on, with keys without the prefix; as `Cashe.watch`. */
   watch(options: Omit<WatchOptions<'bytes'>, 'as'> = {}): Watching<T> {
-    const { key, prefix = '', start, end } = given(options);
+    const { key, prefix = '', start, end, ...rest } = asBytes(options, optionTables.watch);
     const full = (text: string | undefined): string | undefined => {
       return text === undefined ? undefined : this.#full(text);
     };
     const within = key === undefined ? { prefix: this.#full(prefix) } : { key: full(key) };
     const range = { start: full(start), end: full(end), ...within };
-    const watch = this.#cashe.watch({ ...options, ...range, as: 'bytes' });
+    const watch = this.#cashe.watch({ ...rest, ...range });
     return new NamespaceWatch(watch, (event) => this.#shown(event));
   }
 
@@ -341,13 +345,13 @@ export class Namespace<T, Given = T> {
   }
 
   #within(range: NamespaceRange): AsBytes<ScanOptions<'bytes'>> {
-    return { ...this.#inside(range), as: 'bytes' };
+    return { ...this.#inside(range, optionTables.scan), as: 'bytes' };
   }
 
-  #inside(range: NamespaceRange): CountOptions {
-    const { prefix = '', start, end } = given(range);
+  #inside(range: NamespaceRange, table: OptionTable): CountOptions {
+    const { prefix = '', start, end, ...rest } = checkedOptions(range, table);
     return {
-      ...range,
+      ...rest,
       prefix: this.#full(prefix),
       start: start === undefined ? undefined : this.#full(start),
       end: end === undefined ? undefined : this.#full(end),
@@ -359,8 +363,9 @@ export class Namespace<T, Given = T> {
     return this.prefix + key;
   }
 
-  #expiring(options: Decoded<SetOptions>): AsBytes<SetOptions> {
-    const isStated = given(options).ttlMs !== undefined || options.keepTtl === true;
+  #expiring(given: Decoded<SetOptions>, table: OptionTable): AsBytes<SetOptions> {
+    const options = checkedOptions(given, table);
+    const isStated = options.ttlMs !== undefined || options.keepTtl === true;
     const { ttlMs = isStated ? undefined : this.#ttlMs } = options;
     return { ...options, ttlMs, tags: options.tags && this.#tags(options.tags), as: 'bytes' };
   }
@@ -404,10 +409,15 @@ export class Namespace<T, Given = T> {
   }
 }
 
+/** Checks first: after the namespace adds its defaults, a misspelled option would be ignored. */
+function asBytes<O extends object>(options: O, table: OptionTable): O & { readonly as: 'bytes' } {
+  return { ...checkedOptions(options, table), as: 'bytes' };
+}
+
 function isTelling<O extends { readonly returnPrevious?: boolean | undefined }>(
   options: O,
 ): options is O & ReturnPrevious {
-  return given(options).returnPrevious === true;
+  return options?.returnPrevious === true;
 }
 
 function unusable(what: string, key: string, cause: unknown): CasheError {
@@ -421,8 +431,7 @@ function entriesOf<T>(entries: NamespaceEntries<T>): readonly NamespaceEntry<T>[
   const items = isIterable(entries) ? [...entries] : Object.entries(entries);
   return items.map((item) => {
     if (isPair(item)) return { key: item[0], value: item[1] };
-    requireKnown(item, takers.entry);
-    return item;
+    return checkedOptions(item, optionTables.entry);
   });
 }
 

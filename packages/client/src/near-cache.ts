@@ -4,8 +4,9 @@
  * immediately.
  */
 import type { Cashe } from './cashe.js';
+import type { OptionRules, OptionTable } from './core/option-check.js';
 import { realTimers } from './core/real-timers.js';
-import { invalid } from './known-options.js';
+import { callback, checkedOptions, invalid, text, wholeNumber } from './known-options.js';
 import type { Entry, ReadOptions, WatchEvent, Watching } from './options.js';
 import type { OwnWriteSource, WriteScope } from './own-writes.js';
 import type { ValueFormat, ValueOf } from './values.js';
@@ -22,6 +23,15 @@ export interface NearCacheOptions<V> {
   /** Bytes of a value; default: by its text, or its JSON. */
   readonly sizeOf?: ((value: V) => number) | undefined;
 }
+
+const rules: OptionRules<NearCacheOptions<unknown>> = {
+  prefix: text,
+  maxEntries: wholeNumber,
+  maxBytes: wholeNumber,
+  maxStaleMs: wholeNumber,
+  sizeOf: callback,
+};
+const optionTable: OptionTable = { name: 'nearCache', rules, example: '{ maxEntries: 1000 }' };
 
 /** What a client and a namespace have in common. */
 export interface NearCacheSource<V> {
@@ -67,9 +77,9 @@ export class NearCache<V> {
     const { prefix = '', maxBytes = 64 * 1024 * 1024, maxEntries = 10_000 } = options;
     this.#source = source;
     this.#prefix = prefix;
-    this.#entriesMax = boundOf('maxEntries', maxEntries);
-    this.#bytesMax = boundOf('maxBytes', maxBytes);
-    this.#staleMsMax = boundOf('maxStaleMs', options.maxStaleMs ?? 10_000);
+    this.#entriesMax = maxEntries;
+    this.#bytesMax = maxBytes;
+    this.#staleMsMax = options.maxStaleMs ?? 10_000;
     this.#sizeOf = options.sizeOf ?? bytesIn;
     const watch: Watching<V> & OwnWriteSource = source.watch({ prefix });
     this.#watch = watch;
@@ -217,12 +227,7 @@ export function nearCache<V>(
   source: NearCacheSource<V>,
   options: NearCacheOptions<V> = {},
 ): NearCache<V> {
-  return new NearCache(source, options);
-}
-
-function boundOf(name: string, value: number): number {
-  if (Number.isSafeInteger(value) && value >= 0) return value;
-  throw invalid(`${name} of a near cache is a whole number of at least 0`);
+  return new NearCache(source, checkedOptions(options, optionTable));
 }
 
 function bytesIn(value: unknown): number {

@@ -1,5 +1,4 @@
 import { decodeScanPage, type StatedRange } from '@cashe/codec';
-import { invalid } from './known-options.js';
 import type { ScannedEntry, ScanOptions } from './options.js';
 import { textOf, type ValueFormat } from './values.js';
 
@@ -16,11 +15,7 @@ export function rangeOf(
   start: string | undefined,
 ): StatedRange {
   const { delimiter, end, keysOnly } = options;
-  const range = { start: start ?? options.start, end, delimiter };
-  for (const [name, value] of Object.entries(range)) {
-    if (value !== undefined && typeof value !== 'string') throw invalid(`${name} is a string`);
-  }
-  return { ...range, keysOnly };
+  return { start: start ?? options.start, end, delimiter, keysOnly };
 }
 
 export function pageOf<V>(

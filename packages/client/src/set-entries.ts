@@ -1,6 +1,6 @@
 /** Writes as callers state them, one by one or many at once. */
 import { type Op, opFor, provided, returningPrevious, tagged, tagsProblem } from '@cashe/codec';
-import { invalid, requireKnown, takers } from './known-options.js';
+import { checkedOptions, invalid, optionTables } from './known-options.js';
 import type {
   Condition,
   DeleteEntry,
@@ -24,8 +24,7 @@ export function setOps(entries: SetEntries, given: Expiry & Terms): Op[] {
   requireEntries(entries);
   const ops: Op[] = [];
   for (const item of isIterable(entries) ? entries : Object.entries(entries)) {
-    const entry = isPair(item) ? ofPair(item) : item;
-    if (entry === item) requireKnown(entry, takers.entry);
+    const entry = isPair(item) ? ofPair(item) : checkedOptions(item, optionTables.entry);
     const op = setOp(entry, entry.ttlMs === undefined && !entry.keepTtl ? given : entry);
     ops.push(withTerms(op, termsOf(entry, given)));
   }
@@ -42,8 +41,8 @@ export function listed<Item>(keys: Iterable<Item>): Iterable<Item> {
 export function deleteOps(keys: Iterable<string | DeleteEntry>, given: Previously): Op[] {
   return Array.from(listed(keys), (item) => {
     if (typeof item !== 'object') return withTerms(opFor.delete(item), given);
-    requireKnown(item, takers.deleteEntry);
-    return withTerms(opFor.delete(item.key), termsOf(item, given));
+    const entry = checkedOptions(item, optionTables.deleteEntry);
+    return withTerms(opFor.delete(entry.key), termsOf(entry, given));
   });
 }
 
@@ -56,7 +55,7 @@ function termsOf(entry: Terms, given: Terms): Terms {
 export function withTerms(op: Op, given: Terms): Op {
   const conditional = withCondition(op, given);
   const telling = given.returnPrevious ? returningPrevious(conditional) : conditional;
-  return given.tags === undefined ? telling : tagged(telling, checkedTags(given.tags));
+  return given.tags && op.kind === 'set' ? tagged(telling, checkedTags(given.tags)) : telling;
 }
 
 export function checkedTags(tags: readonly string[]): readonly string[] {
@@ -77,9 +76,6 @@ export function setOp({ key, value }: SetEntry, { ttlMs, keepTtl }: Expiry): Op 
 function withCondition(op: Op, given: Condition): Op {
   if (!isConditional(given)) return op;
   const { ifAbsent, ifPresent, ifRevision } = given;
-  if (ifRevision !== undefined && !(Number.isSafeInteger(ifRevision) && ifRevision >= 0)) {
-    throw invalid('ifRevision is the revision of an entry, or 0 when there is none');
-  }
   const stated = Number(ifAbsent ?? 0) + Number(ifPresent ?? 0) + Number(ifRevision !== undefined);
   if (stated > 1) throw invalid('ifAbsent, ifPresent and ifRevision exclude one another');
   if (ifRevision !== 0) return provided(op, given);

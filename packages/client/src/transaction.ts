@@ -9,9 +9,10 @@ import {
   transactionProblem,
 } from '@cashe/codec';
 import type { Conversion } from './callers.js';
+import { requireKey, touchedMs } from './calls.js';
 import { CasheError } from './core/index.js';
 import { stepOf } from './counting.js';
-import { invalid, requireKnown, type Taker, takers } from './known-options.js';
+import { checkedOptions, invalid, transactionTables } from './known-options.js';
 import type {
   CallOptions,
   Expiry,
@@ -96,44 +97,6 @@ const verbs = ['get', 'set', 'delete', 'touch', 'increment'] as const;
 type Verb = (typeof verbs)[number];
 type Step = TransactionStep;
 
-const { set, increment } = takers;
-const counting = { ...increment.options, by: 'any' } as const;
-const stepTakers: Readonly<Record<Verb, Taker>> = {
-  get: takerOf('get', {}, "{ get: 'k' }"),
-  set: takerOf('set', { value: 'any', ...only(set, ['ttlMs', 'keepTtl', 'tags']) }),
-  delete: takerOf('delete', {}, "{ delete: 'k' }"),
-  touch: takerOf('touch', { ttlMs: 'any' }, "{ touch: 'k', ttlMs: 60000 }"),
-  increment: takerOf(
-    'increment',
-    only({ ...increment, options: counting }, [
-      ...['by', 'initial', 'min', 'max', 'ttlMs', 'renewTtl'],
-    ]),
-    "{ increment: 'k', by: 1 }",
-  ),
-};
-const request: Taker = {
-  name: 'transaction',
-  options: { if: 'any', then: 'any', else: 'any' },
-  example: "{ then: [{ set: 'k', value: 'v' }] }",
-};
-const condition: Taker = {
-  name: 'a condition of a transaction',
-  options: { key: 'any', exists: [true, false], revision: 'any', version: 'any', value: 'any' },
-  example: "{ key: 'k', exists: true }",
-};
-
-function takerOf(
-  verb: Verb,
-  options: Taker['options'],
-  example = "{ set: 'k', value: 'v' }",
-): Taker {
-  return { name: `a ${verb} of a transaction`, options: { [verb]: 'any', ...options }, example };
-}
-
-function only({ options }: Taker, names: readonly string[]): Taker['options'] {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => names.includes(name)));
-}
-
 /** What is asked for, checked, with what makes the answers of it. */
 interface PreparedTransaction<Result> {
   readonly key: string;
@@ -145,8 +108,8 @@ export function prepared<Asked extends TransactionRequest, V>(
   asked: TransactionRequest,
   convert: (key: string, value: Uint8Array) => unknown,
 ): PreparedTransaction<TransactionResult<Asked, V>> {
-  requireLists(asked);
-  const { if: conditions = [], then: steps = [], else: elseSteps = [] } = asked;
+  const request = checkedOptions(asked, transactionTables.request);
+  const { if: conditions = [], then: steps = [], else: elseSteps = [] } = request;
   const stated = {
     conditions: conditions.map(conditionOf),
     ops: steps.map(opOf),
@@ -178,42 +141,34 @@ export function prepared<Asked extends TransactionRequest, V>(
   return { key, op: opFor.transaction(key, encodeTransaction(stated)), conversion };
 }
 
-function requireLists(asked: TransactionRequest<unknown>): void {
-  requireKnown(asked, request);
-  const lists = [asked.if, asked.then, asked.else];
-  if (lists.every((list) => list === undefined || Array.isArray(list))) return;
-  throw invalid('if, then and else of a transaction are lists');
-}
-
 /** What is asked for with longer keys, and with values as they are written. */
 export function transactionWithin<V>(
   asked: TransactionRequest<V>,
   keyOf: (key: string) => string,
   encode: (key: string, value: V) => string | Uint8Array,
 ): TransactionRequest {
-  requireLists(asked);
-  const within = (step: TransactionStep<V>): Step => {
-    const verb = verbOf(step);
+  const request = checkedOptions(asked, transactionTables.request);
+  const within = (given: TransactionStep<V>): Step => {
+    const verb = verbOf(given);
+    const step = checkedOptions(given, transactionTables[verb]);
     const key = keyOf(Reflect.get(step, verb));
     const tags = 'set' in step && step.tags ? { tags: step.tags.map(keyOf) } : {};
     const value = 'set' in step ? { value: encode(key, step.value) } : {};
     return { ...step, [verb]: key, ...value, ...tags } as Step;
   };
   return {
-    if: asked.if?.map((stated) => {
-      requireKnown(stated, condition);
-      const { value, ...rest } = stated;
+    if: request.if?.map((stated) => {
+      const { value, ...rest } = checkedOptions(stated, transactionTables.condition);
       const key = keyOf(rest.key);
       return { ...rest, key, ...(value !== undefined && { value: encode(key, value) }) };
     }),
-    then: asked.then?.map(within),
-    else: asked.else?.map(within),
+    then: request.then?.map(within),
+    else: request.else?.map(within),
   };
 }
 
 function conditionOf(stated: KeyCondition): CodecCondition {
-  requireKnown(stated, condition);
-  const { value, ...rest } = stated;
+  const { value, ...rest } = checkedOptions(stated, transactionTables.condition);
   requireKey(rest.key);
   return value === undefined ? rest : { ...rest, value: bytesOf(rest.key, value) };
 }
@@ -225,37 +180,23 @@ function verbOf(step: TransactionStep<unknown>): Verb {
   throw invalid(`an op of a transaction has one of ${verbs.join(', ')}, with the key`);
 }
 
-function opOf(step: Step): Op {
-  const verb = verbOf(step);
-  requireKnown(step, stepTakers[verb]);
+function opOf(given: Step): Op {
+  const verb = verbOf(given);
+  const step = checkedOptions(given, transactionTables[verb]);
   requireKey(Reflect.get(step, verb));
   if ('get' in step) return opFor.get(step.get);
   if ('set' in step) {
-    const { set: key, ttlMs, value } = step;
-    if (ttlMs !== undefined && ttlMs !== null) requireTtl(ttlMs);
+    const { set: key, value } = step;
     return withTerms(setOp({ key, value }, step), { tags: step.tags });
   }
   if ('delete' in step) return opFor.delete(step.delete);
-  if ('touch' in step) {
-    if (step.ttlMs !== null) requireTtl(step.ttlMs);
-    return opFor.touch(step.touch, step.ttlMs ?? 0);
-  }
+  if ('touch' in step) return opFor.touch(step.touch, touchedMs('touch', step));
   const { increment: key, ttlMs, ...count } = step;
-  const stated = stepOf(count);
-  if (ttlMs !== undefined && ttlMs !== null) requireTtl(ttlMs);
-  return opFor.increment(key, stated, ttlMs);
+  return opFor.increment(key, stepOf(count), ttlMs);
 }
 
 function isCountedBig(step: Step): boolean {
   return 'increment' in step && typeof step.by === 'bigint';
-}
-
-function requireKey(key: unknown): void {
-  if (typeof key !== 'string') throw invalid('a key is a string');
-}
-
-function requireTtl(ttlMs: number): void {
-  if (!Number.isSafeInteger(ttlMs) || ttlMs < 1) throw invalid('ttlMs is an integer of at least 1');
 }
 
 function answerTo(

@@ -1,6 +1,5 @@
-// Goal: an option that is none, or has a value it cannot have, is refused by name with the way out,
-// on every call and on connect, before anything is sent. Method: the public class over a core that
-// only counts; connect needs no node for this.
+// An option with a wrong value, or a property that cannot safely be ignored, is rejected by name
+// before anything is sent. The client runs over a core that only counts what is submitted.
 import { describe, expect, it } from '@jest/globals';
 import { Cashe } from '../src/cashe.js';
 import type { Core } from '../src/core/index.js';
@@ -32,6 +31,9 @@ const loose = {
   setMany: (...args) => Reflect.apply(cashe.setMany, cashe, args),
   getMany: (...args) => Reflect.apply(cashe.getMany, cashe, args),
   deleteMany: (...args) => Reflect.apply(cashe.deleteMany, cashe, args),
+  getOrSet: (...args) => Reflect.apply(cashe.getOrSet, cashe, args),
+  clear: (...args) => Reflect.apply(cashe.clear, cashe, args),
+  transaction: (...args) => Reflect.apply(cashe.transaction, cashe, args),
   connect: (...args) => Reflect.apply(connect, undefined, args),
 } satisfies Loose;
 
@@ -49,20 +51,45 @@ async function refusal(call: () => Promise<unknown>): Promise<string> {
   return error.message;
 }
 
+const load = () => 'loaded';
+
 describe('a call refuses', () => {
   it.each<readonly [keyof typeof loose, readonly unknown[], RegExp]>([
     ['set', ['k', 'v', { ttl: 1_000 }], /set has no option "ttl"; did you mean ttlMs, which is in/],
     ['set', ['k', 'v', { EX: 10 }], /"EX"; did you mean ttlMs, which is in milliseconds\?/],
     ['set', ['k', 'v', { keepTTL: true }], /"keepTTL"; did you mean keepTtl\?/],
+    ['set', ['k', 'v', { nx: true }], /"nx"; did you mean ifAbsent\?/],
+    ['set', ['k', 'v', { expire: 10 }], /"expire"; did you mean ttlMs/],
+    ['set', ['k', 'v', { ttl_ms: 10 }], /"ttl_ms"; did you mean ttlMs/],
+    ['set', ['k', 'v', { tag: 't' }], /"tag"; did you mean tags\?/],
+    ['set', ['k', 'v', ['EX', 10]], /an object such as .*, not this Array/],
+    ['set', ['k', 'v', { ttlMs: '5' }], /ttlMs of set must be an integer of at least 1/],
+    ['set', ['k', 'v', { ifRevision: null }], /ifRevision of set must be .*, not null/],
+    ['setMany', [{ a: '1' }, 60], /an object such as .*, not 60/],
+    ['get', ['k', { timeoutMs: '5s' }], /timeoutMs of get must be a number above 0/],
+    ['get', ['k', { timeoutMs: true }], /timeoutMs of get must be .*, not true/],
+    ['get', ['k', { timeoutMs: 2 ** 31 }], /timeoutMs of get must be/],
+    ['get', ['k', Object.create({ timeoutMs: [5] })], /timeoutMs of get must be/],
+    ['getOrSet', ['k', load, { ttlMs: 0, staleIfErrorMs: 9 }], /ttlMs of getOrSet must be/],
+    ['getOrSet', ['k', load, { ttlMs: -1, staleIfErrorMs: 9 }], /ttlMs of getOrSet must be/],
+    ['getOrSet', ['k', load, { staleIfError: 9 }], /did you mean staleIfErrorMs\?/],
+    ['getOrSet', ['k', load, { tags: 't' }], /tags of getOrSet must be an array/],
+    ['clear', [{ prefix: 'a', end: 'ab' }], /clear has no option "end"/],
+    ['clear', [{ prefix: 'a', onProgress: 1 }], /onProgress of clear must be a function/],
+    ['scan', [{ match: 'a*' }], /scan has no option "match"/],
+    ['delete', ['a', 'b'], /delete takes its options as an object/],
+    ['deleteMany', [['k'], { ifRevision: 5 }], /deleteMany has no option "ifRevision"/],
+    ['increment', ['k', 1, { tags: ['t'] }], /increment has no option "tags"/],
+    ['transaction', [{ when: [], then: [] }], /transaction has no option "when"/],
+    ['transaction', [{ then: [{ set: 'k', value: '', ifAbsent: true }] }], /no option "ifAbsent"/],
     [
       'set',
-      ['k', 'v', { nx: true }],
-      /"nx"; it takes ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision/,
+      ['k', 'v', 'EX', 10],
+      /set takes .* an object such as { ttlMs: 60000 }, not this string/,
     ],
-    ['set', ['k', 'v', 'EX', 10], /set takes .* an object such as { ttlMs: 60000 }, not "EX"/],
-    ['set', ['k', 'v', 10], /an object such as .*, not number/],
+    ['set', ['k', 'v', 10], /an object such as .*, not 10/],
     ['set', ['k', 'v', null], /an object such as .*, not null/],
-    ['set', ['k', 'v', { keepTtl: 'yes' }], /keepTtl of set is true or false/],
+    ['set', ['k', 'v', { keepTtl: 'yes' }], /keepTtl of set must be true or false/],
     ['setMany', [{ a: '1' }, { ttl: 5 }], /setMany has no option "ttl"/],
     ['increment', ['k', 1n, { max: 5 }], /by is a bigint and max is not: give all numbers as/],
     ['increment', ['k', undefined, { min: 5n }], /min is a bigint and by is not/],
@@ -70,9 +97,9 @@ describe('a call refuses', () => {
     ['setMany', [[{ key: 'a', value: '1', ttl: 5 }]], /an entry of setMany has no option "ttl"/],
     ['setMany', [[['a', '1', 5_000]]], /a pair is \[key, value\]; with an expiry/],
     ['get', ['k', { timeout: 5 }], /get has no option "timeout"; did you mean timeoutMs\?/],
-    ['get', ['k', { as: 'buffer' }], /as of get is "string" or "bytes"/],
+    ['get', ['k', { as: 'buffer' }], /as of get must be "string" or "bytes"/],
     ['get', ['k', null], /an object such as .*, not null/],
-    ['get', ['k', new AbortController().signal], /get has no option/],
+    ['get', ['k', new AbortController().signal], /not this AbortSignal/],
     ['get', ['k', { signal: new AbortController() }], /signal/],
     ['getEntry', ['k', { As: 'bytes' }], /getEntry has no option "As"; did you mean as\?/],
     [
@@ -80,17 +107,15 @@ describe('a call refuses', () => {
       [['k'], { consistency: 'eventual' }],
       /consistency of .* "linearizable" or "stale"/,
     ],
-    ['has', ['k', { stale: true }], /has has no option "stale"; it takes/],
-    ['delete', ['k', { ttlMs: 5 }], /delete has no option "ttlMs"/],
     ['touch', ['k'], /touch takes its options as an object such as { ttlMs: 60000 }, not undefin/],
     ['touch', ['k', {}], /touch needs ttlMs: an integer of at least 1, or null for no expiry/],
-    ['touch', ['k', { ttlMs: 0 }], /touch needs ttlMs/],
+    ['touch', ['k', { ttlMs: 0 }], /ttlMs of touch must be/],
     ['touch', ['k', { ttl: 5 }], /touch has no option "ttl"; did you mean ttlMs/],
     ['touch', ['k', { ttlMs: 5, keepTtl: true }], /touch has no option "keepTtl"/],
-    ['scan', ['user:'], /scan takes its options as an object such as { prefix: 'user:' }, not "us/],
+    ['scan', ['user:'], /scan takes its options as an object such as { prefix: 'user:' }, not/],
     ['scan', [null], /an object such as .*, not null/],
     ['scan', [{ prefx: 'a' }], /scan has no option "prefx"; did you mean prefix\?/],
-    ['scan', [{ end: 5 }], /end is a string/],
+    ['scan', [{ end: 5 }], /end of scan must be a string/],
     ['deleteMany', [['k'], { timeoutms: 5 }], /did you mean timeoutMs\?/],
     ['deleteMany', ['key'], /many keys are given as a list/],
     ['getMany', ['key'], /many keys are given as a list/],
@@ -112,19 +137,24 @@ describe('a call refuses', () => {
 describe('connect refuses', () => {
   const endpoints = ['localhost:1'];
   it.each<readonly [unknown, RegExp]>([
-    ['localhost:3000', /such as { endpoints: \['localhost:3000'\] }, not "localhost:3000"/],
-    [undefined, /connect takes its options as an object/],
+    ['localhost:3000', /is not a Cashe URL; expected cashe:/],
+    [null, /connect takes its options as an object/],
     [{ endpoint: 'localhost:3000' }, /no option "endpoint"; did you mean endpoints\?/],
-    [{ endpoints: 'localhost:3000' }, /endpoints is an array of host:port/],
+    [{ endpoints: 'localhost:3000' }, /endpoints of connect must be an array of host:port/],
     [{ endpoints, value: 'bytes' }, /did you mean values\?/],
-    [{ endpoints, values: 'buffer' }, /values of connect is "string" or "bytes"/],
-    [{ endpoints, timeoutMs: '5s' }, /timeoutMs is a number/],
-    [{ endpoints, clientName: 'n'.repeat(65) }, /clientName has more than 64 bytes/],
-    [{ endpoints, lazy: 'yes' }, /lazy of connect is true or false/],
-    [{ endpoints, config: 5 }, /config is a string/],
-    [{ endpoints, tls: { rejectUnauthorized: false } }, /tls has no option "rejectUnauthorized"/],
+    [{ endpoints, values: 'buffer' }, /values of connect must be "string" or "bytes"/],
+    [{ endpoints, timeoutMs: '5s' }, /timeoutMs of connect must be a number/],
+    [{ endpoints, clientName: 'n'.repeat(65) }, /clientName of connect must be .* 64 bytes/],
+    [{ endpoints, lazy: 'yes' }, /lazy of connect must be true or false/],
+    [{ endpoints, config: 5 }, /config of connect must be the path/],
+    [{ endpoints, tls: { caFile: 'ca.crt' } }, /tls has no option "caFile"; did you mean ca\?/],
+    [{ endpoints, tls: { key: 5 } }, /key of tls must be PEM/],
+    [{ endpoints, ssl: true }, /did you mean tls\?/],
+    [{ endpoints, token: 5 }, /token of connect must be/],
+    [{ endpoints, timeoutMs: 0 }, /timeoutMs of connect must be/],
+    [{ endpoints, waitingOpsMax: 0 }, /waitingOpsMax of connect must be/],
     [{ endpoints, tuning: { linkMax: 1 } }, /tuning has no option "linkMax"; did you mean links/],
-    [{ endpoints, tuning: { linksMax: 'all' } }, /linksMax is a number/],
+    [{ endpoints, tuning: { linksMax: 'all' } }, /linksMax of tuning must be a number/],
   ])('%j', async (options, message) => {
     expect(await refusal(() => loose.connect(options))).toMatch(message);
   });

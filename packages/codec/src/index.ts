@@ -103,6 +103,7 @@ export {
   VALUE_BYTES_MAX_MIN,
 } from './limits.js';
 export { allocate, ownedBytes } from './memory.js';
+export { misspelledOption } from './misspelling.js';
 export {
   decodeMovedKeys,
   type KeyPlace,

@@ -39,7 +39,7 @@ export class TestClock implements Scheduler {
 
   async advance(ms: number): Promise<void> {
     if (!(ms >= 0)) throw new RangeError('a clock goes on by a number of milliseconds, never back');
-    const endMs = this.nowMs() + ms;
+    const endMs = this.nowMs() + Number(ms);
     await turns();
     for (let timer = this.#next(endMs); timer !== undefined; timer = this.#next(endMs)) {
       this.#aheadMs += Math.max(0, timer.dueMs - this.nowMs());

@@ -3,11 +3,16 @@ import { Cashe, type ValueFormat } from '@cashe/client';
 import {
   breakAfterMsOf,
   type Connector,
+  checkedOptions,
   coreDefaults,
   createCore,
   type Link,
   type LinkFailure,
   type LinkHandler,
+  numberRule,
+  type OptionTable,
+  oneOf,
+  timeoutRule,
 } from '@cashe/client/core';
 import { TestClock } from './clock.js';
 import { TestNode } from './node.js';
@@ -28,6 +33,24 @@ interface TestClientOptions<F extends ValueFormat> {
   readonly breakAfterMs?: number | undefined;
 }
 
+const atLeastZero = numberRule('a number of at least 0', (value) => value >= 0);
+const clusterTable: OptionTable = {
+  name: 'TestCluster',
+  rules: { capacity: atLeastZero },
+  example: '{ capacity: 100 }',
+};
+/** The other options of the real `connect` are ignored, so a test can pass the real ones. */
+const clientTable: OptionTable = {
+  name: 'connect',
+  rules: {
+    values: oneOf('string', 'bytes'),
+    timeoutMs: timeoutRule,
+    failOpen: oneOf(true, false),
+    breakAfterMs: atLeastZero,
+  },
+  example: '{ timeoutMs: 1000 }',
+};
+
 /**
  * A cluster in the memory of this process. Its clients are those of `@cashe/client`, with all they
  * do; they talk to the state machine that a node has, without network, log or disk.
@@ -39,7 +62,8 @@ export class TestCluster {
   readonly #clients: Cashe<ValueFormat>[] = [];
   #isStopped = false;
 
-  constructor({ capacity }: TestClusterOptions = {}) {
+  constructor(options: TestClusterOptions = {}) {
+    const { capacity } = checkedOptions(options, clusterTable);
     const settings = capacity === undefined ? {} : { entriesMax: capacity };
     this.#node = new TestNode(settings, this.#clock);
   }
@@ -47,7 +71,8 @@ export class TestCluster {
   /** Another client of it; all see the same keys. */
   connect(options?: TestClientOptions<'string'>): Cashe;
   connect<F extends ValueFormat>(options: TestClientOptions<F>): Cashe<F>;
-  connect(options: TestClientOptions<ValueFormat> = {}): Cashe<ValueFormat> {
+  connect(given: TestClientOptions<ValueFormat> = {}): Cashe<ValueFormat> {
+    const options = checkedOptions(given, clientTable);
     const clock = this.#clock;
     const random = {
       bytes8: (): Uint8Array => randomFillSync(new Uint8Array(8)),

@@ -1,4 +1,11 @@
-import { type Consistency, encodedOpBytes, type Limits, OpsEncoder, opWeight } from '@cashe/codec';
+import {
+  type Consistency,
+  encodedOpBytes,
+  type Limits,
+  OpsEncoder,
+  opWeight,
+  quoted,
+} from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
 import type { CallQueue } from './call-queue.js';
 import type { CallTrace, OpCall } from './op-call.js';
@@ -186,7 +193,7 @@ export class Batcher {
     if (value.length > limits.valueBytesMax) {
       message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;
     } else if (call.bytes > limits.opBytesMax && encodedOpBytes(call.op) > limits.opBytesMax) {
-      message = `the op with key ${key.slice(0, 64)} has more than ${limits.opBytesMax} bytes`;
+      message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;
     }
     if (message === '') return false;
     this.#ledger.failed(call, { code: 'TOO_LARGE', message, outcome: 'notCommitted' });

@@ -1,3 +1,5 @@
+import { printable, redactSecrets } from '@cashe/codec';
+
 /** What went wrong. */
 export type CasheErrorCode =
   | 'UNAVAILABLE'
@@ -48,9 +50,11 @@ export class CasheError extends Error {
   readonly errors: readonly (CasheError | undefined)[] | undefined;
 
   constructor(code: CasheErrorCode, message: string, details: CasheErrorDetails) {
+    // Messages quote keys, values and text from nodes, and they end up in logs and terminals.
+    const safe = printable(redactSecrets(message));
     super(
       // What a node answered may begin with the same code.
-      message.startsWith(`${code}: `) ? message : `${code}: ${message}`,
+      safe.startsWith(`${code}: `) ? safe : `${code}: ${safe}`,
       details.cause === undefined ? undefined : { cause: details.cause },
     );
     this.name = 'CasheError';

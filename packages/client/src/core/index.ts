@@ -8,6 +8,13 @@ export {
   type CasheOutcome,
 } from './error.js';
 export type { Caller, CallTrace, OpCall } from './op-call.js';
+export {
+  checkedOptions,
+  numberRule,
+  type OptionTable,
+  oneOf,
+  timeoutRule,
+} from './option-check.js';
 export { breakAfterMsOf, type CoreOptions, coreDefaults } from './options.js';
 export type {
   Clock,

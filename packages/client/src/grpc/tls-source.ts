@@ -3,6 +3,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { decodePem, TextInputError } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
+import { unreadableReason } from './secret-file.js';
 
 /** Each is PEM, or the path of a file that holds it and is read again when it changes. */
 export interface TlsOptions {
@@ -74,7 +75,7 @@ export class TlsSource {
       return Buffer.from(decodePem(file === undefined ? Buffer.from(given) : await readFile(file)));
     } catch (error) {
       if (error instanceof TextInputError) throw invalid(error.describe(file ?? `tls.${part}`));
-      throw invalid(`tls.${part} cannot be read: ${textOf(error)}`);
+      throw invalid(`tls.${part} cannot be read: ${unreadableReason(file ?? '', error)}`);
     }
   }
 

@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { decodeText, TextInputError } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
+import { unreadableReason } from './secret-file.js';
 
 /**
  * The token itself, what returns it, or the file it stands in. A function or a file is asked anew
@@ -24,7 +25,7 @@ async function readToken(file: string): Promise<string> {
   try {
     return decodeText(await readFile(file));
   } catch (error) {
-    if (!(error instanceof TextInputError)) throw error;
+    if (!(error instanceof TextInputError)) throw new Error(unreadableReason(String(file), error));
     throw new CasheError('INVALID_ARGUMENT', error.describe(file), { outcome: 'notCommitted' });
   }
 }

@@ -1,0 +1,164 @@
+/**
+ * Checks an options object against a table of rules. Unknown properties are ignored, so that a
+ * program can share one object between calls or pass its own records. The exception is a property
+ * whose absence would change the result without an error, such as `ttl` for `ttlMs`.
+ */
+import { misspelledOption, quoted } from '@cashe/codec';
+import { CasheError } from './error.js';
+
+/** Returned by `OptionRule.read` for a value of the wrong type or out of range. */
+const REJECTED: unique symbol = Symbol('rejected');
+
+export interface OptionRule {
+  /** Completes the sentence "timeoutMs of get must be …". */
+  readonly expected: string;
+  /** Returns the value to use, or REJECTED. It is never called with `undefined`. */
+  read(value: unknown): unknown;
+}
+
+/** A rule for every option of `O`: a new option is a type error until it has one. */
+export type OptionRules<O> = { readonly [K in keyof Required<O>]: OptionRule };
+
+export interface OptionTable {
+  /** What takes the options, as error messages call it. */
+  readonly name: string;
+  readonly rules: Readonly<Record<string, OptionRule>>;
+  readonly example: string;
+  /** Names that other libraries use, each with the option that the caller probably meant. */
+  readonly foreignNames?: readonly (readonly [name: RegExp, option: string])[];
+  /** Unknown properties that are rejected, because ignoring them would change the result. */
+  readonly unsupported?: RegExp;
+}
+
+/** The longest delay that Node's timers support. A longer one would fire at once. */
+export const DELAY_MS_MAX: number = 2 ** 31 - 1;
+
+/** A rule that accepts `null` only if `accepts` does. */
+export function strictRule(expected: string, accepts: (value: unknown) => boolean): OptionRule {
+  return { expected, read: (value) => (accepts(value) ? value : REJECTED) };
+}
+
+/** A rule for which `null` means "not set". */
+export function rule(expected: string, accepts: (value: unknown) => boolean): OptionRule {
+  return {
+    expected,
+    read: (value) => (value === null ? undefined : accepts(value) ? value : REJECTED),
+  };
+}
+
+export function oneOf(...values: readonly unknown[]): OptionRule {
+  const expected = values.map((value) => JSON.stringify(value)).join(' or ');
+  return rule(expected, (value) => values.includes(value));
+}
+
+/**
+ * A rule for a timeout or a limit. These often come from environment variables, so a decimal
+ * string is read as its number. An accepted value above `ceiling` is lowered to it.
+ */
+export function numberRule(
+  expected: string,
+  accepts: (value: number) => boolean,
+  ceiling: number = Number.POSITIVE_INFINITY,
+): OptionRule {
+  return {
+    expected,
+    read: (given) => {
+      if (given === null) return undefined;
+      const isDecimal = typeof given === 'string' && /^\d+(\.\d+)?$/.test(given.trim());
+      const value = isDecimal ? Number(given) : given;
+      return typeof value === 'number' && accepts(value) ? Math.min(value, ceiling) : REJECTED;
+    },
+  };
+}
+
+export const timeoutRule: OptionRule = numberRule(
+  `a number above 0 and up to ${DELAY_MS_MAX}`,
+  (ms) => ms > 0 && ms <= DELAY_MS_MAX,
+);
+
+/**
+ * Returns the options to use: only those in the table, with normalized values. That is the given
+ * object itself when nothing had to change. Throws CasheError with `key` as its key.
+ */
+export function checkedOptions<O extends object>(options: O, table: OptionTable, key?: string): O {
+  if (typeof options !== 'object' || options === null) return inPlaceOfObject(options, table, key);
+  // `for in` does not see the getters of a class.
+  let needsCopy = Object.getPrototypeOf(options) !== Object.prototype;
+  if (needsCopy && isOtherArgument(options)) throw notAnObject(options, table, key);
+  for (const name in options) {
+    const value: unknown = options[name];
+    if (!Object.hasOwn(table.rules, name)) {
+      if (value !== undefined && value !== null) requireHarmless(name, options, table, key);
+      needsCopy = true;
+    } else if (value !== undefined && table.rules[name]?.read(value) !== value) {
+      needsCopy = true;
+    }
+  }
+  return needsCopy ? checkedCopy(options, table, key) : options;
+}
+
+function checkedCopy<O extends object>(options: O, table: OptionTable, key?: string): O {
+  const copy: Record<string, unknown> = {};
+  for (const [name, { expected, read }] of Object.entries(table.rules)) {
+    const given: unknown = Reflect.get(options, name);
+    const value = given === undefined ? undefined : read(given);
+    if (value === REJECTED) {
+      throw invalid(`${name} of ${table.name} must be ${expected}, not ${described(given)}`, key);
+    }
+    if (value !== undefined) copy[name] = value;
+  }
+  return copy as O;
+}
+
+/** Accepts what callers pass without meaning it as options, and rejects everything else. */
+function inPlaceOfObject<O>(value: unknown, table: OptionTable, key?: string): O {
+  // `ttl && { ttlMs: ttl }`
+  const isOmitted = value === false || value === 0 || value === '';
+  // `keys.map(cashe.get, cashe)` passes an index, and a Set's `forEach` passes the key again.
+  // Where there is a TTL, a number was probably meant as one.
+  const isFromLoop = typeof value === 'number' || (key !== undefined && value === key);
+  const takesMore = 'ttlMs' in table.rules || !('timeoutMs' in table.rules);
+  if (isOmitted || (isFromLoop && !takesMore)) return {} as O;
+  throw notAnObject(value, table, key);
+}
+
+function isOtherArgument(value: object): boolean {
+  return /^\[object (Array|Date|Map|Promise|AbortSignal|URL|Uint8Array)]$/.test(
+    Object.prototype.toString.call(value),
+  );
+}
+
+function requireHarmless(name: string, options: object, table: OptionTable, key?: string): void {
+  // A property that a library added to all objects was not passed by the caller.
+  if (name in Object.prototype) return;
+  const names = Object.keys(table.rules);
+  const foreign = table.foreignNames?.find(([pattern, option]) => {
+    return option in table.rules && pattern.test(name);
+  });
+  const meant = foreign?.[1] ?? misspelledOption(name, names);
+  const problem = `${table.name} has no option ${quoted(name)}`;
+  // If the real option is set too, the other property is the program's own.
+  if (meant !== undefined && Reflect.get(options, meant) === undefined) {
+    const unit = meant === 'ttlMs' ? ', which is in milliseconds' : '';
+    throw invalid(`${problem}; did you mean ${meant}${unit}?`, key);
+  }
+  if (table.unsupported?.test(name)) throw invalid(`${problem}; it takes ${names.join(', ')}`, key);
+}
+
+function notAnObject(value: unknown, { name, example }: OptionTable, key?: string): CasheError {
+  const expected = `${name} takes its options as an object such as ${example}`;
+  return invalid(`${expected}, not ${described(value)}`, key);
+}
+
+/** Describes a value without showing text, which could be a secret. */
+function described(value: unknown): string {
+  if (typeof value === 'string') return value === '' ? 'an empty string' : 'this string';
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
+  if (typeof value !== 'object' || value === null) return String(value);
+  return `this ${Object.prototype.toString.call(value).slice('[object '.length, -1)}`;
+}
+
+export function invalid(message: string, key?: string): CasheError {
+  return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', key });
+}
