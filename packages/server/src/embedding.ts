@@ -11,6 +11,7 @@ import { resolveOptions } from './config/resolve.js';
 import { type OptionKey, optionKeys, optionSpecs, sectionOf } from './config/schema.js';
 import type { SettingOptions } from './config/setting-option.js';
 import type { Given, Source } from './config/source.js';
+import { rejectMisspelled } from './embedded-option-names.js';
 import type { ClientAuth } from './net/tls-acceptor.js';
 import type { NodeTuning } from './node/runtime.js';
 import { startNode as startResolved } from './node.js';
@@ -122,12 +123,25 @@ const replicatedKeys: readonly OptionKey[] = optionKeys.filter(
   (key) => optionSpecs[key].replicated === true,
 );
 
+/** `cache.max_bytes` is `maxBytes`. */
+function settingName(key: OptionKey): string {
+  return key.slice(sectionOf(key).length + 1).replace(/_[a-z]/g, (at) => at[1]!.toUpperCase());
+}
+
+function checkNames(options: EmbeddedNodeOptions): void {
+  const others = ['config', 'tls', 'access', 'log', 'tuning'];
+  rejectMisspelled(options, [...Object.keys(KEYS), ...replicatedKeys.map(settingName), ...others]);
+  rejectMisspelled(options.tls, ['cert', 'key', 'ca', 'crl', 'clientAuth'], 'tls.');
+  rejectMisspelled(options.access, ['roles', 'bindings', 'tokens'], 'access.');
+}
+
 /**
  * Starts a node in this process; several may run in one, each with its own data directory.
  * Resolves once its ports are bound, rejects when it cannot start (ConfigError, StorageError,
  * AddressInUseError, AdmissionError). `ready` of the result settles when it first serves.
  */
 export function startNode(options: EmbeddedNodeOptions): Promise<RunningNode> {
+  checkNames(options);
   const file = options.config === undefined ? [] : [readConfigFile(options.config)];
   const around = { terminal: false, memoryBytes: nodeMemory().bytes };
   const resolved = resolveOptions([sourceOf(options), ...file], around);
@@ -141,9 +155,7 @@ function sourceOf(options: EmbeddedNodeOptions): Source {
   });
   const values: Readonly<Record<string, unknown>> = { ...options };
   const settings = replicatedKeys.map((key): Stated => {
-    const name = key
-      .slice(sectionOf(key).length + 1)
-      .replace(/_[a-z]/g, (at) => at[1]!.toUpperCase());
+    const name = settingName(key);
     return [key, name, values[name]];
   });
   const nested: Stated[] = [
@@ -193,6 +205,7 @@ export interface RunningCluster {
 
 /** Starts every founder in this process; resolves when all of them serve. */
 export async function startCluster(options: EmbeddedClusterOptions): Promise<RunningCluster> {
+  checkNames(options);
   const { dataDir, ...common } = options;
   const founders = options.founders ?? foundersOf(options.config);
   const nodes: RunningNode[] = [];
