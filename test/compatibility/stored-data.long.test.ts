@@ -1,0 +1,96 @@
+// A data directory and a backup that release c4ef0e3 wrote must keep opening. The fixture's README
+// describes how they were made. Runs on dist: build first.
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { brotliDecompressSync } from 'node:zlib';
+import { freePorts } from '@cashe/bench';
+import { connect } from '@cashe/client';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { cashe as command } from '../../packages/cli/test/support/command.js';
+import { repositoryRoot, ServerProcess } from '../processes/support/server-process.js';
+
+const fixture = join(repositoryRoot, 'test/fixtures/release-c4ef0e3');
+const YEAR_MS = 365 * 24 * 60 * 60 * 1000;
+let directory = '';
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'cashe-release-'));
+  for (const name of await readdir(fixture, { recursive: true })) {
+    if (!name.endsWith('.br')) continue;
+    const file = join(directory, name.slice(0, -'.br'.length));
+    await mkdir(dirname(file), { recursive: true, mode: 0o755 });
+    await writeFile(file, brotliDecompressSync(await readFile(join(fixture, name))));
+  }
+});
+afterAll(() => rm(directory, { recursive: true, force: true }));
+
+/** The entries that remain of one round of writes, as [key, value in hex]. */
+function entriesOf(round) {
+  const numbered = (count, entry) => Array.from({ length: count }, (_, n) => entry(n));
+  return [
+    ...numbered(30, (n) => [`plain:${n}`, `value ${n}`]),
+    ...numbered(12, (n) => [`tagged:${n}`, `tagged ${n}`]),
+    ['retagged', 'written after the invalidation'],
+    ['counter', '42'],
+    ['big-counter', String(2n ** 62n)],
+    ['expiring', 'in 50 years'],
+    ['bytes', [0, 255, 128, 10]],
+    ['schlüssel-😀', 'ünïcode'],
+    ['{tx}a', 'a'],
+    ['{tx}n', '3'],
+  ].map(([key, value]) => [`${round}:${key}`, Buffer.from(value).toString('hex')]);
+}
+
+async function contentsOf(cashe) {
+  const contents = new Map();
+  for await (const { key, value } of cashe.scan({ as: 'bytes' })) {
+    contents.set(key, Buffer.from(value).toString('hex'));
+  }
+  return contents;
+}
+
+async function withNode(dataDir, run) {
+  const [address, raft] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const flags = [`--data-dir=${dataDir}`, `--listenaddr=${address}`, `--raftaddr=${raft}`];
+  const node = new ServerProcess(['--id=old', ...flags]);
+  try {
+    await node.serves();
+    const cashe = await connect(`cashe://${address}`, { timeoutMs: 100_000 });
+    await run(cashe, `--endpoint=${address}`).finally(() => cashe.close());
+  } finally {
+    await node.stop();
+  }
+}
+
+it('opens the data directory, with its shards, tags, counters and TTLs', async () => {
+  const dataDir = join(directory, 'data');
+  expect((await command(['verify', dataDir])).code).toBe(0);
+  await withNode(dataDir, async (cashe, endpoint) => {
+    const expected = new Map(['early', 'late', 'tail'].flatMap(entriesOf));
+    for (let n = 1; n < 12; n += 2) expected.delete(`late:tagged:${n}`);
+    expected.set('late:counter', Buffer.from('43').toString('hex'));
+    expect(await contentsOf(cashe)).toEqual(expected);
+    const { text } = await command(['groups', endpoint]);
+    expect(text).toMatch(/ 1 +0-340 .* 2 +341-681 .* 3 +682-1023 /s);
+    for (const round of ['early', 'tail']) {
+      expect(await cashe.ttl(`${round}:expiring`)).toBeGreaterThan(YEAR_MS);
+      expect((await cashe.increment(`${round}:big-counter`, 1n)).count).toBe(2n ** 62n + 1n);
+    }
+    await cashe.invalidateTag('all');
+    const untagged = [...expected.keys()].filter((key) => !key.includes(':tagged:'));
+    expect([...(await contentsOf(cashe)).keys()].sort()).toEqual(untagged.sort());
+  });
+});
+
+it('restores the backup, with its counters and TTLs', async () => {
+  await withNode(join(directory, 'restored'), async (cashe, endpoint) => {
+    expect(await command(['restore', join(directory, 'backup'), endpoint])).toMatchObject({
+      code: 0,
+    });
+    expect(await contentsOf(cashe)).toEqual(new Map(['early', 'late'].flatMap(entriesOf)));
+    expect(await cashe.ttl('early:expiring')).toBeGreaterThan(YEAR_MS);
+    expect(await cashe.ttl('early:plain:0')).toBeNull();
+    expect((await cashe.increment('late:counter')).count).toBe(43);
+  });
+});
