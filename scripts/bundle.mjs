@@ -5,14 +5,22 @@
 // dist/NAME.js re-exports @cashe/NAME as cashe/NAME. `bundleDependencies` is not used: npm would
 // assume that their third-party dependencies are bundled too wherever it cannot hoist them.
 import { execFileSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { basename, dirname, join } from 'node:path';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { publishedPackages, root, stage } from './packages.mjs';
 
+const compiler = join(root, 'node_modules/typescript/bin/tsc');
+if (!existsSync(compiler)) {
+  // With --global, npm prepares a git dependency without installing its dependencies.
+  console.error(
+    'cashe: cannot build without TypeScript. In a checkout, run npm ci first. ' +
+      'To install globally, run: npm pack GIT_URL && npm install --global ./cashe-*.tgz',
+  );
+  process.exit(1);
+}
+
 const packages = publishedPackages();
-const typescript = dirname(createRequire(import.meta.url).resolve('typescript/package.json'));
-const build = [join(typescript, 'bin/tsc'), '-b', ...packages.map(({ folder }) => folder)];
+const build = [compiler, '-b', ...packages.map(({ folder }) => folder)];
 execFileSync(process.execPath, build, { stdio: 'inherit' });
 
 const dist = join(root, 'dist');
