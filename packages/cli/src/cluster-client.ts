@@ -1,5 +1,5 @@
 /** The Cluster service of one node, for the commands that show and change members. */
-import type { AccessPolicy, Settings, SettingsChanges } from '@cashe/codec';
+import { type AccessPolicy, printable, type Settings, type SettingsChanges } from '@cashe/codec';
 import {
   type BackupResponse,
   type ChangeSettingsResponse,
@@ -41,7 +41,8 @@ import { someoneListens } from './listening.js';
 export interface ClusterApi {
   /** Resolves when a connection is there; nothing was sent when it rejects. */
   ready(): Promise<void>;
-  status(): Promise<StatusResponse>;
+  /** With an id, the node fetches that member's status; an older release returns its own. */
+  status(nodeId?: string): Promise<StatusResponse>;
   /** Linearizable: it answers when the cluster serves. */
   listMembers(): Promise<ListMembersResponse>;
   /** `replace`: one new data directory may join under the id. */
@@ -63,7 +64,7 @@ export interface ClusterApi {
    * when the node tells no more. Returns how to stop.
    */
   watchTopology(changed: (topology: WatchTopologyResponse) => void, ended: () => void): () => void;
-  /** The entries of a group that the node leads; ends when nothing comes for so long. */
+  /** The entries of a group; ends when nothing comes for so long. */
   backup(group: number): AsyncIterable<BackupResponse>;
   /** Of the node that is connected to; without any field it only asks. */
   configureNode(request: ConfigureNodeRequest): Promise<ConfigureNodeResponse>;
@@ -107,9 +108,14 @@ export function openCluster(endpoint: string, connection: ConnectionOptions): Cl
       await someoneListens([endpoint]);
       await connected(client, endpoint, timeoutMs);
     },
-    status: () => call<StatusResponse>(false, (done) => client.status({}, meta, options(), done)),
+    status: (nodeId) =>
+      call<StatusResponse>(false, (done) => client.status({ nodeId }, meta, options(), done)).then(
+        escaped,
+      ),
     listMembers: () =>
-      call<ListMembersResponse>(false, (done) => client.listMembers({}, meta, options(), done)),
+      call<ListMembersResponse>(false, (done) =>
+        client.listMembers({}, meta, options(), done),
+      ).then(escaped),
     removeMember: async (nodeId, replace) => {
       await call<RemoveMemberResponse>(true, (done) =>
         client.removeMember({ nodeId, replace }, meta, options(), done),
@@ -157,6 +163,15 @@ export function openCluster(endpoint: string, connection: ConnectionOptions): Cl
     ...settingsCalls(asking),
     close: () => client.close(),
   };
+}
+
+/** Escapes the strings of a response in place: they end up in tables, one row per line. */
+function escaped<T extends object>(response: T): T {
+  for (const [name, value] of Object.entries(response)) {
+    if (typeof value === 'string') Reflect.set(response, name, printable(value));
+    else if (typeof value === 'object' && value !== null) escaped(value);
+  }
+  return response;
 }
 
 async function* parts(
@@ -274,7 +289,7 @@ export function callError(error: ServiceError, endpoint: string, isWrite: boolea
   const code = status[error.code] ?? String(error.code);
   const hint = unknown ? '; it may have been done or still be going on, see cashe members' : '';
   const exitCode = exitCodeOf(code, unknown);
-  const message = `${endpoint}: ${code}: ${plainReason(error.details)}`;
+  const message = `${endpoint}: ${code}: ${printable(plainReason(error.details))}`;
   return new CommandError(
     exitCode,
     exitCode === exitCodes.unknownOutcome ? message + hint : message,

@@ -1,7 +1,7 @@
 /** `cashe status`: once, or again and again with `--watch`. */
 import { Role, StatusResponse } from '@cashe/proto';
 import type { CallOptions } from './call-options.js';
-import type { OpenCluster } from './cluster-client.js';
+import type { ClusterApi, OpenCluster } from './cluster-client.js';
 import {
   answersOf,
   hasSeveralGroups,
@@ -109,22 +109,45 @@ export async function collectStatus(
   open: OpenCluster,
   options: CallOptions,
 ): Promise<NodeReport[]> {
-  const first = await withNode(open, options, (api) => api.status());
-  const others = first.members.filter(({ nodeId }) => nodeId !== first.nodeId);
-  const asked = others.slice(0, membersAskedMax).map(async (member): Promise<NodeReport> => {
-    const { nodeId, clientAddress } = member;
-    const api = open(clientAddress, options);
-    try {
-      return { nodeId, clientAddress, answer: await api.status() };
-    } catch (error) {
-      return { nodeId, clientAddress, answer: { error: messageOf(error) } };
-    } finally {
-      api.close();
-    }
+  return withNode(open, options, async (entry) => {
+    const first = await entry.status();
+    const others = first.members.filter(({ nodeId }) => nodeId !== first.nodeId);
+    const asked = others.slice(0, membersAskedMax).map(async (member): Promise<NodeReport> => {
+      const { nodeId, clientAddress } = member;
+      const api = open(clientAddress, options);
+      try {
+        const answer = await memberStatus(nodeId, first.clusterId, api, entry);
+        return { nodeId, clientAddress, answer };
+      } catch (error) {
+        return { nodeId, clientAddress, answer: { error: messageOf(error) } };
+      } finally {
+        api.close();
+      }
+    });
+    const own = { nodeId: first.nodeId, clientAddress: first.clientAddress, answer: first };
+    const reports = [own, ...(await Promise.all(asked))];
+    return reports.toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   });
-  const own = { nodeId: first.nodeId, clientAddress: first.clientAddress, answer: first };
-  const reports = [own, ...(await Promise.all(asked))];
-  return reports.toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+}
+
+/**
+ * Asks the member directly and through the endpoint at once. Behind a port mapping, its advertised
+ * address may be unreachable or lead to another node.
+ */
+async function memberStatus(
+  nodeId: string,
+  clusterId: string,
+  member: ClusterApi,
+  entry: ClusterApi,
+): Promise<StatusResponse> {
+  const requests = [member.status(), entry.status(nodeId)].map(async (request) => {
+    const response = await request;
+    const isForeign = response.clusterId !== clusterId && response.clusterId !== '';
+    if (response.nodeId === nodeId && !isForeign) return response;
+    const cluster = isForeign ? ` of cluster ${response.clusterId}` : '';
+    throw new Error(`node ${response.nodeId}${cluster} responds at its address`);
+  });
+  return Promise.any(requests).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
 }
 
 async function outagesOf(

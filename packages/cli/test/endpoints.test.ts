@@ -68,6 +68,14 @@ afterAll(async () => {
 });
 
 describe('through a follower, with unreachable advertised addresses', () => {
+  it('status shows every member', async () => {
+    const { text } = await via(follower, 'status', '--json');
+    expect(JSON.parse(text).map(({ nodeId, error }) => [nodeId, error])).toEqual([
+      ['a', undefined],
+      ['b', undefined],
+    ]);
+  });
+
   it('restore writes every entry', async () => {
     expect(await via(follower, 'restore', file)).toEqual({
       code: 0,
