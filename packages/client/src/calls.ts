@@ -10,9 +10,9 @@ import {
 } from './callers.js';
 import type { Core } from './core/index.js';
 import type { OptionTable } from './core/option-check.js';
-import { checkedOptions, invalid } from './known-options.js';
+import { checkedOptions, requireKey } from './known-options.js';
 import { ManyCaller } from './many-caller.js';
-import type { ReadOptions, TouchOptions } from './options.js';
+import type { ReadOptions } from './options.js';
 import type { OwnWrites } from './own-writes.js';
 
 /** Of who states none: there is nothing to check. */
@@ -119,16 +119,7 @@ export class Calls {
   }
 }
 
-export function requireKey(key: unknown): void {
-  if (typeof key !== 'string') throw invalid('a key is a string');
-}
-
 /** How long a lock stays with a holder that is gone. */
 export function lockTtlOf({ ttlMs = lockTtlMs }: { readonly ttlMs?: number | undefined }): number {
   return ttlMs;
-}
-
-export function touchedMs(verb: string, { ttlMs }: TouchOptions): number {
-  if (ttlMs || ttlMs === null) return ttlMs ?? 0;
-  throw invalid(`${verb} needs ttlMs: an integer of at least 1, or null for no expiry`);
 }

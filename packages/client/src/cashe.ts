@@ -1,6 +1,6 @@
 import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec';
 import type { Conversion } from './callers.js';
-import { type CallSettings, Calls, lockTtlOf, noOptions, requireKey, touchedMs } from './calls.js';
+import { type CallSettings, Calls, lockTtlOf, noOptions } from './calls.js';
 import {
   type Convert,
   clearPage,
@@ -15,7 +15,7 @@ import {
 import type { ClientStatus, Core, StatusEvent } from './core/index.js';
 import { incrementOp } from './counting.js';
 import { Elections } from './election.js';
-import { checkedOptions, invalid, optionTables } from './known-options.js';
+import { checkedOptions, invalid, optionTables, requireKey, touchedMs } from './known-options.js';
 import { acquire, type LockVerbs } from './lock.js';
 import { LockMonitor } from './lock-monitor.js';
 import { Namespace } from './namespace.js';

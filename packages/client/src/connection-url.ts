@@ -5,7 +5,7 @@ import { invalid } from './known-options.js';
 const DEFAULT_PORT = 3000;
 export const LOCAL_URL: string = `cashe://localhost:${DEFAULT_PORT}`;
 
-export interface ConnectionUrl {
+interface ConnectionUrl {
   readonly endpoints: readonly string[];
   readonly isTls: boolean;
   readonly token: string | undefined;

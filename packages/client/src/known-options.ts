@@ -1,6 +1,7 @@
 /** The type and range of every call's options. Those of `connect` are in `connect-options.ts`. */
 import {
   DELAY_MS_MAX,
+  invalid,
   numberRule,
   type OptionRule,
   type OptionRules,
@@ -49,7 +50,7 @@ export const wholeNumber: OptionRule = numberRule('an integer of at least 0', (v
   isInteger(value, 0),
 );
 /** For keys and values, which are checked when their op is encoded. */
-export const payload: OptionRule = strictRule('anything', () => true);
+const payload: OptionRule = strictRule('anything', () => true);
 
 // `null` is rejected where reading it as "not set" would widen a range or drop a condition.
 const bound = strictRule('a string', (value) => typeof value === 'string');
@@ -278,3 +279,12 @@ export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> =
   touch: step('touch', { ttlMs: ttl }, "{ touch: 'k', ttlMs: 60000 }"),
   increment: step('increment', { by: counter, ...counting }, "{ increment: 'k', by: 1 }"),
 };
+
+export function requireKey(key: unknown): void {
+  if (typeof key !== 'string') throw invalid('a key is a string');
+}
+
+export function touchedMs(verb: string, { ttlMs }: TouchOptions): number {
+  if (ttlMs || ttlMs === null) return ttlMs ?? 0;
+  throw invalid(`${verb} needs ttlMs: an integer of at least 1, or null for no expiry`);
+}

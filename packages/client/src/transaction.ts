@@ -9,10 +9,15 @@ import {
   transactionProblem,
 } from '@cashe/codec';
 import type { Conversion } from './callers.js';
-import { requireKey, touchedMs } from './calls.js';
 import { CasheError } from './core/index.js';
 import { stepOf } from './counting.js';
-import { checkedOptions, invalid, transactionTables } from './known-options.js';
+import {
+  checkedOptions,
+  invalid,
+  requireKey,
+  touchedMs,
+  transactionTables,
+} from './known-options.js';
 import type {
   CallOptions,
   Expiry,

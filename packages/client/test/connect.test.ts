@@ -261,7 +261,7 @@ describe('a connection', () => {
     writeFileSync(yaml, 'cluster: {}');
     const error = await failure(connect({ config: yaml }));
     expect(error.message).toContain('genesis');
-    expect((await failure(connect({}))).code).toBe('INVALID_ARGUMENT');
+    expect((await failure(connect({ endpoints: [] }))).code).toBe('INVALID_ARGUMENT');
   });
 
   it('that nobody answers fails in time', async () => {
