@@ -7,7 +7,7 @@ export const JOINED_MS_MAX = 60_000;
 const LOADS_PER_KEY_MAX = 16;
 
 /** What a caller knows when it needs a load. */
-export interface LoadRequest {
+interface LoadRequest {
   readonly tags?: readonly string[] | undefined;
   /** Of the entry that the caller read; 0: there was none; undefined: the read failed. */
   readonly revision: number | undefined;

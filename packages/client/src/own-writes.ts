@@ -4,11 +4,12 @@
  * fails may still take effect, and dropping a cached value is always safe.
  */
 import { type Op, opRule } from '@cashe/codec';
-import type { TransactionRequest } from './transaction.js';
 
 /** What a write affects: one key, all keys with a prefix, or all keys with a tag. */
 export type WriteScope = 'key' | 'prefix' | 'tag';
 export type WriteListener = (scope: WriteScope, name: string) => void;
+
+type Steps = readonly object[] | undefined;
 
 export class OwnWrites {
   readonly #loads: WriteListener;
@@ -31,11 +32,11 @@ export class OwnWrites {
   }
 
   /** Covers both branches, because the cluster decides which one runs. */
-  startedTransaction(request: TransactionRequest): void {
+  startedTransaction(request: { readonly then?: Steps; readonly else?: Steps }): void {
     for (const step of [...(request.then ?? []), ...(request.else ?? [])]) {
-      if ('set' in step) this.#report('key', step.set);
-      else if ('delete' in step) this.#report('key', step.delete);
-      else if ('increment' in step) this.#report('key', step.increment);
+      if ('set' in step) this.#report('key', String(step.set));
+      else if ('delete' in step) this.#report('key', String(step.delete));
+      else if ('increment' in step) this.#report('key', String(step.increment));
     }
   }
 

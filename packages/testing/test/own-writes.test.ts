@@ -129,7 +129,7 @@ describe.each([undefined, 'cluster'])('getOrSet with lock: %s', (lock) => {
   });
 });
 
-it('a caller does not join an untagged load that began before its tag was invalidated', async () => {
+it('a caller does not join an untagged load from before its tag was invalidated', async () => {
   const finish = await slowLoad({});
   await cashe.invalidateTag(TAG);
   expect(await cashe.getOrSet(KEY, () => 'new', { tags: [TAG] })).toBe('new');

@@ -11,7 +11,7 @@ import { clearTimeout, setImmediate, setTimeout } from 'node:timers';
 import { scheduler } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 
-export interface RealTimers {
+interface RealTimers {
   /** Monotonic milliseconds. */
   nowMs(): number;
   /** Like `process.nextTick`. */
