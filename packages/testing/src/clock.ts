@@ -1,29 +1,37 @@
-import type { Scheduler, TimerHandle } from '@cashe/client/core';
+import { isFakeTimer, realTimers, type Scheduler, type TimerHandle } from '@cashe/client/core';
 
 interface Timer {
   readonly dueMs: number;
   readonly run: () => void;
-  readonly handle: NodeJS.Timeout;
+  readonly cancel: () => void;
 }
 
 /** Steps of the event loop in which everything that is under way in this process is done. */
 const TURNS = 8;
 
-/** Goes on like any clock, and can be put forward: what is due by then happens, in order. */
+/**
+ * Goes on like any clock, and can be put forward: what is due by then happens, in order.
+ *
+ * Under a test runner's fake timers it keeps running in real time, so requests settle, and it also
+ * follows the fake clock, so advancing that clock expires keys.
+ */
 export class TestClock implements Scheduler {
   readonly #timers: Set<Timer> = new Set();
   #aheadMs = 0;
+  /** The installed fake `performance.now`, and its last reading. */
+  #fake: { readonly now: () => number; readonly readMs: number } | undefined;
 
   nowMs(): number {
-    return performance.now() + this.#aheadMs;
+    this.#followFakeClock();
+    return realTimers.nowMs() + this.#aheadMs;
   }
 
   defer(run: () => void): void {
-    setImmediate(run);
+    deferTask(run);
   }
 
   schedule(delayMs: number, run: () => void): TimerHandle {
-    return this.#start(delayMs, run);
+    return this.#start(delayMs, run, true);
   }
 
   cancel(timer: TimerHandle): void {
@@ -32,8 +40,7 @@ export class TestClock implements Scheduler {
 
   /** `isAwaited`: somebody waits for it, so the process stays. */
   after(delayMs: number, run: () => void, isAwaited = false): () => void {
-    const timer = this.#start(Math.max(0, delayMs), run);
-    if (!isAwaited) timer.handle.unref();
+    const timer = this.#start(Math.max(0, delayMs), run, isAwaited);
     return () => this.#end(timer);
   }
 
@@ -42,28 +49,47 @@ export class TestClock implements Scheduler {
     const endMs = this.nowMs() + Number(ms);
     await turns();
     for (let timer = this.#next(endMs); timer !== undefined; timer = this.#next(endMs)) {
-      this.#aheadMs += Math.max(0, timer.dueMs - this.nowMs());
-      this.#end(timer);
-      timer.run();
+      this.#fire(timer);
       await turns();
     }
-    this.#aheadMs += Math.max(0, endMs - this.nowMs());
+    this.#moveTo(endMs);
   }
 
-  #start(delayMs: number, run: () => void): Timer {
-    const fire = (): void => {
-      this.#end(timer);
-      run();
+  #followFakeClock(): void {
+    const { now } = performance;
+    if (!isFakeTimer(now)) return;
+    const readMs = performance.now();
+    if (this.#fake?.now === now) this.#aheadMs += Math.max(0, readMs - this.#fake.readMs);
+    this.#fake = { now, readMs };
+  }
+
+  #moveTo(atMs: number): void {
+    const nowMs = this.nowMs();
+    this.#aheadMs += Math.max(0, atMs - nowMs);
+  }
+
+  #start(delayMs: number, run: () => void, isAwaited: boolean): Timer {
+    const fire = (): void => this.#fire(timer);
+    const cancelReal = realTimers.after(delayMs, fire, isAwaited);
+    const cancelFake = startFakeTimeout(delayMs, fire);
+    const cancel = (): void => {
+      cancelReal();
+      cancelFake?.();
     };
-    const handle = setTimeout(fire, delayMs);
-    const timer = { dueMs: this.nowMs() + delayMs, run, handle };
+    const timer = { dueMs: this.nowMs() + delayMs, run, cancel };
     this.#timers.add(timer);
     return timer;
   }
 
+  #fire(timer: Timer): void {
+    if (!this.#timers.has(timer)) return;
+    this.#moveTo(timer.dueMs);
+    this.#end(timer);
+    timer.run();
+  }
+
   #end(timer: Timer): void {
-    clearTimeout(timer.handle);
-    this.#timers.delete(timer);
+    if (this.#timers.delete(timer)) timer.cancel();
   }
 
   /** The first that is due until then. */
@@ -76,10 +102,34 @@ export class TestClock implements Scheduler {
   }
 }
 
+/** Runs a task once: in the next event-loop iteration, or when fake timers are advanced. */
+export function deferTask(run: () => void): void {
+  let hasRun = false;
+  const runOnce = (): void => {
+    if (hasRun) return;
+    hasRun = true;
+    cancelFake?.();
+    run();
+  };
+  const cancelFake = startFakeTimeout(0, runOnce);
+  realTimers.defer(runOnce);
+}
+
+/** Does nothing unless `setTimeout` is faked. Returns a function that cancels the timer. */
+function startFakeTimeout(delayMs: number, run: () => void): (() => void) | undefined {
+  const fake = setTimeout;
+  if (!isFakeTimer(fake)) return undefined;
+  let hasFired = false;
+  const handle = fake(() => {
+    hasFired = true;
+    run();
+  }, delayMs);
+  return () => {
+    // Clearing a fired timer, or one of an uninstalled fake clock, can remove an unrelated timer.
+    if (!hasFired && setTimeout === fake) clearTimeout(handle);
+  };
+}
+
 async function turns(): Promise<void> {
-  for (let turn = 0; turn < TURNS; turn += 1) {
-    await new Promise<void>((resolve) => {
-      setImmediate(resolve);
-    });
-  }
+  for (let turn = 0; turn < TURNS; turn += 1) await new Promise<void>(realTimers.defer);
 }

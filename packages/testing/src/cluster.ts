@@ -14,7 +14,7 @@ import {
   oneOf,
   timeoutRule,
 } from '@cashe/client/core';
-import { TestClock } from './clock.js';
+import { deferTask, TestClock } from './clock.js';
 import { TestNode } from './node.js';
 
 const ADDRESS = 'testing:1';
@@ -131,7 +131,7 @@ export class TestCluster {
       connect: (_address, handler) => {
         const link = new TestLink(this.#node, handler, () => this.#links.delete(link));
         this.#links.add(link);
-        if (this.#isStopped) setImmediate(() => link.end(stopped));
+        if (this.#isStopped) deferTask(() => link.end(stopped));
         return link;
       },
     };
@@ -155,7 +155,7 @@ class TestLink implements Link {
 
   send(request: Parameters<Link['send']>[0]): void {
     // As over a network: never within the call, and not when the link is gone meanwhile.
-    setImmediate(() => {
+    deferTask(() => {
       if (!this.#isOpen) return;
       for (const response of this.#node.answer(request, ADDRESS)) this.#handler.onMessage(response);
     });

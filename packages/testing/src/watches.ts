@@ -2,6 +2,7 @@
 import type { LinkFailure, WatchConnector, WatchHandler, WatchStream } from '@cashe/client/core';
 import type { Change, ChangePosition, WatchQuery } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
+import { deferTask } from './clock.js';
 
 /** Those that a watch can go back to; a test makes hardly more. */
 const CHANGES_MAX = 10_000;
@@ -68,7 +69,7 @@ class TestWatch implements WatchStream {
   wake(): void {
     if (this.#isWoken) return;
     this.#isWoken = true;
-    setImmediate(() => {
+    deferTask(() => {
       this.#isWoken = false;
       if (!this.#isOver && !this.#isPaused) this.#tell();
     });
@@ -90,7 +91,7 @@ class TestWatch implements WatchStream {
 
   end(failure: LinkFailure): void {
     this.close();
-    setImmediate(() => this.#watched.handler.onEnded(failure));
+    deferTask(() => this.#watched.handler.onEnded(failure));
   }
 
   #tell(): void {
