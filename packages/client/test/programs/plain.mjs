@@ -1,0 +1,15 @@
+// Input for a bundler: writes and reads a key. Argument: endpoint.
+import { connect } from '@cashe/client';
+
+async function main(endpoint) {
+  const cashe = await connect({
+    endpoints: [endpoint],
+    timeoutMs: 600_000,
+    connectTimeoutMs: 600_000,
+  });
+  await cashe.set('plain', 'välue');
+  process.stdout.write(JSON.stringify({ value: await cashe.get('plain') }));
+  await cashe.close();
+}
+
+void main(process.argv[2]);
