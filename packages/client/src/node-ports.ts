@@ -2,7 +2,6 @@ import { randomFillSync } from 'node:crypto';
 import type { Clock, Random, Scheduler } from './core/ports.js';
 import { realTimers } from './core/real-timers.js';
 import { soonOf } from './core/soon.js';
-import type { Time } from './time.js';
 
 export const nodeClock: Clock = { nowMs: realTimers.nowMs };
 
@@ -46,12 +45,3 @@ export class NodeRandom implements Random {
     return Math.random();
   }
 }
-
-export const nodeTime: Time = {
-  nowMs: () => performance.now(),
-  after: (delayMs, run, isAwaited = false) => {
-    const timer = setTimeout(run, Math.max(0, delayMs));
-    if (!isAwaited) timer.unref();
-    return () => clearTimeout(timer);
-  },
-};

@@ -2,13 +2,13 @@
 // Method: time is Jest's; each candidate has its own way to the cluster, which can break.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Elections } from '../src/election.js';
-import { nodeTime } from '../src/node-ports.js';
 import type { Leadership, WatchEvent, Watching } from '../src/options.js';
 import { WaitingLines } from '../src/waiting-lines.js';
+import { globalTime } from './support/global-time.js';
 import { SmallCache, type SmallCaller } from './support/small-cache.js';
 
 const ttlMs = 3_000;
-const time = nodeTime;
+const time = globalTime;
 const key = 'job';
 
 /** Who follows an election is tested with a cluster in memory. */

@@ -4,9 +4,9 @@
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import * as fc from 'fast-check';
 import { acquire } from '../src/lock.js';
-import { nodeTime } from '../src/node-ports.js';
 import type { Lock } from '../src/options.js';
 import { WaitingLines } from '../src/waiting-lines.js';
+import { globalTime } from './support/global-time.js';
 import { SmallCache, type SmallCaller } from './support/small-cache.js';
 
 const ttlMs = 300;
@@ -39,8 +39,8 @@ class Contender {
   ask(): void {
     if (this.#isAsking || this.holds) return;
     this.#isAsking = true;
-    const patience = { deadlineMs: nodeTime.nowMs() + 2 * ttlMs, signal: undefined };
-    const asked = acquire(this.caller, 'k', ttlMs, patience, new WaitingLines(nodeTime));
+    const patience = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
+    const asked = acquire(this.caller, 'k', ttlMs, patience, new WaitingLines(globalTime));
     const end = (lock?: Lock): void => {
       this.#isAsking = false;
       this.#lock = lock;

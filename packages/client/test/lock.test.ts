@@ -5,14 +5,14 @@ import { lockFlag } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { CasheError } from '../src/index.js';
 import { acquire } from '../src/lock.js';
-import { nodeTime } from '../src/node-ports.js';
 import type { Lock } from '../src/options.js';
 import { paused } from '../src/time.js';
 import { WaitingLines } from '../src/waiting-lines.js';
+import { globalTime } from './support/global-time.js';
 import { SmallCache, type SmallCaller } from './support/small-cache.js';
 
 const ttlMs = 3_000;
-const time = nodeTime;
+const time = globalTime;
 let cluster: SmallCache;
 let caller: SmallCaller;
 let lock: Lock;

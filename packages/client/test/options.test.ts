@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Cashe } from '../src/cashe.js';
 import type { Core } from '../src/core/index.js';
 import { type CasheError, connect } from '../src/index.js';
-import { nodeTime } from '../src/node-ports.js';
+import { globalTime } from './support/global-time.js';
 
 let submitted = 0;
 const core: Partial<Core> = {
@@ -14,7 +14,12 @@ const core: Partial<Core> = {
     throw new Error('an op was submitted');
   },
 };
-const settings = { values: 'string', timeoutMs: 5_000, closeTimeoutMs: 0, time: nodeTime } as const;
+const settings = {
+  values: 'string',
+  timeoutMs: 5_000,
+  closeTimeoutMs: 0,
+  time: globalTime,
+} as const;
 const cashe = new Cashe(core as Core, settings);
 
 /** As JavaScript calls it: whatever stands there is passed on. */

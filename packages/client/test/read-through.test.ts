@@ -2,11 +2,11 @@
 // done by one process, whatever becomes of it. What else getOrSet promises is tested at a node.
 // Method: a small cache, and a clock of the test.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { nodeTime } from '../src/node-ports.js';
 import type { Load } from '../src/options.js';
 import { ReadThrough } from '../src/read-through.js';
 import { paused } from '../src/time.js';
 import { WaitingLines } from '../src/waiting-lines.js';
+import { globalTime } from './support/global-time.js';
 import { SmallCache, type SmallCaller } from './support/small-cache.js';
 
 it('a load that hangs is joined for a minute, and then there is another', async () => {
@@ -17,7 +17,10 @@ it('a load that hangs is joined for a minute, and then there is another', async 
     delete: async () => false,
   };
   const loads: string[] = [];
-  const readThrough = new ReadThrough(empty, new WaitingLines({ ...nodeTime, nowMs: () => nowMs }));
+  const readThrough = new ReadThrough(
+    empty,
+    new WaitingLines({ ...globalTime, nowMs: () => nowMs }),
+  );
   const ask = (name: string, value: Promise<string>): Promise<Uint8Array | undefined> => {
     const load = (): Promise<string> => {
       loads.push(name);
@@ -46,8 +49,8 @@ it('a caller who leaves as the cluster answers does not wait for the load', asyn
     delete: async () => false,
   };
   const never = (): Promise<string> => new Promise(() => undefined);
-  const waiting = { deadlineMs: nodeTime.nowMs() + 60_000, failsOpen: false };
-  const left = new ReadThrough(leaving, new WaitingLines(nodeTime)).get(
+  const waiting = { deadlineMs: globalTime.nowMs() + 60_000, failsOpen: false };
+  const left = new ReadThrough(leaving, new WaitingLines(globalTime)).get(
     'k',
     never,
     { signal },
@@ -57,7 +60,7 @@ it('a caller who leaves as the cluster answers does not wait for the load', asyn
 });
 
 describe('a load for the whole cluster', () => {
-  const time = nodeTime;
+  const time = globalTime;
   let cluster: SmallCache;
   let loads: string[];
 

@@ -2,9 +2,9 @@
 // Method: time is Jest's; the cluster is one key, and what watches tell comes from the test.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { acquire } from '../src/lock.js';
-import { nodeTime as time } from '../src/node-ports.js';
 import type { Lock, WatchEvent, Watching } from '../src/options.js';
 import { type Place, WaitingLines } from '../src/waiting-lines.js';
+import { globalTime as time } from './support/global-time.js';
 import { SmallCache } from './support/small-cache.js';
 
 type Kind = WatchEvent<unknown>['kind'];
