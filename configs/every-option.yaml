@@ -53,8 +53,8 @@ cluster:
   #   - { id: raft1, client: "127.0.0.1:3001", raft: "127.0.0.1:4001" }
   #   - { id: raft2, client: "127.0.0.1:3002", raft: "127.0.0.1:4002" }
   # --leaderaddr, CASHE_CLUSTER_JOIN_ADDR: join the cluster of this node (client address of any
-  # member); retried until admitted. Read at the first start only; a founder cannot have it.
-  # Default: none: without founders, found a one-node cluster.
+  # member); retried until admitted. Later it is asked for peers that have moved. A founder that
+  # has it joins and never bootstraps. Default: none: without founders, found a one-node cluster.
   # join_addr: "127.0.0.1:3001"
   # --groups, CASHE_CLUSTER_GROUPS: groups that a new cluster deals its keys to, each with a
   # leader of its own; more than one pays when one node is too little for all writes or all keys.

@@ -78,7 +78,7 @@ export class HistoryMonitor {
         resolved: 'caught up after a rollback',
         waitingFor:
           `group ${group} to catch up: its data directory was rolled back (it acknowledged entry ` +
-          `${lostIndex}, its log ends at ${lastIndex}), and it does not count as a voter until then`,
+          `${lostIndex}, its log ends at ${lastIndex}), and it does not vote until then`,
       });
     }
     for (const { replicaId, rolledBack, ahead } of status.progress) {

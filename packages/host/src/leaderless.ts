@@ -85,14 +85,16 @@ export class Leaderless {
     const wayOut = lacksMajority
       ? this.#remedy()
       : 'that leaves a majority, which should elect one soon';
-    const message = `${NO_LEADER} for group ${group}: ${who}, and ${nodeId} ${reach}${discounted}; ${wayOut}`;
+    const cause = `${who}, and ${nodeId} ${reach}${discounted}`;
+    const message = `${NO_LEADER} for group ${group}: ${cause}; ${wayOut}`;
     return { lacksMajority, message };
   }
 
   /** A node whose own address has changed suggests that the others are not lost but have moved. */
   #remedy(): string {
     if (this.#ports.hasMoved()) return `bring them back; ${NEW_ADDRESSES}`;
-    return `bring them back, or see \`cashe recover\` if a majority is lost for good; ${NEW_ADDRESSES}`;
+    const recover = 'see `cashe recover` if a majority is lost for good';
+    return `bring them back, or ${recover}; ${NEW_ADDRESSES}`;
   }
 }
 

@@ -56,7 +56,7 @@ export function handleAppendEntriesResponse(
   progress.appliedIndex = message.appliedIndex;
   const { log } = state;
   if (!message.success) {
-    // Rejecting what it has acknowledged during the repair means it may have been rolled back again.
+    // It rejects what it acknowledged during the repair: it may have been rolled back again.
     if (progress.repair !== undefined && message.prevLogIndex <= progress.matchIndex) {
       beginRepair(state, progress);
       return;

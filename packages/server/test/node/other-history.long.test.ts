@@ -154,7 +154,7 @@ describe('the former members of a recovered cluster', () => {
         `empty data directory with --leaderaddr=${client(3)}`,
       );
 
-      // With one it waits for the others, and joins instead. So does a node that follows the advice.
+      // With one it waits for the others, and joins. So does a node that follows the advice.
       await (await start('n0', 0, genesis(), 'empty0')).ready;
       await (await start('n1', 1, { ...genesis(), ...through(3) }, 'empty1')).ready;
       for (const place of [0, 1]) expect(await contactOf(place)).toMatchObject({ clusterId });

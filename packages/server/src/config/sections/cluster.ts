@@ -75,7 +75,8 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
     emptyIsUnset: true,
     help:
       'join the cluster of this node (client address of any member); retried until admitted. ' +
-      'Read at the first start only; a founder cannot have it',
+      'Later it is asked for peers that have moved. A founder that has it joins and never ' +
+      'bootstraps',
     defaultText: 'none: without founders, found a one-node cluster',
     example: '"127.0.0.1:3001"',
   },
