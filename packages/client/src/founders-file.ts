@@ -1,10 +1,18 @@
 import { readFile } from 'node:fs/promises';
+import {
+  checkJson,
+  checkYamlDepth,
+  decodeText,
+  lineAt,
+  TextInputError,
+  yamlProblem,
+} from '@cashe/codec';
 import { CasheError } from './core/index.js';
 
 /** Client addresses from a JSON or YAML file: `cluster.genesis`, or a node list of minicache. */
 export async function endpointsFrom(file: string): Promise<string[]> {
   try {
-    const document = await parseDocument(await readFile(file, 'utf8'));
+    const document = await parseDocument(decodeText(await readFile(file)));
     const genesis = member(member(document, 'cluster'), 'genesis');
     const nodes = Object.entries(member(document, 'nodes') ?? {});
     if (genesis === undefined && nodes.length > 0) return nodes.map(minicacheAddress);
@@ -13,7 +21,8 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     }
     return genesis.map(clientAddress);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const plain = cause instanceof Error ? cause.message : String(cause);
+    const reason = cause instanceof TextInputError ? cause.describe('the file') : plain;
     const expected =
       'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';
     const message = `${file} names no founders (${expected}): ${reason}`;
@@ -25,16 +34,22 @@ export async function endpointsFrom(file: string): Promise<string[]> {
 
 async function parseDocument(text: string): Promise<unknown> {
   try {
+    checkJson(text);
     return JSON.parse(text);
   } catch {
     // Loaded on demand, because few programs use a YAML file.
-    const { parse } = await import('yaml').catch((cause: unknown) => {
+    const yaml = await import('yaml').catch((cause: unknown) => {
       // The parser is CommonJS, and an ESM bundle has no `require` for its Node.js imports.
       const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
       throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
     });
-    // The parser's default messages quote the file, which may hold secrets.
-    return parse(text, { prettyErrors: false, logLevel: 'error' });
+    const source = text.replaceAll(/\r(?!\n)/g, '\n');
+    checkYamlDepth(source, yaml);
+    const document = yaml.parseDocument(source, { prettyErrors: false });
+    const [error] = document.errors;
+    if (error === undefined) return document.toJS();
+    const problem = `is not YAML or JSON: ${yamlProblem(error.message)}`;
+    throw new TextInputError(problem, lineAt(source, error.pos[0]));
   }
 }
 

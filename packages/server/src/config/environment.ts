@@ -3,12 +3,12 @@
  * DCACHE_CACHE_MAX_BYTES. An empty variable states nothing, as compose files leave them.
  */
 
-import { didYouMean } from '@cashe/codec';
-import { parseDocument } from 'yaml';
+import { didYouMean, yamlProblem } from '@cashe/codec';
 import { ConfigError } from './errors.js';
 import type { OptionSpec } from './option.js';
 import { type OptionKey, type OptionName, optionNames, optionSpecs } from './schema.js';
 import { type Given, readAs, type Source } from './source.js';
+import { parseYaml } from './yaml-text.js';
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -111,18 +111,11 @@ function parsed(variable: string, text: string): unknown {
   if (text.length > structuredCharactersMax) {
     throw new ConfigError({ key: variable }, `has more than ${structuredCharactersMax} characters`);
   }
-  const document = parseDocument(text, { prettyErrors: false });
-  const problem = document.errors[0] ?? document.warnings[0];
-  if (problem !== undefined) {
-    const { message } = problem;
-    throw new ConfigError(
-      { key: variable },
-      `is not YAML or JSON: ${message.replaceAll('\n', ' ')}`,
-    );
-  }
+  const { document, errors } = parseYaml(text);
+  if (errors[0] !== undefined) throw new ConfigError({ key: variable }, errors[0].message);
   try {
     return document.toJS({ maxAliasCount: 0 });
   } catch (error) {
-    throw new ConfigError({ key: variable }, (error as Error).message, { cause: error });
+    throw new ConfigError({ key: variable }, yamlProblem((error as Error).message));
   }
 }
