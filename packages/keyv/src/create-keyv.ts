@@ -6,7 +6,7 @@ import { type Connection, KeyvCashe, type KeyvCasheOptions } from './store.js';
  * instance would report a failed read as a miss.
  */
 export function createKeyv<Value = unknown>(
-  connection: Connection,
+  connection: Connection = {},
   options: KeyvCasheOptions & Omit<KeyvOptions, 'store'> = {},
 ): Keyv<Value> {
   const { keyPrefix, ...keyvOptions } = options;

@@ -3,8 +3,8 @@ import { type Cashe, CasheError, type ConnectOptions, connect } from '@cashe/cli
 
 type Client = Cashe<'string'> | Cashe<'bytes'>;
 
-/** The options of `connect`, or a client that the caller owns and closes. */
-export type Connection = ConnectOptions | Client;
+/** A `cashe://` URL, the options of `connect`, or a client that the caller owns and closes. */
+export type Connection = string | URL | ConnectOptions | Client;
 
 export interface KeyvCasheOptions {
   /** Precedes every key, and so limits what `clear` can delete; default `keyv:`. */
@@ -30,23 +30,26 @@ export class KeyvCashe extends EventEmitter {
   namespace: string | undefined = undefined;
   /** Keyv 5 offers `iterator()` only for the dialects that it knows. */
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
-  readonly #connection: Connection;
+  readonly #connection: Exclude<Connection, URL>;
   readonly #keyPrefix: string;
   #client: Promise<Cashe<'string'>> | undefined;
   #isDisconnected = false;
   #isKeyv6 = false;
 
-  /** Connects on first use. */
-  constructor(connection: Connection, options: KeyvCasheOptions = {}) {
+  /** Connects on first use; by default to `CASHE_URL` or `localhost:3000`. */
+  constructor(connection: Connection = {}, options: KeyvCasheOptions = {}) {
     super();
     const { keyPrefix = 'keyv:' } = options;
     if (typeof keyPrefix !== 'string' || keyPrefix === '') {
       throw invalid('keyPrefix must be a non-empty string');
     }
-    if (typeof connection !== 'object' || connection === null || 'then' in connection) {
-      throw invalid('KeyvCashe takes the options of connect(), or a client (await it first)');
+    const isObject = typeof connection === 'object' && connection !== null;
+    if (isObject ? 'then' in connection : typeof connection !== 'string') {
+      throw invalid(
+        'KeyvCashe takes a URL, the options of connect(), or a client (await it first)',
+      );
     }
-    this.#connection = connection;
+    this.#connection = connection instanceof URL ? connection.href : connection;
     this.#keyPrefix = keyPrefix;
   }
 
@@ -153,9 +156,15 @@ export class KeyvCashe extends EventEmitter {
     }
     const connection = this.#connection;
     // Every read names its format, so a client that defaults to bytes works too.
-    if ('getMany' in connection) return connection as Cashe<'string'>;
+    if (typeof connection !== 'string' && 'getMany' in connection)
+      return connection as Cashe<'string'>;
     // A lazy client keeps reconnecting, so a cluster that is down now is picked up later.
-    this.#client ??= connect({ ...connection, values: 'string', lazy: true }).catch((error) => {
+    const lazy = { values: 'string', lazy: true } as const;
+    this.#client ??= (
+      typeof connection === 'string'
+        ? connect(connection, lazy)
+        : connect({ ...connection, ...lazy })
+    ).catch((error) => {
       this.#client = undefined; // A certificate or configuration file may appear later.
       throw error;
     });

@@ -91,5 +91,6 @@ it('names the cause of bad input', async () => {
   expect(() => new KeyvCashe(client, { keyPrefix: '' })).toThrow('keyPrefix must be');
   expect(() => new KeyvCashe(Promise.resolve(client))).toThrow('await it first');
   await expect(new KeyvCashe(client).set('k', {})).rejects.toThrow('serialize values to strings');
+  await expect(createKeyv('redis://localhost').get('k')).rejects.toThrow('cashe://');
   await expect(createKeyv({ endpoints: ['no port'] }).get('k')).rejects.toThrow('no port');
 });

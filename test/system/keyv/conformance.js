@@ -49,6 +49,21 @@ it('opens and closes its own connection, and stores the same keys under both ver
   await expect(keyv.get('a')).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
+it('connects by URL', async (t) => {
+  const keyv = createKeyv(`cashe://${process.env.CASHE_ENDPOINTS}`, { namespace: 'url' });
+  t.after(() => keyv.disconnect());
+  // A URL carries no timeout, and the default can be too short on a loaded machine.
+  const stored = () =>
+    keyv
+      .set('k', 1)
+      .catch((error) =>
+        /DEADLINE|UNKNOWN|UNAVAILABLE/.test(error.code) ? false : Promise.reject(error),
+      );
+  let attempts = 0;
+  while (!(await stored())) expect(++attempts).toBeLessThan(20);
+  expect(await client.delete('keyv:url:k')).toBe(true);
+});
+
 it('reports an outage on every call, and emits each failure once', async (t) => {
   const dead = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   await once(dead, 'listening');
