@@ -9,6 +9,10 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { publishedPackages, root, stage } from './packages.mjs';
 
+// npm 10 runs `prepare` for `npx cashe` inside a checkout, where the bundle is not used.
+const { npm_command: command, npm_config_local_prefix: project } = process.env;
+if (command === 'exec' && project === root) process.exit(0);
+
 const compiler = join(root, 'node_modules/typescript/bin/tsc');
 if (!existsSync(compiler)) {
   // With --global, npm prepares a git dependency without installing its dependencies.
