@@ -6,7 +6,7 @@ import type { OpenCluster } from './cluster-client.js';
 import { withNode } from './with-node.js';
 
 /** Where replicas and slots are. Both `ListMembers` and `WatchTopology` report this. */
-export interface Layout {
+interface Layout {
   readonly replicas: ReplicaPlace[];
   readonly slots: number[];
 }

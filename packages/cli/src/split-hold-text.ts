@@ -2,7 +2,7 @@
 import { describeSplitHolds } from '@cashe/codec';
 import { AutoSplit, type StatusResponse } from '@cashe/proto';
 
-export interface HeldSplits {
+interface HeldSplits {
   readonly reasons: readonly string[];
   readonly release: string;
 }

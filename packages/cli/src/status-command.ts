@@ -207,7 +207,7 @@ function isHealthy(reports: readonly NodeReport[]): boolean {
   return serving.length === reports.length && leaderOf(answers) !== undefined;
 }
 
-/** The document is an array of nodes, so each node that responds carries the cluster-wide findings. */
+/** The document is an array of nodes, so each responding node carries the cluster's state. */
 function documentOf(reports: readonly NodeReport[], outages: readonly Outage[]): unknown[] {
   return reports.map(({ nodeId, clientAddress, answer }) => {
     if ('error' in answer) return { nodeId, clientAddress, error: answer.error };

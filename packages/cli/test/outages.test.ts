@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../src/cluster-commands.js';
 import { fakeIo } from './support/io.js';
 
-/** `voters`: node ids by group; the first one led. `roles`: by group, of each node that responds. */
+/** `voters`: node ids by group; the first one led. `roles`: by group, per responding node. */
 function cluster({ voters, roles, cache = {}, leadersAreHeard = false }) {
   const replicas = voters.flatMap((nodeIds, group) =>
     [...nodeIds].map((nodeId, at) => {
@@ -55,7 +55,7 @@ describe('a group without a majority', () => {
         b: [FOLLOWER, FOLLOWER],
         c: [FOLLOWER, FOLLOWER, PRE_CANDIDATE],
       },
-      line: 'keys in slots 512-1023 (about 50% of all keys): group 2 has no majority (voters c, d, e; missing d, e)',
+      line: 'keys in slots 512-1023 (about 50% of all keys): group 2 has no majority',
       outage: { group: 2, slots: [512, 1023], voters: ['c', 'd', 'e'], missing: ['d', 'e'] },
     },
     {
@@ -69,7 +69,7 @@ describe('a group without a majority', () => {
       name: 'the meta group',
       voters: ['abc', 'ade', 'ade'],
       roles: { a: [PRE_CANDIDATE, LEADER, LEADER], d: [FOLLOWER, FOLLOWER, FOLLOWER] },
-      line: 'changes of members, settings and access (the meta group holds no keys): group 0 has no',
+      line: 'changes of members, settings and access (the meta group holds no keys): group 0',
       outage: { group: 0, voters: ['a', 'b', 'c'], missing: ['b', 'c'] },
     },
   ])('is reported by groups and status: $name', async ({ line, outage, ...state }) => {

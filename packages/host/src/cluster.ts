@@ -256,7 +256,7 @@ export class Cluster {
     return replicaPlaces(this.#meta().store, groups);
   }
 
-  /** 0 if the last known leader has gone silent. Only a successor would announce that it is gone. */
+  /** 0 if the last known leader has gone silent. Only a successor would announce its loss. */
   #liveLeaderId(group: number): ReplicaId {
     const { leaderId, address } = this.#leadership(group);
     const heard = this.#notices.of(group);

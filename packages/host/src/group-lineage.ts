@@ -1,4 +1,4 @@
-/** From which groups a group has received its slots. Watches need this to keep each key in order. */
+/** The groups that a group has received its slots from. Watches order each key's changes by it. */
 import type { GroupsState } from '@cashe/store';
 
 export interface Lineage {

@@ -5,7 +5,7 @@
  *
  * A watch follows its keys through splits. It reads a new group from its first change, and sends
  * those changes only after everything that the group's sources had committed by then, which keeps
- * each key in order. A source that is left without watched keys is read to its end and then dropped.
+ * each key in order. A source that is left without watched keys is read to its end and dropped.
  */
 import {
   type ChangePosition,

@@ -32,6 +32,8 @@ describe('a watch that is left alone (R23)', () => {
     watcher.stop();
     await sim.time.run(90_000);
     await client.write(leader, [set('a', '2')]);
+    // A follower that had not applied the write yet could still record it for the watch.
+    await sim.time.run(500);
     await watcher.at(leader);
     await sim.time.until(() => watcher.gaps.length > 0, 5_000, 'the gap');
     await client.write(leader, [set('a', '3')]);
