@@ -75,7 +75,7 @@ describe('sources', () => {
       source.pkg === 'host' ? impurities(source) : [],
     );
     const waiting =
-      /^packages\/host\/src\/(boot|cluster|local-replicas)\.ts:\d+ (async|await|Promise)$/;
+      /^packages\/host\/src\/\w+\/(boot|cluster|local-replicas)\.ts:\d+ (async|await|Promise)$/;
     expect(found.filter((one) => !waiting.test(one))).toEqual([]);
   });
 

@@ -67,7 +67,7 @@ async function addCommandLine(add) {
   };
   const { runHere } = requireFrom('cli', './dist/main.js');
   await runHere(['--help'], {});
-  const { exitCodes } = requireFrom('cli', './dist/exit-codes.js');
+  const { exitCodes } = requireFrom('cli', './dist/program/exit-codes.js');
   add(
     'exit-codes cashe',
     Object.entries(exitCodes).map(([name, code]) => `${name}=${code}`),

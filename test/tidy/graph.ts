@@ -55,15 +55,15 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
 
 /** The same for the server's folders, with paths inside src/ for relative imports. */
 const allowedInServer: ReadonlyMap<string, RegExp> = new Map([
-  ['wire', /^(?!(wal|rpc|surfaces|telemetry|config|node|net)\/)/],
-  ['net', /^(?!(wal|rpc|surfaces|config|node)\/)/],
+  ['wire', /^(?!(wal|rpc|frontends|telemetry|config|node|net)\/)/],
+  ['net', /^(?!(wal|rpc|frontends|config|node)\/)/],
   ['config', /^(?!(wal|rpc|telemetry|node)\/)/],
-  ['telemetry', /^(?!(wal|rpc|surfaces|node)\/)/],
-  ['wal', /^(?!(rpc|surfaces|telemetry|config|node)\/|@cashe\/client)/],
-  ['rpc', /^(?!(wal|surfaces|telemetry|config|node)\/|@cashe\/client)/],
-  ['surfaces/shared', /^(?!(wal|rpc|node|surfaces\/(grpc|rest))\/|@cashe\/client$)/],
-  ['surfaces/grpc', /^(?!(wal|rpc|node|surfaces\/rest)\/|@cashe\/client$)/],
-  ['surfaces/rest', /^(?!(wal|rpc|node|surfaces\/grpc)\/|@cashe\/client$)/],
+  ['telemetry', /^(?!(wal|rpc|frontends|node)\/)/],
+  ['wal', /^(?!(rpc|frontends|telemetry|config|node)\/|@cashe\/client)/],
+  ['rpc', /^(?!(wal|frontends|telemetry|config|node)\/|@cashe\/client)/],
+  ['frontends/shared', /^(?!(wal|rpc|node|frontends\/(grpc|rest))\/|@cashe\/client$)/],
+  ['frontends/grpc', /^(?!(wal|rpc|node|frontends\/rest)\/|@cashe\/client$)/],
+  ['frontends/rest', /^(?!(wal|rpc|node|frontends\/grpc)\/|@cashe\/client$)/],
 ]);
 
 export function forbiddenImports(repository: Repository): string[] {
@@ -71,7 +71,7 @@ export function forbiddenImports(repository: Repository): string[] {
     if (source.area !== 'src') return false;
     const allowed = allowedImports.get(source.pkg);
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
-    const folder = /^packages\/server\/src\/(surfaces\/[^/]+|[^/]+)\//.exec(source.file)?.[1] ?? '';
+    const folder = /^packages\/server\/src\/(frontends\/[^/]+|[^/]+)\//.exec(source.file)?.[1] ?? '';
     const inside = specifier.startsWith('.')
       ? (target ?? '').replace('packages/server/src/', '')
       : specifier;

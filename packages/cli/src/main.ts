@@ -1,24 +1,27 @@
 /** Entry of the `cashe` binary: wires the commands to what they use, each loaded when needed. */
 import { readFileSync } from 'node:fs';
 import type { Source } from '@cashe/server/config';
-import type { Actions } from './actions.js';
-import { hasGarbledArgument } from './argument-encoding.js';
-import type { ClusterActions } from './cluster-commands.js';
-import type { ConfigActions } from './config-command.js';
-import { optimizeEarly } from './early-optimization.js';
-import { exitCodes } from './exit-codes.js';
-import { type IncrementActions, incrementActions } from './increment-command.js';
-import type { Io } from './io.js';
-import { escapingIo, processIo } from './io.js';
-import { type KeyActions, keyActions, type OpenKv } from './kv-commands.js';
-import { type ManyActions, manyActions } from './many-commands.js';
-import { runProgram } from './program.js';
-import { type RangeActions, rangeActions } from './range-commands.js';
-import type { RecoverActions } from './recover-command.js';
-import type { StartNode } from './serve.js';
-import { type TransactionActions, transactionActions } from './transaction-command.js';
-import { type TtlActions, ttlActions } from './ttl-commands.js';
-import { type WatchActions, watchActions } from './watch-command.js';
+import type { ClusterActions } from './commands/cluster/cluster-commands.js';
+import type { ConfigActions } from './commands/config/config-command.js';
+import { type IncrementActions, incrementActions } from './commands/keys/increment-command.js';
+import { type KeyActions, keyActions, type OpenKv } from './commands/keys/kv-commands.js';
+import { type ManyActions, manyActions } from './commands/keys/many-commands.js';
+import { type RangeActions, rangeActions } from './commands/keys/range-commands.js';
+import {
+  type TransactionActions,
+  transactionActions,
+} from './commands/keys/transaction-command.js';
+import { type TtlActions, ttlActions } from './commands/keys/ttl-commands.js';
+import { type WatchActions, watchActions } from './commands/keys/watch-command.js';
+import type { RecoverActions } from './commands/offline/recover-command.js';
+import { optimizeEarly } from './commands/serve/early-optimization.js';
+import type { StartNode } from './commands/serve/serve.js';
+import { hasGarbledArgument } from './io/argument-encoding.js';
+import type { Io } from './io/io.js';
+import { escapingIo, processIo } from './io/io.js';
+import type { Actions } from './program/actions.js';
+import { exitCodes } from './program/exit-codes.js';
+import { runProgram } from './program/program.js';
 
 /** Runs the command line and ends the process: what is still dialled would keep it for minutes. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -29,7 +32,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   }
   const here = actions(io);
   const serve: Actions['serve'] = async (...args) => {
-    (await import('./own-runtime.js')).enterOwnRuntime();
+    (await import('./commands/serve/v8-relaunch.js')).enterOwnRuntime();
     return here.serve(...args);
   };
   process.exit(await runProgram(argv, { ...here, serve }, io, version()));
@@ -46,7 +49,8 @@ function version(): string {
   return (JSON.parse(text) as { version: string }).version;
 }
 
-const openKeys: OpenKv = async (options) => (await import('./kv-client.js')).openKv(options);
+const openKeys: OpenKv = async (options) =>
+  (await import('./connection/kv-client.js')).openKv(options);
 
 type KeysHere = KeyActions &
   ManyActions &
@@ -72,25 +76,25 @@ function actions(io: Io): Actions {
   const access = async () => {
     await silence();
     const [{ accessActions }, { openCluster }] = await Promise.all([
-      import('./access-actions.js'),
-      import('./cluster-client.js'),
+      import('./commands/access/access-actions.js'),
+      import('./connection/cluster-client.js'),
     ]);
     return accessActions(openCluster, io);
   };
   const settings = async () => {
     await silence();
     const [{ configSetActions }, { openCluster }] = await Promise.all([
-      import('./config-set-actions.js'),
-      import('./cluster-client.js'),
+      import('./commands/config/config-set-actions.js'),
+      import('./connection/cluster-client.js'),
     ]);
     return configSetActions(openCluster, io);
   };
   const backups = async () => {
     await silence();
     const [{ backupActions }, { openCluster }, { openKv }] = await Promise.all([
-      import('./backup-actions.js'),
-      import('./cluster-client.js'),
-      import('./kv-client.js'),
+      import('./commands/backup/backup-actions.js'),
+      import('./connection/cluster-client.js'),
+      import('./connection/kv-client.js'),
     ]);
     return backupActions(openCluster, openKv, io);
   };
@@ -100,7 +104,7 @@ function actions(io: Io): Actions {
     serve: (flags, configFile) => serveHere(flags, configFile, io),
     dev: async (options) => {
       await silence();
-      return (await import('./local-cluster.js')).runLocalCluster(options);
+      return (await import('./dev-cluster/local-cluster.js')).runLocalCluster(options);
     },
     ...clusterHere(io),
     backup: async (file, options) => (await backups()).backup(file, options),
@@ -128,8 +132,8 @@ function clusterHere(io: Io): ClusterActions {
   const cluster = async (): Promise<ClusterActions> => {
     await silence();
     const [{ clusterActions }, { openCluster }] = await Promise.all([
-      import('./cluster-commands.js'),
-      import('./cluster-client.js'),
+      import('./commands/cluster/cluster-commands.js'),
+      import('./connection/cluster-client.js'),
     ]);
     return clusterActions(openCluster, io);
   };
@@ -148,14 +152,14 @@ function clusterHere(io: Io): ClusterActions {
 }
 
 async function configHere(io: Io): Promise<ConfigActions> {
-  const { configActions } = await import('./config-command.js');
+  const { configActions } = await import('./commands/config/config-command.js');
   return configActions(process.env, io);
 }
 
 async function verifyHere(io: Io): Promise<Pick<Actions, 'verify'>> {
   await silence();
   const [{ verifyActions }, { verifyDirectory }] = await Promise.all([
-    import('./verify-command.js'),
+    import('./commands/offline/verify-command.js'),
     import('@cashe/server/process'),
   ]);
   return verifyActions(verifyDirectory, io);
@@ -164,7 +168,7 @@ async function verifyHere(io: Io): Promise<Pick<Actions, 'verify'>> {
 async function recoveryHere(io: Io): Promise<RecoverActions> {
   await silence();
   const [{ recoverActions }, { openRecovery }, { loadConfig }] = await Promise.all([
-    import('./recover-command.js'),
+    import('./commands/offline/recover-command.js'),
     import('@cashe/server/process'),
     import('@cashe/server/config'),
   ]);
@@ -178,7 +182,7 @@ async function recoveryHere(io: Io): Promise<RecoverActions> {
 
 /** Before anything that may use grpc-js, which is loaded no earlier than it is needed. */
 async function silence(): Promise<void> {
-  const { quietGrpc } = await import('./quiet-grpc.js');
+  const { quietGrpc } = await import('./connection/quiet-grpc.js');
   quietGrpc(process.env);
 }
 
@@ -189,8 +193,8 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   await silence();
   const [{ createLogger, startNode }, { serve }, { processHost }] = await Promise.all([
     import('@cashe/server/process'),
-    import('./serve.js'),
-    import('./process-host.js'),
+    import('./commands/serve/serve.js'),
+    import('./commands/serve/process-host.js'),
   ]);
   const { options } = loaded;
   const logger = createLogger({ ...options.log, nodeId: options.id });

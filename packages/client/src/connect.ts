@@ -1,18 +1,18 @@
 import { quoted, redactAddress } from '@cashe/codec';
-import { Cashe } from './cashe.js';
-import { connectOptionsOf, coreOptionsOf } from './connect-options.js';
+import { Cashe } from './api/cashe.js';
+import type { ValueFormat } from './api/values.js';
 import { CasheError, type CasheErrorCode, type Core, createCore } from './core/index.js';
 import { realTimers } from './core/real-timers.js';
-import { endpointsFrom } from './founders-file.js';
-import { endpointOf } from './grpc/endpoint.js';
-import { GrpcConnector } from './grpc/session-connector.js';
-import { TlsSource } from './grpc/tls-source.js';
-import { GrpcWatchConnector } from './grpc/watch-connector.js';
-import { invalid } from './known-options.js';
-import { NodeRandom, nodeClock, nodeScheduler } from './node-ports.js';
-import type { ConnectOptions } from './options.js';
-import { spanStarter } from './tracing.js';
-import type { ValueFormat } from './values.js';
+import { endpointsFrom } from './options/cluster-file.js';
+import { connectOptionsOf, coreOptionsOf } from './options/connect-options.js';
+import { invalid } from './options/known-options.js';
+import type { ConnectOptions } from './options/options.js';
+import { NodeRandom, nodeClock, nodeScheduler } from './platform/node-ports.js';
+import { spanStarter } from './platform/tracing.js';
+import { endpointOf } from './transport/endpoint.js';
+import { GrpcConnector } from './transport/session-connector.js';
+import { TlsSource } from './transport/tls-source.js';
+import { GrpcWatchConnector } from './transport/watch-connector.js';
 
 const timeoutMsDefault = 5_000;
 

@@ -1,11 +1,22 @@
-export { Cashe } from './cashe.js';
+export { Cashe } from './api/cashe.js';
+export type { Namespace } from './api/namespace.js';
+export type {
+  KeyCondition,
+  TransactionOptions,
+  TransactionRequest,
+  TransactionResult,
+  TransactionStep,
+} from './api/transaction.js';
+export type { ValueFormat, ValueOf } from './api/values.js';
 export {
   bytesCodec,
   jsonCodec,
   messagePackCodec,
   type PackingLibrary,
   textCodec,
-} from './codecs.js';
+} from './codecs/codecs.js';
+export { richJsonCodec } from './codecs/rich-json.js';
+export type { StandardIssue, StandardResult, StandardSchema } from './codecs/standard-schema.js';
 export { connect } from './connect.js';
 export {
   CasheError,
@@ -22,15 +33,6 @@ export {
   type SlotRange,
   type StatusEvent,
 } from './core/index.js';
-export type { TlsOptions } from './grpc/tls-source.js';
-export type { TokenSource } from './grpc/token.js';
-export type { Namespace } from './namespace.js';
-export {
-  type NearCache,
-  type NearCacheOptions,
-  type NearCacheSource,
-  nearCache,
-} from './near-cache.js';
 export type {
   CallOptions,
   ClearOptions,
@@ -68,14 +70,12 @@ export type {
   WatchEvent,
   Watching,
   WatchOptions,
-} from './options.js';
-export { richJsonCodec } from './rich-json.js';
-export type { StandardIssue, StandardResult, StandardSchema } from './standard-schema.js';
-export type {
-  KeyCondition,
-  TransactionOptions,
-  TransactionRequest,
-  TransactionResult,
-  TransactionStep,
-} from './transaction.js';
-export type { ValueFormat, ValueOf } from './values.js';
+} from './options/options.js';
+export {
+  type NearCache,
+  type NearCacheOptions,
+  type NearCacheSource,
+  nearCache,
+} from './recipes/near-cache.js';
+export type { TlsOptions } from './transport/tls-source.js';
+export type { TokenSource } from './transport/token.js';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { RestNodes } from '../../server/test/surfaces/rest/support/rest-nodes.js';
+import { RestNodes } from '../../server/test/frontends/rest/support/rest-nodes.js';
 
 const run = promisify(execFile);
 const nodes = new RestNodes();

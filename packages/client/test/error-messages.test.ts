@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { afterAll, expect, it } from '@jest/globals';
-import { authorizationOf } from '../src/grpc/token.js';
 import { CasheError, connect } from '../src/index.js';
+import { authorizationOf } from '../src/transport/token.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'cashe-messages-'));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -18,8 +18,8 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { Namespace } from '../src/api/namespace.js';
 import { Cashe } from '../src/index.js';
-import { Namespace } from '../src/namespace.js';
 
 const root = join(__dirname, '../../..');
 /** What the client brings along of this repository. */

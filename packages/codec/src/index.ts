@@ -8,7 +8,7 @@ export {
   openPolicy,
   type Rights,
   rightsOf,
-} from './access.js';
+} from './access/access.js';
 export type {
   AccessBinding,
   AccessGrant,
@@ -16,7 +16,7 @@ export type {
   AccessRole,
   AccessToken,
   AccessVerb,
-} from './access-policy.js';
+} from './access/access-policy.js';
 export {
   ACCESS_BINDINGS_MAX,
   ACCESS_GRANTS_MAX,
@@ -25,55 +25,51 @@ export {
   ACCESS_TOKENS_MAX,
   accessPolicyBytes,
   validateAccessPolicy,
-} from './access-rules.js';
-export { decodeAccessPolicy, encodeAccessPolicy } from './access-wire.js';
-export { telling, toldCount, writeException } from './answer-bodies.js';
+} from './access/access-rules.js';
+export { decodeAccessPolicy, encodeAccessPolicy } from './access/access-wire.js';
 export {
-  type ClearPage,
-  type ClearRange,
-  decodeClearPage,
-  decodeClearRange,
-  encodeClearPage,
-  encodeClearRange,
-} from './clear.js';
+  askedProblem,
+  type ChangeableSetting,
+  type ChoiceRule,
+  changeableSettings,
+  changedSettings,
+  changesWithin,
+  formatOfSettings,
+  initialSettings,
+  type NumberRule,
+  type SettingName,
+  type SettingRule,
+  type SettingRules,
+  type Settings,
+  type SettingsChanges,
+  type SettingValue,
+  settingNames,
+  settingNumber,
+  settingRules,
+  settingsFrom,
+  settingsInUse,
+  settingValue,
+  validateSettings,
+} from './cluster/settings.js';
+export {
+  groupOfKey,
+  groupOfSlot,
+  hashTag,
+  keyGroupCount,
+  murmur3,
+  SLOT_COUNT,
+  slotOfKey,
+  slotOfKeyAt,
+} from './cluster/slot.js';
+export { foundedSlots, packSlots, type SlotMap, unpackSlots } from './cluster/slot-map.js';
+export {
+  AUTO_SPLIT_FORMAT,
+  allowsAutoSplit,
+  describeSplitHolds,
+  SplitHold,
+} from './cluster/split-holds.js';
 export { Code, type CodeName, Consistency, Outcome } from './code.js';
-export {
-  COUNT_MAX,
-  COUNT_MIN,
-  type Count,
-  countFrom,
-  countOfText,
-  sumOfCounts,
-} from './count.js';
-export { DecodedOp } from './decoded-op.js';
-export {
-  decodeEntry,
-  encodeEntry,
-  entryBytesMax,
-  envelopeBytesMax,
-  FORMAT_VERSION,
-  formatOfGroups,
-  formatOfNodes,
-  formatVersionOf,
-  recencyHintBytesMax,
-  SLOTS_FORMAT,
-} from './entry.js';
 export { CodecError } from './errors.js';
-export {
-  decodeForwardRequest,
-  decodeForwardResponse,
-  encodeForwardRequest,
-  encodeForwardResponse,
-  type ForwardedClose,
-  type ForwardedOpen,
-  type ForwardedRead,
-  type ForwardedWrite,
-  type ForwardRequest,
-  type ForwardResponse,
-  type Origin,
-} from './forward.js';
-export { keyBytesOf, type Refusal, tagsProblem, validateKey } from './key.js';
-export { type KeySpan, keySpanOf, keyText } from './key-span.js';
 export {
   ADDRESS_BYTES_MAX,
   assertLimits,
@@ -102,18 +98,56 @@ export {
   VALUE_BYTES_MAX_LIMIT,
   VALUE_BYTES_MAX_MIN,
 } from './limits.js';
-export { allocate, ownedBytes } from './memory.js';
-export { misspelledOption } from './misspelling.js';
+export {
+  decodeEntry,
+  encodeEntry,
+  entryBytesMax,
+  envelopeBytesMax,
+  FORMAT_VERSION,
+  formatOfGroups,
+  formatOfNodes,
+  formatVersionOf,
+  recencyHintBytesMax,
+  SLOTS_FORMAT,
+} from './log/entry.js';
 export {
   decodeMovedKeys,
   type KeyPlace,
   type MovedKey,
   type MovedKeys,
   MovedKeysWriter,
-} from './moved-keys.js';
+} from './log/moved-keys.js';
 export { codeName } from './names.js';
-export { didYouMean } from './nearest.js';
-export { decodeTransaction } from './op-parser.js';
+export {
+  type ClearPage,
+  type ClearRange,
+  decodeClearPage,
+  decodeClearRange,
+  encodeClearPage,
+  encodeClearRange,
+} from './ops/clear.js';
+export {
+  COUNT_MAX,
+  COUNT_MIN,
+  type Count,
+  countFrom,
+  countOfText,
+  sumOfCounts,
+} from './ops/counter.js';
+export { DecodedOp } from './ops/decoded-op.js';
+export {
+  countOf,
+  decodeStep,
+  encodeStep,
+  isWide,
+  readStep,
+  type StatedStep,
+  type Step,
+  stepProblem,
+} from './ops/increment.js';
+export { keyBytesOf, type Refusal, tagsProblem, validateKey } from './ops/key.js';
+export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
+export { decodeTransaction } from './ops/op-parser.js';
 export {
   asLock,
   CONDITIONS_FORMAT,
@@ -144,17 +178,15 @@ export {
   tagged,
   WIDE_COUNTS_FORMAT,
   type WriteKind,
-} from './ops.js';
+} from './ops/ops.js';
 export {
   type DecodedOps,
   type DecodeOpsOptions,
   decodeOps,
   decodeOpsForApply,
   type RefusedOp,
-} from './ops-decoder.js';
-export { encodedOpBytes, OpsEncoder } from './ops-encoder.js';
-export { quoted } from './quoted.js';
-export { isPrintable, printable, redactAddress, redactSecrets } from './safe-text.js';
+} from './ops/ops-decoder.js';
+export { encodedOpBytes, OpsEncoder } from './ops/ops-encoder.js';
 export {
   type CountPage,
   decodeCountPage,
@@ -166,73 +198,8 @@ export {
   type ScanPage,
   type ScanRange,
   type StatedRange,
-} from './scan.js';
-export { compareBytes, mergeScanPages } from './scan-merge.js';
-export {
-  decodeSessionRequest,
-  decodeSessionResponse,
-  encodeSessionRequest,
-  encodeSessionResponse,
-} from './session-messages.js';
-export {
-  askedProblem,
-  type ChangeableSetting,
-  type ChoiceRule,
-  changeableSettings,
-  changedSettings,
-  changesWithin,
-  formatOfSettings,
-  initialSettings,
-  type NumberRule,
-  type SettingName,
-  type SettingRule,
-  type SettingRules,
-  type Settings,
-  type SettingsChanges,
-  type SettingValue,
-  settingNames,
-  settingNumber,
-  settingRules,
-  settingsFrom,
-  settingsInUse,
-  settingValue,
-  validateSettings,
-} from './settings.js';
-export {
-  groupOfKey,
-  groupOfSlot,
-  hashTag,
-  keyGroupCount,
-  murmur3,
-  SLOT_COUNT,
-  slotOfKey,
-  slotOfKeyAt,
-} from './slot.js';
-export { foundedSlots, packSlots, type SlotMap, unpackSlots } from './slot-map.js';
-export {
-  AUTO_SPLIT_FORMAT,
-  allowsAutoSplit,
-  describeSplitHolds,
-  SplitHold,
-} from './split-holds.js';
-export {
-  countOf,
-  decodeStep,
-  encodeStep,
-  isWide,
-  readStep,
-  type StatedStep,
-  type Step,
-  stepProblem,
-} from './step.js';
-export { decodePem, decodeText, lineAt, TextInputError } from './text-input.js';
-export { checkJson, checkYamlDepth, yamlProblem } from './text-syntax.js';
-export {
-  formatTraceparent,
-  parseTraceparent,
-  TRACEPARENT_BYTES,
-  type TraceContext,
-} from './traceparent.js';
+} from './ops/scan.js';
+export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
 export {
   decodeTransactionResult,
   encodeTransaction,
@@ -243,8 +210,59 @@ export {
   type Transaction,
   type TransactionResult,
   transactionProblem,
-} from './transaction.js';
-export { stepName } from './transaction-reader.js';
+} from './ops/transaction.js';
+export { stepName } from './ops/transaction-reader.js';
+export {
+  type Change,
+  type ChangeKind,
+  type ChangePosition,
+  type ChangesQuery,
+  changeBytes,
+  decodeChangesQuery,
+  decodeWatchPart,
+  decodeWatchQuery,
+  encodeWatchPart,
+  encodeWatchQuery,
+  type GapReason,
+  type GroupPosition,
+  positionsIn,
+  positionsText,
+  type WatchedRange,
+  type WatchPart,
+  type WatchQuery,
+} from './ops/watch.js';
+export {
+  decodeForwardRequest,
+  decodeForwardResponse,
+  encodeForwardRequest,
+  encodeForwardResponse,
+  type ForwardedClose,
+  type ForwardedOpen,
+  type ForwardedRead,
+  type ForwardedWrite,
+  type ForwardRequest,
+  type ForwardResponse,
+  type Origin,
+} from './session/forward.js';
+export { telling, toldCount, writeException } from './session/response-bodies.js';
+export {
+  decodeSessionRequest,
+  decodeSessionResponse,
+  encodeSessionRequest,
+  encodeSessionResponse,
+} from './session/session-messages.js';
+export {
+  formatTraceparent,
+  parseTraceparent,
+  TRACEPARENT_BYTES,
+  type TraceContext,
+} from './session/traceparent.js';
+export { misspelledOption } from './text/misspelling.js';
+export { didYouMean } from './text/nearest.js';
+export { quoted } from './text/quoted.js';
+export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';
+export { decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
+export { checkJson, checkYamlDepth, yamlProblem } from './text/text-syntax.js';
 export type {
   BatchEnvelope,
   ClientHello,
@@ -272,26 +290,8 @@ export type {
   WriteAnswer,
   WriteBatch,
 } from './types.js';
-export { isUtf8, utf8Bytes, writeUtf8 } from './utf8.js';
-export {
-  type Change,
-  type ChangeKind,
-  type ChangePosition,
-  type ChangesQuery,
-  changeBytes,
-  decodeChangesQuery,
-  decodeWatchPart,
-  decodeWatchQuery,
-  encodeWatchPart,
-  encodeWatchQuery,
-  type GapReason,
-  type GroupPosition,
-  positionsIn,
-  positionsText,
-  type WatchedRange,
-  type WatchPart,
-  type WatchQuery,
-} from './watch.js';
-export { createReader, createWriter } from './wire.js';
-export { seenOnce, UINT32_MAX, type WireReader } from './wire-reader.js';
-export type { WireWriter } from './wire-writer.js';
+export { allocate, ownedBytes } from './wire/memory.js';
+export { isUtf8, utf8Bytes, writeUtf8 } from './wire/utf8.js';
+export { createReader, createWriter } from './wire/wire.js';
+export { seenOnce, UINT32_MAX, type WireReader } from './wire/wire-reader.js';
+export type { WireWriter } from './wire/wire-writer.js';

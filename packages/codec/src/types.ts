@@ -5,11 +5,11 @@
  * decode; counts are int64. `bytes` fields are views on the decoded buffer: copy what outlives it.
  */
 
-import type { AccessPolicy } from './access-policy.js';
+import type { AccessPolicy } from './access/access-policy.js';
+import type { SettingsChanges } from './cluster/settings.js';
 import type { Code, Consistency, Outcome } from './code.js';
-import type { Count } from './count.js';
-import type { KeySpan } from './key-span.js';
-import type { SettingsChanges } from './settings.js';
+import type { Count } from './ops/counter.js';
+import type { KeySpan } from './ops/key-span.js';
 
 /** A refusal of one op decided before it is proposed (R13). */
 export interface Verdict {

@@ -5,29 +5,20 @@ export {
   type AccessRefusal,
   type AuditEvent,
   noAudit,
-} from './access-guard.js';
-export { type Changes, differences } from './audited-changes.js';
-export type { Backup, BackupAnswer } from './backup.js';
-export { bootReplica } from './boot.js';
-export {
-  byNode,
-  type Calls,
-  type GroupView,
-  type HelloView,
-  type NodeView,
-  type TopologyView,
-} from './calls.js';
-export { Cluster } from './cluster.js';
-export type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
-export type { HostCondition, ReplicaCondition } from './condition.js';
-export { type HostConfig, hostConfig } from './host-config.js';
-export { hostsOf } from './hosts.js';
-export { NodeCalls } from './node-calls.js';
-export { notServed, transmissionOf } from './not-served.js';
-export type { HostObserver, SnapshotKind } from './observer.js';
-export { knowZones } from './older-members.js';
-export { type PlacementStep, planPlacement } from './placement-plan.js';
-export type { PlacementInput } from './placement-view.js';
+} from './access/access-guard.js';
+export { type Changes, differences } from './access/audited-changes.js';
+export { ANONYMOUS, callerName, originAt, Shares } from './access/quotas.js';
+export { type SharedBound, sharedBounds } from './access/shared-limits.js';
+export { type Room, roomProblem } from './admin/memory-budget.js';
+export { type HostConfig, hostConfig } from './loop/host-config.js';
+export { DecodedEntries, type ReceivedEntry, takeDecoded } from './loop/received-entries.js';
+export { Cluster } from './node/cluster.js';
+export type { ClusterIdentity, ClusterPorts } from './node/cluster-ports.js';
+export { ReplicaMap } from './node/replica-map.js';
+export { knowZones } from './node/version-gate.js';
+export { type PlacementStep, planPlacement } from './placement/placement-plan.js';
+export type { PlacementInput } from './placement/placement-view.js';
+export { hostsOf } from './placement/replica-hosts.js';
 export type {
   AdminAnswer,
   AdminCall,
@@ -60,14 +51,21 @@ export type {
   Transport,
   TransportHandler,
 } from './ports.js';
-export { DecodedEntries, type ReceivedEntry, takeDecoded } from './received-entries.js';
-export type { ApplyObserver } from './replica-context.js';
-export { ReplicaMap } from './replica-map.js';
-export { restoreSnapshot } from './restore.js';
-export { type Room, roomProblem } from './rooms.js';
-export { type SharedBound, sharedBounds } from './shared-bounds.js';
-export { ANONYMOUS, callerName, originAt, Shares } from './shares.js';
-export { verifySnapshot, writeSnapshot } from './snapshot-writing.js';
+export { bootReplica } from './replica/boot.js';
+export type { ApplyObserver } from './replica/replica-context.js';
+export {
+  byNode,
+  type Calls,
+  type GroupView,
+  type HelloView,
+  type NodeView,
+  type TopologyView,
+} from './requests/calls.js';
+export { notServed, transmissionOf } from './requests/forward-rejections.js';
+export { NodeCalls } from './requests/node-calls.js';
+export type { Backup, BackupAnswer } from './snapshot/backup.js';
+export { restoreSnapshot } from './snapshot/restore.js';
+export { verifySnapshot, writeSnapshot } from './snapshot/write.js';
 export type {
   DataDirectory,
   DirectoryRecord,
@@ -86,5 +84,7 @@ export type {
   WalState,
   WalStatus,
 } from './storage-ports.js';
-export type { HostTracer, WriteTrace } from './tracer.js';
-export { Watch, type WatchSink } from './watch.js';
+export type { HostCondition, ReplicaCondition } from './telemetry/condition.js';
+export type { HostObserver, SnapshotKind } from './telemetry/observer.js';
+export type { HostTracer, WriteTrace } from './telemetry/tracer.js';
+export { Watch, type WatchSink } from './watch/watch.js';

@@ -34,7 +34,6 @@ import { createState, type RaftState } from './state.js';
 import { progressStatus, status } from './status.js';
 import { step } from './step.js';
 import { fetched } from './stored-entries.js';
-import { listensTo } from './strangers.js';
 import { tickTransfer, transferLeadership } from './transfer.js';
 import type {
   Entry,
@@ -54,6 +53,7 @@ import type {
   Term,
   TransferResult,
 } from './types.js';
+import { listensTo } from './unknown-peers.js';
 
 /** After a snapshot the memory tail shrinks to this share of its bound: idle groups cost less. */
 const COMPACTED_TAIL_SHARE = 0.5;

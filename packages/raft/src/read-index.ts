@@ -8,7 +8,7 @@ import { holdsLease, notePromise } from './lease.js';
 import { quorumReached } from './quorum.js';
 import { caughtUpIndexOf, confirmRepairs, refreshHeldIndexes } from './rollback.js';
 import { send } from './send.js';
-import { holdsRound } from './spares.js';
+import { holdsRound } from './spare-followers.js';
 import { ownTermCommitted, type RaftState } from './state.js';
 import type { HeartbeatResponse, HeldIndex, ReadResult, ReplicaId } from './types.js';
 

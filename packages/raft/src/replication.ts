@@ -4,7 +4,7 @@ import { maybeCommit } from './commit.js';
 import type { Progress } from './progress.js';
 import { beginRepair } from './rollback.js';
 import { isNearCommit } from './serving.js';
-import { holdsEntries } from './spares.js';
+import { holdsEntries } from './spare-followers.js';
 import type { RaftState } from './state.js';
 import { fetchStored } from './stored-entries.js';
 import { maybeSendTimeoutNow } from './transfer.js';

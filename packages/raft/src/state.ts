@@ -1,6 +1,6 @@
+import { Patience } from './adaptive-timeout.js';
 import { assert } from './errors.js';
 import { Log } from './log.js';
-import { Patience } from './patience.js';
 import type { Progress } from './progress.js';
 import { Random } from './random.js';
 import type {

@@ -20,8 +20,8 @@ import { trackRepair } from './rollback.js';
 import { send } from './send.js';
 import { servableIndex } from './serving.js';
 import type { RaftState } from './state.js';
-import { listensTo } from './strangers.js';
 import type { GoneNotice, Message } from './types.js';
+import { listensTo } from './unknown-peers.js';
 
 export function step(state: RaftState, message: Message): void {
   const { replicaId } = state.config;

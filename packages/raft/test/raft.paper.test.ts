@@ -6,7 +6,7 @@
 //   section 6, thesis 4.1, 4.2.1, 4.2.2, 4.3   membership.test.ts
 //   section 7, thesis 5.1 (snapshots)          snapshot.test.ts
 //   section 8, thesis 6.4 (reads)              read-index.test.ts
-//   section 8, thesis 6.3 (sessions)           packages/store/test/sessions.test.ts
+//   section 8, thesis 6.3 (sessions)           packages/store/test/sessions/sessions.test.ts
 //   thesis 3.10 (leadership transfer)          transfer.test.ts
 //   thesis 4.2.3, 6.2, 9.6 (elections)         election.test.ts
 //   thesis 10.2.1 (disk in parallel)           ready.test.ts

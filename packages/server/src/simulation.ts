@@ -4,25 +4,25 @@
  * surface; may change with any release.
  */
 export type { Founder } from './config/options.js';
+export { defaultSessionLimits } from './frontends/shared/limits.js';
+export { localConnector } from './frontends/shared/local-link.js';
+export { type SessionSink, SessionStream } from './frontends/shared/session-stream.js';
 export {
   type Admission,
   type AdmissionContext,
   AdmissionError,
   clusterIdentity,
   type Pausing,
-} from './node/admission.js';
-export { type AdmissionPorts, admit, existingAdmission } from './node/admitting.js';
-export { FoundedAnswers, foundersHash } from './node/founding.js';
-export { type MemberClient, MemberRefusal } from './node/joining.js';
+} from './node/bootstrap/admission.js';
+export { type AdmissionPorts, admit, existingAdmission } from './node/bootstrap/admit.js';
+export { FoundedAnswers, foundersHash } from './node/bootstrap/bootstrap.js';
+export { type MemberClient, MemberRefusal } from './node/bootstrap/join.js';
+export { type Genesis, newGenesisRecord, readGenesis } from './node/bootstrap/records.js';
 export { keepRecordCurrent } from './node/membership.js';
-export { type Genesis, newGenesisRecord, readGenesis } from './node/records.js';
-export { Storage } from './node/storage.js';
+export { Storage } from './node/wiring/storage.js';
+export type { FoundHandler } from './rpc/bootstrap-rpc.js';
 export { configurationCodec } from './rpc/configuration-codec.js';
-export type { FoundHandler } from './rpc/found.js';
 export { decodeFrame, encodeFrame } from './rpc/raft-codec.js';
-export { defaultSessionLimits } from './surfaces/shared/limits.js';
-export { localConnector } from './surfaces/shared/local-link.js';
-export { type SessionSink, SessionStream } from './surfaces/shared/session-stream.js';
 export { BLOCK_HEADER_BYTES, blockBytes, checkBlock, peekBlock } from './wal/block.js';
 export { openDataDirectory } from './wal/data-directory.js';
 export { completed, type Directory, type DiskFile, type FileDone } from './wal/disk.js';

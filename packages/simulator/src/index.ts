@@ -21,7 +21,7 @@ export {
   type LinearizabilityViolation,
   linearizabilityLimits,
 } from './checker/linearizability.js';
-export { SimulationFailure } from './failure.js';
-export { SeededRandom } from './random.js';
-export { lineOf, runSeed, type SeedResult } from './run.js';
-export type { SimulationResult, Tracer } from './simulation.js';
+export { SeededRandom } from './environment/random.js';
+export { SimulationFailure } from './run/failure.js';
+export { lineOf, runSeed, type SeedResult } from './run/run.js';
+export type { SimulationResult, Tracer } from './run/simulation.js';

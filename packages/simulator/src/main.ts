@@ -1,7 +1,6 @@
 /** `npm run sim`: replays a seed, searches for one that fails, or measures. */
 import { randomInt } from 'node:crypto';
-import { commitOf } from './commit.js';
-import { injectedFaults, minimise } from './minimise.js';
+import { commitOf } from './cli/commit.js';
 import {
   type Command,
   parseCommand,
@@ -9,14 +8,15 @@ import {
   type SearchCommand,
   UsageError,
   usage,
-} from './options.js';
-import { Progress } from './progress.js';
-import { replayOptions } from './run-plan.js';
-import { type Runner, type RunReport, runAndReport } from './run-report.js';
-import { search, seedsOf } from './search.js';
+} from './cli/options.js';
+import { Progress } from './cli/progress.js';
+import { measureSpeed } from './cli/speed.js';
+import { injectedFaults, minimise } from './run/minimize.js';
+import { replayOptions } from './run/run-plan.js';
+import { type Runner, type RunReport, runAndReport } from './run/run-report.js';
+import { search, seedsOf } from './run/search.js';
+import { ThreadRunner } from './run/thread-runner.js';
 import { measureSize } from './size/size.js';
-import { measureSpeed } from './speed.js';
-import { ThreadRunner } from './thread-runner.js';
 
 const PROGRESS_MS = 5_000;
 /** Fresh seeds start below this, so that a search never runs out of them. */

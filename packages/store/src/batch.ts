@@ -17,9 +17,9 @@ import { countedBy, executeWrite, revisionOf } from './engine/ops.js';
 import { Counter, NONE } from './engine/records.js';
 import { executeTransaction, type OpAnswer } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
-import { exceptionOf, noExceptions, noRoomForPrevious, notACount } from './sessions/answers.js';
+import { exceptionOf, noExceptions, noRoomForPrevious, notACount } from './sessions/results.js';
 import type { SessionTable } from './sessions/session-table.js';
-import { slotsTold } from './slots/answers.js';
+import { slotsTold } from './slots/results.js';
 import type { SlotTable } from './slots/slot-table.js';
 import type { BatchAnswer } from './types.js';
 

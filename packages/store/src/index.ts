@@ -1,6 +1,7 @@
+export { slotsPerNode } from './cluster/group-budget.js';
+export { beginHistory, type ClusterStart } from './cluster/new-history.js';
 export { decodeForApply } from './decoded-entry.js';
 export { StateMachineError } from './error.js';
-export { slotsPerNode } from './group-share.js';
 export { checkInvariants } from './invariants.js';
 export {
   BARRED_MAX,
@@ -15,10 +16,9 @@ export {
   RESTORE_PER_STEP_MAX,
   SESSIONS_EVICTED_PER_STEP_MAX,
 } from './limits.js';
-export { beginHistory, type ClusterStart } from './new-history.js';
 export { RecencyHints } from './recency-hints.js';
 export { recordBytes, TTL_BYTES, UNSTATED_ENTRY_BYTES } from './record-bytes.js';
-export { mostWithPrevious } from './sessions/answer-bytes.js';
+export { mostWithPrevious } from './sessions/response-bytes.js';
 export type { GroupsState, KeyWalk, SlotPart, SlotState, Split } from './slots/types.js';
 export { createRestorer } from './snapshot/restorer.js';
 export { SavedEntries, type SavedEntry, type SavedState } from './snapshot/saved-entries.js';

@@ -3,16 +3,16 @@
  * simulator.
  */
 import { type Settings, settingRules } from '@cashe/codec';
-import { DigestSum } from './digest-sum.js';
+import { DigestSum } from './digest/digest-sum.js';
+import { Hash64 } from './digest/hash.js';
 import type { Capacity } from './engine/capacity.js';
 import type { Engine } from './engine/engine.js';
 import { Counter, NONE, Word } from './engine/records.js';
 import { LINK_BYTES } from './engine/tags.js';
 import { StateMachineError } from './error.js';
-import { Hash64 } from './hash.js';
 import { TTL_BYTES } from './record-bytes.js';
 import type { Linked, SealableList } from './sealable-list.js';
-import { answerBytes, SESSION_OVERHEAD_BYTES } from './sessions/answer-bytes.js';
+import { answerBytes, SESSION_OVERHEAD_BYTES } from './sessions/response-bytes.js';
 import type { Session } from './sessions/session.js';
 import type { SessionTable } from './sessions/session-table.js';
 import { Store } from './store.js';

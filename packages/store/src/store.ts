@@ -20,29 +20,29 @@ import {
   type StateDigest,
   validateSettings,
 } from '@cashe/codec';
-import { AccessTable } from './access-table.js';
 import { decodeCommitted, isMeta } from './applied.js';
 import { executeBatch } from './batch.js';
+import { AccessTable } from './cluster/access-table.js';
+import { groupShare, slotShare } from './cluster/group-budget.js';
+import { NodeTable } from './cluster/nodes.js';
+import { SettingsTable } from './cluster/settings-table.js';
 import { type CommandAnswer, commandDone } from './command-answer.js';
-import { DigestRing } from './digest-ring.js';
-import { DigestSum } from './digest-sum.js';
+import { DigestRing } from './digest/digest-ring.js';
+import { DigestSum } from './digest/digest-sum.js';
+import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
 import { Engine } from './engine/engine.js';
 import { answerRead, useAll } from './engine/ops.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
-import { groupShare, slotShare } from './group-share.js';
-import { Hash64 } from './hash.js';
 import { EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from './limits.js';
-import { NodeTable } from './nodes.js';
 import { count, scan } from './order/scan.js';
 import type { RecencyHints } from './recency-hints.js';
 import { SessionTable } from './sessions/session-table.js';
-import { SettingsTable } from './settings-table.js';
-import { elsewhere, moveKeys, withSlots } from './slots/answers.js';
 import { EngineWalk } from './slots/key-walk.js';
 import { LostCopies } from './slots/lost-copies.js';
+import { elsewhere, moveKeys, withSlots } from './slots/results.js';
 import { SlotTable } from './slots/slot-table.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/types.js';
 import { SealedScan } from './snapshot/sealed-scan.js';

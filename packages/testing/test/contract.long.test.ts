@@ -1,7 +1,7 @@
 // Goal: a real cluster does what the one in memory does: tests with that one tell the truth.
 // Method: the cases of contract.test.ts, over three nodes in this process.
 import { connect } from '@cashe/client';
-import { RestNodes } from '../../server/test/surfaces/rest/support/rest-nodes.js';
+import { RestNodes } from '../../server/test/frontends/rest/support/rest-nodes.js';
 import { describeContract } from './support/contract.js';
 
 describeContract('three nodes', async () => {

@@ -9,25 +9,25 @@ import {
 } from '@cashe/codec';
 import { Batcher } from './batch.js';
 import { CallLedger } from './call-ledger.js';
-import { Circuits } from './circuit.js';
+import { RoomWaiters } from './capacity-waiters.js';
+import { Circuits } from './circuit-breaker.js';
 import { askGroups } from './clear-call.js';
+import { Gathering } from './coalescing.js';
 import type { Failure } from './error.js';
-import { Gathering } from './gathering.js';
 import type { GroupLane } from './group-lane.js';
 import type { LaneContext } from './lane-context.js';
 import { Lanes } from './lanes.js';
 import type { NodeLink } from './node-link.js';
 import { NodeLinks } from './node-links.js';
 import { type Caller, OpCall } from './op-call.js';
-import { problemOf } from './op-problem.js';
+import { problemOf } from './op-validation.js';
 import type { CoreOptions } from './options.js';
 import type { LinkFailure, Ports, TimerHandle, Topology } from './ports.js';
-import { RoomWaiters } from './room.js';
+import { Turnstile } from './reentrancy-guard.js';
 import { LeaderTable } from './routing.js';
 import { slotRanges } from './slot-routes.js';
 import type { ClientStatus, ClusterTopology, StatusEvent } from './status.js';
 import { Sweeper } from './sweeper.js';
-import { Turnstile } from './turnstile.js';
 
 /**
  * The client without I/O: takes ops, keeps links to the nodes, numbers, sends and re-sends batches,

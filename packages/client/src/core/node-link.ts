@@ -3,8 +3,8 @@ import { Backoff } from './backoff.js';
 import type { CoreOptions } from './options.js';
 import type { Link, LinkFailure, LinkHandler, Ports, TimerHandle, Topology } from './ports.js';
 import { QueueTimes } from './queue-times.js';
+import type { Turnstile } from './reentrancy-guard.js';
 import type { Transmission } from './transmission.js';
-import type { Turnstile } from './turnstile.js';
 
 const PROTOCOL_VERSION = 1;
 const refusalsMin = 2;

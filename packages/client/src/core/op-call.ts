@@ -1,5 +1,5 @@
 import { type Op, opRule, type ReadResult, type Told } from '@cashe/codec';
-import type { Circuit } from './circuit.js';
+import type { Circuit } from './circuit-breaker.js';
 import type { CasheError } from './error.js';
 
 /** The sampled trace that a call belongs to. */

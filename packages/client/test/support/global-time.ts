@@ -1,4 +1,4 @@
-import type { Time } from '../../src/time.js';
+import type { Time } from '../../src/platform/time.js';
 
 /** Uses the global timers, so Jest's fake timers control it, unlike the SDK's own. */
 export const globalTime: Time = {

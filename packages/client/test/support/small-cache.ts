@@ -1,7 +1,8 @@
 /** What locks, elections and loads need of a cluster, in one place, on the clock of the test. */
+
+import type { ValueFormat, ValueOf } from '../../src/api/values.js';
 import { CasheError } from '../../src/index.js';
-import type { DeleteOptions, Entry, SetOptions, SetResult } from '../../src/options.js';
-import type { ValueFormat, ValueOf } from '../../src/values.js';
+import type { DeleteOptions, Entry, SetOptions, SetResult } from '../../src/options/options.js';
 
 const failed = new CasheError('UNKNOWN_OUTCOME', 'no answer', { outcome: 'unknown' });
 

@@ -1,7 +1,7 @@
 /** Clusters of two groups of keys beside group 0, each on every founder at first. */
 import { groupOfKey } from '@cashe/codec';
 import { originOf } from '../../../server/test/support/origins.js';
-import type { Replica } from '../../src/replica.js';
+import type { Replica } from '../../src/replica/replica.js';
 import { HostClient } from './host-client.js';
 import { HostCluster, type HostClusterOptions } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';

@@ -4,9 +4,13 @@
  * Whatever must never be is refused here.
  */
 import { type Configuration, isGone, type MembershipChange } from '@cashe/raft';
-import { planMembership } from '../../src/membership-plan.js';
-import { type PlacementStep, type Plan, planPlacement } from '../../src/placement-plan.js';
-import type { PlacementInput } from '../../src/placement-view.js';
+import { planMembership } from '../../src/membership/membership-plan.js';
+import {
+  type PlacementStep,
+  type Plan,
+  planPlacement,
+} from '../../src/placement/placement-plan.js';
+import type { PlacementInput } from '../../src/placement/placement-view.js';
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] };
 type Replica = Mutable<PlacementInput['replicas'][number]>;

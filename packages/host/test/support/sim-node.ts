@@ -5,9 +5,8 @@ import type { ReplicaId } from '@cashe/raft';
 import { configurationCodec, type FileWal, openSnapshotStore } from '@cashe/server/simulation';
 import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
 import { append, openTestWal, randomBytes } from '../../../server/test/support/wal.js';
-import type { HostConfig } from '../../src/host-config.js';
 import { Cluster, NodeCalls, noAudit } from '../../src/index.js';
-import { notServed } from '../../src/not-served.js';
+import type { HostConfig } from '../../src/loop/host-config.js';
 import type {
   Clock,
   ForwardedAnswer,
@@ -20,7 +19,8 @@ import type {
   TimerHandle,
   Transport,
 } from '../../src/ports.js';
-import { Replica } from '../../src/replica.js';
+import { Replica } from '../../src/replica/replica.js';
+import { notServed } from '../../src/requests/forward-rejections.js';
 import type { SnapshotStore, Wal } from '../../src/storage-ports.js';
 import type { VirtualTime } from './virtual-time.js';
 

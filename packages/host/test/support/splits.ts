@@ -1,7 +1,7 @@
 /** What tests of groups that are split ask of a cluster, and see of it. */
 import { originOf } from '../../../server/test/support/origins.js';
 import type { AdminAnswer } from '../../src/ports.js';
-import type { Replica } from '../../src/replica.js';
+import type { Replica } from '../../src/replica/replica.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
 

@@ -9,8 +9,8 @@ import {
   type WatchQuery,
 } from '@cashe/codec';
 import { anonymous } from '../../../server/test/support/origins.js';
-import { Shares } from '../../src/shares.js';
-import { Watch } from '../../src/watch.js';
+import { Shares } from '../../src/access/quotas.js';
+import { Watch } from '../../src/watch/watch.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
 

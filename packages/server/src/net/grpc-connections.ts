@@ -12,7 +12,7 @@ import { type FirstWords, peekFirstWords } from './first-bytes.js';
 import { http2ServersOf, raiseReceiveWindow } from './grpc-js/http2-servers.js';
 import { endOutsideParser } from './http2-end.js';
 import type { ConnectionLimits } from './limits.js';
-import { answerInHttp1, RefusalServer } from './refusal-server.js';
+import { answerInHttp1, RefusalServer } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { type PortTls, TlsAcceptor } from './tls-acceptor.js';
 

@@ -9,7 +9,7 @@ import { remoteOf } from './connection-origins.js';
 import { peekFirstWords } from './first-bytes.js';
 import { Handshakes } from './handshakes.js';
 import { type ConnectionLimits, defaultConnectionLimits } from './limits.js';
-import { answerInHttp1 } from './refusal-server.js';
+import { answerInHttp1 } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { failureText } from './tls-acceptor.js';
 

@@ -11,7 +11,7 @@ import { errorText } from './errors.js';
 import { Handshakes } from './handshakes.js';
 import type { ConnectionLimits } from './limits.js';
 import { type CertificateIdentity, identityOfSocket } from './peer-identity.js';
-import type { Refusal } from './refusal-server.js';
+import type { Refusal } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { RevocationGuard, revokedText } from './revocation-guard.js';
 import type { TlsMaterial } from './tls-material.js';

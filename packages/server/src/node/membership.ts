@@ -13,7 +13,7 @@ import type { NodeRecord } from '@cashe/store';
 import type { ExitReason } from '../config/options.js';
 import { realClock, realScheduler } from '../real-time.js';
 import type { LocalIdentity } from '../rpc/index.js';
-import { type Pausing, pause } from './admission.js';
+import { type Pausing, pause } from './bootstrap/admission.js';
 
 const UPDATE_MS = 5_000;
 const UPDATE_AGAIN_MS = 10_000;

@@ -14,6 +14,10 @@ import { tailProblem } from '../config/limit-rules.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
 import { describeFailure } from '../failure.js';
+import { GrpcServer } from '../frontends/grpc/grpc-server.js';
+import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js';
+import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
+import { createFront, type Front } from '../frontends/shared/dispatcher.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import { realClock, realScheduler, turnScheduler } from '../real-time.js';
 import {
@@ -24,13 +28,8 @@ import {
   type RecoveryNotice,
   type TransportLimits,
 } from '../rpc/index.js';
-import { GrpcServer } from '../surfaces/grpc/grpc-server.js';
-import { defaultGrpcLimits, type GrpcLimits } from '../surfaces/grpc/limits.js';
-import { NodeConfiguration } from '../surfaces/grpc/node-configuration.js';
-import { createFront, type Front } from '../surfaces/shared/front.js';
 import { levelSetter } from '../telemetry/log.js';
 import type { Relay } from '../wire/relay.js';
-import { createAccess, type NodeAccess } from './access-wiring.js';
 import { AddressBook } from './address-book.js';
 import {
   type Admission,
@@ -38,28 +37,29 @@ import {
   AdmissionError,
   clusterIdentity,
   type Pausing,
-} from './admission.js';
-import { admit, existingAdmission } from './admitting.js';
+} from './bootstrap/admission.js';
+import { admit, existingAdmission } from './bootstrap/admit.js';
+import { FoundedAnswers, foundersHash } from './bootstrap/bootstrap.js';
 import {
   isNewCluster,
   isRecovered,
   notifyFormerMembers,
   secondClusterText,
-} from './former-members.js';
-import { FoundedAnswers, foundersHash } from './founding.js';
-import { HttpPorts } from './http-ports.js';
+} from './bootstrap/former-members.js';
+import { contactAt, memberAt } from './bootstrap/member-client.js';
+import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
+import { Rediscovery } from './bootstrap/rediscovery.js';
+import { checkSettings } from './bootstrap/settings-check.js';
+import { Introductions } from './bootstrap/waiting-for-join.js';
 import { lastWrite } from './last-write.js';
-import { contactAt, memberAt } from './member-client.js';
 import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
-import { Observation } from './observation.js';
-import { type GenesisTerms, genesisTerms } from './records.js';
-import { Rediscovery } from './rediscovery.js';
-import { checkSettings } from './settings-check.js';
 import { warnAtStart } from './start-warnings.js';
-import type { Storage, StorageSizes } from './storage.js';
-import { loadMaterial, openStorage, peerLimits, portTls } from './tls-wiring.js';
-import { hostSettings, storageSizes } from './tuning.js';
-import { Introductions } from './waiting-for-join.js';
+import { createAccess, type NodeAccess } from './wiring/access.js';
+import { HttpPorts } from './wiring/http-ports.js';
+import type { Storage, StorageSizes } from './wiring/storage.js';
+import { Observation } from './wiring/telemetry.js';
+import { loadMaterial, openStorage, peerLimits, portTls } from './wiring/tls.js';
+import { hostSettings, storageSizes } from './wiring/tuning.js';
 
 /** For tests and measurements; everything has a default. */
 export interface NodeTuning {

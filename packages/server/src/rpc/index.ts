@@ -1,11 +1,11 @@
-export { configurationCodec } from './configuration-codec.js';
 export {
   type FoundAnswer,
   FounderUnreachableError,
   type FoundHandler,
   type FoundRequest,
   type RecoveryNotice,
-} from './found.js';
+} from './bootstrap-rpc.js';
+export { configurationCodec } from './configuration-codec.js';
 export type { LocalIdentity } from './hello.js';
 export type { PeerHandler } from './hello-exchange.js';
 export {

@@ -12,16 +12,16 @@ import {
 import type { InstallSnapshotRequest } from '@cashe/raft';
 import type { HostPort } from '../net/address.js';
 import type { Relay, RelayHandler } from '../wire/relay.js';
-import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
-import { ForwardClient } from './forward-client.js';
-import { ForwardServer } from './forward-server.js';
 import {
   askFounder,
   type FoundAnswer,
   type FoundHandler,
   type FoundRequest,
   serveFound,
-} from './found.js';
+} from './bootstrap-rpc.js';
+import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
+import { ForwardClient } from './forward-client.js';
+import { ForwardServer } from './forward-server.js';
 import { introduction } from './hello.js';
 import { type Attachment, HelloExchange, type PeerHandler } from './hello-exchange.js';
 import { IncomingStreams } from './incoming-streams.js';

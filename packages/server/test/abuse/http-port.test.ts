@@ -1,8 +1,8 @@
 // Goal: what fuzzing found on the HTTP ports of a node stays found.
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { HttpPort } from '../../src/surfaces/rest/http-port.js';
-import { defaultHttpLimits } from '../../src/surfaces/rest/limits.js';
+import { HttpPort } from '../../src/frontends/rest/http-port.js';
+import { defaultHttpLimits } from '../../src/frontends/rest/limits.js';
 import { recordingLog } from '../support/api-fixture.js';
 
 let port: HttpPort | undefined;

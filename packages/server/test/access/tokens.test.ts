@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { CasheError, TokenSource } from '@cashe/client';
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { newToken, tokenSha256 } from '../../src/frontends/shared/tokens.js';
 import type { RunningNode } from '../../src/index.js';
-import { newToken, tokenSha256 } from '../../src/surfaces/shared/tokens.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { failure, trailer, until } from '../support/api-fixture.js';
 

@@ -1,8 +1,8 @@
 import { hostConfig } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { effectiveSettings } from '../../src/config/effective.js';
-import { hostSettings } from '../../src/node/tuning.js';
-import { defaultGrpcLimits } from '../../src/surfaces/grpc/limits.js';
+import { defaultGrpcLimits } from '../../src/frontends/grpc/limits.js';
+import { hostSettings } from '../../src/node/wiring/tuning.js';
 import { problemOf, resolve } from '../support/config.js';
 
 describe('without any flag', () => {

@@ -7,11 +7,11 @@ import {
   type Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
-import { GrpcServer } from '../../src/surfaces/grpc/grpc-server.js';
-import { defaultGrpcLimits, type GrpcLimits } from '../../src/surfaces/grpc/limits.js';
-import { NodeConfiguration } from '../../src/surfaces/grpc/node-configuration.js';
-import { Authenticator } from '../../src/surfaces/shared/authenticate.js';
-import { createFront, type Front } from '../../src/surfaces/shared/front.js';
+import { GrpcServer } from '../../src/frontends/grpc/grpc-server.js';
+import { defaultGrpcLimits, type GrpcLimits } from '../../src/frontends/grpc/limits.js';
+import { NodeConfiguration } from '../../src/frontends/grpc/node-configuration.js';
+import { Authenticator } from '../../src/frontends/shared/authenticate.js';
+import { createFront, type Front } from '../../src/frontends/shared/dispatcher.js';
 import { FakeCalls } from './fake-calls.js';
 
 export interface LogLine {

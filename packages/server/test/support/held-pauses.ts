@@ -1,5 +1,5 @@
 /** Pauses that end when the test says so. */
-import type { Pausing } from '../../src/node/admission.js';
+import type { Pausing } from '../../src/node/bootstrap/admission.js';
 
 export class HeldPauses implements Pausing {
   /** What waits for its pause to end. */

@@ -11,7 +11,7 @@ import {
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { checkedPieces } from '../../src/net/tls-pieces.js';
-import { encodeFoundRequest } from '../../src/rpc/found.js';
+import { encodeFoundRequest } from '../../src/rpc/bootstrap-rpc.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
 import { callUnary, openStream, openUpload } from '../../src/rpc/service.js';
 import { encodeChunk, snapshotHead } from '../../src/rpc/snapshot-codec.js';

@@ -11,9 +11,9 @@ import { encodeEntry, FORMAT_VERSION, openPolicy, type StateDigest } from '@cash
 import type { Entry } from '@cashe/raft';
 import { createStore, type StateMachine } from '@cashe/store';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { genesisTerms, newGenesisRecord, readGenesis } from '../../src/node/records.js';
-import { Storage } from '../../src/node/storage.js';
-import { type Verification, verifyDirectory } from '../../src/node/verify.js';
+import { genesisTerms, newGenesisRecord, readGenesis } from '../../src/node/bootstrap/records.js';
+import { type Verification, verifyDirectory } from '../../src/node/offline/verify.js';
+import { Storage } from '../../src/node/wiring/storage.js';
 import { PAGE_BYTES } from '../../src/wal/block.js';
 import { append, hardState, records, writeSnapshot } from '../support/wal.js';
 

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { UsageError } from '../options.js';
+import { UsageError } from '../cli/options.js';
 import type { Mutant } from './mutant.js';
 import { type MutantsCommand, parseMutantsCommand, usage } from './options.js';
 import { mutants } from './registry.js';

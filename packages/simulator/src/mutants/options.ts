@@ -1,6 +1,6 @@
 /** The command line of `npm run mutants`. */
 import { parseArgs } from 'node:util';
-import { UsageError } from '../options.js';
+import { UsageError } from '../cli/options.js';
 import type { Mutant } from './mutant.js';
 
 export const usage = `usage: mutants [NAME...] [--tests] [--minutes M] [--jobs J]

@@ -1,13 +1,13 @@
 /** All deliberate bugs. What one of them breaks must fail a seed or a test. */
 import { clientMutants } from './client-mutants.js';
 import { coreMutants } from './core-mutants.js';
-import { curedMutants } from './cured-mutants.js';
 import { edgeMutants } from './edge-mutants.js';
 import { groupMutants } from './group-mutants.js';
 import { hostMutants } from './host-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import type { Mutant } from './mutant.js';
+import { curedMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { transactionMutants } from './transaction-mutants.js';

@@ -1,6 +1,6 @@
 /** The far end of a hunt: runs seed after seed from the given one on, until one fails. */
 import { setImmediate } from 'node:timers/promises';
-import { runSeed } from '../run.js';
+import { runSeed } from '../run/run.js';
 import type { SeedReport } from './seed-report.js';
 
 // A hunter that ended by force leaves nobody behind.

@@ -2,7 +2,7 @@
  * Clocks that run wrong (R16, R17): wall time is not to matter, and of monotonic time only its own
  * differences. How far rates may differ is the seed's, so that checks of time can allow for it.
  */
-import type { SimulatedNode } from '../simulated-node.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
 import type { Fault, FaultContext } from './context.js';
 import type { ClockFaultKind } from './kinds.js';
 

@@ -1,6 +1,6 @@
-import type { SeededRandom } from '../random.js';
-import type { SimulatedNode } from '../simulated-node.js';
-import type { World } from '../world.js';
+import type { SeededRandom } from '../environment/random.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import type { World } from '../run/world.js';
 
 /** What one fault may use. */
 export interface FaultContext {

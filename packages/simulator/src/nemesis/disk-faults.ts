@@ -1,8 +1,8 @@
 /** What a disk does wrong; never more than a quorum of correct disks survives. */
-import type { DamageKind } from '../damage.js';
-import type { DiskOperation } from '../disk-faults.js';
-import { SimulationFailure } from '../failure.js';
-import type { SimulatedNode } from '../simulated-node.js';
+import type { DamageKind } from '../environment/damage.js';
+import type { DiskOperation } from '../environment/disk-faults.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import { SimulationFailure } from '../run/failure.js';
 import { crash, type Fault, type FaultContext, startAgain } from './context.js';
 import type { DiskFaultKind } from './kinds.js';
 import { rollBack } from './rollback.js';

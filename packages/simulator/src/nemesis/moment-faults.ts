@@ -2,10 +2,10 @@
  * Faults at one moment of the protocol, where random ones strike too seldom: between a promise and
  * its sync, between two followers of one append, between a round of reads and its answers.
  */
-import type { SimulatedNode } from '../simulated-node.js';
-import type { TrapEvent } from '../traps.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
 import type { MomentFaultKind } from './kinds.js';
+import type { TrapEvent } from './traps.js';
 
 const SOON_MS = 60;
 const CUT_MS_MAX = 1_500;

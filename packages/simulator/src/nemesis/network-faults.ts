@@ -1,5 +1,5 @@
 /** Cuts in every shape, held and repeated messages, and losses of one class. */
-import { droppableClasses } from '../message-class.js';
+import { droppableClasses } from '../environment/message-class.js';
 import type { Fault, FaultContext } from './context.js';
 import { shuffled } from './context.js';
 import type { NetworkFaultKind } from './kinds.js';

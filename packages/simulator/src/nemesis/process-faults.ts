@@ -1,6 +1,6 @@
 /** Crashes, pauses and stalls of processes, and leadership that is handed over. */
-import { askAsOperator } from '../operator-call.js';
-import type { SimulatedNode } from '../simulated-node.js';
+import { askAsOperator } from '../clients/operator-call.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
 import type { ProcessFaultKind } from './kinds.js';
 

@@ -6,8 +6,8 @@
  * check may then fail. The scripted scenarios cover rollbacks that lose the only other copy.
  */
 import type { RaftStatus } from '@cashe/raft';
-import type { SimulatedNode } from '../simulated-node.js';
-import type { World } from '../world.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import type { World } from '../run/world.js';
 import { type FaultContext, startAgain } from './context.js';
 
 const COPY_AGE_MS_MAX = 3_000;

@@ -4,7 +4,7 @@
  * the TTL after the answer still finds the value; each new leader may add the age of the newest
  * message its voters had from the last one.
  */
-import { SimulationFailure } from '../failure.js';
+import { SimulationFailure } from '../run/failure.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 
 interface Lease {

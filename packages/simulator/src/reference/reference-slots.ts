@@ -11,7 +11,7 @@ import {
   packSlots,
   slotOfKey,
 } from '@cashe/codec';
-import { SimulationFailure } from '../failure.js';
+import { SimulationFailure } from '../run/failure.js';
 import type { ReferenceRecord } from './reference-cache.js';
 
 type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;

@@ -6,7 +6,7 @@
 import type { Entry } from '@cashe/raft';
 import { configurationCodec } from '@cashe/server/simulation';
 import type { StateMachine } from '@cashe/store';
-import { SimulationFailure } from '../failure.js';
+import { SimulationFailure } from '../run/failure.js';
 
 export class Removals {
   readonly #founders: ReadonlySet<number>;

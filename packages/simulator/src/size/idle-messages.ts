@@ -1,6 +1,6 @@
 /** What the nodes of a cluster say to each other while nobody calls. */
-import { planOf } from '../run-plan.js';
-import { Simulation } from '../simulation.js';
+import { planOf } from '../run/run-plan.js';
+import { Simulation } from '../run/simulation.js';
 
 const FACTOR = 3;
 const SPREAD_WITHIN_MS = 300_000;

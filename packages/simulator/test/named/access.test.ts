@@ -3,8 +3,8 @@
 // answered.
 import { type AccessPolicy, Code, Outcome, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { OPERATOR } from '../../src/principals.js';
-import type { SimNode } from '../../src/sim-node.js';
+import { OPERATOR } from '../../src/clients/principals.js';
+import type { SimNode } from '../../src/node/sim-node.js';
 import { batchOf } from '../support/raw-session.js';
 import { Scenario } from '../support/scenario.js';
 

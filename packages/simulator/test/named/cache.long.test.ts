@@ -3,8 +3,8 @@
 import { initialSettings } from '@cashe/codec';
 import { recordBytes } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
-import type { CallRecord } from '../../src/call-record.js';
-import { OPERATOR } from '../../src/principals.js';
+import type { CallRecord } from '../../src/clients/call-record.js';
+import { OPERATOR } from '../../src/clients/principals.js';
 import { Scenario } from '../support/scenario.js';
 
 // Whole clusters are simulated: seconds of work on a busy machine.

@@ -2,8 +2,8 @@
 // trips, one to the leader and one from there to a majority, and the syncs. For nothing else a call
 // is to wait.
 import { describe, expect, it } from '@jest/globals';
-import type { CallKind } from '../../src/call-record.js';
-import type { SimClient } from '../../src/client.js';
+import type { CallKind } from '../../src/clients/call-record.js';
+import type { SimClient } from '../../src/clients/client.js';
 import { Scenario } from '../support/scenario.js';
 
 // Whole clusters are simulated: seconds of work on a busy machine.

@@ -1,8 +1,8 @@
 // R8, R9, R25, R26: members that leave, are lost or come back, whole nodes under the simulator.
 import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { currentLeader, recordsAt } from '../../src/members.js';
-import type { SimNode } from '../../src/sim-node.js';
+import { currentLeader, recordsAt } from '../../src/node/members.js';
+import type { SimNode } from '../../src/node/sim-node.js';
 import { FoundingRun, foundingSeeds } from '../support/founding.js';
 
 const [seed = 0] = foundingSeeds(1);

@@ -2,8 +2,8 @@
 // nothing took effect twice is what every scenario checks at its end, against the log itself.
 import { Code, Outcome, opFor, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import type { CallRecord } from '../../src/call-record.js';
-import type { SimNode } from '../../src/sim-node.js';
+import type { CallRecord } from '../../src/clients/call-record.js';
+import type { SimNode } from '../../src/node/sim-node.js';
 import { batchOf } from '../support/raw-session.js';
 import { Scenario } from '../support/scenario.js';
 

@@ -3,10 +3,10 @@
 // that members are told as committed is checked all along (`service-check.ts`, `removals.ts`).
 import { type AdminAnswer, hostConfig } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
-import { recordsAt } from '../../src/members.js';
-import { OPERATOR } from '../../src/principals.js';
-import type { SimNode } from '../../src/sim-node.js';
-import type { Swarm } from '../../src/swarm.js';
+import { OPERATOR } from '../../src/clients/principals.js';
+import { recordsAt } from '../../src/node/members.js';
+import type { SimNode } from '../../src/node/sim-node.js';
+import type { Swarm } from '../../src/run/swarm.js';
 import { Scenario } from '../support/scenario.js';
 
 // Whole clusters are simulated: seconds of work on a busy machine.

@@ -3,12 +3,12 @@
  * every answer of a disk is one, so what happens after event N happens at each of their boundaries.
  */
 
-import { OPERATOR } from '../../src/principals.js';
-import { SeededRandom } from '../../src/random.js';
-import { planOf } from '../../src/run-plan.js';
-import type { SimNode } from '../../src/sim-node.js';
-import { Simulation, type Tracer } from '../../src/simulation.js';
-import { swarmOf } from '../../src/swarm.js';
+import { OPERATOR } from '../../src/clients/principals.js';
+import { SeededRandom } from '../../src/environment/random.js';
+import type { SimNode } from '../../src/node/sim-node.js';
+import { planOf } from '../../src/run/run-plan.js';
+import { Simulation, type Tracer } from '../../src/run/simulation.js';
+import { swarmOf } from '../../src/run/swarm.js';
 
 const WITHIN_MS = 10_000;
 

@@ -8,9 +8,9 @@ import {
   type SessionResponse,
   type WriteAnswer,
 } from '@cashe/codec';
-import { simConnector } from '../../src/session-link.js';
-import type { SimNode } from '../../src/sim-node.js';
-import type { World } from '../../src/world.js';
+import { simConnector } from '../../src/clients/session-link.js';
+import type { SimNode } from '../../src/node/sim-node.js';
+import type { World } from '../../src/run/world.js';
 
 interface RawBatch {
   readonly sequence: number;

@@ -1,14 +1,14 @@
 // A scripted cluster: the same simulation as a run's, without faults but those the script causes.
 import type { WriteAnswer } from '@cashe/codec';
-import type { CallKind, CallRecord, CallSpec } from '../../src/call-record.js';
-import { SimClient } from '../../src/client.js';
-import { currentLeader } from '../../src/members.js';
-import { planOf } from '../../src/run-plan.js';
-import { watchService } from '../../src/service-check.js';
-import type { SimNode } from '../../src/sim-node.js';
-import { Simulation } from '../../src/simulation.js';
-import type { Swarm } from '../../src/swarm.js';
-import { UnaryClient, UnaryFronts } from '../../src/unary-client.js';
+import type { CallKind, CallRecord, CallSpec } from '../../src/clients/call-record.js';
+import { SimClient } from '../../src/clients/client.js';
+import { UnaryClient, UnaryFronts } from '../../src/clients/unary-client.js';
+import { watchService } from '../../src/invariants/service-check.js';
+import { currentLeader } from '../../src/node/members.js';
+import type { SimNode } from '../../src/node/sim-node.js';
+import { planOf } from '../../src/run/run-plan.js';
+import { Simulation } from '../../src/run/simulation.js';
+import type { Swarm } from '../../src/run/swarm.js';
 import { RawSession } from './raw-session.js';
 
 const WAIT_MS = 5_000;

@@ -5,19 +5,18 @@
  * state.
  */
 import { type ChangeKind, Code, type KeySpan, type Settings } from '@cashe/codec';
-import type { DigestSum } from '../digest-sum.js';
+import type { DigestSum } from '../digest/digest-sum.js';
+import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import { Hash64 } from '../hash.js';
 import { GHOSTS_PER_ENTRY_MAX, VALUES_MOVED_PER_ENTRY_MAX } from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
 import type { KeyWatcher } from '../slots/types.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
+import { Leases } from './expiries.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
-import { LeaseRestart, later } from './lease-restart.js';
-import { Leases } from './leases.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
 import { type Item, Pages } from './pages.js';
 import { Prefetch } from './prefetch.js';
@@ -25,6 +24,7 @@ import { RecencyList } from './recency-list.js';
 import { RecordDigests } from './record-digests.js';
 import { Counter, NONE, Records } from './records.js';
 import { Tags } from './tags.js';
+import { LeaseRestart, later } from './ttl-restart.js';
 import { Victims } from './victims.js';
 import type { RestoredRecord, Write } from './written.js';
 

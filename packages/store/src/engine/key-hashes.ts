@@ -3,7 +3,7 @@
  * batch are worked out together, before its ops, and remembered until their op asks.
  */
 import type { KeySpan } from '@cashe/codec';
-import { Hash64 } from '../hash.js';
+import { Hash64 } from '../digest/hash.js';
 
 /** Keys that are remembered at a time. */
 export const REMEMBERED_MAX = 64;

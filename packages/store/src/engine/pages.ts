@@ -11,8 +11,8 @@
  * lengths, the key, the value; behind each up to three bytes, so that what follows begins a word.
  */
 import { allocate, type KeySpan } from '@cashe/codec';
+import type { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import type { Hash64 } from '../hash.js';
 import { Copies } from './copies.js';
 import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.js';
 

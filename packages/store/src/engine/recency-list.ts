@@ -12,7 +12,7 @@
  * Ghosts left over when a seal is given up belong to no later one; `sweep` drops them in bounded
  * steps, and a later scan passes over those it meets.
  */
-import type { Leases } from './leases.js';
+import type { Leases } from './expiries.js';
 import type { Locks } from './locks.js';
 import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';

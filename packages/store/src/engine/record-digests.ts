@@ -1,6 +1,6 @@
-import { DigestSum } from '../digest-sum.js';
-import { Hash64 } from '../hash.js';
-import type { Leases } from './leases.js';
+import { DigestSum } from '../digest/digest-sum.js';
+import { Hash64 } from '../digest/hash.js';
+import type { Leases } from './expiries.js';
 import type { Locks } from './locks.js';
 import { NONE, type Records } from './records.js';
 import type { Tags } from './tags.js';

@@ -4,7 +4,7 @@
  * has nothing to visit. Records are numbered from 1; who holds a number owns the record. Counters
  * have 48 bits: at a million changes a second they last for eight years.
  */
-import type { Hash64 } from '../hash.js';
+import type { Hash64 } from '../digest/hash.js';
 
 const CHUNK_BITS = 16;
 const CHUNK_RECORDS: number = 1 << CHUNK_BITS;

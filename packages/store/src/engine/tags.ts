@@ -8,8 +8,8 @@
  * A link has five words. Records without tags have none, and cost nothing.
  */
 import { TAGS_FORMAT, utf8Bytes } from '@cashe/codec';
-import { DigestSum } from '../digest-sum.js';
-import { Hash64 } from '../hash.js';
+import { DigestSum } from '../digest/digest-sum.js';
+import { Hash64 } from '../digest/hash.js';
 import type { Capacity } from './capacity.js';
 import { ChunkedInts } from './chunked-ints.js';
 import { Counter, NONE, type Records } from './records.js';

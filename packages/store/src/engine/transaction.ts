@@ -19,7 +19,7 @@ import {
 } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
 import { recordBytes } from '../record-bytes.js';
-import { noRoom, notACount } from '../sessions/answers.js';
+import { noRoom, notACount } from '../sessions/results.js';
 import type { Engine } from './engine.js';
 import { answerRead, countedBy, countWrite, executeWrite, sumOf } from './ops.js';
 import { Counter, NONE } from './records.js';

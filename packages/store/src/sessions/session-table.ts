@@ -43,14 +43,14 @@ import {
   TRANSACTION_FORMAT,
   WIDE_COUNTS_FORMAT,
 } from '@cashe/codec';
-import { DigestSum, type Hashed } from '../digest-sum.js';
+import { DigestSum, type Hashed } from '../digest/digest-sum.js';
+import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import { Hash64 } from '../hash.js';
 import { SESSIONS_EVICTED_PER_STEP_MAX } from '../limits.js';
 import { SealableList } from '../sealable-list.js';
 import type { BatchAnswer, NumberedBatch, SessionPosition, SessionWatcher } from '../types.js';
-import { answerBytes, mostWithPrevious, SESSION_OVERHEAD_BYTES } from './answer-bytes.js';
-import { refusalOf } from './answers.js';
+import { answerBytes, mostWithPrevious, SESSION_OVERHEAD_BYTES } from './response-bytes.js';
+import { refusalOf } from './results.js';
 import { type RememberedBatch, Session } from './session.js';
 
 export class SessionTable {

@@ -20,7 +20,7 @@ import {
   slotOfKeyAt,
 } from '@cashe/codec';
 import { type CommandAnswer, commandDone } from '../command-answer.js';
-import { Hash64 } from '../hash.js';
+import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
 import type { SlotState, SlotsView } from './types.js';
 

@@ -8,7 +8,7 @@ import {
   SLOTS_FORMAT,
   settingsInUse,
 } from '@cashe/codec';
-import type { Hashed } from '../digest-sum.js';
+import type { Hashed } from '../digest/digest-sum.js';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
 import type { InvalidTag } from '../engine/tags.js';

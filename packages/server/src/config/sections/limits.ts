@@ -4,8 +4,8 @@
  * line in `limitOptions` of resolve.ts.
  */
 
+import { defaultGrpcLimits } from '../../frontends/grpc/limits.js';
 import { defaultTrafficLimits } from '../../net/traffic-guard.js';
-import { defaultGrpcLimits } from '../../surfaces/grpc/limits.js';
 import type { OptionSpecs } from '../option.js';
 import type { LimitOptions } from '../options.js';
 import { bytes, bytesText, integer } from '../values.js';

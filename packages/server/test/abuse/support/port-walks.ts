@@ -8,14 +8,14 @@ import { type ForwardedCall, Shares } from '@cashe/host';
 import { HealthClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { expect } from '@jest/globals';
+import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { createOwnSessions } from '../../../src/frontends/shared/proxy-sessions.js';
 import { Handshakes } from '../../../src/net/handshakes.js';
-import { defaultGrpcLimits } from '../../../src/surfaces/grpc/limits.js';
-import { createOwnSessions } from '../../../src/surfaces/shared/own-sessions.js';
+import { RestFixture } from '../../frontends/rest/support/rest-fixture.js';
 import { TestNodes, until as untilTrue } from '../../rpc/support/nodes.js';
 import { Messages, until } from '../../support/api-fixture.js';
 import { originOf } from '../../support/origins.js';
 import { SessionClient, setOps } from '../../support/session-client.js';
-import { RestFixture } from '../../surfaces/rest/support/rest-fixture.js';
 import { type Attacker, enhanceYourCalm, frameType, grpcMessage } from './attacker.js';
 import { AttackedPort, methods } from './port.js';
 

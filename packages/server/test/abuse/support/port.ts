@@ -1,7 +1,7 @@
 /** The client port over fake calls, an attacker's connections to it, and a client that behaves. */
 
+import type { GrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultTrafficLimits, type TrafficLimits } from '../../../src/net/traffic-guard.js';
-import type { GrpcLimits } from '../../../src/surfaces/grpc/limits.js';
 import { ApiFixture, answer } from '../../support/api-fixture.js';
 import { Attacker } from './attacker.js';
 

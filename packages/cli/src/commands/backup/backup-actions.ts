@@ -1,0 +1,145 @@
+/** backup and restore: the entries of a cluster in a file, and back into this or another one. */
+import { setTimeout } from 'node:timers/promises';
+import type { ListMembersResponse } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
+import { isUnavailable, withNode } from '../../connection/with-node.js';
+import type { Io } from '../../io/io.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { membersBetweenSplits } from '../cluster/split-wait.js';
+import type { OpenKv } from '../keys/kv-commands.js';
+import type { BackupActions } from './backup-command.js';
+import { BackupWriter } from './backup-file.js';
+import { Progress } from './backup-progress.js';
+import { restore } from './restore.js';
+
+/** Of one group, as a leader may be lost on the way; and of all, as one may be split. */
+const attemptsMax = 10;
+/** The pauses between attempts add up to more than an election takes. */
+const retryStepMs = 100;
+
+export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io): BackupActions {
+  return {
+    backup: async (file, options) => {
+      const writer = await BackupWriter.create(file).catch(cannotWrite);
+      const progress = new Progress(io, 'saved');
+      try {
+        const { clusterId } = await withNode(openCluster, options, (api) => api.status());
+        const saving = { writer, progress, clusterId };
+        const { bytes } = writer;
+        for (let attempt = 1; !(await saveAll(openCluster, options, io, saving)); attempt += 1) {
+          if (attempt === attemptsMax) throw splitAgain();
+          await writer.goBack(bytes);
+          progress.entries = 0;
+        }
+        await writer.finish().catch(cannotWrite);
+      } catch (error) {
+        await writer.abandon();
+        throw error;
+      }
+      await io.write(`${progress.entries} entries saved, ${writer.bytes} bytes\n`);
+      return exitCodes.ok;
+    },
+    restore: (file, options) => restore(openKv, io, file, options),
+  };
+}
+
+interface SavedGroup {
+  readonly group: number;
+  /** Empty: nobody is known to lead it. */
+  readonly address: string;
+}
+
+/**
+ * False when a group was split meanwhile: keys that went to a new one may be missing, or there
+ * twice.
+ */
+async function saveAll(
+  open: OpenCluster,
+  options: CallOptions,
+  io: Io,
+  saving: Saving,
+): Promise<boolean> {
+  const groups = groupsOf(await membersBetweenSplits(open, options, io));
+  for (const { group } of groups) {
+    if (!(await saveGroup(open, options, group, saving))) return false;
+  }
+  const after = await withNode(open, options, (api) => api.listMembers());
+  return after.splitting === undefined && groupsOf(after).length === groups.length;
+}
+
+/** All that have keys, whichever nodes they are on. */
+function groupsOf({ members, replicas }: ListMembersResponse): readonly SavedGroup[] {
+  const groups = [...new Set(replicas.map(({ group }) => group))];
+  return groups
+    .filter((group) => group > 0 || groups.length === 1)
+    .map((group) => {
+      const leader = replicas.find((one) => one.group === group && one.leader);
+      const node = members.find(({ nodeId }) => nodeId === leader?.nodeId);
+      return { group, address: node?.clientAddress ?? '' };
+    });
+}
+
+function splitAgain(): CommandError {
+  const message = `groups were split during ${attemptsMax} attempts: begin again later`;
+  return new CommandError(exitCodes.unavailable, message);
+}
+
+interface Saving {
+  readonly writer: BackupWriter;
+  readonly progress: Progress;
+  /** Behind a port mapping, an advertised address may lead to another cluster. */
+  readonly clusterId: string;
+}
+
+/** False when a group is being split. */
+async function saveGroup(
+  open: OpenCluster,
+  options: CallOptions,
+  group: number,
+  { writer, progress, clusterId }: Saving,
+): Promise<boolean> {
+  const [bytes, entries] = [writer.bytes, progress.entries];
+  const save = async (api: ClusterApi): Promise<void> => {
+    await writer.goBack(bytes).catch(cannotWrite);
+    progress.entries = entries;
+    let isComplete = false;
+    for await (const response of api.backup(group)) {
+      if (response.part?.$case === 'start' && response.part.value.clusterId !== clusterId) {
+        throw new CommandError(exitCodes.unavailable, 'a node of another cluster responded');
+      }
+      await writer.add(response).catch(cannotWrite);
+      progress.note(response);
+      isComplete = response.part?.$case === 'end';
+    }
+    if (isComplete) return;
+    throw new CommandError(exitCodes.unavailable, `the backup of group ${group} ended early`);
+  };
+  for (let attempt = 1; ; attempt += 1) {
+    const members = await withNode(open, options, (api) => api.listMembers());
+    if (members.splitting !== undefined) return false;
+    const leader = groupsOf(members).find((one) => one.group === group)?.address ?? '';
+    const failure = await withNode(open, options, save).then(() => undefined, unlessUnavailable);
+    if (failure === undefined) return true;
+    // Older releases do not relay a backup: only the leader serves it.
+    if (leader !== '' && !options.endpoints.includes(leader)) {
+      const api = open(leader, options);
+      const direct = await save(api)
+        .then(() => undefined, unlessUnavailable)
+        .finally(() => api.close());
+      if (direct === undefined) return true;
+    }
+    if (attempt === attemptsMax) throw failure;
+    await setTimeout(attempt * retryStepMs);
+  }
+}
+
+function unlessUnavailable(error: unknown): unknown {
+  if (isUnavailable(error)) return error;
+  throw error;
+}
+
+function cannotWrite(error: unknown): never {
+  const reason = error instanceof Error ? error.message : String(error);
+  throw new CommandError(exitCodes.usage, `the file cannot be written: ${reason}`);
+}

@@ -1,0 +1,166 @@
+/**
+ * The file that `cashe backup` writes: a first line that says what it is, then frames of length,
+ * CRC and one BackupResponse, as each group's leader sent them, and an empty frame as the end. It
+ * appears under its name only when it is whole and on the disk.
+ */
+import { createReadStream, type Stats } from 'node:fs';
+import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
+import { crc32 } from 'node:zlib';
+import { BackupResponse } from '@cashe/proto';
+import { unreadable } from '@cashe/server/calls';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+
+const FIRST_LINE = Buffer.from('cashe backup 1\n');
+const HEAD_BYTES = 8;
+/** More than any frame has: a larger length is damage, not a reason to take memory. */
+const FRAME_BYTES_MAX = 64 * 1024 * 1024;
+
+export class BackupWriter {
+  readonly #file: string;
+  readonly #partial: string;
+  readonly #handle: FileHandle;
+  #bytes = 0;
+
+  private constructor(file: string, partial: string, handle: FileHandle) {
+    this.#file = file;
+    this.#partial = partial;
+    this.#handle = handle;
+  }
+
+  static async create(file: string): Promise<BackupWriter> {
+    const existing = await stat(file).catch(() => undefined);
+    // Renaming would fail on a directory, and would replace a device or a pipe.
+    if (existing?.isFile() === false) throw new Error(`${file} is ${kindOf(existing)}`);
+    const partial = `${file}.partial`;
+    const writer = new BackupWriter(file, partial, await open(partial, 'w', 0o600));
+    await writer.#append(FIRST_LINE);
+    return writer;
+  }
+
+  /** Where the next frame begins, for `goBack`. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  add(part: BackupResponse): Promise<void> {
+    return this.#frame(BackupResponse.encode(part).finish());
+  }
+
+  /** Forgets what was written from there on. */
+  async goBack(bytes: number): Promise<void> {
+    await this.#handle.truncate(bytes);
+    this.#bytes = bytes;
+  }
+
+  async finish(): Promise<void> {
+    await this.#frame(new Uint8Array(0));
+    await this.#handle.sync();
+    await this.#handle.close();
+    await rename(this.#partial, this.#file);
+  }
+
+  async abandon(): Promise<void> {
+    await this.#handle.close();
+    await rm(this.#partial, { force: true });
+  }
+
+  #frame(payload: Uint8Array): Promise<void> {
+    const head = Buffer.alloc(HEAD_BYTES);
+    head.writeUInt32LE(payload.length, 0);
+    head.writeUInt32LE(crc32(payload), 4);
+    return this.#append(Buffer.concat([head, payload]));
+  }
+
+  async #append(bytes: Uint8Array): Promise<void> {
+    // A write is short when the disk fills up.
+    for (let at = 0; at < bytes.length; ) {
+      const { bytesWritten } = await this.#handle.write(bytes, at, bytes.length - at, this.#bytes);
+      at += bytesWritten;
+      this.#bytes += bytesWritten;
+    }
+  }
+}
+
+/** Every part in order; throws a CommandError that says where the file is damaged. */
+export async function* readBackup(file: string): AsyncGenerator<BackupResponse> {
+  const cannotRead = (error: unknown): never => {
+    throw new CommandError(exitCodes.usage, `${file} ${unreadable(error)}`);
+  };
+  const stats = await stat(file).catch(cannotRead);
+  if (!stats.isFile()) {
+    throw new CommandError(exitCodes.usage, `${file} is ${kindOf(stats)}, not a backup file`);
+  }
+  const { size } = stats;
+  if (size === 0) throw broken(file, 'it is empty');
+  const stream = createReadStream(file, { highWaterMark: 1024 * 1024 });
+  const input = new ByteSource(stream);
+  const take = async (length: number): Promise<Buffer> => {
+    const bytes = await input.take(length).catch(cannotRead);
+    if (bytes === undefined) throw broken(file, `it is truncated: it ends at byte ${size}`);
+    return bytes;
+  };
+  try {
+    const first = await take(Math.min(size, FIRST_LINE.length));
+    if (!first.equals(FIRST_LINE.subarray(0, size))) throw broken(file, foreignFormat(first));
+    for (;;) {
+      const at = input.taken;
+      const head = await take(HEAD_BYTES);
+      const length = head.readUInt32LE(0);
+      const payload = length > FRAME_BYTES_MAX ? undefined : await take(length);
+      const isIntact = payload !== undefined && crc32(payload) === head.readUInt32LE(4);
+      // A run of zeros looks like the final frame, so nothing may follow that frame.
+      if (!isIntact || (length === 0 && input.taken < size)) {
+        throw broken(file, `it is damaged at byte ${at}`);
+      }
+      if (length === 0) return;
+      yield BackupResponse.decode(payload);
+    }
+  } finally {
+    stream.destroy();
+  }
+}
+
+function kindOf(stats: Stats): string {
+  return stats.isDirectory() ? 'a directory' : 'a pipe or a device';
+}
+
+function foreignFormat(first: Buffer): string {
+  const text = first.toString('latin1');
+  if (first[0] === 0x1f && first[1] === 0x8b) return 'it is gzip data; decompress it first';
+  if (/^cashe backup \d\r|^\xff\xfec.a.|^\xef\xbb\xbfcashe/.test(text)) {
+    return 'it was damaged by being copied as text';
+  }
+  if (/^cashe backup \d/.test(text)) return 'it was written by a newer release; upgrade cashe';
+  return 'it is not a Cashe backup';
+}
+
+function broken(file: string, why: string): CommandError {
+  return new CommandError(exitCodes.refused, `${file}: ${why}`);
+}
+
+/** Bytes of a stream in pieces of the size that is asked for. */
+class ByteSource {
+  readonly #chunks: AsyncIterator<Buffer>;
+  #held: Buffer = Buffer.alloc(0);
+  taken = 0;
+
+  constructor(chunks: AsyncIterable<Buffer>) {
+    this.#chunks = chunks[Symbol.asyncIterator]();
+  }
+
+  /** undefined: there are fewer. */
+  async take(length: number): Promise<Buffer | undefined> {
+    const pieces = [this.#held];
+    let bytes = this.#held.length;
+    while (bytes < length) {
+      const { done, value } = await this.#chunks.next();
+      if (done === true) return undefined;
+      pieces.push(value);
+      bytes += value.length;
+    }
+    const all = pieces.length === 1 ? this.#held : Buffer.concat(pieces);
+    this.#held = all.subarray(length);
+    this.taken += length;
+    return all.subarray(0, length);
+  }
+}

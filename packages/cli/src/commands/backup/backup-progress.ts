@@ -1,0 +1,31 @@
+import type { BackupResponse } from '@cashe/proto';
+import type { Io } from '../../io/io.js';
+
+const progressEveryMs = 1_000;
+
+/** Counts entries, and tells a terminal now and then. */
+export class Progress {
+  readonly #io: Io;
+  readonly #what: string;
+  #toldAtMs: number = performance.now();
+  entries = 0;
+  expected = 0;
+
+  constructor(io: Io, what: string) {
+    this.#io = io;
+    this.#what = what;
+  }
+
+  note({ part }: BackupResponse): void {
+    if (part?.$case === 'start') this.expected = this.entries + part.value.held;
+    else if (part?.$case === 'entries') this.add(part.value.entries.length);
+  }
+
+  add(entries: number): void {
+    this.entries += entries;
+    const nowMs = performance.now();
+    if (!this.#io.stderrIsTerminal || nowMs - this.#toldAtMs < progressEveryMs) return;
+    this.#toldAtMs = nowMs;
+    this.#io.complain(`${this.entries} of ${this.expected} entries ${this.#what}`);
+  }
+}

@@ -1,0 +1,232 @@
+/** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
+import type { CasheError } from '@cashe/client';
+import { quoted } from '@cashe/codec';
+import type { BackupEntry, BackupStart } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { Io } from '../../io/io.js';
+import { CommandError, exitCodeOf, exitCodes } from '../../program/exit-codes.js';
+import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
+import { readBackup } from './backup-file.js';
+import { Progress } from './backup-progress.js';
+import { restoreEntries } from './restore-entries.js';
+
+const batchEntriesMax = 1_000;
+const batchBytesMax = 512 * 1024;
+const batchesInFlightMax = 8;
+/** Rejected entries beyond this many are counted but not listed. */
+const listedMax = 10;
+
+interface Batch {
+  readonly entries: readonly BackupEntry[];
+  /** Position of the first entry among all entries of the file. */
+  readonly first: number;
+  /** When the entries were saved, in ms since 1970. */
+  readonly savedAtMs: number;
+}
+
+export async function restore(
+  open: OpenKv,
+  io: Io,
+  file: string,
+  options: CallOptions & { readonly keepTtl: boolean },
+): Promise<number> {
+  const total = await countEntries(file);
+  return withKv(open, options, async (kv) => {
+    const run = new Restore(kv, io, total, options.keepTtl);
+    await forEachBatch(file, (batch) => run.write(batch)).catch((error: unknown) => {
+      if (!(error instanceof CommandError)) throw error;
+      const state = `stopped after ${run.written} of ${total} entries; it is safe to run it again`;
+      throw new CommandError(error.exitCode, `${error.message}; the restore ${state}`);
+    });
+    await forEachBatch(file, (batch) => run.verify(batch)).catch((error: unknown) => {
+      if (!(error instanceof CommandError)) throw error;
+      io.complain(`cashe: warning: cannot check which entries the cluster kept: ${error.message}`);
+    });
+    return run.report();
+  });
+}
+
+class Restore {
+  readonly #kv: KvApi;
+  readonly #io: Io;
+  readonly #progress: Progress;
+  readonly #keepsTtl: boolean;
+  readonly #startedAtMs: number = Date.now();
+  /** By position in the file: 1 if the cluster accepted the entry. */
+  readonly #isWritten: Uint8Array;
+  #expired = 0;
+  #rejected = 0;
+  #evicted = 0;
+  #locksInUse = 0;
+  #held = 0;
+
+  constructor(kv: KvApi, io: Io, total: number, keepsTtl: boolean) {
+    this.#kv = kv;
+    this.#io = io;
+    this.#keepsTtl = keepsTtl;
+    this.#isWritten = new Uint8Array(total);
+    this.#progress = new Progress(io, 'restored');
+    this.#progress.expected = total;
+  }
+
+  get written(): number {
+    return this.#progress.entries;
+  }
+
+  async write({ entries, first, savedAtMs }: Batch): Promise<void> {
+    const ageMs = this.#keepsTtl ? 0 : Math.max(0, Date.now() - savedAtMs);
+    const alive = [...entries.entries()].filter(([, entry]) => !hasExpired(entry, ageMs));
+    this.#expired += entries.length - alive.length;
+    // Locks are written one by one, on a condition; the other entries share one call.
+    const calls = [
+      alive.filter(([, { lock }]) => !lock),
+      ...alive.filter(([, { lock }]) => lock).map((one) => [one]),
+    ];
+    await Promise.all(calls.map((numbered) => this.#send(numbered, first, ageMs)));
+  }
+
+  async #send(
+    numbered: readonly (readonly [offset: number, entry: BackupEntry])[],
+    first: number,
+    ageMs: number,
+  ): Promise<void> {
+    const entries = numbered.map(([, entry]) => entry);
+    const result = await this.#kv
+      .callEach((cashe, left) => restoreEntries(cashe, entries, ageMs, left))
+      .catch((error: unknown) => rejections(error, entries.length));
+    if (result === 0) {
+      this.#locksInUse += entries.length;
+      return;
+    }
+    for (const [at, [offset, { key }]] of numbered.entries()) {
+      const error = typeof result === 'number' ? undefined : result[at];
+      if (error === undefined) {
+        this.#isWritten[first + offset] = 1;
+        this.#held += 1;
+        this.#progress.add(1);
+      } else if (++this.#rejected <= listedMax) {
+        this.#io.complain(`cashe: key ${quoted(key)} was rejected: ${error.message}`);
+      }
+    }
+  }
+
+  /** Later writes may have evicted earlier ones, which no response to a write reports. */
+  async verify({ entries, first, savedAtMs }: Batch): Promise<void> {
+    const written = entries.filter((_entry, at) => this.#isWritten[first + at] === 1);
+    const found = await this.#kv.callEach((cashe, left) =>
+      Promise.all(written.map(({ key }) => cashe.has(key, left))),
+    );
+    const ageMs = Date.now() - (this.#keepsTtl ? this.#startedAtMs : savedAtMs);
+    for (const entry of written.filter((_entry, at) => !found[at])) {
+      this.#held -= 1;
+      if (hasExpired(entry, ageMs)) this.#expired += 1;
+      else this.#evicted += 1;
+    }
+  }
+
+  async report(): Promise<number> {
+    const counts = [`${this.#held} entries restored`];
+    if (this.#expired > 0) counts.push(`${this.#expired} have expired since`);
+    if (this.#evicted > 0) counts.push(`${this.#evicted} were evicted or deleted meanwhile`);
+    if (this.#locksInUse > 0) counts.push(`${this.#locksInUse} locks were already held`);
+    if (this.#rejected > 0) counts.push(`${this.#rejected} were rejected`);
+    await this.#io.write(`${counts.join(', ')}\n`);
+    if (this.#evicted > 0) {
+      const limits = 'cache.capacity and cache.max_bytes';
+      this.#io.complain(`cashe: warning: the cluster did not keep every entry; check ${limits}`);
+    }
+    return this.#rejected > 0 ? exitCodes.refused : exitCodes.ok;
+  }
+}
+
+function hasExpired({ ttlMs }: BackupEntry, ageMs: number): boolean {
+  return ttlMs !== undefined && ttlMs <= ageMs;
+}
+
+/** The error of each entry if the cluster rejected single entries; throws any other failure. */
+function rejections(error: unknown, count: number): readonly (CasheError | undefined)[] {
+  if (!(error instanceof CommandError) || error.cause === undefined) throw error;
+  const cause = error.cause as CasheError;
+  const errors = cause.errors ?? [cause];
+  if (errors.length !== count) throw error;
+  const fatal = errors.find(
+    (one) =>
+      one !== undefined &&
+      (one.code === 'UNAUTHENTICATED' || exitCodeOf(one.code, false) !== exitCodes.refused),
+  );
+  if (fatal === undefined) return errors;
+  throw new CommandError(exitCodeOf(fatal.code, fatal.outcome === 'unknown'), fatal.message);
+}
+
+/** Reads the whole file, so that nothing is written from a damaged one. */
+async function countEntries(file: string): Promise<number> {
+  let [total, sent] = [0, 0];
+  let start: BackupStart | undefined;
+  for await (const { part } of readBackup(file)) {
+    if (part?.$case === 'start') {
+      if (start !== undefined) throw incomplete(file, start);
+      start = part.value;
+      sent = 0;
+    } else if (part?.$case === 'entries') {
+      sent += part.value.entries.length;
+    } else if (part?.$case === 'end') {
+      if (part.value.entries !== sent) throw incomplete(file, start);
+      start = undefined;
+      total += sent;
+    }
+  }
+  if (start !== undefined) throw incomplete(file, start);
+  return total;
+}
+
+function incomplete(file: string, start: BackupStart | undefined): CommandError {
+  return new CommandError(exitCodes.refused, `${file}: group ${start?.group} is not complete`);
+}
+
+/** Runs several batches at a time. After a failure it waits for those in flight, then throws. */
+async function forEachBatch(file: string, run: (batch: Batch) => Promise<void>): Promise<void> {
+  const inFlight = new Set<Promise<void>>();
+  const failures: unknown[] = [];
+  try {
+    for await (const batch of batchesOf(file)) {
+      const running: Promise<void> = run(batch)
+        .catch((error: unknown) => void failures.push(error))
+        .finally(() => inFlight.delete(running));
+      inFlight.add(running);
+      if (inFlight.size >= batchesInFlightMax) await Promise.race(inFlight);
+      if (failures.length > 0) break;
+    }
+  } finally {
+    await Promise.all(inFlight);
+  }
+  if (failures.length > 0) throw failures[0];
+}
+
+async function* batchesOf(file: string): AsyncGenerator<Batch> {
+  let first = 0;
+  let savedAtMs = 0;
+  for await (const { part } of readBackup(file)) {
+    if (part?.$case === 'start') savedAtMs = part.value.timeMs;
+    if (part?.$case !== 'entries') continue;
+    for (const entries of split(part.value.entries)) {
+      yield { entries, first, savedAtMs };
+      first += entries.length;
+    }
+  }
+}
+
+function* split(entries: readonly BackupEntry[]): Generator<readonly BackupEntry[]> {
+  let batch: BackupEntry[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    const size = entry.key.length + entry.value.length;
+    if (batch.length === batchEntriesMax || (batch.length > 0 && bytes + size > batchBytesMax)) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(entry);
+    bytes += size;
+  }
+  if (batch.length > 0) yield batch;
+}

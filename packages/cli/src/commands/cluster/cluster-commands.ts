@@ -1,0 +1,117 @@
+/** status, groups, members, leave, readmit, cordon, uncordon, move and transfer. */
+import { Member } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { OpenCluster } from '../../connection/cluster-client.js';
+import { withNode } from '../../connection/with-node.js';
+import type { Io } from '../../io/io.js';
+import type { Actions } from '../../program/actions.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { answersOf, membersText } from './cluster-text.js';
+import { groupsJson, groupsText } from './groups-text.js';
+import { untilLeft } from './leave-progress.js';
+import { findOutages, localLayout, metaLayout } from './outages.js';
+import { collectStatus, showStatus } from './status-command.js';
+
+export type ClusterActions = Pick<
+  Actions,
+  | 'status'
+  | 'groups'
+  | 'members'
+  | 'leave'
+  | 'readmit'
+  | 'cordon'
+  | 'uncordon'
+  | 'move'
+  | 'split'
+  | 'transfer'
+>;
+
+export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
+  return {
+    status: (options) => showStatus(open, io, options),
+    groups: (options) => showGroups(open, io, options),
+    members: async (options) => {
+      const { members } = await withNode(open, options, (api) => api.listMembers());
+      await io.write((options.json ? membersJson : membersText)(members));
+      return exitCodes.ok;
+    },
+    leave: async (id, options) => {
+      if (id === undefined && options.endpoints.length > 1) {
+        const message = 'leave: name the node, or give the one --endpoint that is to leave';
+        throw new CommandError(exitCodes.usage, message);
+      }
+      const left = await withNode(open, options, async (api) => {
+        const nodeId = id ?? (await api.status()).nodeId;
+        const leave = (): Promise<void> => api.removeMember(nodeId, options.replace);
+        await untilLeft({ open, io, options, nodeId }, leave);
+        return nodeId;
+      });
+      const next = options.replace
+        ? `one new data directory may join as ${left}`
+        : `nobody can join as ${left} until cashe readmit ${left}`;
+      await io.write(`${left} left the cluster: ${next}\n`);
+      return exitCodes.ok;
+    },
+    readmit: async (id, options) => {
+      await withNode(open, options, (api) => api.readmitMember(id));
+      await io.write(`one new data directory may join as ${id}\n`);
+      return exitCodes.ok;
+    },
+    cordon: async (id, options) => {
+      await withNode(open, options, (api) => api.cordonMember(id));
+      await io.write(`${id} is cordoned: it gives up what it leads, and its vote to a spare\n`);
+      return exitCodes.ok;
+    },
+    uncordon: async (id, options) => {
+      await withNode(open, options, (api) => api.uncordonMember(id));
+      await io.write(`${id} may lead and vote\n`);
+      return exitCodes.ok;
+    },
+    move: async (group, from, to, options) => {
+      await withNode(open, options, (api) => api.moveReplica({ group, from, to }));
+      await io.write(`group ${group} moves from ${from} to ${to}: cashe groups shows how far\n`);
+      return exitCodes.ok;
+    },
+    split: (group, into, options) => split(open, io, { group, into }, options),
+    transfer: async (id, options) => {
+      const leader = await withNode(open, options, (api) =>
+        api.transferLeadership(id ?? '', options.group),
+      );
+      const who = leader === undefined ? 'handed over' : `${leader.nodeId} leads`;
+      await io.write(`${who}\n`);
+      return exitCodes.ok;
+    },
+  };
+}
+
+async function showGroups(
+  open: OpenCluster,
+  io: Io,
+  options: CallOptions & { readonly json: boolean },
+): Promise<number> {
+  const answers = answersOf(await collectStatus(open, options));
+  // ListMembers needs the meta group's leader.
+  const isMetaDown = findOutages(answers, metaLayout(answers)).length > 0;
+  const places = isMetaDown
+    ? { ...(await localLayout(open, options)), waitsFor: [], progress: undefined }
+    : await withNode(open, options, (api) => api.listMembers());
+  const outages = findOutages(answers, places);
+  await io.write((options.json ? groupsJson : groupsText)(answers, places, outages));
+  return outages.length > 0 ? exitCodes.unavailable : exitCodes.ok;
+}
+
+function membersJson(members: readonly Member[]): string {
+  return `${JSON.stringify(members.map(Member.toJSON), null, 2)}\n`;
+}
+
+async function split(
+  open: OpenCluster,
+  io: Io,
+  request: { readonly group: number; readonly into: number },
+  options: CallOptions,
+): Promise<number> {
+  const groups = await withNode(open, options, (api) => api.splitGroup(request));
+  const to = groups.length === 1 ? `group ${groups[0]}` : `groups ${groups.join(', ')}`;
+  await io.write(`keys of group ${request.group} move to ${to}: cashe groups shows how far\n`);
+  return exitCodes.ok;
+}

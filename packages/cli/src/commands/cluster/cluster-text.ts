@@ -1,0 +1,200 @@
+/** Status and members as people read them. */
+import {
+  evictionToJSON,
+  type GroupStatus,
+  type Member,
+  MemberRole,
+  memberRoleToJSON,
+  Reads,
+  Role,
+  roleToJSON,
+  type StatusResponse,
+} from '@cashe/proto';
+import { table } from '../../io/table.js';
+import { heldSplits, heldSplitsText } from './split-hold-text.js';
+
+/** What a member answered, or why it did not. */
+export interface NodeReport {
+  readonly nodeId: string;
+  readonly clientAddress: string;
+  readonly answer: StatusResponse | { readonly error: string };
+}
+
+const statusHead = [
+  'NODE',
+  'CLIENTS',
+  'STATE',
+  'TERM',
+  'COMMIT',
+  'APPLIED',
+  'ENTRIES',
+  'BYTES',
+  'EVICTED',
+  'EXPIRED',
+  'DIGEST',
+];
+
+const nodesHead = ['NODE', 'CLIENTS', 'STATE', 'GROUPS', 'LEADS', 'ENTRIES', 'BYTES'];
+
+interface Shown {
+  /** What is still to move, and how far it is; empty: nothing to say. */
+  readonly moves: string;
+  /** Of several groups a line for each replica in place of one for each node. */
+  readonly showsReplicas: boolean;
+}
+
+export function statusText(
+  reports: readonly NodeReport[],
+  { moves, showsReplicas }: Shown,
+): string {
+  const start = moves === '' ? summary(reports) : `${summary(reports)}\n${moves}`;
+  const isShort = hasSeveralGroups(reports) && !showsReplicas;
+  return `${start}\n\n${isShort ? nodesTable(reports) : replicasTable(reports)}`;
+}
+
+export function answersOf(reports: readonly NodeReport[]): readonly StatusResponse[] {
+  return reports.flatMap(({ answer }) => ('error' in answer ? [] : [answer]));
+}
+
+/** Group 0 is on every node; there the others have the keys. */
+export function hasSeveralGroups(reports: readonly NodeReport[]): boolean {
+  return reports.some((report) => groupsOf(report).some(({ group }) => group > 0));
+}
+
+function nodesTable(reports: readonly NodeReport[]): string {
+  const rows = reports.map((report) => {
+    const { nodeId, clientAddress } = report;
+    const all = groupsOf(report);
+    if (all.length === 0) return [nodeId, clientAddress, idleState(report)];
+    const groups = all.filter(({ group }) => group > 0);
+    const sum = (read: (group: GroupStatus) => number): number =>
+      groups.reduce((total, group) => total + read(group), 0);
+    const numbers = [
+      groups.length,
+      sum(({ role }) => (role === Role.LEADER ? 1 : 0)),
+      sum(({ entries }) => entries),
+      sum(({ bytes }) => bytes),
+    ];
+    return [
+      nodeId,
+      clientAddress,
+      waitingOf(report) ? 'waiting' : 'serving',
+      ...numbers.map(String),
+    ];
+  });
+  return table(nodesHead, rows);
+}
+
+function replicasTable(reports: readonly NodeReport[]): string {
+  const severalGroups = hasSeveralGroups(reports);
+  const rows = reports.flatMap((report) => {
+    const groups = groupsOf(report);
+    const named = (group: GroupStatus): string =>
+      severalGroups ? `${report.nodeId}/${group.group}` : report.nodeId;
+    if (groups.length === 0) return [[report.nodeId, report.clientAddress, idleState(report)]];
+    return groups.map((group) => [named(group), ...groupCells(report, group)]);
+  });
+  return table(statusHead, rows);
+}
+
+function groupsOf({ answer }: NodeReport): readonly GroupStatus[] {
+  return 'error' in answer ? [] : answer.groups;
+}
+
+/** Of a node without a replica. */
+function idleState({ answer }: NodeReport): string {
+  if ('error' in answer) return 'no answer';
+  return answer.waitingFor === '' ? 'no replica' : 'waiting';
+}
+
+function waitingOf({ answer }: NodeReport): string {
+  return 'error' in answer ? '' : answer.waitingFor;
+}
+
+function groupCells(report: NodeReport, group: GroupStatus): string[] {
+  const numbers = [
+    group.term,
+    group.commitIndex,
+    group.appliedIndex,
+    group.entries,
+    group.bytes,
+    group.evictions,
+    group.expiries,
+  ];
+  const state = waitingOf(report) === '' ? word(roleToJSON(group.role), 'ROLE_') : 'waiting';
+  return [report.clientAddress, state, ...numbers.map(String), group.digest];
+}
+
+function summary(reports: readonly NodeReport[]): string {
+  const answers = answersOf(reports);
+  const best = answers.find((one) => one.waitingFor === '') ?? answers[0];
+  const lines: string[] = [];
+  if (best !== undefined) {
+    const leader = leaderOf(answers);
+    const who = leader === undefined ? 'no leader known' : `leader ${leader.nodeId}`;
+    lines.push(`cluster ${best.clusterId || '(none yet)'}, ${who}, ${reports.length} nodes`);
+    lines.push(settingsText(best));
+    const held = heldSplits(best, hasSeveralGroups(reports));
+    if (held !== undefined) lines.push(heldSplitsText(held));
+    const changing = best.members.filter(({ becomes }) => becomes !== undefined);
+    for (const member of changing) lines.push(`${member.nodeId} is a ${partText(member)}`);
+    for (const { nodeId } of best.members.filter((one) => one.leaving)) {
+      lines.push(`${nodeId} is leaving`);
+    }
+    const cordoned = best.members.filter((member) => member.cordoned);
+    for (const { nodeId } of cordoned) lines.push(`${nodeId} is cordoned`);
+  }
+  for (const { nodeId, clientAddress, answer } of reports) {
+    if ('error' in answer) lines.push(`${nodeId} (${clientAddress}): ${answer.error}`);
+    else if (answer.waitingFor !== '') lines.push(`${nodeId} waits for ${answer.waitingFor}`);
+  }
+  return lines.join('\n');
+}
+
+/** The leader of group 0 in the highest term anybody reports. */
+export function leaderOf(
+  answers: readonly StatusResponse[],
+): { readonly nodeId: string; readonly clientAddress: string } | undefined {
+  const known = answers
+    .flatMap((answer) => answer.groups.filter((one) => one.group === 0))
+    .flatMap(({ leader }) => (leader === undefined || leader.nodeId === '' ? [] : [leader]));
+  return known.toSorted((a, b) => b.term - a.term)[0];
+}
+
+function settingsText({ cache }: StatusResponse): string {
+  if (cache === undefined) return 'settings not known yet';
+  const capacity = cache.entriesMax === 0 ? 'none' : String(cache.entriesMax);
+  const eviction = word(evictionToJSON(cache.eviction), 'EVICTION_');
+  const reads = cache.reads === Reads.LEASE ? ', reads by lease' : '';
+  return (
+    `capacity ${capacity}, max bytes ${cache.bytesMax}, eviction ${eviction}, ` +
+    `replication factor ${cache.replicationFactor}${reads}`
+  );
+}
+
+export function membersText(members: readonly Member[]): string {
+  const hasZones = members.some(({ zone }) => zone !== '');
+  const head = ['NODE', 'CLIENTS', 'PEERS', 'REPLICA', 'ROLE', 'MATCH'];
+  const rows = members.map((member) => {
+    const part = partText(member);
+    const state = member.leader ? `${part}, leader` : member.leaving ? `${part}, leaving` : part;
+    const role = member.cordoned ? `${state}, cordoned` : state;
+    const { nodeId, clientAddress, raftAddress, replicaId, matchIndex, zone } = member;
+    const cells = [nodeId, clientAddress, raftAddress, String(replicaId), role, String(matchIndex)];
+    return hasZones ? [...cells, zone] : cells;
+  });
+  return table(hasZones ? [...head, 'ZONE'] : head, rows);
+}
+
+/** What counts now, and what a change under way makes of it. */
+function partText({ role, becomes }: Member): string {
+  const now = word(memberRoleToJSON(role), 'MEMBER_ROLE_');
+  if (becomes === undefined) return now;
+  if (becomes === MemberRole.UNSPECIFIED) return `${now}, being removed`;
+  return `${now}, becoming ${word(memberRoleToJSON(becomes), 'MEMBER_ROLE_')}`;
+}
+
+/** ROLE_PRE_CANDIDATE → pre candidate */
+function word(name: string, prefix: string): string {
+  return name.replace(prefix, '').replaceAll('_', ' ').toLowerCase();
+}

@@ -1,0 +1,128 @@
+/**
+ * For commands that look at a cluster again and again: over connections that stay, through the node
+ * that answered last or else the next one that does, and at once when it tells of a change.
+ */
+import type { CallOptions } from '../../connection/call-options.js';
+import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
+import { messageOf } from '../../connection/with-node.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+
+/** Not every change is told: how far a replica is, for instance. */
+const LOOK_EVERY_MS = 1_000;
+/** A node that is silent holds up each look for as long. */
+const ANSWER_MS = 1_000;
+
+export class ClusterWatch {
+  readonly #open: OpenCluster;
+  readonly #options: CallOptions;
+  /** By endpoint; those that a look did not use are closed after it. */
+  readonly #connections = new Map<string, ClusterApi>();
+  readonly #used = new Set<string>();
+  /** Members, which may be asked when none of the given endpoints answers. */
+  #known: readonly string[] = [];
+  #answering = '';
+  /** Which node tells of changes; empty: none does. */
+  #telling = '';
+  #stopTelling: () => void = nothing;
+  #isChanged = false;
+  #isClosed = false;
+  #wake: () => void = nothing;
+
+  constructor(open: OpenCluster, options: CallOptions) {
+    this.#open = open;
+    this.#options = options;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Rejects when nobody answers, or when somebody refuses. */
+  async look<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
+    const timeoutMs = Math.min(this.#options.timeoutMs, ANSWER_MS);
+    const failures: string[] = [];
+    const { endpoints } = this.#options;
+    for (const endpoint of new Set([this.#answering, ...endpoints, ...this.#known])) {
+      if (endpoint === '') continue;
+      try {
+        const seen = await run(this.#connected, {
+          ...this.#options,
+          ...{ endpoints: [endpoint], timeoutMs },
+        });
+        this.#answering = endpoint;
+        this.#follow(endpoint);
+        this.#closeUnused();
+        return seen;
+      } catch (error) {
+        if (error instanceof CommandError && error.exitCode === exitCodes.refused) throw error;
+        failures.push(messageOf(error));
+      }
+    }
+    throw new CommandError(exitCodes.unavailable, failures.join('; '));
+  }
+
+  /** Further nodes to ask. */
+  learn(addresses: readonly string[]): void {
+    this.#known = addresses;
+  }
+
+  /** Resolves when something may have changed since the last look, or when this is closed. */
+  async changed(): Promise<void> {
+    if (!this.#isChanged && !this.#isClosed) {
+      await new Promise<void>((resolve) => {
+        const timer = setTimeout(resolve, LOOK_EVERY_MS);
+        this.#wake = () => {
+          clearTimeout(timer);
+          resolve();
+        };
+      });
+    }
+    this.#wake = nothing;
+    this.#isChanged = false;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#wake();
+    this.#stopTelling();
+    for (const api of this.#connections.values()) api.close();
+    this.#connections.clear();
+  }
+
+  readonly #connected: OpenCluster = (endpoint, options) => {
+    const api = this.#connections.get(endpoint) ?? this.#open(endpoint, options);
+    this.#connections.set(endpoint, api);
+    this.#used.add(endpoint);
+    return { ...api, close: nothing };
+  };
+
+  #closeUnused(): void {
+    for (const [endpoint, api] of this.#connections) {
+      if (this.#used.has(endpoint)) continue;
+      api.close();
+      this.#connections.delete(endpoint);
+    }
+    this.#used.clear();
+  }
+
+  #follow(endpoint: string): void {
+    if (this.#telling === endpoint) return;
+    this.#stopTelling();
+    this.#telling = endpoint;
+    let isOver = false;
+    const changed = (): void => {
+      this.#isChanged = true;
+      this.#wake();
+    };
+    const ended = (): void => {
+      if (!isOver) this.#telling = '';
+    };
+    const stop = this.#connected(endpoint, this.#options).watchTopology(changed, ended);
+    this.#stopTelling = () => {
+      isOver = true;
+      stop();
+    };
+  }
+}
+
+function nothing(): void {}

@@ -1,0 +1,83 @@
+/** Groups of keys, who has them, and what is still to move, as people and programs read it. */
+import {
+  type GroupStatus,
+  type ListMembersResponse,
+  MemberRole,
+  ReplicaPlace,
+  type StatusResponse,
+} from '@cashe/proto';
+import { table } from '../../io/table.js';
+import { type Outage, outagesText, slotRanges } from './outages.js';
+import { isArriving, movesText, newestOf } from './progress-text.js';
+
+type Places = Pick<ListMembersResponse, 'replicas' | 'waitsFor' | 'slots' | 'progress'>;
+
+interface GroupLine {
+  readonly group: number;
+  /** Empty: nobody is known to lead it. */
+  readonly leader: string;
+  /** The first and the last; absent: it has no keys, but the members. */
+  readonly slots?: readonly [number, number];
+  /** Of its leader, or of whoever answered. */
+  readonly status?: GroupStatus | undefined;
+  readonly replicas: readonly ReplicaPlace[];
+}
+
+export function groupsText(
+  answers: readonly StatusResponse[],
+  places: Places,
+  outages: readonly Outage[],
+): string {
+  const rows = groupLines(answers, places, outages).map(
+    ({ group, leader, slots, status, replicas }) => [
+      String(group),
+      slots?.join('-') ?? 'none',
+      String(status?.entries ?? ''),
+      String(status?.bytes ?? ''),
+      leader || 'none known',
+      replicas.map((replica) => replica.nodeId + mark(replica, replicas)).join(', '),
+    ],
+  );
+  const head = ['GROUP', 'SLOTS', 'ENTRIES', 'BYTES', 'LEADER', 'ON'];
+  const state = outages.length > 0 ? outagesText(outages) : movesText(answers, places);
+  return `${table(head, rows)}\n${state}\n`;
+}
+
+export function groupsJson(
+  answers: readonly StatusResponse[],
+  places: Places,
+  outages: readonly Outage[],
+): string {
+  const groups = groupLines(answers, places, outages).map(({ status, replicas, ...line }) => ({
+    ...{ ...line, entries: status?.entries, bytes: status?.bytes },
+    replicas: replicas.map(ReplicaPlace.toJSON),
+  }));
+  const { progress, waitsFor } = places;
+  return `${JSON.stringify({ groups, waitsFor, progress, unavailable: outages }, null, 2)}\n`;
+}
+
+function groupLines(
+  answers: readonly StatusResponse[],
+  places: Places,
+  outages: readonly Outage[],
+): GroupLine[] {
+  return slotRanges(places).map((slots, group) => {
+    const isDown = outages.some((outage) => outage.group === group);
+    const own = places.replicas
+      .filter((replica) => replica.group === group)
+      .map((replica) => ({ ...replica, leader: replica.leader && !isDown }));
+    return {
+      group,
+      leader: own.find((replica) => replica.leader)?.nodeId ?? '',
+      ...(slots && { slots }),
+      status: newestOf(group, answers),
+      replicas: own,
+    };
+  });
+}
+
+function mark(replica: ReplicaPlace, all: readonly ReplicaPlace[]): string {
+  if (replica.leaving) return ' (leaving)';
+  if (isArriving(replica, all)) return ' (arriving)';
+  return replica.role === MemberRole.LEARNER ? ' (learner)' : '';
+}

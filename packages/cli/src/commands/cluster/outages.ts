@@ -1,0 +1,115 @@
+/** Finds groups that cannot serve, and says which keys that makes unavailable. */
+import { foundedSlots, SLOT_COUNT, unpackSlots } from '@cashe/codec';
+import { MemberRole, ReplicaPlace, Role, type StatusResponse } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { OpenCluster } from '../../connection/cluster-client.js';
+import { withNode } from '../../connection/with-node.js';
+
+/** Where replicas and slots are. Both `ListMembers` and `WatchTopology` report this. */
+interface Layout {
+  readonly replicas: ReplicaPlace[];
+  readonly slots: number[];
+}
+
+export interface Outage {
+  readonly group: number;
+  /** The first and last slot whose keys are unavailable; absent for a meta group without keys. */
+  readonly slots?: readonly [number, number];
+  readonly voters: readonly string[];
+  /** Voters that do not respond, or that run no replica of the group. */
+  readonly missing: readonly string[];
+}
+
+/** The layout of a cluster with one group follows from its members. */
+export function metaLayout(answers: readonly StatusResponse[]): Layout {
+  const members = answers.find((answer) => answer.members.length > 0)?.members ?? [];
+  const replicas = members.map(({ nodeId, role }) => {
+    const leader = answers.some(({ groups }) => {
+      return groups.some((one) => one.group === 0 && one.leader?.nodeId === nodeId);
+    });
+    return ReplicaPlace.create({ group: 0, nodeId, role, leader });
+  });
+  return { replicas, slots: [] };
+}
+
+/** The layout as one node knows it. Unlike `ListMembers`, this needs no leader. */
+export function localLayout(open: OpenCluster, options: CallOptions): Promise<Layout> {
+  return withNode(open, options, (api) => {
+    let stop: (() => void) | undefined;
+    let timer: NodeJS.Timeout | undefined;
+    return new Promise<Layout>((resolve, reject) => {
+      const fail = (): void => reject(new Error('the node did not report the topology'));
+      timer = setTimeout(fail, options.timeoutMs);
+      stop = api.watchTopology(resolve, fail);
+    }).finally(() => {
+      clearTimeout(timer);
+      stop?.();
+    });
+  });
+}
+
+/** The first and last slot of each group, by group number; undefined for a group without slots. */
+export function slotRanges(layout: Layout): (readonly [number, number] | undefined)[] {
+  const count = Math.max(0, ...layout.replicas.map(({ group }) => group + 1));
+  const slots = layout.slots.length === 0 ? foundedSlots(count) : unpackSlots(layout.slots);
+  return Array.from({ length: count }, (_, group) => {
+    const first = slots.indexOf(group);
+    return first < 0 ? undefined : [first, slots.lastIndexOf(group)];
+  });
+}
+
+export function findOutages(answers: readonly StatusResponse[], layout: Layout): Outage[] {
+  return slotRanges(layout).flatMap((slots, group) => {
+    const places = layout.replicas.filter((place) => place.group === group);
+    const roleAt = (nodeId: string): Role | undefined => {
+      const answer = answers.find((one) => one.nodeId === nodeId);
+      return answer?.groups.find((one) => one.group === group)?.role;
+    };
+    // A leader that this command cannot reach may still serve, if the other nodes hear from it.
+    const hasLeader = places.some(({ leader, nodeId }) => {
+      const responds = answers.some((one) => one.nodeId === nodeId);
+      return responds ? roleAt(nodeId) === Role.LEADER : leader;
+    });
+    if (hasLeader) return [];
+    // Roles are unknown if no leader has reported them since the node started.
+    const known = places.filter(({ role }) => role === MemberRole.VOTER);
+    const voters = (known.length > 0 ? known : places).map(({ nodeId }) => nodeId);
+    const missing = voters.filter((nodeId) => roleAt(nodeId) === undefined);
+    // A group that a split has just created has neither keys nor replicas yet.
+    const isStarting = group > 0 && slots === undefined && known.length === 0;
+    const lacksMajority = 2 * missing.length >= voters.length;
+    const isPartitioned =
+      !isStarting && voters.length > 1 && voters.every((one) => roleAt(one) !== Role.FOLLOWER);
+    if (isStarting || !(lacksMajority || isPartitioned)) return [];
+    return [{ group, ...(slots && { slots }), voters, missing }];
+  });
+}
+
+export function outagesText(outages: readonly Outage[]): string {
+  const advice =
+    'bring the missing nodes back, or see cashe recover if a majority is lost permanently';
+  const isMissing = outages.some(({ missing }) => missing.length > 0);
+  return [...outages.map(outageLine), ...(isMissing ? [advice] : [])].join('\n');
+}
+
+function outageLine(outage: Outage): string {
+  const { group, missing, voters } = outage;
+  const cause =
+    2 * missing.length >= voters.length
+      ? `has no majority (voters ${voters.join(', ')}; missing ${missing.join(', ')})`
+      : `has no leader (voters ${voters.join(', ')} cannot elect one)`;
+  return `unavailable: ${affected(outage)}: group ${group} ${cause}`;
+}
+
+function affected({ group, slots }: Outage): string {
+  if (slots === undefined) {
+    return group === 0
+      ? 'changes of members, settings and access (the meta group holds no keys)'
+      : 'keys that a split has already moved to a new group';
+  }
+  const [first, last] = slots;
+  const count = last - first + 1;
+  if (count === SLOT_COUNT) return 'all keys';
+  const percent = Math.max(1, Math.round((100 * count) / SLOT_COUNT));
+  return `keys in slots ${first}-${last} (about ${percent}% of all keys)`;
+}

@@ -1,0 +1,55 @@
+/** For commands that cannot do their work while a group is being split: they wait for its end. */
+import type { ListMembersResponse } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { OpenCluster } from '../../connection/cluster-client.js';
+import { withNode } from '../../connection/with-node.js';
+import type { Io } from '../../io/io.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { ClusterWatch } from './cluster-watch.js';
+
+/**
+ * Who belongs to the cluster, once no group is being split. Gives up when for as long as a call may
+ * take no slot has moved.
+ */
+export async function membersBetweenSplits(
+  open: OpenCluster,
+  options: CallOptions,
+  io: Io,
+): Promise<ListMembersResponse> {
+  const first = await withNode(open, options, (api) => api.listMembers());
+  if (first.splitting === undefined) return first;
+  const watch = new ClusterWatch(open, options);
+  let told = '';
+  let sinceMs = performance.now();
+  try {
+    for (;;) {
+      const members = await watch
+        .look((through, via) => withNode(through, via, (api) => api.listMembers()))
+        .catch(unlessRefused);
+      if (members !== undefined && members.splitting === undefined) return members;
+      const news = members === undefined ? told : lineOf(members);
+      if (news !== told) {
+        sinceMs = performance.now();
+        if (io.stderrIsTerminal) io.complain(`waits: ${news}`);
+        told = news;
+      } else if (performance.now() - sinceMs > options.timeoutMs) {
+        const message = `${told || 'a group is being split'}, and that does not go on`;
+        throw new CommandError(exitCodes.unavailable, `${message}: see cashe groups`);
+      }
+      await watch.changed();
+    }
+  } finally {
+    watch.close();
+  }
+}
+
+/** Nobody may answer for a moment, as while another node takes the lead. */
+function unlessRefused(error: unknown): undefined {
+  if (error instanceof CommandError && error.exitCode === exitCodes.unavailable) return undefined;
+  throw error;
+}
+
+function lineOf({ progress, splitting }: ListMembersResponse): string {
+  const { slotsMoved = 0, slotsToMove = 0 } = progress ?? {};
+  return `group ${splitting} is being split, ${slotsMoved} of ${slotsToMove} slots have moved`;
+}

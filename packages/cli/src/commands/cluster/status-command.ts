@@ -1,0 +1,220 @@
+/** `cashe status`: once, or again and again with `--watch`. */
+import { Role, StatusResponse } from '@cashe/proto';
+import type { CallOptions } from '../../connection/call-options.js';
+import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
+import { messageOf, withNode } from '../../connection/with-node.js';
+import type { Io } from '../../io/io.js';
+import { Screen } from '../../io/screen.js';
+import { exitCodes } from '../../program/exit-codes.js';
+import {
+  answersOf,
+  hasSeveralGroups,
+  leaderOf,
+  type NodeReport,
+  statusText,
+} from './cluster-text.js';
+import { ClusterWatch } from './cluster-watch.js';
+import { findOutages, localLayout, metaLayout, type Outage, outagesText } from './outages.js';
+import { movesText, snapshotsText } from './progress-text.js';
+import { heldSplits } from './split-hold-text.js';
+
+export interface StatusFlags {
+  readonly json: boolean;
+  /** Each with a line of its own, also where there are several groups. */
+  readonly replicas: boolean;
+  /** Until it is interrupted. */
+  readonly watch: boolean;
+}
+
+export async function showStatus(
+  open: OpenCluster,
+  io: Io,
+  options: CallOptions & StatusFlags,
+): Promise<number> {
+  if (options.watch) return watchStatus(open, io, options);
+  const reports = await collectStatus(open, options);
+  const outages = await outagesOf(open, options, reports);
+  const text = options.json
+    ? `${JSON.stringify(documentOf(reports, outages), null, 2)}\n`
+    : await textOf(open, options, reports, outages);
+  await io.write(text);
+  return outages.length === 0 && isHealthy(reports) ? exitCodes.ok : exitCodes.negative;
+}
+
+/** Only what it finds at first ends it: later it waits for nodes that went away. */
+async function watchStatus(
+  open: OpenCluster,
+  io: Io,
+  options: CallOptions & StatusFlags,
+): Promise<number> {
+  const watch = new ClusterWatch(open, options);
+  const show = options.json ? documentsTo(io) : textsTo(io);
+  let isFirst = true;
+  try {
+    for (;;) {
+      const seen = await watch
+        .look(async (through, asked) => {
+          const reports = await collectStatus(through, asked);
+          const outages = await outagesOf(through, asked, reports);
+          const shown = { ...options, ...asked };
+          const text = options.json ? '' : await textOf(through, shown, reports, outages);
+          return { reports, outages, text };
+        })
+        .catch((error: unknown) => {
+          if (isFirst) throw error;
+          return { error: messageOf(error) };
+        });
+      isFirst = false;
+      if ('reports' in seen) watch.learn(seen.reports.map(({ clientAddress }) => clientAddress));
+      await show(seen);
+      if (io.isUnread) return exitCodes.ok;
+      await watch.changed();
+    }
+  } finally {
+    watch.close();
+  }
+}
+
+type Seen =
+  | {
+      readonly reports: readonly NodeReport[];
+      readonly outages: readonly Outage[];
+      readonly text: string;
+    }
+  | { readonly error: string };
+
+function textsTo(io: Io): (seen: Seen) => Promise<void> {
+  const screen = new Screen(io);
+  return (seen) => screen.show('error' in seen ? `no node answers: ${seen.error}\n` : seen.text);
+}
+
+/** One on each line, when more than the clocks is new. */
+function documentsTo(io: Io): (seen: Seen) => Promise<void> {
+  let last = '';
+  return async (seen) => {
+    const document = 'error' in seen ? seen : documentOf(seen.reports, seen.outages);
+    const news = JSON.stringify(document, (name, value: unknown) =>
+      name === 'uptimeMs' || name === 'clusterTimeMs' ? undefined : value,
+    );
+    if (news === last) return;
+    last = news;
+    await io.write(`${JSON.stringify(document)}\n`);
+  };
+}
+
+const membersAskedMax = 256;
+
+/** Asks one node who belongs, then everybody. */
+export async function collectStatus(
+  open: OpenCluster,
+  options: CallOptions,
+): Promise<NodeReport[]> {
+  return withNode(open, options, async (entry) => {
+    const first = await entry.status();
+    const others = first.members.filter(({ nodeId }) => nodeId !== first.nodeId);
+    const asked = others.slice(0, membersAskedMax).map(async (member): Promise<NodeReport> => {
+      const { nodeId, clientAddress } = member;
+      const api = open(clientAddress, options);
+      try {
+        const answer = await memberStatus(nodeId, first.clusterId, api, entry);
+        return { nodeId, clientAddress, answer };
+      } catch (error) {
+        return { nodeId, clientAddress, answer: { error: messageOf(error) } };
+      } finally {
+        api.close();
+      }
+    });
+    const own = { nodeId: first.nodeId, clientAddress: first.clientAddress, answer: first };
+    const reports = [own, ...(await Promise.all(asked))];
+    return reports.toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+  });
+}
+
+/**
+ * Asks the member directly and through the endpoint at once. Behind a port mapping, its advertised
+ * address may be unreachable or lead to another node.
+ */
+async function memberStatus(
+  nodeId: string,
+  clusterId: string,
+  member: ClusterApi,
+  entry: ClusterApi,
+): Promise<StatusResponse> {
+  const requests = [member.status(), entry.status(nodeId)].map(async (request) => {
+    const response = await request;
+    const isForeign = response.clusterId !== clusterId && response.clusterId !== '';
+    if (response.nodeId === nodeId && !isForeign) return response;
+    const cluster = isForeign ? ` of cluster ${response.clusterId}` : '';
+    throw new Error(`node ${response.nodeId}${cluster} responds at its address`);
+  });
+  return Promise.any(requests).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+}
+
+async function outagesOf(
+  open: OpenCluster,
+  options: CallOptions,
+  reports: readonly NodeReport[],
+): Promise<Outage[]> {
+  const answers = answersOf(reports);
+  if (!hasSeveralGroups(reports)) return findOutages(answers, metaLayout(answers));
+  const replicas = answers.flatMap(({ groups }) => groups);
+  const led = new Set(
+    replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group),
+  );
+  const allServe =
+    answers.length === reports.length && replicas.every(({ group }) => led.has(group));
+  if (allServe) return [];
+  // Without the layout, the table of nodes is still worth showing.
+  const layout = await localLayout(open, options).catch(() => undefined);
+  return layout === undefined ? [] : findOutages(answers, layout);
+}
+
+async function textOf(
+  open: OpenCluster,
+  options: CallOptions & Pick<StatusFlags, 'replicas'>,
+  reports: readonly NodeReport[],
+  outages: readonly Outage[],
+): Promise<string> {
+  if (outages.length > 0) {
+    return statusText(reports, { moves: outagesText(outages), showsReplicas: options.replicas });
+  }
+  const isLeaving = answersOf(reports).some(({ members }) => members.some((one) => one.leaving));
+  const moves =
+    hasSeveralGroups(reports) || isLeaving
+      ? await whatMoves(open, options, reports)
+      : snapshotsText(answersOf(reports));
+  return statusText(reports, { moves, showsReplicas: options.replicas });
+}
+
+/** Only a leader of group 0 knows; without one there is no use in waiting for an answer. */
+async function whatMoves(
+  open: OpenCluster,
+  options: CallOptions,
+  reports: readonly NodeReport[],
+): Promise<string> {
+  const answers = answersOf(reports);
+  if (leaderOf(answers) === undefined) return 'no leader tells what is still to move';
+  try {
+    return movesText(answers, await withNode(open, options, (api) => api.listMembers()));
+  } catch (error) {
+    return `not known what is still to move: ${messageOf(error)}`;
+  }
+}
+
+function isHealthy(reports: readonly NodeReport[]): boolean {
+  const answers = answersOf(reports);
+  const serving = answers.filter((answer) => answer.waitingFor === '');
+  return serving.length === reports.length && leaderOf(answers) !== undefined;
+}
+
+/** The document is an array of nodes, so each responding node carries the cluster's state. */
+function documentOf(reports: readonly NodeReport[], outages: readonly Outage[]): unknown[] {
+  return reports.map(({ nodeId, clientAddress, answer }) => {
+    if ('error' in answer) return { nodeId, clientAddress, error: answer.error };
+    return {
+      ...(StatusResponse.toJSON(answer) as object),
+      splittingHeld: heldSplits(answer, hasSeveralGroups(reports)),
+      unavailable: outages.length > 0 ? outages : undefined,
+    };
+  });
+}

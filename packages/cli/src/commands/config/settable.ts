@@ -1,0 +1,115 @@
+/** What `cashe config set` can change while nodes run, by the keys that configuration files use. */
+import {
+  type ChangeableSetting,
+  changeableSettings,
+  didYouMean,
+  type Settings,
+  type SettingsChanges,
+  settingRules,
+} from '@cashe/codec';
+import { type ConfigureNodeRequest, type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
+import { type OptionSpec, optionNames, optionSpecs, settingOption } from '@cashe/server/config';
+import type { z } from 'zod';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+
+type Value = string | number;
+type NodeField = Exclude<keyof ConfigureNodeRequest, 'logLevel'>;
+
+interface Common {
+  readonly key: string;
+  /** Of a word on the command line; throws CommandError. */
+  parse(word: string): Value;
+  /** As a file states it. */
+  format(value: Value): Value;
+}
+
+/** Replicated: the same on all nodes. */
+interface ClusterSetting extends Common {
+  readonly scope: 'cluster';
+  read(settings: Settings): Value;
+  changes(value: Value): SettingsChanges;
+}
+
+/** Of one node, until it stops. */
+interface NodeSetting extends Common {
+  readonly scope: 'node';
+  read(node: ConfigureNodeResponse): Value;
+  request(value: Value): ConfigureNodeRequest;
+}
+
+export type Settable = ClusterSetting | NodeSetting;
+
+type Kind = Pick<OptionSpec<unknown>, 'schema' | 'format'>;
+
+export const settables: readonly Settable[] = [
+  ...changeableSettings.map(ofCluster),
+  logLevel(),
+  ofNode('limits.unary_calls_max', 'unaryCallsMax'),
+  ofNode('limits.session_streams_max', 'sessionStreamsMax'),
+  ofNode('limits.watch_streams_max', 'watchStreamsMax'),
+  ofNode('limits.principals_max', 'principalsMax'),
+  ofNode('limits.total_bytes_max', 'totalBytesMax'),
+];
+
+/** The setting with this key, or an alias of it. Throws CommandError. */
+export function settableOf(word: string): Settable {
+  const key = optionNames.get(word)?.key ?? word;
+  const found = settables.find((one) => one.key === key);
+  if (found !== undefined) return found;
+  const keys = settables.map((one) => one.key);
+  const known = optionNames.has(word);
+  const why = known
+    ? `${word} counts from the start of a node: change it there, and start the node anew`
+    : `unknown key ${JSON.stringify(word)}${didYouMean(word, keys)}`;
+  throw new CommandError(exitCodes.usage, `${why}; what can be changed: ${keys.join(', ')}`);
+}
+
+function common(key: string, { schema, format }: Kind): Common {
+  return {
+    key,
+    parse: (word) => parsed(key, schema, word),
+    format: (value) => (format === undefined ? value : (format(value) as Value)),
+  };
+}
+
+function parsed(key: string, schema: z.ZodType, word: string): Value {
+  const result = schema.safeParse(word);
+  if (result.success) return result.data as Value;
+  const [issue] = result.error.issues;
+  throw new CommandError(exitCodes.usage, `${key} ${issue?.message ?? 'is not valid'}`);
+}
+
+function ofCluster(name: ChangeableSetting): ClusterSetting {
+  return {
+    ...common(settingRules[name].key, settingOption(name) as Kind),
+    scope: 'cluster',
+    read: (settings) => settings[name],
+    changes: (value) => ({ [name]: value }),
+  };
+}
+
+function ofNode(key: `limits.${string}` & keyof typeof optionSpecs, field: NodeField): NodeSetting {
+  return {
+    ...common(key, optionSpecs[key] as Kind),
+    scope: 'node',
+    read: (node) => node[field],
+    request: (value) => ({ logLevel: LogLevel.UNSPECIFIED, [field]: value }),
+  };
+}
+
+const levels: ReadonlyMap<Value, LogLevel> = new Map<Value, LogLevel>([
+  ['error', LogLevel.ERROR],
+  ['warn', LogLevel.WARN],
+  ['info', LogLevel.INFO],
+  ['debug', LogLevel.DEBUG],
+]);
+
+function logLevel(): NodeSetting {
+  const key = 'logging.level';
+  return {
+    ...common(key, optionSpecs[key]),
+    scope: 'node',
+    read: (node) => [...levels].find(([, number]) => number === node.logLevel)?.[0] ?? 'info',
+    request: (value) => ({ logLevel: levels.get(value) ?? LogLevel.UNSPECIFIED }),
+  };
+}

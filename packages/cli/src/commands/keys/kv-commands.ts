@@ -1,0 +1,265 @@
+/**
+ * The commands for keys: the flags, the help and what is done, of each in one place. The SDK is
+ * loaded by whoever opens it, when a command runs.
+ */
+import type { Cashe } from '@cashe/client';
+import { type Command, Option } from 'commander';
+import {
+  type CallOptions,
+  callOptions,
+  callTimeoutMs,
+  integerWord,
+  withCallOptions,
+} from '../../connection/call-options.js';
+import type { Io } from '../../io/io.js';
+import { readStdin } from '../../io/text-input.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { entryJson, terminalText } from './entry-text.js';
+
+/** The SDK for one command. */
+export interface KvApi {
+  /** One call, within the time that the command has left; rejects with CommandError. */
+  call<T>(make: (cashe: Cashe<'bytes'>, left: TimeLeft) => Promise<T>): Promise<T>;
+  /** One of many calls, each with all the time that the command was given. */
+  callEach<T>(make: (cashe: Cashe<'bytes'>, left: TimeLeft) => Promise<T>): Promise<T>;
+  close(): Promise<void>;
+}
+
+interface TimeLeft {
+  readonly timeoutMs: number;
+}
+
+export type OpenKv = (options: CallOptions) => Promise<KvApi>;
+
+/** What the commands do; each resolves to the exit code. */
+export type KeyActions = ReturnType<typeof keyActions>;
+
+interface GetFlags {
+  readonly stale: boolean;
+  readonly json?: boolean;
+}
+
+interface SetFlags {
+  /** null: the key does not expire. */
+  readonly ttlMs: number | null | undefined;
+  readonly keepTtl: boolean;
+  readonly ifAbsent?: boolean;
+  readonly ifPresent?: boolean;
+  readonly ifRevision?: number;
+  readonly returnPrevious?: boolean;
+  readonly tags?: readonly string[];
+  /** No value was given, and `--tags` took several words: the last may be meant as the value. */
+  readonly isValueAmbiguous?: boolean;
+}
+
+interface DeleteFlags {
+  readonly ifRevision?: number;
+  readonly returnPrevious?: boolean;
+}
+
+/** No server takes more: the upper bound of the value limit (R20). */
+const valueBytesMax = 8 * 1024 * 1024;
+
+export function keyActions(open: OpenKv, io: Io) {
+  return {
+    get: (key: string, options: CallOptions & GetFlags): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        const consistency = options.stale ? 'stale' : 'linearizable';
+        const entry = await kv.call((cashe, left) => {
+          return cashe.getEntry(key, { ...left, consistency });
+        });
+        if (entry === undefined) return notFound(key, io);
+        if (options.json) await io.write(entryJson(key, entry));
+        else await printValue(entry.value, io);
+        return exitCodes.ok;
+      }),
+    has: (key: string, options: CallOptions & GetFlags): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        const consistency = options.stale ? 'stale' : 'linearizable';
+        const found = await kv.call((cashe, left) => cashe.has(key, { ...left, consistency }));
+        return found ? exitCodes.ok : notFound(key, io);
+      }),
+    /** An undefined value comes from standard input. */
+    set: async (
+      key: string,
+      text: string | undefined,
+      options: CallOptions & SetFlags,
+    ): Promise<number> => {
+      const value = text ?? (await valueFromStdin(options, io));
+      const { ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision, returnPrevious, tags } = options;
+      const given = { ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision, returnPrevious, tags };
+      return withKv(open, options, async (kv) => {
+        const { applied, revision, previous } = await kv.call((cashe, left) =>
+          cashe.set(key, value, { ...left, ...given }),
+        );
+        if (previous !== undefined) await printValue(previous.value, io);
+        return applied ? exitCodes.ok : notApplied(revision, io);
+      });
+    },
+    delete: (key: string, options: CallOptions & DeleteFlags): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        const { ifRevision, returnPrevious } = options;
+        const found = await kv.call(async (cashe, left) => {
+          if (!returnPrevious) return cashe.delete(key, { ...left, ifRevision });
+          const terms = { ifRevision, returnPrevious } as const;
+          const { applied, previous } = await cashe.delete(key, { ...left, ...terms });
+          if (previous !== undefined) await printValue(previous.value, io);
+          return applied;
+        });
+        if (found) return exitCodes.ok;
+        return ifRevision === undefined ? notFound(key, io) : notRemoved(key, io);
+      }),
+  };
+}
+
+export const stale = 'read what the reached node has, without asking the leader';
+
+export function addKeyCommands(
+  program: Command,
+  actions: KeyActions,
+  finish: (run: Promise<number>) => Promise<void>,
+): void {
+  type Call = CallOptions;
+  withCallOptions(program.command('get'), callTimeoutMs)
+    .description(
+      'print the value of a key, escaped on a terminal and byte for byte elsewhere; exit code 1 ' +
+        'when there is none',
+    )
+    .argument('<key>')
+    .option('--stale', stale, false)
+    .option('--json', 'print JSON with its revision, and the value in base64', false)
+    .action((key: string, options: Call & GetFlags) =>
+      finish(actions.get(key, callOptions(options))),
+    );
+  withCallOptions(program.command('has'), callTimeoutMs)
+    .description('exit code 0 when there is such a key, 1 when there is none')
+    .argument('<key>')
+    .option('--stale', stale, false)
+    .action((key: string, options: Call & GetFlags) =>
+      finish(actions.has(key, callOptions(options))),
+    );
+  withCallOptions(program.command('set'), callTimeoutMs)
+    .description('store a value under a key; without a value, or with -, standard input is stored')
+    .argument('<key>')
+    .argument('[value]')
+    .addOption(
+      ttlOption('forget the key after so many ms, or none: never (default: as set)').conflicts(
+        'keepTtl',
+      ),
+    )
+    .option('--keep-ttl', 'keep the time to live that the key has', false)
+    .addOption(
+      new Option(
+        '--if-absent',
+        'only when there is no such key; exit code 1 when there is',
+      ).conflicts(['ifPresent', 'ifRevision']),
+    )
+    .addOption(new Option('--if-present', 'only when there is such a key').conflicts('ifRevision'))
+    .addOption(
+      revisionOption('only over the value that this revision wrote; 0: when there is none', 0),
+    )
+    .option('--return-previous', 'print the value that was there')
+    .option('--tag <TAG>', 'a tag for invalidate-tag; may be repeated', appended)
+    .option('--tags <TAG...>', 'several tags; takes all words that follow, so put it last')
+    .action(
+      (key: string, value: string | undefined, options: Call & TtlFlag & SetFlags & TagFlag) =>
+        finish(
+          actions.set(key, value === '-' ? undefined : value, {
+            ...callOptions(options),
+            ...tagsOf(value, options),
+            ttlMs: ttlMsOf(options),
+          }),
+        ),
+    );
+  withCallOptions(program.command('delete'), callTimeoutMs)
+    .description('remove a key; exit code 1 when nothing was removed')
+    .argument('<key>')
+    .addOption(revisionOption('only the value that this revision wrote'))
+    .option('--return-previous', 'print the value that was there: take it')
+    .action((key: string, options: Call & DeleteFlags) =>
+      finish(actions.delete(key, callOptions(options))),
+    );
+}
+
+interface TagFlag {
+  readonly tag?: readonly string[];
+}
+
+function appended(word: string, before: readonly string[] = []): readonly string[] {
+  return [...before, word];
+}
+
+function tagsOf(
+  value: string | undefined,
+  { tag = [], tags = [] }: SetFlags & TagFlag,
+): Pick<SetFlags, 'tags' | 'isValueAmbiguous'> {
+  if (tag.length + tags.length === 0) return {};
+  if (value !== undefined || tags.length < 2) return { tags: [...tag, ...tags] };
+  if (tags.at(-1) === '-') return { tags: [...tag, ...tags.slice(0, -1)] };
+  return { tags: [...tag, ...tags], isValueAmbiguous: true };
+}
+
+/** Standard input as bytes: a value is never decoded. */
+async function valueFromStdin({ isValueAmbiguous }: SetFlags, io: Io): Promise<Uint8Array> {
+  if (!isValueAmbiguous) return readStdin(io, valueBytesMax);
+  const value = io.stdinIsTerminal ? undefined : await readStdin(io, valueBytesMax);
+  if (value !== undefined && value.length > 0) return value;
+  const message =
+    'no value: --tags takes all words that follow it. Put the value first ' +
+    '(cashe set KEY VALUE --tags A B) or use --tag for each tag';
+  throw new CommandError(exitCodes.usage, message);
+}
+
+export interface TtlFlag {
+  readonly ttl: number | 'none' | undefined;
+}
+
+export function ttlOption(description: string): Option {
+  return new Option('--ttl <MS>', description).argParser((word) =>
+    word === 'none' ? word : integerWord(word, 1, Number.MAX_SAFE_INTEGER),
+  );
+}
+
+export function ttlMsOf({ ttl }: TtlFlag): number | null | undefined {
+  return ttl === 'none' ? null : ttl;
+}
+
+export async function printValue(value: Uint8Array, io: Io): Promise<void> {
+  await io.write(io.stdoutIsTerminal ? `${terminalText(value)}\n` : value);
+}
+
+function revisionOption(description: string, minimum = 1): Option {
+  return new Option('--if-revision <N>', description).argParser((word) =>
+    integerWord(word, minimum, Number.MAX_SAFE_INTEGER),
+  );
+}
+
+function notApplied(revision: number, io: Io): number {
+  const there =
+    revision === 0 ? 'there is no such key' : `the value there has revision ${revision}`;
+  io.complain(`cashe: nothing was written: ${there}`);
+  return exitCodes.negative;
+}
+
+function notRemoved(key: string, io: Io): number {
+  io.complain(`cashe: nothing was removed: ${JSON.stringify(key)} has no value of that revision`);
+  return exitCodes.negative;
+}
+
+export function notFound(key: string, io: Io): number {
+  io.complain(`cashe: no key ${JSON.stringify(key)}`);
+  return exitCodes.negative;
+}
+
+export async function withKv(
+  open: OpenKv,
+  options: CallOptions,
+  run: (kv: KvApi) => Promise<number>,
+): Promise<number> {
+  const kv = await open(options);
+  try {
+    return await run(kv);
+  } finally {
+    await kv.close();
+  }
+}

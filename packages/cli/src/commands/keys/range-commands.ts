@@ -1,0 +1,125 @@
+/** The commands for many keys that begin alike. */
+import type { ScannedEntry } from '@cashe/client';
+import { type Command, Option } from 'commander';
+import {
+  type CallOptions,
+  callOptions,
+  callTimeoutMs,
+  integerWord,
+  withCallOptions,
+} from '../../connection/call-options.js';
+import type { Io } from '../../io/io.js';
+import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { entryJson, keyLine } from './entry-text.js';
+import { type OpenKv, withKv } from './kv-commands.js';
+
+/** What the commands do; each resolves to the exit code. */
+export type RangeActions = ReturnType<typeof rangeActions>;
+
+interface RangeFlags {
+  readonly start: string | undefined;
+  readonly end: string | undefined;
+}
+
+interface ScanFlags extends RangeFlags {
+  readonly delimiter: string | undefined;
+  readonly limit: number | undefined;
+  readonly json: boolean;
+}
+
+interface ClearFlags {
+  readonly all: boolean;
+}
+
+/** Removed keys between two lines of progress. */
+const keysPerLine = 100_000;
+
+export function rangeActions(open: OpenKv, io: Io) {
+  return {
+    /** Each portion has the time of a call. */
+    clear: async (
+      prefix: string | undefined,
+      options: CallOptions & ClearFlags,
+    ): Promise<number> => {
+      const { all, timeoutMs } = options;
+      if (all === (prefix !== undefined && prefix !== '')) {
+        const message = 'clear takes a prefix, or --all to remove every key';
+        throw new CommandError(exitCodes.usage, message);
+      }
+      let told = 0;
+      const onProgress = (removed: number): void => {
+        if (!io.stderrIsTerminal || removed < told + keysPerLine) return;
+        told = removed;
+        io.complain(`${removed} keys are removed so far`);
+      };
+      return withKv(open, options, async (kv) => {
+        const given = { prefix, all, onProgress, timeoutMs };
+        await io.write(`${await kv.callEach((cashe) => cashe.clear(given))}\n`);
+        return exitCodes.ok;
+      });
+    },
+    /** Each page has the time of a call. */
+    count: (prefix: string | undefined, options: CallOptions & RangeFlags): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        const { end, start, timeoutMs } = options;
+        const range = { prefix, start, end, timeoutMs };
+        await io.write(`${await kv.callEach((cashe) => cashe.count(range))}\n`);
+        return exitCodes.ok;
+      }),
+    /** Each page has the time of a call. */
+    scan: (prefix: string | undefined, options: CallOptions & ScanFlags): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        const { delimiter, end, json, limit = Number.POSITIVE_INFINITY, start } = options;
+        const range = { prefix, start, end, delimiter, keysOnly: !json };
+        await kv.call(async (cashe) => {
+          let left = limit;
+          for await (const entry of cashe.scan({ ...range, timeoutMs: options.timeoutMs })) {
+            await io.write(json ? scannedJson(entry) : keyLine(entry.key));
+            left -= 1;
+            if (left === 0 || io.isUnread) break;
+          }
+        });
+        return exitCodes.ok;
+      }),
+  };
+}
+
+function scannedJson({ isFolder, key, ...entry }: ScannedEntry<Uint8Array>): string {
+  return isFolder ? `${JSON.stringify({ key, is_folder: true })}\n` : entryJson(key, entry);
+}
+
+export function addRangeCommands(
+  program: Command,
+  actions: RangeActions,
+  finish: (run: Promise<number>) => Promise<void>,
+): void {
+  const inRange = (command: Command): Command =>
+    withCallOptions(command, callTimeoutMs)
+      .argument('[prefix]')
+      .option('--start <KEY>', 'from this key on')
+      .option('--end <KEY>', 'only keys before this one');
+  inRange(program.command('scan'))
+    .description('print the keys that begin with a prefix, or all, in order, one on a line')
+    .option('--delimiter <TEXT>', 'print keys that have it behind the prefix as one folder')
+    .addOption(
+      new Option('--limit <N>', 'end after so many').argParser((word) =>
+        integerWord(word, 1, Number.MAX_SAFE_INTEGER),
+      ),
+    )
+    .option('--json', 'print JSON, with values in base64', false)
+    .action((prefix: string | undefined, options: CallOptions & ScanFlags) =>
+      finish(actions.scan(prefix, callOptions(options))),
+    );
+  inRange(program.command('count'))
+    .description('print how many keys begin with a prefix, or how many there are')
+    .action((prefix: string | undefined, options: CallOptions & RangeFlags) =>
+      finish(actions.count(prefix, callOptions(options))),
+    );
+  withCallOptions(program.command('clear'), callTimeoutMs)
+    .description('remove all keys that begin with a prefix, and print how many')
+    .argument('[prefix]')
+    .option('--all', 'every key there is, instead of a prefix', false)
+    .action((prefix: string | undefined, options: CallOptions & ClearFlags) =>
+      finish(actions.clear(prefix, { ...callOptions(options), all: options.all })),
+    );
+}

@@ -1,0 +1,68 @@
+/** `cashe transaction`: several ops as one; `cashe invalidate-tag`: many keys at once. */
+import type { TransactionRequest } from '@cashe/client';
+import type { Command } from 'commander';
+import {
+  type CallOptions,
+  callOptions,
+  callTimeoutMs,
+  withCallOptions,
+} from '../../connection/call-options.js';
+import type { Io } from '../../io/io.js';
+import { readJson } from '../../io/text-input.js';
+import { exitCodes } from '../../program/exit-codes.js';
+import { countsFromJson, countToJson } from './counters.js';
+import { type OpenKv, withKv } from './kv-commands.js';
+
+/** What the commands do; each resolves to the exit code. */
+export type TransactionActions = ReturnType<typeof transactionActions>;
+
+const example = `{ "if": [{ "key": "{7}lock", "exists": false }],
+    "then": [{ "set": "{7}lock", "value": "me", "ttlMs": 9000 }, { "get": "{7}job" }],
+    "else": [{ "get": "{7}lock" }] }`;
+
+export function transactionActions(open: OpenKv, io: Io) {
+  return {
+    /** An undefined text comes from standard input. */
+    transaction: async (text: string | undefined, options: CallOptions): Promise<number> => {
+      const read = await readJson(text, io, countsFromJson);
+      const asked = read as TransactionRequest;
+      return withKv(open, options, async (kv) => {
+        const done = await kv.call((cashe, left) => {
+          return cashe.transaction(asked, { ...left, as: 'string' });
+        });
+        // JSON has no word for what is not there but null.
+        const shown = JSON.stringify(done, (_name, value: unknown) => countToJson(value) ?? null);
+        await io.write(`${shown}\n`);
+        return done.succeeded ? exitCodes.ok : exitCodes.negative;
+      });
+    },
+    invalidateTag: (tag: string, options: CallOptions): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        await kv.call((cashe, left) => cashe.invalidateTag(tag, left));
+        return exitCodes.ok;
+      }),
+  };
+}
+
+export function addTransactionCommands(
+  program: Command,
+  actions: TransactionActions,
+  finish: (run: Promise<number>) => Promise<void>,
+): void {
+  withCallOptions(program.command('transaction'), callTimeoutMs)
+    .description(
+      'do several ops as one, if conditions hold, and print what became of them; ' +
+        'exit code 1 when one does not',
+    )
+    .argument('[json]', 'what to do; without it, or with -, standard input')
+    .addHelpText('after', `\nAll keys have the same {tag}:\n  cashe transaction '${example}'`)
+    .action((json: string | undefined, options: CallOptions) =>
+      finish(actions.transaction(json === '-' ? undefined : json, callOptions(options))),
+    );
+  withCallOptions(program.command('invalidate-tag'), callTimeoutMs)
+    .description('let all keys go that have a tag now, however many they are')
+    .argument('<tag>')
+    .action((tag: string, options: CallOptions) =>
+      finish(actions.invalidateTag(tag, callOptions(options))),
+    );
+}

@@ -1,0 +1,96 @@
+/** `cashe watch`: what changes, one line for each event. */
+import type { WatchEvent } from '@cashe/client';
+import { type Command, Option } from 'commander';
+import {
+  type CallOptions,
+  callOptions,
+  callTimeoutMs,
+  integerWord,
+  withCallOptions,
+} from '../../connection/call-options.js';
+import type { Io } from '../../io/io.js';
+import { exitCodes } from '../../program/exit-codes.js';
+import { base64Of, keyText, valueText } from './entry-text.js';
+import { type OpenKv, withKv } from './kv-commands.js';
+
+export type WatchActions = ReturnType<typeof watchActions>;
+
+interface WatchFlags {
+  readonly prefix: string | undefined;
+  readonly start: string | undefined;
+  readonly end: string | undefined;
+  readonly previous: boolean;
+  readonly after: string | undefined;
+  readonly limit: number | undefined;
+  readonly json: boolean;
+}
+
+export function watchActions(open: OpenKv, io: Io) {
+  return {
+    /** `timeoutMs` is the time to reach a node. */
+    watch: (key: string | undefined, options: CallOptions & WatchFlags): Promise<number> =>
+      withKv(open, options, async (kv) => {
+        const { json, limit = Number.POSITIVE_INFINITY, previous: previousValues } = options;
+        const { after, end, prefix, start } = options;
+        await kv.call(async (cashe) => {
+          const watch = cashe.watch({ key, prefix, start, end, after, previousValues });
+          let left = limit;
+          for await (const event of watch) {
+            const { position } = watch;
+            await io.write(json ? `${JSON.stringify(jsonOf(event, position))}\n` : lineOf(event));
+            left -= 1;
+            if (left === 0 || io.isUnread) break;
+          }
+        });
+        return exitCodes.ok;
+      }),
+  };
+}
+
+export function addWatchCommand(
+  program: Command,
+  actions: WatchActions,
+  finish: (run: Promise<number>) => Promise<void>,
+): void {
+  withCallOptions(program.command('watch'), callTimeoutMs)
+    .description('print what changes in a key, a prefix or all keys, one event on a line')
+    .argument('[key]')
+    .option('--prefix <TEXT>', 'all keys that begin with it')
+    .option('--start <KEY>', 'from this key on')
+    .option('--end <KEY>', 'only keys before this one')
+    .option('--previous', 'also the values that were there before', false)
+    .option('--after <POSITION>', 'go on behind an event; --json prints its position')
+    .addOption(
+      new Option('--limit <N>', 'end after so many events').argParser((word) =>
+        integerWord(word, 1, Number.MAX_SAFE_INTEGER),
+      ),
+    )
+    .option('--json', 'print JSON, with values in base64', false)
+    .action((key: string | undefined, options: CallOptions & WatchFlags) => {
+      const { after, end, json, limit, prefix, previous, start } = options;
+      const flags = { after, end, json, limit, prefix, previous, start };
+      return finish(actions.watch(key, { ...callOptions(options), ...flags }));
+    });
+}
+
+function lineOf(event: WatchEvent<Uint8Array>): string {
+  if (event.kind === 'gap')
+    return `gap ${event.reason}: changes were missed, read the keys again\n`;
+  const { key, kind, previousValue } = event;
+  const before = previousValue === undefined ? '' : ` was ${valueText(previousValue)}`;
+  return `${kind} ${keyText(key)}${kind === 'set' ? ` ${valueText(event.value)}` : ''}${before}\n`;
+}
+
+/** As the events of REST have it. */
+function jsonOf(event: WatchEvent<Uint8Array>, position: string): object {
+  if (event.kind === 'gap') return { ...event, position };
+  const { key, kind, previousRevision, previousValue, revision } = event;
+  const written = kind === 'set' && {
+    value: base64Of(event.value),
+    version: event.version,
+    ttl_ms: event.ttlMs,
+  };
+  const before = previousValue && { previous_value: base64Of(previousValue) };
+  const common = { kind, key, revision, ...written, previous_revision: previousRevision };
+  return { ...common, ...before, position };
+}

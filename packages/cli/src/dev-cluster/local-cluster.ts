@@ -1,0 +1,83 @@
+/**
+ * Runs `cashe dev`: starts server processes, waits until the cluster serves, prints commands to
+ * try, restarts nodes that crash, and stops them on Ctrl-C.
+ */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { describeFailure } from '@cashe/server/calls';
+import { greeting, type LocalOptions, localPlan, welcome } from './local-plan.js';
+import { LocalCluster } from './local-supervisor.js';
+import { firstTakenPort } from './ports.js';
+
+const serveTimeoutMs = 30_000;
+const secondSignalMs = 500;
+
+/** Resolves to the exit code once the nodes have stopped. */
+export async function runLocalCluster(options: LocalOptions): Promise<number> {
+  try {
+    return await run(options);
+  } catch (error) {
+    complain(describeFailure(error).line);
+    return 1;
+  }
+}
+
+const complain = (line: string): void => {
+  process.stderr.write(`local cluster: ${line}\n`);
+};
+
+async function run(options: LocalOptions): Promise<number> {
+  const plan = localPlan(options);
+  const ports = plan.nodes.flatMap((node) => [node.clientPort, node.raftPort]);
+  const taken = await firstTakenPort(ports);
+  if (taken !== undefined) {
+    const other = options.basePort === 3100 ? 3200 : 3100;
+    const launcher = process.env['npm_lifecycle_event'] === 'start' ? 'npm start --' : 'cashe dev';
+    complain(`port ${taken} is in use; free it or run: ${launcher} --base-port ${other}`);
+    return 1;
+  }
+  mkdirSync(options.dataDir, { recursive: true });
+  writeFileSync(plan.foundersFile, plan.foundersJson);
+  const command = fileURLToPath(new URL('../../bin/cashe.mjs', import.meta.url));
+  const print = (line: string): void => {
+    process.stdout.write(`${line}\n`);
+  };
+  const cluster = new LocalCluster(plan, command, print);
+  const stopped = stopOnSignal(cluster, print);
+  print(greeting(options));
+  cluster.start();
+  const serving = await cluster.waitUntilServing(serveTimeoutMs);
+  if (serving.kind === 'serving')
+    print(welcome(serving.nodes, serving.leaderId, options, sdkName()));
+  if (serving.kind === 'notServing') {
+    complain(`the cluster does not serve: ${serving.reason}`);
+    await cluster.stop();
+    return 1;
+  }
+  return Promise.race([stopped, cluster.allEnded.then(() => 1)]);
+}
+
+/** Resolves with the exit code when Ctrl-C (or SIGTERM) has stopped the nodes. */
+function stopOnSignal(cluster: LocalCluster, print: (line: string) => void): Promise<number> {
+  return new Promise((resolve, reject) => {
+    let firstMs: number | undefined;
+    const handle = (): void => {
+      if (firstMs === undefined) {
+        firstMs = performance.now();
+        print('\nstopping: followers first, then the leader (Ctrl-C again kills)');
+        cluster.stop().then(() => resolve(0), reject);
+      } else if (performance.now() - firstMs > secondSignalMs) {
+        cluster.kill();
+        resolve(130);
+      }
+    };
+    process.on('SIGINT', handle);
+    process.on('SIGTERM', handle);
+    process.on('SIGHUP', handle);
+  });
+}
+
+/** An installation from git bundles the packages inside `cashe`, which re-exports the SDK. */
+function sdkName(): string {
+  return import.meta.url.includes('/dist/node_modules/@cashe/') ? 'cashe' : '@cashe/client';
+}

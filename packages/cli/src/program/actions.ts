@@ -1,0 +1,56 @@
+/** What the command line calls: between flags that were understood and what is done with them. */
+import type { Source } from '@cashe/server/config';
+import type { AccessActions } from '../commands/access/access-command.js';
+import type { BackupActions } from '../commands/backup/backup-command.js';
+import type { StatusFlags } from '../commands/cluster/status-command.js';
+import type { ConfigActions } from '../commands/config/config-command.js';
+import type { ConfigSetActions } from '../commands/config/config-set-command.js';
+import type { IncrementActions } from '../commands/keys/increment-command.js';
+import type { KeyActions } from '../commands/keys/kv-commands.js';
+import type { ManyActions } from '../commands/keys/many-commands.js';
+import type { RangeActions } from '../commands/keys/range-commands.js';
+import type { TransactionActions } from '../commands/keys/transaction-command.js';
+import type { TtlActions } from '../commands/keys/ttl-commands.js';
+import type { WatchActions } from '../commands/keys/watch-command.js';
+import type { RecoverActions } from '../commands/offline/recover-command.js';
+import type { CallOptions } from '../connection/call-options.js';
+import type { DevActions } from '../dev-cluster/dev-command.js';
+
+/** What the commands do; each resolves to the exit code. */
+export interface Actions
+  extends KeyActions,
+    ManyActions,
+    RangeActions,
+    TtlActions,
+    WatchActions,
+    IncrementActions,
+    TransactionActions,
+    BackupActions,
+    ConfigActions,
+    DevActions,
+    RecoverActions,
+    ConfigSetActions,
+    AccessActions {
+  serve(flags: Source, configFile: string | undefined): Promise<number>;
+  status(options: CallOptions & StatusFlags): Promise<number>;
+  groups(options: CallOptions & { readonly json: boolean }): Promise<number>;
+  members(options: CallOptions & { readonly json: boolean }): Promise<number>;
+  /** An undefined id is the node at the endpoint. */
+  leave(
+    id: string | undefined,
+    options: CallOptions & { readonly replace: boolean },
+  ): Promise<number>;
+  readmit(id: string, options: CallOptions): Promise<number>;
+  cordon(id: string, options: CallOptions): Promise<number>;
+  uncordon(id: string, options: CallOptions): Promise<number>;
+  /** An undefined id is the most up-to-date voter. */
+  transfer(
+    id: string | undefined,
+    options: CallOptions & { readonly group: number },
+  ): Promise<number>;
+  move(group: number, from: string, to: string, options: CallOptions): Promise<number>;
+  /** `into`: 0: as many as make sense. */
+  split(group: number, into: number, options: CallOptions): Promise<number>;
+  /** Checks a data directory that no node is using. */
+  verify(directory: string): Promise<number>;
+}

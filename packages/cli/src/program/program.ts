@@ -1,0 +1,115 @@
+/** The command line: commands, flags, help, and one line for whatever is wrong with them. */
+
+import { didYouMean } from '@cashe/codec';
+import { ConfigError } from '@cashe/server/calls';
+import { Command, CommanderError } from 'commander';
+import type { Io } from '../io/io.js';
+import type { Actions } from './actions.js';
+import { addClientCommands } from './client-commands.js';
+import { CommandError, exitCodes } from './exit-codes.js';
+
+/** Runs one command line (without `node cashe.mjs`); resolves to the exit code. */
+export async function runProgram(
+  argv: readonly string[],
+  actions: Actions,
+  io: Io,
+  version: string,
+): Promise<number> {
+  let out = '';
+  let exitCode: number = exitCodes.ok;
+  const finish = async (run: Promise<number>): Promise<void> => {
+    exitCode = await run;
+  };
+  const empty = (): Command =>
+    new Command('cashe')
+      .exitOverride()
+      .configureOutput({
+        writeOut: (text) => {
+          out += text;
+        },
+        writeErr: () => {}, // The thrown CommanderError has the text; one line is made of it below.
+      })
+      .configureHelp({ helpWidth: 100 })
+      .showSuggestionAfterError(false)
+      .version(version, '-V, --version');
+  const program = await programFor(argv, empty, actions, finish);
+  try {
+    await program.parseAsync([...argv], { from: 'user' });
+  } catch (error) {
+    exitCode = complain(error, program, argv, io);
+  }
+  if (out !== '') await io.write(out);
+  return exitCode;
+}
+
+/**
+ * The commands that the first word is one of. What a client command does not need is not loaded:
+ * the options of a node alone take longer than a call.
+ */
+async function programFor(
+  argv: readonly string[],
+  empty: () => Command,
+  actions: Actions,
+  finish: (run: Promise<number>) => Promise<void>,
+): Promise<Command> {
+  const client = empty();
+  addClientCommands(client, actions, finish);
+  if (client.commands.some((command) => command.name() === argv[0])) return client;
+  const { addConfig, addServe, describe } = await import('./node-commands.js');
+  const { addRecoverCommand } = await import('../commands/offline/recover-command.js');
+  const { addDevCommand } = await import('../dev-cluster/dev-command.js');
+  const all = empty();
+  describe(all);
+  addServe(all, actions, finish);
+  addDevCommand(all, actions, finish);
+  addClientCommands(all, actions, finish);
+  addConfig(all, actions, finish);
+  addRecoverCommand(all, actions, finish);
+  return all;
+}
+
+function complain(error: unknown, program: Command, argv: readonly string[], io: Io): number {
+  if (error instanceof CommanderError) {
+    if (error.exitCode === 0) return exitCodes.ok;
+    const text = error.message
+      .replace(/^error: /, '')
+      .replace(/^(unknown option '[^'=]+)=[^']*'/, "$1'")
+      // What follows a short option may be a password, as in `-pSECRET`.
+      .replace(/^(unknown option '-[^-']).*'/s, "$1'")
+      .replaceAll('\n', ' ');
+    io.complain(`cashe: ${text}${flagHint(text, program, argv)} (see cashe --help)`);
+    return exitCodes.usage;
+  }
+  if (error instanceof ConfigError) {
+    io.complain(`cashe: ${error.message}`);
+    return exitCodes.usage;
+  }
+  if (error instanceof CommandError) {
+    io.complain(`cashe: ${error.message}`);
+    return error.exitCode;
+  }
+  io.complain(`cashe: internal error: ${error instanceof Error ? error.stack : String(error)}`);
+  return exitCodes.internal;
+}
+
+/** The nearest flag of the command that was called; commander's own hint counts the value too. */
+function flagHint(text: string, program: Command, argv: readonly string[]): string {
+  const flag = /^unknown option '([^'=]+)/.exec(text)?.[1];
+  if (flag === undefined) return '';
+  const known = calledCommand(program, argv).options.filter((option) => !option.hidden);
+  return didYouMean(
+    flag,
+    known.map((option) => option.long ?? ''),
+  );
+}
+
+/** As far as the words name commands; the first one may be the default's argument. */
+function calledCommand(program: Command, argv: readonly string[]): Command {
+  let called = program;
+  for (const word of argv) {
+    const next = called.commands.find((one) => one.name() === word);
+    if (next === undefined) break;
+    called = next;
+  }
+  return called === program ? (program.commands[0] ?? program) : called;
+}

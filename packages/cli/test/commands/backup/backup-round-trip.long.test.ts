@@ -1,0 +1,146 @@
+// Generated contents go through `cashe backup` and `cashe restore` between two real nodes.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type Cashe, connect } from '@cashe/client';
+import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { RestNodes } from '../../../../server/test/frontends/rest/support/rest-nodes.js';
+import { BackupWriter } from '../../../src/commands/backup/backup-file.js';
+import { cashe as run } from '../../support/command.js';
+
+const HOUR_MS = 3_600_000;
+const TAGS = ['a', 'b', 'größe'];
+const CAPACITY = 60;
+const nodes = new RestNodes();
+const directory = mkdtempSync(join(tmpdir(), 'cashe-round-trip-'));
+const file = join(directory, 'backup');
+let source: { cashe: Cashe<'bytes'>; address: string };
+let target: typeof source;
+
+async function start(id: string) {
+  const { clientAddress: address } = await nodes.one({ id });
+  const cashe = await connect({ endpoints: [address], values: 'bytes', timeoutMs: 60_000 });
+  return { cashe, address };
+}
+
+async function command({ address }: typeof source, ...args: string[]) {
+  expect(await run([...args, `--endpoint=${address}`])).toMatchObject({ code: 0 });
+}
+
+async function contents({ cashe }: typeof source) {
+  const entries = [];
+  for await (const { key } of cashe.scan()) {
+    const { value, ttlMs } = await cashe.getEntry(key);
+    entries.push({ key, value: [...value], hours: ttlMs && Math.ceil(ttlMs / HOUR_MS) });
+  }
+  return entries;
+}
+
+const clearBoth = () =>
+  Promise.all([source, target].map(({ cashe }) => cashe.clear({ all: true })));
+
+beforeAll(async () => {
+  [source, target] = await Promise.all([start('source'), start('target')]);
+  // An entry without a TTL must not get this one.
+  await command(target, 'config', 'set', 'cache.default_ttl_ms', String(100 * HOUR_MS));
+  await command(target, 'config', 'set', 'cache.capacity', String(CAPACITY));
+});
+beforeEach(clearBoth);
+afterAll(async () => {
+  await Promise.all([source, target].map(({ cashe }) => cashe.close()));
+  await nodes.stopAll();
+  rmSync(directory, { recursive: true });
+});
+
+const key = fc.constantFrom('k', 'user:1', '{x}y', 'ключ', '\u{1F511}', '\uFEFFbom', 'a\nb');
+const ttlMs = fc.option(fc.integer({ min: 1, max: 50 }).map((hours) => hours * HOUR_MS));
+const step = fc.oneof(
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      set: key,
+      value: fc.uint8Array({ maxLength: 20 }),
+      ttlMs,
+      tags: fc.subarray(TAGS),
+    }),
+  },
+  fc.record({
+    increment: fc.constantFrom('n', 'm'),
+    by: fc.bigInt(-(2n ** 57n), 2n ** 57n),
+    ttlMs,
+  }),
+  fc.record({ tagCounter: fc.constantFrom('n', 'm'), tags: fc.subarray(TAGS) }),
+  fc.record({ touch: key, ttlMs }),
+  fc.record({ invalidate: fc.constantFrom(...TAGS) }),
+);
+
+function perform({ cashe }: typeof source, step) {
+  const { ttlMs, tags } = step;
+  if (step.set) return cashe.set(step.set, step.value, { ttlMs, tags });
+  if (step.increment) return cashe.increment(step.increment, step.by, { ttlMs });
+  if (step.tagCounter) return cashe.set(step.tagCounter, '7', { tags });
+  if (step.touch) return cashe.touch(step.touch, { ttlMs });
+  return cashe.invalidateTag(step.invalidate);
+}
+
+it('restores values, TTLs, tags and counters, and no invalidated entry', async () => {
+  const property = fc.asyncProperty(
+    fc.array(step, { maxLength: 30, size: 'max' }),
+    fc.shuffledSubarray(TAGS, { minLength: TAGS.length }),
+    async (steps, tags) => {
+      await clearBoth();
+      await Promise.all(steps.map((one) => perform(source, one)));
+      await command(source, 'backup', file);
+      await command(target, 'restore', file);
+      expect(await contents(target)).toEqual(await contents(source));
+      // Tags are visible only in what an invalidation removes.
+      for (const tag of tags) {
+        await Promise.all([source, target].map(({ cashe }) => cashe.invalidateTag(tag)));
+        expect(await contents(target)).toEqual(await contents(source));
+      }
+    },
+  );
+  await fc.assert(property, { numRuns: 15, endOnFailure: true });
+});
+
+it('restores and clears a key that begins with a byte order mark', async () => {
+  await source.cashe.setMany({ '\uFEFFkey': 'marked', key: 'plain' });
+  await command(source, 'backup', file);
+  await command(target, 'restore', file);
+  expect(await contents(target)).toEqual(await contents(source));
+  expect(await clearBoth()).toEqual([2, 2]);
+});
+
+it('restores a lock as a lock, but never over a current holder', async () => {
+  const ttl = { ttlMs: HOUR_MS };
+  await Promise.all(['free', 'taken'].map((name) => source.cashe.lock(name, ttl)));
+  const current = await target.cashe.lock('taken', ttl);
+  await command(source, 'backup', file);
+  await command(target, 'restore', file);
+  await target.cashe.setMany(Array.from({ length: 2 * CAPACITY }, (_, n) => [`page:${n}`, 'x']));
+  expect(await target.cashe.get('free')).toEqual(await source.cashe.get('free'));
+  expect(await current.release()).toBe(true);
+});
+
+it('restores a backup whose entries have only the fields of the first releases', async () => {
+  const writer = await BackupWriter.create(file);
+  const begin = { clusterId: 'old', group: 0, revision: 1, held: 1, timeMs: Date.now() };
+  const entries = [{ key: 'k', value: Uint8Array.of(1), ttlMs: HOUR_MS }];
+  await writer.add({ part: { $case: 'start', value: begin } });
+  await writer.add({ part: { $case: 'entries', value: { entries } } });
+  await writer.add({ part: { $case: 'end', value: { entries: 1 } } });
+  await writer.finish();
+  await command(target, 'restore', file);
+  expect(await contents(target)).toEqual([{ key: 'k', value: [1], hours: 1 }]);
+});
+
+it('keeps locks exempt from eviction after a split', async () => {
+  const names = Array.from({ length: 6 }, (_, n) => `lock:${n}`);
+  const locks = await Promise.all(names.map((name) => source.cashe.lock(name, { ttlMs: HOUR_MS })));
+  await command(source, 'split', '0', '--into=2');
+  await command(source, 'config', 'set', 'cache.capacity', String(CAPACITY));
+  await source.cashe.setMany(Array.from({ length: 5 * CAPACITY }, (_, n) => [`page:${n}`, 'x']));
+  expect(await source.cashe.count()).toBeLessThan(2 * CAPACITY);
+  expect(await Promise.all(locks.map((lock) => lock.release()))).toEqual(names.map(() => true));
+});

@@ -1,0 +1,140 @@
+// Goal: `status --watch` shows what changes, and goes on with another node when one goes away.
+// Method: nodes that are played by objects, which tell of changes when the test says so.
+import { GroupStatus, Member, Role, StatusResponse } from '@cashe/proto';
+import { describe, expect, it } from '@jest/globals';
+import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
+import type { ClusterApi, OpenCluster } from '../../../src/connection/cluster-client.js';
+import { type FakeIo, fakeIo } from '../../support/io.js';
+
+const leader = { group: 0, term: 2, nodeId: 'a', clientAddress: 'a' };
+const members = ['a', 'b'].map((nodeId) => Member.create({ nodeId, clientAddress: nodeId }));
+
+/** Two nodes; what they hold grows when they are told so. */
+class Played {
+  readonly silent = new Set<string>();
+  /** Who follows changes, by node. */
+  readonly told = new Map<string, () => void>();
+  connections = 0;
+  entries = 1;
+
+  readonly open: OpenCluster = (endpoint) => {
+    this.connections += 1;
+    const answer = async (): Promise<StatusResponse> => {
+      if (this.silent.has(endpoint)) throw new Error(`${endpoint} is silent`);
+      const group = GroupStatus.create({ role: Role.LEADER, entries: this.entries, leader });
+      const uptimeMs = Math.ceil(performance.now());
+      const its = { clusterId: 'c1', nodeId: endpoint, clientAddress: endpoint, uptimeMs };
+      return StatusResponse.create({ ...its, groups: [group], members });
+    };
+    const api: Partial<ClusterApi> = {
+      ready: async () => void (await answer()),
+      status: answer,
+      watchTopology: (changed, _ended) => {
+        this.told.set(endpoint, changed);
+        return () => this.told.delete(endpoint);
+      },
+      close: () => {
+        this.connections -= 1;
+      },
+    };
+    return api as ClusterApi;
+  };
+
+  tell(): void {
+    for (const changed of [...this.told.values()]) changed();
+  }
+
+  watch(io: FakeIo, json = false): Promise<number> {
+    const shown = { json, replicas: false, watch: true };
+    const options = { endpoints: ['a'], timeoutMs: 1_000, ...shown };
+    return clusterActions(this.open, io).status(options);
+  }
+}
+
+/** Does something after each piece that was written. */
+function stepping(io: FakeIo, steps: readonly (() => void)[]): FakeIo {
+  const { write } = io;
+  io.write = async (text) => {
+    await write(text);
+    steps[io.out.length - 1]?.();
+  };
+  return io;
+}
+
+describe('status --watch', () => {
+  it('prints a block for each change, until nobody reads any more', async () => {
+    const nodes = new Played();
+    const grow = (): void => {
+      nodes.entries += 1;
+      nodes.tell();
+    };
+    const io = stepping(fakeIo({ reads: 3 }), [grow, grow]);
+    expect(await nodes.watch(io)).toBe(0);
+    expect(io.out).toHaveLength(3);
+    expect(io.out.map((text) => /^a +a +leader +0 +0 +0 +(\d)/m.exec(text)?.[1])).toEqual([
+      ...['1', '2', '3'],
+    ]);
+    expect(nodes.connections).toBe(0);
+    expect(nodes.told.size).toBe(0);
+  });
+
+  it('asks another member when the node it was given goes away, and waits for all', async () => {
+    const nodes = new Played();
+    const steps = [
+      () => nodes.silent.add('a'),
+      () => nodes.silent.add('b'),
+      () => nodes.silent.clear(),
+    ];
+    const io = stepping(
+      fakeIo({ reads: 4 }),
+      steps.map((step) => () => {
+        step();
+        nodes.tell();
+      }),
+    );
+    expect(await nodes.watch(io)).toBe(0);
+    expect(io.out[1]).toMatch(/^a \(a\): a is silent$/m);
+    expect(io.out[1]).toMatch(/^b +b +leader /m);
+    expect(io.out[2]).toBe('\nno node answers: b is silent; a is silent\n');
+    expect(io.out[3]).toMatch(/^a +a +leader /m);
+  });
+
+  it('ends at once when nobody answers at first', async () => {
+    const nodes = new Played();
+    nodes.silent.add('a');
+    await expect(nodes.watch(fakeIo())).rejects.toMatchObject({ exitCode: 3 });
+    expect(nodes.connections).toBe(0);
+  });
+
+  it('is one JSON document on each line; a clock that goes on is no change', async () => {
+    const nodes = new Played();
+    const io = stepping(fakeIo({ reads: 2 }), [
+      () => {
+        nodes.tell();
+        nodes.entries = 7;
+      },
+    ]);
+    await nodes.watch(io, true);
+    const documents = io.out.map((line) => JSON.parse(line));
+    expect(io.out.join('').split('\n')).toHaveLength(3);
+    expect(documents).toMatchObject([
+      [{ nodeId: 'a', groups: [{ entries: 1 }] }, { nodeId: 'b' }],
+      [{ nodeId: 'a', groups: [{ entries: 7 }] }, { nodeId: 'b' }],
+    ]);
+  });
+
+  it('is drawn in place on a terminal, as much as there is room for, also untold', async () => {
+    const nodes = new Played();
+    const screen = { rows: 6, columns: 40 };
+    const grow = (): void => {
+      nodes.entries += 1;
+    };
+    const io = stepping(fakeIo({ reads: 2, screen }), [grow]);
+    await nodes.watch(io);
+    const [first = '', second = ''] = io.out;
+    expect(first.startsWith('\x1b[2J\x1b[Hcluster c1, leader a, 2 nodes\x1b[K\n')).toBe(true);
+    expect(second.startsWith('\x1b[Hcluster c1')).toBe(true);
+    expect(second.endsWith('lines more\x1b[K\n\x1b[J')).toBe(true);
+    expect(second.split('\n').length).toBeLessThanOrEqual(screen.rows);
+  });
+});

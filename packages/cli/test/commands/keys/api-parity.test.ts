@@ -1,0 +1,111 @@
+// Goal: every verb is on every surface, by its name and with the same options. Method: the methods
+// of cashe.v1.KV against the SDK, a namespace, the document of REST and the help of the command
+// line; the SDK says itself which options a call takes, when it is given another one.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Cashe, connect } from '@cashe/client';
+import { CountRange, DeleteRequest, KVService, ScanRange, SetRequest, Step } from '@cashe/proto';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Actions } from '../../../src/program/actions.js';
+import { runProgram } from '../../../src/program/program.js';
+import { fakeIo } from '../../support/io.js';
+
+type Verb = Exclude<keyof typeof KVService, 'session'>;
+
+const verbs = Object.keys(KVService).filter((name) => name !== 'session') as Verb[];
+/** What only a client in the same process can have. */
+const local = ['as', 'failOpen', 'onProgress', 'signal', 'timeoutMs'];
+/** What stands before the options. */
+const given: Partial<Record<Verb, readonly unknown[]>> = {
+  ...{ scan: [], count: [], clear: [], watch: [], set: ['k', 'v'], increment: ['k', 1] },
+  ...{ setMany: [[]], getMany: [[]], deleteMany: [[]], transaction: [{ then: [{ get: 'k' }] }] },
+};
+let cashe: Cashe;
+
+beforeAll(async () => {
+  cashe = await connect({ endpoints: ['127.0.0.1:1'], lazy: true });
+});
+afterAll(() => cashe.close());
+
+async function optionsOf(verb: Verb): Promise<string[]> {
+  const call = async (): Promise<unknown> => {
+    const made: unknown = Reflect.apply(cashe[verb], cashe, [
+      ...(given[verb] ?? ['k']),
+      { quux: true },
+    ]);
+    return verb === 'scan' ? (made as AsyncIterator<unknown>).next() : made;
+  };
+  const refusal = await call().then(String, (error: Error) => error.message);
+  const [, names = refusal] = /"quux"; it takes (.*)$/.exec(refusal) ?? [];
+  return names.split(', ').filter((option) => !local.includes(option));
+}
+
+const joined = (name: string, by: string): string =>
+  name.replace(/[A-Z]/g, (letter) => by + letter.toLowerCase());
+
+/** The options of the SDK that a text does not have, under their names there or their own. */
+async function missing(
+  verb: Verb,
+  text: string,
+  names: Readonly<Record<string, string>>,
+): Promise<string[]> {
+  return (await optionsOf(verb)).filter((option) => {
+    const known = [
+      option,
+      joined(option, '_'),
+      `--${joined(option, '-')}`,
+      names[option] ?? option,
+    ];
+    return !known.some((name) => text.includes(name));
+  });
+}
+
+describe('a verb', () => {
+  it('is called the same in the SDK and in its namespaces', () => {
+    const space = Object.getOwnPropertyNames(cashe.namespace('n').constructor.prototype);
+    expect(verbs.filter((verb) => !(verb in cashe))).toEqual([]);
+    // A namespace shows its keys, with their values or without.
+    expect(verbs.filter((verb) => !space.includes(verb))).toEqual(['scan']);
+    expect(space).toEqual(expect.arrayContaining(['keys', 'entries', 'getEntry', 'getOrSet']));
+  });
+
+  it.each(verbs)('has the same options over gRPC: %s', async (verb) => {
+    const request = KVService[verb].requestDeserialize(Buffer.alloc(0));
+    const nested = { step: Step, range: verb === 'count' ? CountRange : ScanRange };
+    const entry = verb === 'setMany' ? SetRequest : DeleteRequest;
+    const parts = Object.entries({ ...nested, entries: entry }).flatMap(([name, part]) =>
+      name in request ? Object.keys(part.fromPartial({})) : [],
+    );
+    const text = [...Object.keys(request), ...parts].join(' ');
+    expect(await missing(verb, text, { after: 'positions' })).toEqual([]);
+  });
+
+  it.each(verbs)('has the same options over REST: %s', async (verb) => {
+    const file = join(__dirname, '../../../../../docs/openapi.json');
+    const { paths } = JSON.parse(readFileSync(file, 'utf8')) as {
+      readonly paths: Readonly<Record<string, Readonly<Record<string, { operationId: string }>>>>;
+    };
+    const operations = Object.values(paths).flatMap((methods) => Object.values(methods));
+    // HEAD tells whether there is a key, and a batch has many.
+    const id = verb === 'has' ? 'get-head' : verb.endsWith('Many') ? 'batch' : verb;
+    const text = JSON.stringify(operations.find(({ operationId }) => operationId === id) ?? '');
+    const conditions = {
+      ifAbsent: 'If-None-Match: *',
+      ifPresent: 'If-Match: *',
+      ifRevision: 'If-Match',
+    };
+    const names = { ...conditions, tags: 'Cashe-Tags', ttlMs: '"ttl"' };
+    expect([text.length > 2, await missing(verb, text, names)]).toEqual([true, []]);
+  });
+
+  it.each(verbs)('has the same options on the command line: %s', async (verb) => {
+    const io = fakeIo();
+    const code = await runProgram([joined(verb, '-'), '--help'], {} as Actions, io, '1');
+    const text = io.out.join('');
+    expect([code, text.startsWith(`Usage: cashe ${joined(verb, '-')} `)]).toEqual([0, true]);
+    const names = { consistency: '--stale', previousValues: '--previous', ttlMs: '--ttl' };
+    // Without values unless it prints JSON; and in JSON each of many has its own options.
+    const isInJson = verb === 'setMany';
+    expect(isInJson ? [] : await missing(verb, text, { ...names, keysOnly: '--json' })).toEqual([]);
+  });
+});

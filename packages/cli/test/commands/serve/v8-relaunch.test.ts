@@ -1,0 +1,31 @@
+// Goal: `cashe` gets the options for a node, as the same process, unless it would lose something.
+// Method: a child that says what it runs with.
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { runtimeForNode } from '@cashe/server/runtime';
+import { expect, it } from '@jest/globals';
+
+const BUILT = pathToFileURL(join(__dirname, '../../../dist/commands/serve/v8-relaunch.js')).href;
+
+function options(argument: string, before = ''): unknown {
+  const code = `${before}
+    (await import('${BUILT}')).enterOwnRuntime();
+    const { argv, execArgv, pid } = process;
+    console.log(JSON.stringify({ args: argv.slice(1), options: execArgv.slice(0, -3), pid }));`;
+  const args = ['--input-type=module', '--eval', code, argument];
+  const { pid, stderr, stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  expect(stderr).toBe('');
+  const told = JSON.parse(stdout);
+  expect(told).toMatchObject({ args: [argument], pid });
+  return told.options;
+}
+
+it('goes on with the options for a node', () => {
+  expect(options('two words')).toEqual(runtimeForNode().execArgv);
+});
+
+it('stays as it is with a channel to its parent, or a file that is a descriptor', () => {
+  expect(options('plain', 'process.send = () => true;')).toEqual([]);
+  expect(options('/dev/fd/63')).toEqual([]);
+});

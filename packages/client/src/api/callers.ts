@@ -1,0 +1,121 @@
+import { Code, type ReadResult, type Told } from '@cashe/codec';
+import { type Caller, type CallTrace, CasheError } from '../core/index.js';
+
+/** Turns what the cluster answers into what a verb resolves with; shared by all its calls. */
+export interface Conversion<T> {
+  written(
+    key: string,
+    revision: number,
+    found: boolean,
+    isApplied: boolean,
+    told: Told | undefined,
+  ): T;
+  read(key: string, result: ReadResult): T;
+}
+
+/** The span of a call that is traced. */
+export interface CallSpan extends CallTrace {
+  ended(error: CasheError | undefined): void;
+}
+
+/** undefined: nobody traces this call. */
+export type StartSpan = (verb: string, opCount: number) => CallSpan | undefined;
+
+/** How long and how a call waits. */
+export interface Waiting {
+  readonly deadlineMs: number;
+  readonly isStale: boolean;
+  /** While the cluster is away the answer is that of a key that is not there. */
+  readonly failsOpen: boolean;
+}
+
+/** Nobody answered: the next call may have more luck. */
+export function isAway({ code }: CasheError): boolean {
+  return code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED' || code === 'RESOURCE_EXHAUSTED';
+}
+
+export const absent: ReadResult = {
+  found: false,
+  value: new Uint8Array(0),
+  revision: 0,
+  version: 0,
+  ttlMs: undefined,
+  code: Code.UNSPECIFIED,
+  message: '',
+};
+
+/** A promise for one op; one object per call and no closure or timer of its own. */
+export class SingleCaller<T> implements Caller {
+  readonly deadlineMs: number;
+  readonly isStale: boolean;
+  readonly trace: CallSpan | undefined;
+  readonly #key: string;
+  readonly #failsOpen: boolean;
+  readonly #conversion: Conversion<T>;
+  readonly #resolve: (value: T) => void;
+  readonly #reject: (error: unknown) => void;
+  /** Ends the watch on the caller's AbortSignal. */
+  unwatch: (() => void) | undefined;
+
+  constructor(
+    key: string,
+    waiting: Waiting,
+    conversion: Conversion<T>,
+    settle: { resolve(value: T): void; reject(error: unknown): void },
+    span: CallSpan | undefined,
+  ) {
+    this.deadlineMs = waiting.deadlineMs;
+    this.isStale = waiting.isStale;
+    this.#failsOpen = waiting.failsOpen;
+    this.trace = span;
+    this.#key = key;
+    this.#conversion = conversion;
+    this.#resolve = settle.resolve;
+    this.#reject = settle.reject;
+  }
+
+  onWritten(
+    _index: number,
+    revision: number,
+    found: boolean,
+    isApplied: boolean,
+    told: Told | undefined,
+  ): void {
+    this.unwatch?.();
+    this.trace?.ended(undefined);
+    try {
+      this.#resolve(this.#conversion.written(this.#key, revision, found, isApplied, told));
+    } catch (error) {
+      this.#reject(error);
+    }
+  }
+
+  onRead(_index: number, result: ReadResult): void {
+    this.unwatch?.();
+    this.trace?.ended(undefined);
+    try {
+      this.#resolve(this.#conversion.read(this.#key, result));
+    } catch (error) {
+      this.#reject(error);
+    }
+  }
+
+  onFailed(_index: number, error: CasheError): void {
+    this.unwatch?.();
+    this.trace?.ended(error);
+    if (this.#failsOpen && isAway(error)) this.#resolve(this.#conversion.read(this.#key, absent));
+    else this.#reject(error);
+  }
+}
+
+/** Calls `onAbort` when the signal says so; returns what ends the watch. */
+export function watchSignal(signal: AbortSignal, onAbort: () => void): () => void {
+  signal.addEventListener('abort', onAbort, { once: true });
+  return () => signal.removeEventListener('abort', onAbort);
+}
+
+export function abortedError(signal: AbortSignal, key: string | undefined): CasheError {
+  const cause: unknown = signal.reason;
+  const message = 'the signal was aborted before the call';
+  return new CasheError('ABORTED', message, { outcome: 'notCommitted', key, cause });
+}

@@ -1,0 +1,125 @@
+/** What all verbs have in common: their options are checked, and their ops submitted. */
+import { type Op, opRule } from '@cashe/codec';
+import type { Core } from '../core/index.js';
+import type { OptionTable } from '../core/option-check.js';
+import { checkedOptions, requireKey } from '../options/known-options.js';
+import type { ReadOptions } from '../options/options.js';
+import type { OwnWrites } from '../recipes/own-writes.js';
+import {
+  abortedError,
+  type Conversion,
+  SingleCaller,
+  type StartSpan,
+  type Waiting,
+  watchSignal,
+} from './callers.js';
+import { ManyCaller } from './many-caller.js';
+
+/** Of who states none: there is nothing to check. */
+export const noOptions: Readonly<Record<never, never>> = {};
+const lockTtlMs = 10_000;
+
+export interface CallSettings {
+  readonly timeoutMs: number;
+  readonly time: { nowMs(): number };
+  readonly failOpen?: boolean | undefined;
+  readonly startSpan?: StartSpan | undefined;
+  readonly ownWrites?: OwnWrites | undefined;
+}
+
+interface Settle<T> {
+  resolve(value: T): void;
+  reject(error: unknown): void;
+}
+
+export class Calls {
+  readonly #core: Core;
+  readonly #settings: CallSettings;
+
+  constructor(core: Core, settings: CallSettings) {
+    this.#core = core;
+    this.#settings = settings;
+  }
+
+  single<T, O extends ReadOptions = ReadOptions>(
+    table: OptionTable,
+    key: string,
+    makeOp: (options: O) => Op,
+    conversion: Conversion<T>,
+    given: O,
+  ): Promise<T> {
+    return new Promise((resolve, reject) => {
+      requireKey(key);
+      const options = given === noOptions ? given : checkedOptions(given, table, key);
+      const waiting = this.waiting(options, key, table);
+      const op = makeOp(options);
+      const span = this.#settings.startSpan?.(table.name, 1);
+      this.#settings.ownWrites?.started(op);
+      const { isForAll, isRemoval } = opRule(op.kind);
+      const settle =
+        isForAll || isRemoval ? this.#reporting([op], { resolve, reject }) : { resolve, reject };
+      const caller = new SingleCaller(key, waiting, conversion, settle, span);
+      const call = this.#core.submit(caller, op, 0);
+      const { signal } = options;
+      if (signal === undefined || call.isSettled) return;
+      caller.unwatch = watchSignal(signal, () => this.#core.abort(call, 'the caller gave up'));
+    });
+  }
+
+  many<T, O extends ReadOptions = ReadOptions>(
+    table: OptionTable,
+    makeOps: (options: O) => Op[],
+    conversion: Conversion<T>,
+    given: O,
+  ): Promise<T[]> {
+    return new Promise((resolve, reject) => {
+      const options = given === noOptions ? given : checkedOptions(given, table);
+      const waiting = this.waiting(options, undefined, table);
+      const ops = makeOps(options);
+      for (const { key } of ops) requireKey(key);
+      if (ops.length === 0) {
+        resolve([]);
+        return;
+      }
+      const span = this.#settings.startSpan?.(table.name, ops.length);
+      for (const op of ops) this.#settings.ownWrites?.started(op);
+      const settle = this.#reporting(ops, { resolve, reject });
+      const caller = new ManyCaller(this.#core, ops, waiting, conversion, settle, span);
+      const { signal } = options;
+      if (signal !== undefined) caller.unwatch = watchSignal(signal, () => caller.abort());
+      caller.start();
+    });
+  }
+
+  /** Reports the writes among `ops` again just before their promise settles. */
+  #reporting<T>(ops: readonly Op[], { resolve, reject }: Settle<T>): Settle<T> {
+    const { ownWrites } = this.#settings;
+    return {
+      resolve: (value) => {
+        ownWrites?.settled(ops);
+        resolve(value);
+      },
+      reject: (error) => {
+        ownWrites?.settled(ops);
+        reject(error);
+      },
+    };
+  }
+
+  /** How long a call with these checked options waits. Throws if its signal is already aborted. */
+  waiting(options: ReadOptions, key: string | undefined, table: OptionTable): Waiting {
+    const { consistency, failOpen = this.#settings.failOpen, signal, timeoutMs } = options;
+    if (signal?.aborted) throw abortedError(signal, key);
+    return {
+      deadlineMs: this.#settings.time.nowMs() + (timeoutMs ?? this.#settings.timeoutMs),
+      isStale: consistency === 'stale',
+      // Only what has the option can do without an answer.
+      failsOpen: failOpen === true && 'failOpen' in table.rules,
+    };
+  }
+}
+
+/** How long a lock stays with a holder that is gone. */
+export function lockTtlOf({ ttlMs = lockTtlMs }: { readonly ttlMs?: number | undefined }): number {
+  return ttlMs;
+}

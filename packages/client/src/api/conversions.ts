@@ -1,0 +1,162 @@
+/** From what the cluster answers to what the verbs resolve with. */
+import {
+  type ClearPage,
+  type Count,
+  decodeClearPage,
+  decodeCountPage,
+  ownedBytes,
+  type ReadResult,
+  type Told,
+} from '@cashe/codec';
+import { CasheError } from '../core/index.js';
+import type {
+  DeleteResult,
+  Entry,
+  IncrementResult,
+  Previous,
+  SetResult,
+} from '../options/options.js';
+import type { Conversion } from './callers.js';
+import { type Page, pageOf } from './scan.js';
+import { textOf, type ValueFormat, type ValueOf } from './values.js';
+
+/** A read never answers a write nor the other way round: ops and results are paired by kind. */
+function mismatch(): never {
+  throw new Error('an op was answered as one of another kind');
+}
+
+const [incremented, incrementedBig] = [countedAs(Number), countedAs(BigInt)];
+
+/** As what was added. To who adds numbers no count is told that is none. */
+export function incrementedAs(by: number | bigint): Conversion<IncrementResult<number | bigint>> {
+  return typeof by === 'bigint' ? incrementedBig : incremented;
+}
+
+function countedAs<N extends number | bigint>(
+  shown: (count: Count) => N,
+): Conversion<IncrementResult<N>> {
+  return {
+    written: (_key, _revision, _found, applied, told) => {
+      const counted = told?.counted;
+      if (counted === undefined) throw new Error('an increment was answered without its count');
+      return { count: shown(counted.count), ttlMs: counted.ttlMs, applied };
+    },
+    read: mismatch,
+  };
+}
+
+export const existence: Conversion<boolean> = {
+  written: (_key, _revision, found, applied) => found && applied,
+  read: (_key, { found }) => found,
+};
+
+export const timeLeft: Conversion<number | null | undefined> = {
+  written: mismatch,
+  read: (_key, { found, ttlMs = null }) => (found ? ttlMs : undefined),
+};
+
+/** For a `ttl` op. Releases before 0.2.0 report revision 0. */
+export const revisionIfFound: Conversion<number | undefined> = {
+  written: mismatch,
+  read: (_key, { found, revision }) => (found ? revision : undefined),
+};
+
+export const countPage: Conversion<{
+  readonly count: number;
+  readonly cursor: string | undefined;
+}> = {
+  written: mismatch,
+  read: (_key, { value }) => {
+    const { count, cursor } = decodeCountPage(value);
+    return { count, cursor: cursor && textOf('', cursor) };
+  },
+};
+
+export const clearPage: Conversion<ClearPage> = {
+  written: mismatch,
+  read: (_key, { value }) => {
+    const { next, removed } = decodeClearPage(value);
+    return { removed, next: next && ownedBytes(next) };
+  },
+};
+
+export type Convert<V> = (key: string, value: Uint8Array) => V;
+
+interface Conversions<V> {
+  readonly value: Conversion<V | undefined>;
+  readonly entry: Conversion<Entry<V> | undefined>;
+  readonly page: Conversion<Page<V>>;
+  readonly set: Conversion<SetResult<V>>;
+  readonly removed: Conversion<DeleteResult<V>>;
+  /** The value that a write found. */
+  readonly found: Conversion<V | undefined>;
+}
+
+function conversionsFor<V>(convert: Convert<V>): Conversions<V> {
+  const entryOf = (key: string, result: ReadResult): Entry<V> => ({
+    value: convert(key, result.value),
+    revision: result.revision,
+    version: result.version,
+    ttlMs: result.ttlMs,
+  });
+  return {
+    value: {
+      written: mismatch,
+      read: (key, { found, value }) => (found ? convert(key, value) : undefined),
+    },
+    entry: {
+      written: mismatch,
+      read: (key, result) => (result.found ? entryOf(key, result) : undefined),
+    },
+    page: { written: mismatch, read: (_key, { value }) => pageOf(value, convert) },
+    set: {
+      written: (key, revision, _found, applied, told) => {
+        const previous = previousOf(key, told, convert);
+        return previous === undefined ? { revision, applied } : { revision, applied, previous };
+      },
+      read: mismatch,
+    },
+    removed: {
+      written: (key, _revision, found, applied, told) => {
+        return { applied: found && applied, previous: previousOf(key, told, convert) };
+      },
+      read: mismatch,
+    },
+    found: {
+      written: (key, _revision, _found, _applied, told) => previousOf(key, told, convert)?.value,
+      read: mismatch,
+    },
+  };
+}
+
+function previousOf<V>(
+  key: string,
+  told: Told | undefined,
+  convert: Convert<V>,
+): Previous<V> | undefined {
+  const previous = told?.previous;
+  if (previous === undefined) return undefined;
+  const { revision, value } = previous;
+  try {
+    return { value: convert(key, value), revision };
+  } catch (error) {
+    if (!(error instanceof CasheError)) throw error;
+    throw lostPrevious(key, ownedBytes(value), "it is not UTF-8 text: ask with { as: 'bytes' }");
+  }
+}
+
+/** The write is done: a value that was there, and cannot be given as it was asked for, is in it. */
+export function lostPrevious(key: string, bytes: Uint8Array, why: string): CasheError {
+  const message = `the write was answered; its cause is the value before it, as ${why}`;
+  return new CasheError('INVALID_ARGUMENT', message, { outcome: 'committed', key, cause: bytes });
+}
+
+export const converts: { readonly [F in ValueFormat]: Convert<ValueOf<F>> } = {
+  string: textOf,
+  bytes: (_key, value) => ownedBytes(value),
+};
+
+export const conversions: { readonly [F in ValueFormat]: Conversions<ValueOf<F>> } = {
+  string: conversionsFor(converts.string),
+  bytes: conversionsFor(converts.bytes),
+};

@@ -1,0 +1,32 @@
+/** What an increment states: numbers, or bigints for whoever counts in 64 bits. */
+import { COUNT_MAX, COUNT_MIN, type Op, opFor, type StatedStep, stepProblem } from '@cashe/codec';
+import { invalid } from '../options/known-options.js';
+import type { IncrementOptions } from '../options/options.js';
+
+export function incrementOp(
+  key: string,
+  by: number | bigint,
+  options: IncrementOptions<number | bigint>,
+): Op {
+  const { ttlMs } = options;
+  return opFor.increment(key, stepOf({ ...options, by }), ttlMs === 0 ? -1 : ttlMs);
+}
+
+/** Throws what is wrong with it. */
+export function stepOf({ by = 1, initial, max, min, renewTtl }: StatedStep): StatedStep {
+  const isBig = typeof by === 'bigint';
+  const others = Object.entries({ initial, min, max });
+  const odd = others.find(([, value]) => {
+    return value !== undefined && (typeof value === 'bigint') !== isBig;
+  });
+  if (odd !== undefined) {
+    const [one, other] = isBig ? ['by', odd[0]] : [odd[0], 'by'];
+    throw invalid(`${one} is a bigint and ${other} is not: give all numbers as bigints, or none`);
+  }
+  const step = isBig
+    ? { by, initial, min: min ?? COUNT_MIN, max: max ?? COUNT_MAX, renewTtl }
+    : { by, initial, min, max, renewTtl };
+  const problem = stepProblem(step);
+  if (problem !== undefined) throw invalid(problem);
+  return step;
+}

@@ -1,0 +1,143 @@
+import type { Op, ReadResult, Told } from '@cashe/codec';
+import {
+  type Caller,
+  CasheError,
+  type CasheOutcome,
+  type Core,
+  type OpCall,
+} from '../core/index.js';
+import { realTimers } from '../core/real-timers.js';
+import { absent, type CallSpan, type Conversion, isAway, type Waiting } from './callers.js';
+
+/** Ops handed to the core in one go; the rest follows when the event loop has turned. */
+const submittedPerTurnMax = 8_192;
+
+/**
+ * A promise for many ops; not atomic. It hands over as many ops as the core has room for and
+ * continues when there is more (R35), so the number of keys is bounded by the caller's memory only.
+ */
+export class ManyCaller<T> implements Caller {
+  readonly deadlineMs: number;
+  readonly isStale: boolean;
+  readonly trace: CallSpan | undefined;
+  readonly #core: Core;
+  readonly #ops: readonly Op[];
+  readonly #conversion: Conversion<T>;
+  readonly #failsOpen: boolean;
+  readonly #settle: { resolve(values: T[]): void; reject(error: unknown): void };
+  readonly #results: (T | undefined)[];
+  #errors: (CasheError | undefined)[] | undefined;
+  readonly #calls: OpCall[] = [];
+  #isAborted = false;
+  /** The deadline came while it waited for room. */
+  #isLate = false;
+  #settledCount = 0;
+  unwatch: (() => void) | undefined;
+
+  constructor(
+    core: Core,
+    ops: readonly Op[],
+    waiting: Waiting,
+    conversion: Conversion<T>,
+    settle: { resolve(values: T[]): void; reject(error: unknown): void },
+    span: CallSpan | undefined,
+  ) {
+    this.#core = core;
+    this.#ops = ops;
+    this.deadlineMs = waiting.deadlineMs;
+    this.isStale = waiting.isStale;
+    this.#failsOpen = waiting.failsOpen;
+    this.trace = span;
+    this.#conversion = conversion;
+    this.#settle = settle;
+    this.#results = new Array<T | undefined>(ops.length);
+  }
+
+  /** Hands over what there is room for; all of it once nobody waits for the answer any more. */
+  start(): void {
+    let submitted = 0;
+    while (this.#calls.length < this.#ops.length) {
+      const index = this.#calls.length;
+      const op = this.#ops[index];
+      if (op === undefined) return;
+      const isOver = this.#isAborted || this.#isLate;
+      if (!isOver && !this.#core.hasRoom(op.value.length)) {
+        this.#core.onceRoom(this.deadlineMs, (hasRoom) => {
+          this.#isLate = !hasRoom;
+          this.start();
+        });
+        return;
+      }
+      if (submitted === submittedPerTurnMax) {
+        realTimers.defer(() => this.start());
+        return;
+      }
+      submitted += 1;
+      const call = this.#core.submit(this, op, index);
+      this.#calls.push(call);
+      if (this.#isAborted) this.#core.abort(call, 'the caller gave up');
+    }
+  }
+
+  /** What is handed over from now on fails as well. */
+  abort(): void {
+    this.#isAborted = true;
+    for (const call of this.#calls) this.#core.abort(call, 'the caller gave up');
+    this.start();
+  }
+
+  onWritten(
+    index: number,
+    revision: number,
+    found: boolean,
+    isApplied: boolean,
+    told: Told | undefined,
+  ): void {
+    const { written } = this.#conversion;
+    this.#answered(index, (key) => written(key, revision, found, isApplied, told));
+  }
+
+  onRead(index: number, result: ReadResult): void {
+    this.#answered(index, (key) => this.#conversion.read(key, result));
+  }
+
+  #answered(index: number, convert: (key: string) => T): void {
+    try {
+      this.#results[index] = convert(this.#ops[index]?.key ?? '');
+      this.#settleOne();
+    } catch (error) {
+      if (!(error instanceof CasheError)) throw error;
+      this.onFailed(index, error);
+    }
+  }
+
+  onFailed(index: number, error: CasheError): void {
+    if (this.#failsOpen && isAway(error)) {
+      this.onRead(index, absent);
+      return;
+    }
+    this.#errors ??= new Array<CasheError | undefined>(this.#ops.length).fill(undefined);
+    this.#errors[index] = error;
+    this.#settleOne();
+  }
+
+  #settleOne(): void {
+    this.#settledCount += 1;
+    if (this.#settledCount < this.#ops.length) return;
+    this.unwatch?.();
+    const error = this.#errors && combine(this.#errors);
+    this.trace?.ended(error);
+    if (error === undefined) this.#settle.resolve(this.#results as T[]);
+    else this.#settle.reject(error);
+  }
+}
+
+function combine(errors: readonly (CasheError | undefined)[]): CasheError {
+  const failed = errors.filter((error) => error !== undefined);
+  const [first] = failed;
+  const isUnknown = failed.some(({ outcome }) => outcome === 'unknown');
+  const isSame = failed.every(({ outcome }) => outcome === first?.outcome);
+  const outcome: CasheOutcome = isUnknown || !isSame ? 'unknown' : (first?.outcome ?? 'unknown');
+  const message = `${failed.length} of ${errors.length} keys failed: ${first?.message}`;
+  return new CasheError(first?.code ?? 'ABORTED', message, { outcome, errors, cause: first });
+}

@@ -1,0 +1,446 @@
+import { quoted } from '@cashe/codec';
+import { checkedCodec } from '../codecs/checked-codec.js';
+import { jsonCodec } from '../codecs/codecs.js';
+import { CasheError } from '../core/index.js';
+import type { OptionTable } from '../core/option-check.js';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import type {
+  CallOptions,
+  ClearOptions,
+  CountOptions,
+  DeleteEntry,
+  DeleteManyOptions,
+  DeleteOptions,
+  DeleteResult,
+  Entry,
+  GetOrSetOptions,
+  IncrementOptions,
+  IncrementResult,
+  Loaded,
+  NamespaceOptions,
+  Previous,
+  ReadOptions,
+  ReturnPrevious,
+  ScannedEntry,
+  ScanOptions,
+  SetEntry,
+  SetOptions,
+  SetResult,
+  TouchOptions,
+  ValueCodec,
+  WatchEvent,
+  Watching,
+  WatchOptions,
+} from '../options/options.js';
+import { NamespaceWatch } from '../watch/namespace-watch.js';
+import { lostPrevious } from './conversions.js';
+import { checkedTags, listed, requireEntries } from './set-entries.js';
+import {
+  type AnyTransactionResult,
+  type TransactionOptions,
+  type TransactionRequest,
+  type TransactionResult,
+  transactionWithin,
+} from './transaction.js';
+import type { ValueFormat, ValueOf } from './values.js';
+
+/** The verbs on bytes that a namespace is made of. */
+interface BytesVerbs {
+  set(
+    key: string,
+    value: string | Uint8Array,
+    options: AsBytes<SetOptions>,
+  ): Promise<SetResult<Uint8Array>>;
+  setMany(
+    entries: readonly SetEntry[],
+    options: AsBytes<SetOptions>,
+  ): Promise<SetResult<Uint8Array>[]>;
+  getEntry(key: string, options: AsBytes<ReadOptions>): Promise<Entry<Uint8Array> | undefined>;
+  getMany(
+    keys: readonly string[],
+    options: AsBytes<ReadOptions>,
+  ): Promise<(Uint8Array | undefined)[]>;
+  getOrSet(
+    key: string,
+    load: () => Promise<Loaded>,
+    options: AsBytes<GetOrSetOptions>,
+  ): Promise<Uint8Array | undefined>;
+  has(key: string, options?: ReadOptions): Promise<boolean>;
+  delete<A extends ValueFormat>(
+    key: string,
+    options: DeleteOptions<A> & ReturnPrevious,
+  ): Promise<DeleteResult<ValueOf<A>>>;
+  delete(key: string, options?: DeleteOptions): Promise<boolean>;
+  deleteMany<A extends ValueFormat>(
+    keys: readonly DeleteEntry[],
+    options: DeleteManyOptions<A> & ReturnPrevious,
+  ): Promise<DeleteResult<ValueOf<A>>[]>;
+  deleteMany(keys: readonly DeleteEntry[], options?: DeleteManyOptions): Promise<boolean[]>;
+  touch(key: string, options: TouchOptions): Promise<boolean>;
+  getAndTouch(key: string, options: AsBytes<TouchOptions>): Promise<Uint8Array | undefined>;
+  ttl(key: string, options?: ReadOptions): Promise<number | null | undefined>;
+  increment(
+    key: string,
+    by?: number | bigint,
+    options?: IncrementOptions<number | bigint>,
+  ): Promise<IncrementResult<number | bigint>>;
+  count(options: CountOptions): Promise<number>;
+  clear(options: ClearOptions): Promise<number>;
+  transaction(
+    asked: TransactionRequest,
+    options: AsBytes<TransactionOptions>,
+  ): Promise<AnyTransactionResult>;
+  invalidateTag(tag: string, options?: CallOptions): Promise<void>;
+  scan(options: AsBytes<ScanOptions<'bytes'>>): AsyncIterableIterator<ScannedEntry<Uint8Array>>;
+  watch(options: AsBytes<WatchOptions<'bytes'>>): Watching<Uint8Array>;
+}
+
+type AsBytes<O> = Omit<O, 'as'> & { readonly as: 'bytes' };
+/** Values come out as the codec makes them. */
+type Decoded<O> = Omit<O, 'as'>;
+
+/** Pairs, an object, or `{ key, value, ttlMs }` each with options of its own. */
+type NamespaceEntries<T> =
+  | Iterable<readonly [string, T] | NamespaceEntry<T>>
+  | Readonly<Record<string, T>>;
+type NamespaceEntry<T> = Omit<SetEntry, 'value'> & { readonly value: T };
+
+/** Which keys of a namespace, in order; without any of it all of them. */
+type NamespaceRange = CountOptions;
+
+/**
+ * Keys that begin with `NAME:`, with values of one type. What is in it is what anybody wrote below
+ * that name: it is a view, and costs nothing. `Given`: what is written, where a schema reads it as
+ * something else.
+ */
+export class Namespace<T, Given = T> {
+  /** What all its keys begin with. */
+  readonly prefix: string;
+  readonly #cashe: BytesVerbs;
+  readonly #codec: ValueCodec<T, Given>;
+  readonly #ttlMs: number | null | undefined;
+
+  /** @internal */
+  constructor(cashe: BytesVerbs, name: string, options: NamespaceOptions<T, Given>) {
+    if (typeof name !== 'string' || name === '') throw invalid('a namespace has a name');
+    this.prefix = `${name}:`;
+    this.#cashe = cashe;
+    const { codec = jsonCodec<T & Given>(), schema } = options;
+    this.#codec = schema === undefined ? codec : checkedCodec(schema, codec);
+    this.#ttlMs = options.ttlMs;
+  }
+
+  async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
+    const full = this.#full(key);
+    const bytes = this.#encode(full, value);
+    const result = await this.#cashe.set(full, bytes, this.#expiring(options, optionTables.set));
+    return this.#telling(full, result);
+  }
+
+  async get(key: string, options: ReadOptions = {}): Promise<T | undefined> {
+    return (await this.getEntry(key, options))?.value;
+  }
+
+  /** The value with its revision, version and remaining time to live. */
+  async getEntry(key: string, options: ReadOptions = {}): Promise<Entry<T> | undefined> {
+    const full = this.#full(key);
+    const entry = await this.#cashe.getEntry(full, asBytes(options, optionTables.getEntry));
+    return entry && { ...entry, value: this.#decode(full, entry.value) };
+  }
+
+  async has(key: string, options?: ReadOptions): Promise<boolean> {
+    return this.#cashe.has(this.#full(key), options);
+  }
+
+  /** As `delete` of the client: with `returnPrevious` it also resolves what was removed. */
+  delete(key: string, options: Decoded<DeleteOptions> & ReturnPrevious): Promise<DeleteResult<T>>;
+  delete(key: string, options?: Decoded<DeleteOptions>): Promise<boolean>;
+  async delete(
+    key: string,
+    options: Decoded<DeleteOptions> = {},
+  ): Promise<boolean | DeleteResult<T>> {
+    const full = this.#full(key);
+    if (!isTelling(options)) return this.#cashe.delete(full, options);
+    return this.#removed(full, await this.#cashe.delete(full, { ...options, as: 'bytes' }));
+  }
+
+  async touch(key: string, options: TouchOptions): Promise<boolean> {
+    return this.#cashe.touch(this.#full(key), options);
+  }
+
+  /** The value, with a new time to live from now on. */
+  async getAndTouch(key: string, options: TouchOptions): Promise<T | undefined> {
+    const full = this.#full(key);
+    const bytes = await this.#cashe.getAndTouch(full, asBytes(options, optionTables.getAndTouch));
+    return bytes && this.#decode(full, bytes);
+  }
+
+  async ttl(key: string, options?: ReadOptions): Promise<number | null | undefined> {
+    return this.#cashe.ttl(this.#full(key), options);
+  }
+
+  /**
+   * As that of the client: a count is a number to JSON, and to `textCodec` its digits, which are
+   * exact in 64 bits, too.
+   */
+  increment(
+    key: string,
+    by: bigint,
+    options?: IncrementOptions<bigint>,
+  ): Promise<IncrementResult<bigint>>;
+  increment(key: string, by?: number, options?: IncrementOptions): Promise<IncrementResult>;
+  async increment(
+    key: string,
+    by?: number | bigint,
+    options: IncrementOptions<number | bigint> = {},
+  ): Promise<IncrementResult<number | bigint>> {
+    const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(options, optionTables.increment);
+    return this.#cashe.increment(this.#full(key), by, { ...rest, ttlMs });
+  }
+
+  /** Removes all its keys, or those that begin with `prefix` behind its name. */
+  async clear(options: Omit<ClearOptions, 'all'> = {}): Promise<number> {
+    const { prefix = '', ...rest } = checkedOptions(options, optionTables.clear);
+    return this.#cashe.clear({ ...rest, prefix: this.#full(prefix) });
+  }
+
+  /** How many keys it has. */
+  async count(range: NamespaceRange = {}): Promise<number> {
+    return this.#cashe.count(this.#inside(range, optionTables.count));
+  }
+
+  async setMany(
+    entries: NamespaceEntries<Given>,
+    options: Decoded<SetOptions> = {},
+  ): Promise<SetResult<T>[]> {
+    const encoded = entriesOf(entries).map((entry) => {
+      const full = this.#full(entry.key);
+      const tags = entry.tags && this.#tags(entry.tags);
+      return { ...entry, key: full, value: this.#encode(full, entry.value), tags };
+    });
+    const results = await this.#cashe.setMany(
+      encoded,
+      this.#expiring(options, optionTables.setMany),
+    );
+    return results.map((result, at) => this.#telling(encoded[at]?.key ?? '', result));
+  }
+
+  async getMany(keys: Iterable<string>, options: ReadOptions = {}): Promise<(T | undefined)[]> {
+    const full = Array.from(listed(keys), (key) => this.#full(key));
+    const values = await this.#cashe.getMany(full, asBytes(options, optionTables.getMany));
+    return values.map((value, at) => value && this.#decode(full[at] ?? '', value));
+  }
+
+  deleteMany(
+    keys: Iterable<string | DeleteEntry>,
+    options: Decoded<DeleteManyOptions> & ReturnPrevious,
+  ): Promise<DeleteResult<T>[]>;
+  deleteMany(
+    keys: Iterable<string | DeleteEntry>,
+    options?: Decoded<DeleteManyOptions>,
+  ): Promise<boolean[]>;
+  async deleteMany(
+    keys: Iterable<string | DeleteEntry>,
+    options: Decoded<DeleteManyOptions> = {},
+  ): Promise<(boolean | DeleteResult<T>)[]> {
+    const full = Array.from(listed(keys), (item) => {
+      if (typeof item !== 'object') return { key: this.#full(item) };
+      const entry = checkedOptions(item, optionTables.deleteEntry);
+      return { ...entry, key: this.#full(entry.key) };
+    });
+    if (!isTelling(options)) return this.#cashe.deleteMany(full, options);
+    const results = await this.#cashe.deleteMany(full, { ...options, as: 'bytes' });
+    return results.map((result, at) => this.#removed(full[at]?.key ?? '', result));
+  }
+
+  /**
+   * The value; when there is none, what `load` brings, which is then kept. One that cannot be read,
+   * as after a new release of the program, counts as none.
+   */
+  async getOrSet<R extends Given | undefined>(
+    key: string,
+    load: (key: string) => R | Promise<R>,
+    options: GetOrSetOptions = {},
+  ): Promise<T | Extract<R, undefined>> {
+    const full = this.#full(key);
+    if (typeof load !== 'function') throw invalid('getOrSet takes a function that loads');
+    const encoded = async (): Promise<Loaded> => {
+      const value = await load(key);
+      return value === undefined ? undefined : this.#encode(full, value);
+    };
+    const { ttlMs = this.#ttlMs, tags, ...rest } = asBytes(options, optionTables.getOrSet);
+    const how = { ...rest, ttlMs, tags: tags && this.#tags(tags) };
+    const decoded = (bytes: Uint8Array | undefined): T | Extract<R, undefined> =>
+      // Without bytes `load` brought undefined, which R then has.
+      bytes === undefined ? (undefined as Extract<R, undefined>) : this.#decode(full, bytes);
+    const bytes = await this.#cashe.getOrSet(full, encoded, how);
+    try {
+      return decoded(bytes);
+    } catch {
+      await this.#cashe.delete(full);
+      return decoded(await this.#cashe.getOrSet(full, encoded, how));
+    }
+  }
+
+  /** As that of the client, with keys and values of the namespace. */
+  async transaction<const Asked extends TransactionRequest<Given>>(
+    asked: Asked,
+    options: CallOptions = {},
+  ): Promise<TransactionResult<Asked, T>> {
+    const full = transactionWithin(
+      asked,
+      (key) => this.#full(key),
+      (key, value) => this.#encode(key, value as Given),
+    );
+    const done = await this.#cashe.transaction(full, asBytes(options, optionTables.transaction));
+    const steps = (done.succeeded ? full.then : full.else) ?? [];
+    const results = done.results.map((answer, at) => {
+      const step = steps[at];
+      const isValue = answer instanceof Uint8Array && step !== undefined && 'get' in step;
+      return isValue ? this.#decode(step.get, answer) : answer;
+    });
+    const shown: unknown = { ...done, results };
+    return shown as TransactionResult<Asked, T>;
+  }
+
+  /** Lets its keys go that have the tag now. Tags of other namespaces have other names. */
+  async invalidateTag(tag: string, options?: CallOptions): Promise<void> {
+    return this.#cashe.invalidateTag(this.#full(tag), options);
+  }
+
+  /** Its keys, without the prefix, in order. */
+  async *keys(range: NamespaceRange = {}): AsyncIterableIterator<string> {
+    const { prefix } = this;
+    const options = { ...this.#within(range), keysOnly: true } as const;
+    for await (const { key } of this.#cashe.scan(options)) yield key.slice(prefix.length);
+  }
+
+  /** Keys, without the prefix, with their values, in order. */
+  async *entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
+    const { prefix } = this;
+    for await (const { key, value } of this.#cashe.scan(this.#within(range))) {
+      yield [key.slice(prefix.length), this.#decode(key, value)];
+    }
+  }
+
+  /** Tells what changes in it from now on, with keys without the prefix; as `Cashe.watch`. */
+  watch(options: Omit<WatchOptions<'bytes'>, 'as'> = {}): Watching<T> {
+    const { key, prefix = '', start, end, ...rest } = asBytes(options, optionTables.watch);
+    const full = (text: string | undefined): string | undefined => {
+      return text === undefined ? undefined : this.#full(text);
+    };
+    const within = key === undefined ? { prefix: this.#full(prefix) } : { key: full(key) };
+    const range = { start: full(start), end: full(end), ...within };
+    const watch = this.#cashe.watch({ ...rest, ...range });
+    return new NamespaceWatch(watch, (event) => this.#shown(event));
+  }
+
+  #shown(event: WatchEvent<Uint8Array>): WatchEvent<T> {
+    if (event.kind === 'gap') return event;
+    const { previousValue: previous } = event;
+    const key = event.key.slice(this.prefix.length);
+    const changed = { key, previousValue: previous && this.#decode(event.key, previous) };
+    if (event.kind !== 'set') return { ...event, ...changed };
+    return { ...event, ...changed, value: this.#decode(event.key, event.value) };
+  }
+
+  #within(range: NamespaceRange): AsBytes<ScanOptions<'bytes'>> {
+    return { ...this.#inside(range, optionTables.scan), as: 'bytes' };
+  }
+
+  #inside(range: NamespaceRange, table: OptionTable): CountOptions {
+    const { prefix = '', start, end, ...rest } = checkedOptions(range, table);
+    return {
+      ...rest,
+      prefix: this.#full(prefix),
+      start: start === undefined ? undefined : this.#full(start),
+      end: end === undefined ? undefined : this.#full(end),
+    };
+  }
+
+  #full(key: string): string {
+    if (typeof key !== 'string') throw invalid('a key is a string');
+    return this.prefix + key;
+  }
+
+  #expiring(given: Decoded<SetOptions>, table: OptionTable): AsBytes<SetOptions> {
+    const options = checkedOptions(given, table);
+    const isStated = options.ttlMs !== undefined || options.keepTtl === true;
+    const { ttlMs = isStated ? undefined : this.#ttlMs } = options;
+    return { ...options, ttlMs, tags: options.tags && this.#tags(options.tags), as: 'bytes' };
+  }
+
+  #tags(tags: readonly string[]): readonly string[] {
+    return checkedTags(tags).map((tag) => this.#full(tag));
+  }
+
+  #telling(key: string, result: SetResult<Uint8Array>): SetResult<T> {
+    const { previous, ...rest } = result;
+    return previous === undefined ? rest : { ...rest, previous: this.#previous(key, previous) };
+  }
+
+  #removed(key: string, { applied, previous }: DeleteResult<Uint8Array>): DeleteResult<T> {
+    return { applied, previous: previous && this.#previous(key, previous) };
+  }
+
+  /** The write is done: what cannot be decoded must not be lost. */
+  #previous(key: string, { revision, value }: Previous<Uint8Array>): Previous<T> {
+    try {
+      return { revision, value: this.#codec.decode(value) };
+    } catch {
+      throw lostPrevious(key, value, 'it is not what the codec of its namespace reads');
+    }
+  }
+
+  #encode(key: string, value: Given): string | Uint8Array {
+    try {
+      return this.#codec.encode(value);
+    } catch (cause) {
+      throw unusable(`what was given for ${quoted(key)} cannot be written`, key, cause);
+    }
+  }
+
+  #decode(key: string, bytes: Uint8Array): T {
+    try {
+      return this.#codec.decode(bytes);
+    } catch (cause) {
+      throw unusable(`the value of ${quoted(key)} cannot be read`, key, cause);
+    }
+  }
+}
+
+/** Checks first: after the namespace adds its defaults, a misspelled option would be ignored. */
+function asBytes<O extends object>(options: O, table: OptionTable): O & { readonly as: 'bytes' } {
+  return { ...checkedOptions(options, table), as: 'bytes' };
+}
+
+function isTelling<O extends { readonly returnPrevious?: boolean | undefined }>(
+  options: O,
+): options is O & ReturnPrevious {
+  return options?.returnPrevious === true;
+}
+
+function unusable(what: string, key: string, cause: unknown): CasheError {
+  const reason = cause instanceof Error ? cause.message : String(cause);
+  const details = { outcome: 'notCommitted', key, cause } as const;
+  return new CasheError('INVALID_VALUE', `${what}: ${reason}`, details);
+}
+
+function entriesOf<T>(entries: NamespaceEntries<T>): readonly NamespaceEntry<T>[] {
+  requireEntries(entries);
+  const items = isIterable(entries) ? [...entries] : Object.entries(entries);
+  return items.map((item) => {
+    if (isPair(item)) return { key: item[0], value: item[1] };
+    return checkedOptions(item, optionTables.entry);
+  });
+}
+
+function isIterable<T>(
+  entries: NamespaceEntries<T>,
+): entries is Exclude<NamespaceEntries<T>, Readonly<Record<string, T>>> {
+  return Symbol.iterator in entries;
+}
+
+function isPair<T>(item: readonly [string, T] | NamespaceEntry<T>): item is readonly [string, T] {
+  return Array.isArray(item);
+}

@@ -1,0 +1,103 @@
+/** Writes as callers state them, one by one or many at once. */
+import { type Op, opFor, provided, returningPrevious, tagged, tagsProblem } from '@cashe/codec';
+import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
+import type {
+  Condition,
+  DeleteEntry,
+  Expiry,
+  Previously,
+  SetEntries,
+  SetEntry,
+  Tagged,
+} from '../options/options.js';
+import { bytesOf } from './values.js';
+
+type Terms = Condition & Previously & Tagged;
+
+export function requireEntries(entries: unknown): void {
+  if (typeof entries === 'object' && entries !== null) return;
+  throw invalid("setMany takes keys with their values, such as { a: '1', b: '2' }");
+}
+
+/** One set op per entry; what an entry says of expiry, or of a condition, wins over the call. */
+export function setOps(entries: SetEntries, given: Expiry & Terms): Op[] {
+  requireEntries(entries);
+  const ops: Op[] = [];
+  for (const item of isIterable(entries) ? entries : Object.entries(entries)) {
+    const entry = isPair(item) ? ofPair(item) : checkedOptions(item, optionTables.entry);
+    const op = setOp(entry, entry.ttlMs === undefined && !entry.keepTtl ? given : entry);
+    ops.push(withTerms(op, termsOf(entry, given)));
+  }
+  return ops;
+}
+
+/** To JavaScript a string is a list of its letters; who gives one means a key. */
+export function listed<Item>(keys: Iterable<Item>): Iterable<Item> {
+  if (typeof keys === 'object' && keys !== null && Symbol.iterator in keys) return keys;
+  throw invalid("many keys are given as a list, such as ['a', 'b']");
+}
+
+/** One delete op per key. */
+export function deleteOps(keys: Iterable<string | DeleteEntry>, given: Previously): Op[] {
+  return Array.from(listed(keys), (item) => {
+    if (typeof item !== 'object') return withTerms(opFor.delete(item), given);
+    const entry = checkedOptions(item, optionTables.deleteEntry);
+    return withTerms(opFor.delete(entry.key), termsOf(entry, given));
+  });
+}
+
+function termsOf(entry: Terms, given: Terms): Terms {
+  const { returnPrevious = given.returnPrevious, tags = given.tags } = entry;
+  return { ...(isConditional(entry) ? entry : given), returnPrevious, tags };
+}
+
+/** The op, with the condition and the answer that its caller wants. */
+export function withTerms(op: Op, given: Terms): Op {
+  const conditional = withCondition(op, given);
+  const telling = given.returnPrevious ? returningPrevious(conditional) : conditional;
+  return given.tags && op.kind === 'set' ? tagged(telling, checkedTags(given.tags)) : telling;
+}
+
+export function checkedTags(tags: readonly string[]): readonly string[] {
+  const isList = Array.isArray(tags) && tags.every((tag) => typeof tag === 'string');
+  const problem = isList ? tagsProblem(tags) : 'tags are a list of strings';
+  if (problem !== undefined) throw invalid(problem);
+  return [...new Set(tags)];
+}
+
+export function setOp({ key, value }: SetEntry, { ttlMs, keepTtl }: Expiry): Op {
+  const bytes = bytesOf(key, value);
+  if (ttlMs === null) return opFor.set(key, bytes, 0, keepTtl, true);
+  // 0 stands for none stated; as an argument it is a mistake, which the core refuses.
+  return opFor.set(key, bytes, ttlMs === 0 ? -1 : ttlMs, keepTtl);
+}
+
+/** The op, done only when the condition holds, if there is one. */
+function withCondition(op: Op, given: Condition): Op {
+  if (!isConditional(given)) return op;
+  const { ifAbsent, ifPresent, ifRevision } = given;
+  const stated = Number(ifAbsent ?? 0) + Number(ifPresent ?? 0) + Number(ifRevision !== undefined);
+  if (stated > 1) throw invalid('ifAbsent, ifPresent and ifRevision exclude one another');
+  if (ifRevision !== 0) return provided(op, given);
+  if (op.kind !== 'set') throw invalid('ifRevision is the revision of an entry to be removed');
+  return provided(op, { ifAbsent: true });
+}
+
+function isConditional({ ifAbsent, ifPresent, ifRevision }: Condition): boolean {
+  return ifAbsent === true || ifPresent === true || ifRevision !== undefined;
+}
+
+function ofPair(pair: readonly [string, string | Uint8Array]): SetEntry {
+  if (pair.length === 2) return { key: pair[0], value: pair[1] };
+  throw invalid('a pair is [key, value]; with an expiry it is { key, value, ttlMs }');
+}
+
+function isIterable(entries: SetEntries): entries is Exclude<SetEntries, Record<string, unknown>> {
+  return Symbol.iterator in entries;
+}
+
+function isPair(
+  item: readonly [string, string | Uint8Array] | SetEntry,
+): item is readonly [string, string | Uint8Array] {
+  return Array.isArray(item);
+}

@@ -1,0 +1,223 @@
+/** Several ops as one: how callers state them, and what they are told of each. */
+import {
+  type KeyCondition as CodecCondition,
+  decodeTransactionResult,
+  encodeTransaction,
+  type Op,
+  opFor,
+  type StepResult,
+  transactionProblem,
+} from '@cashe/codec';
+import { CasheError } from '../core/index.js';
+import {
+  checkedOptions,
+  invalid,
+  requireKey,
+  touchedMs,
+  transactionTables,
+} from '../options/known-options.js';
+import type {
+  CallOptions,
+  Expiry,
+  Formatted,
+  IncrementOptions,
+  IncrementResult,
+  SetResult,
+  Tagged,
+} from '../options/options.js';
+import type { Conversion } from './callers.js';
+import { stepOf } from './increment.js';
+import { setOp, withTerms } from './set-entries.js';
+import { bytesOf, type ValueFormat } from './values.js';
+
+/** What a key has to be like; all that is stated has to hold. */
+export interface KeyCondition<V = string | Uint8Array> {
+  readonly key: string;
+  readonly exists?: boolean | undefined;
+  /** Of the write that wrote its value; 0: there is no such key. */
+  readonly revision?: number | undefined;
+  /** 0: there is no such key. */
+  readonly version?: number | undefined;
+  readonly value?: V | undefined;
+}
+
+interface Count<N extends number | bigint> extends Omit<IncrementOptions<N>, keyof CallOptions> {
+  readonly increment: string;
+}
+
+/** One op, named by its verb, which has the key. */
+export type TransactionStep<V = string | Uint8Array> =
+  | { readonly get: string }
+  | ({ readonly set: string; readonly value: V } & Expiry & Tagged)
+  | { readonly delete: string }
+  | { readonly touch: string; readonly ttlMs: number | null }
+  | (Count<number> & { readonly by?: number | undefined })
+  | (Count<bigint> & { readonly by: bigint });
+
+/** All keys have the same `{tag}` in them. Each list writes a key once at most. */
+export interface TransactionRequest<V = string | Uint8Array> {
+  /** All have to hold for `then`. */
+  readonly if?: readonly KeyCondition<V>[] | undefined;
+  readonly then?: readonly TransactionStep<V>[] | undefined;
+  /** Done instead when a condition does not hold. */
+  readonly else?: readonly TransactionStep<V>[] | undefined;
+}
+
+export interface TransactionOptions<F extends ValueFormat = ValueFormat>
+  extends CallOptions,
+    Formatted<F> {}
+
+type AnswerTo<Step, V> = Step extends { readonly get: string }
+  ? V | undefined
+  : Step extends { readonly set: string }
+    ? SetResult
+    : Step extends { readonly increment: string }
+      ? IncrementResult<Step extends { readonly by: bigint } ? bigint : number>
+      : boolean;
+
+/** One for each op, in order. */
+type Answers<Steps, V> = Steps extends readonly unknown[]
+  ? { readonly [At in keyof Steps]: AnswerTo<Steps[At], V> }
+  : readonly [];
+
+interface Done<Succeeded, Results> {
+  /** Whether all conditions held, so that `then` was done. */
+  readonly succeeded: Succeeded;
+  /** Of all that was changed. */
+  readonly revision: number;
+  readonly results: Results;
+}
+
+/** Without conditions only `then` can have been done. */
+export type TransactionResult<Asked extends TransactionRequest<unknown>, V> =
+  | Done<true, Answers<Asked['then'], V>>
+  | (Asked extends { readonly if: readonly unknown[] }
+      ? Done<false, Answers<Asked['else'], V>>
+      : never);
+
+/** Of whatever was asked for. */
+export type AnyTransactionResult = Done<boolean, readonly unknown[]>;
+
+const verbs = ['get', 'set', 'delete', 'touch', 'increment'] as const;
+type Verb = (typeof verbs)[number];
+type Step = TransactionStep;
+
+/** What is asked for, checked, with what makes the answers of it. */
+interface PreparedTransaction<Result> {
+  readonly key: string;
+  readonly op: Op;
+  readonly conversion: Conversion<Result>;
+}
+
+export function prepared<Asked extends TransactionRequest, V>(
+  asked: TransactionRequest,
+  convert: (key: string, value: Uint8Array) => unknown,
+): PreparedTransaction<TransactionResult<Asked, V>> {
+  const request = checkedOptions(asked, transactionTables.request);
+  const { if: conditions = [], then: steps = [], else: elseSteps = [] } = request;
+  const stated = {
+    conditions: conditions.map(conditionOf),
+    ops: steps.map(opOf),
+    elseOps: elseSteps.map(opOf),
+  };
+  const [big, elseBig] = [steps.map(isCountedBig), elseSteps.map(isCountedBig)];
+  const problem = transactionProblem(stated);
+  if (problem !== undefined) throw invalid(problem);
+  const [first] = [...stated.conditions, ...stated.ops, ...stated.elseOps];
+  const key = first?.key ?? '';
+  type Result = TransactionResult<Asked, V>;
+  const conversion: Conversion<Result> = {
+    written: (_key, _revision, _found, _applied, told) => {
+      if (told?.result === undefined) throw new Error('a transaction was answered without result');
+      const { results, revision, succeeded } = decodeTransactionResult(told.result);
+      const done = succeeded ? stated.ops : stated.elseOps;
+      const isBig = succeeded ? big : elseBig;
+      const answers = results.map(({ count = 0, ...result }, at) => {
+        const shown = { ...result, count: isBig[at] ? BigInt(count) : Number(count) };
+        return answerTo(done[at], shown, revision, convert);
+      });
+      const shown: unknown = { succeeded, revision, results: answers };
+      return shown as Result;
+    },
+    read: () => {
+      throw new Error('a transaction was answered as a read');
+    },
+  };
+  return { key, op: opFor.transaction(key, encodeTransaction(stated)), conversion };
+}
+
+/** What is asked for with longer keys, and with values as they are written. */
+export function transactionWithin<V>(
+  asked: TransactionRequest<V>,
+  keyOf: (key: string) => string,
+  encode: (key: string, value: V) => string | Uint8Array,
+): TransactionRequest {
+  const request = checkedOptions(asked, transactionTables.request);
+  const within = (given: TransactionStep<V>): Step => {
+    const verb = verbOf(given);
+    const step = checkedOptions(given, transactionTables[verb]);
+    const key = keyOf(Reflect.get(step, verb));
+    const tags = 'set' in step && step.tags ? { tags: step.tags.map(keyOf) } : {};
+    const value = 'set' in step ? { value: encode(key, step.value) } : {};
+    return { ...step, [verb]: key, ...value, ...tags } as Step;
+  };
+  return {
+    if: request.if?.map((stated) => {
+      const { value, ...rest } = checkedOptions(stated, transactionTables.condition);
+      const key = keyOf(rest.key);
+      return { ...rest, key, ...(value !== undefined && { value: encode(key, value) }) };
+    }),
+    then: request.then?.map(within),
+    else: request.else?.map(within),
+  };
+}
+
+function conditionOf(stated: KeyCondition): CodecCondition {
+  const { value, ...rest } = checkedOptions(stated, transactionTables.condition);
+  requireKey(rest.key);
+  return value === undefined ? rest : { ...rest, value: bytesOf(rest.key, value) };
+}
+
+function verbOf(step: TransactionStep<unknown>): Verb {
+  const named = verbs.filter((verb) => typeof step === 'object' && step !== null && verb in step);
+  const [verb] = named;
+  if (verb !== undefined && named.length === 1) return verb;
+  throw invalid(`an op of a transaction has one of ${verbs.join(', ')}, with the key`);
+}
+
+function opOf(given: Step): Op {
+  const verb = verbOf(given);
+  const step = checkedOptions(given, transactionTables[verb]);
+  requireKey(Reflect.get(step, verb));
+  if ('get' in step) return opFor.get(step.get);
+  if ('set' in step) {
+    const { set: key, value } = step;
+    return withTerms(setOp({ key, value }, step), { tags: step.tags });
+  }
+  if ('delete' in step) return opFor.delete(step.delete);
+  if ('touch' in step) return opFor.touch(step.touch, touchedMs('touch', step));
+  const { increment: key, ttlMs, ...count } = step;
+  return opFor.increment(key, stepOf(count), ttlMs);
+}
+
+function isCountedBig(step: Step): boolean {
+  return 'increment' in step && typeof step.by === 'bigint';
+}
+
+function answerTo(
+  op: Op | undefined,
+  { count, found, ttlMs, value }: StepResult,
+  revision: number,
+  convert: (key: string, value: Uint8Array) => unknown,
+): unknown {
+  if (op?.kind === 'set') return { revision, applied: true };
+  if (op?.kind === 'increment') return { count, applied: true, ttlMs };
+  if (op?.kind !== 'get') return found;
+  try {
+    return found ? convert(op.key, value) : undefined;
+  } catch (cause) {
+    const { key } = op;
+    const message = `it was done, but a value cannot be shown: ${(cause as Error).message}`;
+    throw new CasheError('INVALID_VALUE', message, { outcome: 'committed', key, cause });
+  }
+}

@@ -1,0 +1,60 @@
+import type { ValueCodec } from '../options/options.js';
+import type { StandardIssue, StandardSchema } from './standard-schema.js';
+
+/** Issues that a message names; the error's cause has them all. */
+const NAMED_MAX = 3;
+
+/**
+ * Checks what is written, and gives what is read the form that the schema makes of it. What was
+ * given is what is kept: a default, or a change of type, comes with each read.
+ */
+export function checkedCodec<T, Given>(
+  schema: StandardSchema<Given, T>,
+  codec: ValueCodec<unknown>,
+): ValueCodec<T, Given> {
+  return {
+    encode: (value) => {
+      checked(schema, value);
+      const encoded = codec.encode(value);
+      requireReadable(schema, codec, encoded);
+      return encoded;
+    },
+    decode: (bytes) => checked(schema, codec.decode(bytes)),
+  };
+}
+
+/** If encoding changes a value, as JSON turns a Date into a string, every read could fail. */
+function requireReadable(
+  schema: StandardSchema<unknown, unknown>,
+  codec: ValueCodec<unknown>,
+  encoded: string | Uint8Array,
+): void {
+  try {
+    checked(schema, codec.decode(typeof encoded === 'string' ? Buffer.from(encoded) : encoded));
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    const advice = 'use a codec that keeps its types, such as richJsonCodec()';
+    throw new TypeError(`it could not be read back after encoding (${reason}): ${advice}`, {
+      cause,
+    });
+  }
+}
+
+function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
+  const result = schema['~standard'].validate(value);
+  if ('then' in result) {
+    // Calls take effect in the order in which they were made, which waiting would break.
+    result.catch(() => undefined);
+    throw new TypeError('the schema answers later: only checks that need no promise are of use');
+  }
+  if (result.issues === undefined) return result.value;
+  const named = result.issues.slice(0, NAMED_MAX).map(described);
+  const more = result.issues.length - named.length;
+  const message = named.join('; ') + (more > 0 ? `; and ${more} more` : '');
+  throw new TypeError(message, { cause: result.issues });
+}
+
+function described({ path = [], message }: StandardIssue): string {
+  const names = path.map((step) => String(typeof step === 'object' ? step.key : step));
+  return names.length === 0 ? message : `${names.join('.')}: ${message}`;
+}

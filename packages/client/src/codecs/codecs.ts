@@ -1,0 +1,43 @@
+import { bytesOf, textOf } from '../api/values.js';
+import type { ValueCodec } from '../options/options.js';
+import { strictJson } from './json-values.js';
+
+/** Values as JSON, the default. Rejects values that JSON would lose, such as a Map or NaN. */
+export function jsonCodec<T>(): ValueCodec<T> {
+  return {
+    encode: strictJson,
+    decode: (bytes) => JSON.parse(textOf('', bytes)) as T,
+  };
+}
+
+/** Strings, as the UTF-8 they are. */
+export const textCodec: ValueCodec<string> = {
+  encode: (value) => {
+    if (typeof value !== 'string') throw new TypeError(`${typeof value} is no string`);
+    return value;
+  },
+  decode: (bytes) => textOf('', bytes),
+};
+
+/** Bytes, as they are. */
+export const bytesCodec: ValueCodec<Uint8Array> = {
+  encode: (value) => {
+    if (typeof value === 'string') throw new TypeError('a string is no Uint8Array');
+    return bytesOf('', value);
+  },
+  decode: (bytes) => bytes,
+};
+
+/** A library that packs anything into bytes, such as `@msgpack/msgpack`, `msgpackr` or `cbor-x`. */
+export interface PackingLibrary {
+  encode(value: unknown): Uint8Array;
+  decode(bytes: Uint8Array): unknown;
+}
+
+/** Values as MessagePack, or what else the program's own library makes of them. */
+export function messagePackCodec<T>(library: PackingLibrary): ValueCodec<T> {
+  return {
+    encode: (value) => library.encode(value),
+    decode: (bytes) => library.decode(bytes) as T,
+  };
+}

@@ -1,0 +1,73 @@
+import { readFile } from 'node:fs/promises';
+import {
+  checkJson,
+  checkYamlDepth,
+  decodeText,
+  lineAt,
+  TextInputError,
+  yamlProblem,
+} from '@cashe/codec';
+import { CasheError } from '../core/index.js';
+
+/** Client addresses from a JSON or YAML file: `cluster.genesis`, or a node list of minicache. */
+export async function endpointsFrom(file: string): Promise<string[]> {
+  try {
+    const document = await parseDocument(decodeText(await readFile(file)));
+    const genesis = member(member(document, 'cluster'), 'genesis');
+    const nodes = Object.entries(member(document, 'nodes') ?? {});
+    if (genesis === undefined && nodes.length > 0) return nodes.map(minicacheAddress);
+    if (!Array.isArray(genesis) || genesis.length === 0) {
+      throw new Error('cluster.genesis is no list of founders');
+    }
+    return genesis.map(clientAddress);
+  } catch (cause) {
+    const plain = cause instanceof Error ? cause.message : String(cause);
+    const reason = cause instanceof TextInputError ? cause.describe('the file') : plain;
+    const expected =
+      'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';
+    const message = `${file} names no founders (${expected}): ${reason}`;
+    // The cause of a failed read repeats the path, and a URL given as one may hold a password.
+    const details = { cause: String(file).includes('@') ? undefined : cause };
+    throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', ...details });
+  }
+}
+
+async function parseDocument(text: string): Promise<unknown> {
+  try {
+    checkJson(text);
+    return JSON.parse(text);
+  } catch {
+    // Loaded on demand, because few programs use a YAML file.
+    const yaml = await import('yaml').catch((cause: unknown) => {
+      // The parser is CommonJS, and an ESM bundle has no `require` for its Node.js imports.
+      const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
+      throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
+    });
+    const source = text.replaceAll(/\r(?!\n)/g, '\n');
+    checkYamlDepth(source, yaml);
+    const document = yaml.parseDocument(source, { prettyErrors: false });
+    const [error] = document.errors;
+    if (error === undefined) return document.toJS();
+    const problem = `is not YAML or JSON: ${yamlProblem(error.message)}`;
+    throw new TextInputError(problem, lineAt(source, error.pos[0]));
+  }
+}
+
+function clientAddress(founder: unknown, index: number): string {
+  const address = member(founder, 'client');
+  if (typeof address === 'string' && address !== '') return address;
+  throw new Error(`cluster.genesis[${index}].client is no address`);
+}
+
+function minicacheAddress([name, node]: [string, unknown]): string {
+  const host = member(node, 'host');
+  const port = member(node, 'grpc_port');
+  if (typeof host !== 'string' || host === '' || !/^[0-9]+$/.test(String(port))) {
+    throw new Error(`nodes.${name} needs a host and a grpc_port`);
+  }
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+function member(value: unknown, name: string): unknown {
+  return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
+}

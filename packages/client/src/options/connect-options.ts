@@ -1,0 +1,150 @@
+/** The options of `connect`, checked by hand: a schema library would be most of this package. */
+import { CLIENT_NAME_BYTES_MAX } from '@cashe/codec';
+import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/index.js';
+import {
+  DELAY_MS_MAX,
+  numberRule,
+  type OptionRules,
+  type OptionTable,
+  rule,
+  timeoutRule,
+} from '../core/option-check.js';
+import type { TlsOptions } from '../transport/tls-source.js';
+import { LOCAL_URL, parseConnectionUrl } from './connection-url.js';
+import { checkedOptions, flag, format, invalid, text } from './known-options.js';
+import type { ConnectOptions } from './options.js';
+
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
+const isPath = (value: unknown): boolean => typeof value === 'string' || value instanceof URL;
+
+const delay = numberRule('a number of at least 0', (ms) => ms >= 0, DELAY_MS_MAX);
+const limit = numberRule('a number of at least 1', (value) => value >= 1);
+const pem = rule(
+  'PEM text, PEM bytes or the path of a file',
+  (value) => typeof value === 'string' || ArrayBuffer.isView(value),
+);
+
+const tuningRules: OptionRules<NonNullable<ConnectOptions['tuning']>> = {
+  linksMax: limit,
+  gatherMs: delay,
+  sweepMs: delay,
+  silenceMs: delay,
+  silenceMaxMs: delay,
+  reconnectMinMs: delay,
+  reconnectMaxMs: delay,
+  resendMinMs: delay,
+  resendMaxMs: delay,
+};
+
+const tlsRules: OptionRules<TlsOptions> = { ca: pem, cert: pem, key: pem, serverName: text };
+
+const connectRules: OptionRules<ConnectOptions> = {
+  endpoints: rule(
+    "an array of host:port, such as ['localhost:3000']",
+    (value) => isObject(value) && Symbol.iterator in value,
+  ),
+  config: rule('the path of a file', isPath),
+  values: format,
+  timeoutMs: timeoutRule,
+  connectTimeoutMs: delay,
+  closeTimeoutMs: delay,
+  breakAfterMs: numberRule(delay.expected, (ms) => ms >= 0),
+  waitingOpsMax: limit,
+  waitingBytesMax: limit,
+  clusterId: text,
+  clientName: rule(
+    `a string of at most ${CLIENT_NAME_BYTES_MAX} bytes`,
+    (value) => typeof value === 'string' && Buffer.byteLength(value) <= CLIENT_NAME_BYTES_MAX,
+  ),
+  tls: rule('true, false or an object', (value) => typeof value === 'boolean' || isObject(value)),
+  token: rule('a string, a function or { file }', (value) => {
+    if (isObject(value)) return isPath(Reflect.get(value, 'file'));
+    return typeof value === 'string' || typeof value === 'function';
+  }),
+  lazy: flag,
+  failOpen: flag,
+  tuning: rule('an object', isObject),
+};
+
+const connectTable: OptionTable = {
+  name: 'connect',
+  rules: connectRules,
+  example: "{ endpoints: ['localhost:3000'] }",
+  foreignNames: [[/^(ssl|use_?(tls|ssl))$/i, 'tls']],
+};
+const tlsTable: OptionTable = {
+  name: 'tls',
+  rules: tlsRules,
+  example: "{ ca: 'ca.crt' }",
+  foreignNames: [
+    [/^ca_?(cert|file|path)/i, 'ca'],
+    [/^cert_?(ificate|file|path)/i, 'cert'],
+    [/^(private_?key|key_?(file|path))/i, 'key'],
+  ],
+};
+const tuningTable: OptionTable = { name: 'tuning', rules: tuningRules, example: '{ linksMax: 4 }' };
+
+/** If one of these is present, the caller meant a specific cluster, and not the default one. */
+const addressNames =
+  /^(endpoints?|config|ur[li]s?|host(name)?s?|port|addr(ess(es)?)?|nodes|servers?|socket)$/i;
+
+/**
+ * Checks the arguments of `connect` and merges them into one options object. Without a URL,
+ * endpoints or a config file, `defaultUrl` is used, and without that the local node.
+ */
+export function connectOptionsOf(
+  first: string | URL | ConnectOptions | undefined,
+  second: ConnectOptions | undefined,
+  defaultUrl: string | undefined,
+): ConnectOptions {
+  const isUrl = typeof first === 'string' || first instanceof URL;
+  const given = isUrl || first === undefined ? (second ?? {}) : first;
+  const options = checkedConnectOptions(given);
+  const hasAddress = options.endpoints !== undefined || options.config !== undefined;
+  if (isUrl) {
+    if (hasAddress) throw invalid('connect takes a URL, or endpoints or config, but not both');
+    return withUrl(options, String(first), 'the URL given to connect');
+  }
+  if (hasAddress) return options;
+  if (!isObject(given) || Object.keys(given).some((name) => addressNames.test(name))) {
+    throw invalid(`connect needs endpoints, a config file, or a URL such as '${LOCAL_URL}'`);
+  }
+  return withUrl(options, defaultUrl || LOCAL_URL, 'CASHE_URL');
+}
+
+function checkedConnectOptions(given: ConnectOptions): ConnectOptions {
+  const options = checkedOptions(given, connectTable);
+  const endpoints = options.endpoints && [...options.endpoints];
+  if (endpoints?.some((endpoint) => typeof endpoint !== 'string')) {
+    throw invalid(`endpoints of connect must be ${connectRules.endpoints.expected}`);
+  }
+  const { tls, tuning } = options;
+  return {
+    ...options,
+    endpoints,
+    tls: isObject(tls) ? checkedOptions(tls, tlsTable) : tls,
+    // Copying drops properties that are undefined, which would replace the defaults.
+    tuning: tuning && checkedOptions(Object.create(tuning), tuningTable),
+  };
+}
+
+function withUrl(options: ConnectOptions, url: string, source: string): ConnectOptions {
+  const { endpoints, isTls, token } = parseConnectionUrl(url, source);
+  if (isTls && options.tls === false) throw invalid(`${source} asks for TLS, but tls is false`);
+  return { ...options, endpoints, tls: options.tls ?? isTls, token: options.token ?? token };
+}
+
+/** What the core is told, where the caller does not say otherwise. */
+export function coreOptionsOf(given: ConnectOptions, endpoints: readonly string[]): CoreOptions {
+  return {
+    ...coreDefaults,
+    ...given.tuning,
+    endpoints,
+    clusterId: given.clusterId,
+    clientName: given.clientName ?? coreDefaults.clientName,
+    waitingOpsMax: given.waitingOpsMax ?? coreDefaults.waitingOpsMax,
+    waitingBytesMax: given.waitingBytesMax ?? coreDefaults.waitingBytesMax,
+    closeTimeoutMs: given.closeTimeoutMs ?? coreDefaults.closeTimeoutMs,
+    breakAfterMs: breakAfterMsOf(given),
+  };
+}

@@ -1,0 +1,291 @@
+/** The type and range of every call's options. Those of `connect` are in `connect-options.ts`. */
+
+import type { ValueFormat } from '../api/values.js';
+import {
+  DELAY_MS_MAX,
+  invalid,
+  numberRule,
+  type OptionRule,
+  type OptionRules,
+  type OptionTable,
+  oneOf,
+  rule,
+  strictRule,
+  timeoutRule,
+} from '../core/option-check.js';
+import type {
+  CallOptions,
+  ClearOptions,
+  Condition,
+  CountOptions,
+  DeleteEntry,
+  DeleteManyOptions,
+  DeleteOptions,
+  ElectOptions,
+  Expiry,
+  GetOptions,
+  GetOrSetOptions,
+  IncrementOptions,
+  LockOptions,
+  NamespaceOptions,
+  ReadOptions,
+  ScanOptions,
+  SetEntry,
+  SetOptions,
+  TouchOptions,
+  WatchOptions,
+} from './options.js';
+
+export { checkedOptions, invalid } from '../core/option-check.js';
+
+const isInteger = (value: unknown, min: number, max = Number.MAX_SAFE_INTEGER): boolean =>
+  typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max;
+const hasMethod = (value: unknown, name: string): boolean =>
+  typeof Reflect.get(Object(value), name) === 'function';
+
+export const flag: OptionRule = oneOf(true, false);
+export const format: OptionRule = oneOf('string', 'bytes');
+export const text: OptionRule = rule('a string', (value) => typeof value === 'string');
+export const callback: OptionRule = rule('a function', (value) => typeof value === 'function');
+export const wholeNumber: OptionRule = numberRule('an integer of at least 0', (value) =>
+  isInteger(value, 0),
+);
+/** For keys and values, which are checked when their op is encoded. */
+const payload: OptionRule = strictRule('anything', () => true);
+
+// `null` is rejected where reading it as "not set" would widen a range or drop a condition.
+const bound = strictRule('a string', (value) => typeof value === 'string');
+const revision = strictRule('the revision of an entry, or 0 for no entry', (value) =>
+  isInteger(value, 0),
+);
+const ttl = strictRule(
+  'an integer of at least 1, or null for no expiry',
+  (value) => value === null || isInteger(value, 1),
+);
+const lockTtl = strictRule(`an integer from 1 to ${DELAY_MS_MAX}`, (value) =>
+  isInteger(value, 1, DELAY_MS_MAX),
+);
+const counter = strictRule(
+  'a safe integer or a bigint',
+  (value) => typeof value === 'bigint' || Number.isSafeInteger(value),
+);
+const tags = rule(
+  'an array of strings',
+  (value) => Array.isArray(value) && value.every((tag) => typeof tag === 'string'),
+);
+const signal = rule('an AbortSignal', (value) => hasMethod(value, 'addEventListener'));
+
+const call: OptionRules<CallOptions> = { timeoutMs: timeoutRule, signal };
+const read: OptionRules<ReadOptions> = {
+  ...call,
+  consistency: oneOf('linearizable', 'stale'),
+  failOpen: flag,
+};
+const get: OptionRules<GetOptions<ValueFormat>> = { ...read, as: format };
+const clear: OptionRules<ClearOptions> = {
+  prefix: bound,
+  all: strictRule('true or false', (value) => typeof value === 'boolean'),
+  onProgress: callback,
+  ...call,
+};
+const count: OptionRules<CountOptions> = { prefix: text, start: bound, end: bound, ...call };
+const scan: OptionRules<ScanOptions<ValueFormat>> = {
+  ...count,
+  delimiter: bound,
+  keysOnly: flag,
+  as: format,
+};
+const touch: OptionRules<TouchOptions> = { ttlMs: ttl, ...call };
+const watch: OptionRules<WatchOptions<ValueFormat>> = {
+  key: bound,
+  prefix: bound,
+  start: bound,
+  end: bound,
+  previousValues: flag,
+  after: bound,
+  signal,
+  as: format,
+};
+const expiry: OptionRules<Expiry> = { ttlMs: ttl, keepTtl: flag };
+const condition: OptionRules<Condition> = { ifAbsent: flag, ifPresent: flag, ifRevision: revision };
+const set: OptionRules<SetOptions> = {
+  ...expiry,
+  ...condition,
+  returnPrevious: flag,
+  ...call,
+  as: format,
+  tags,
+};
+const removeMany: OptionRules<DeleteManyOptions> = { returnPrevious: flag, ...call, as: format };
+const remove: OptionRules<DeleteOptions> = { ifRevision: revision, ...removeMany };
+const getOrSet: OptionRules<GetOrSetOptions & Pick<GetOptions<ValueFormat>, 'as'>> = {
+  ttlMs: ttl,
+  lock: oneOf('cluster'),
+  failOpen: flag,
+  staleWhileRevalidateMs: wholeNumber,
+  staleIfErrorMs: wholeNumber,
+  tags,
+  ...call,
+  as: format,
+};
+const counting: OptionRules<Omit<IncrementOptions, keyof CallOptions>> = {
+  initial: counter,
+  min: counter,
+  max: counter,
+  ttlMs: ttl,
+  renewTtl: flag,
+};
+const elect: OptionRules<ElectOptions> = { candidate: text, ttlMs: lockTtl, signal };
+const lock: OptionRules<LockOptions> = { ttlMs: lockTtl, ...call };
+const namespace: OptionRules<NamespaceOptions<unknown>> = {
+  codec: rule(
+    'an object with encode and decode, such as jsonCodec()',
+    (value) => hasMethod(value, 'encode') || hasMethod(value, 'decode'),
+  ),
+  schema: rule('a validator with the Standard Schema interface', (value) =>
+    hasMethod(Reflect.get(Object(value), '~standard'), 'validate'),
+  ),
+  ttlMs: ttl,
+};
+const entry: OptionRules<SetEntry> = {
+  key: payload,
+  value: payload,
+  ...expiry,
+  // A TTL that is out of range fails only its own entry, when the op is submitted.
+  ttlMs: strictRule(ttl.expected, (value) => value === null || typeof value === 'number'),
+  ...condition,
+  returnPrevious: flag,
+  tags,
+};
+const deleteEntry: OptionRules<DeleteEntry> = { key: payload, ifRevision: revision };
+
+const foreignNames: NonNullable<OptionTable['foreignNames']> = [
+  [/^(ttl|[ep]x(at)?$|exp$|p?expir|max_?age|lifetime|time_?to_?live)/i, 'ttlMs'],
+  [/^(nx|if_?not_?exists?|only_?if_?absent)$/i, 'ifAbsent'],
+  [/^(xx|if_?exists?|only_?if_?present)$/i, 'ifPresent'],
+  [/^(cas|if_?match|if_?version|expected_?revision)$/i, 'ifRevision'],
+  [/^(return_?prev|prev_?kv)$/i, 'returnPrevious'],
+  [/^abort_?(signal|controller)$/i, 'signal'],
+];
+
+// Options that a call does not have, and without which it would write or select something else.
+const conditions = 'ifAbsent|ifPresent|ifRevision|nx|xx';
+const onRemoval = new RegExp(`^(${conditions})$`, 'i');
+const onWrite = new RegExp(`^(${conditions}|keepTtl|tags)$`, 'i');
+const onStep = new RegExp(`^(${conditions}|keepTtl|tags|as|returnPrevious)$`, 'i');
+const onRange = /^(keys?|start|end|match|pattern|glob|limit|reverse|tags?|delimiter)$/i;
+const anything = /^/;
+
+function table(
+  name: string,
+  rules: OptionTable['rules'],
+  example: string,
+  unsupported?: RegExp,
+): OptionTable {
+  return { name, rules, example, foreignNames, ...(unsupported && { unsupported }) };
+}
+
+const waits = '{ timeoutMs: 1000 }';
+const expires = '{ ttlMs: 60000 }';
+const ranges = "{ prefix: 'user:' }";
+
+type TableName =
+  | 'set'
+  | 'get'
+  | 'getEntry'
+  | 'getOrSet'
+  | 'has'
+  | 'increment'
+  | 'lock'
+  | 'elect'
+  | 'elected'
+  | 'followElected'
+  | 'delete'
+  | 'touch'
+  | 'getAndTouch'
+  | 'ttl'
+  | 'count'
+  | 'clear'
+  | 'scan'
+  | 'watch'
+  | 'setMany'
+  | 'getMany'
+  | 'deleteMany'
+  | 'transaction'
+  | 'invalidateTag'
+  | 'namespace'
+  | 'entry'
+  | 'deleteEntry';
+
+export const optionTables: Readonly<Record<TableName, OptionTable>> = {
+  set: table('set', set, expires),
+  get: table('get', get, waits),
+  getEntry: table('getEntry', get, waits),
+  getOrSet: table('getOrSet', getOrSet, expires, onWrite),
+  has: table('has', read, waits),
+  delete: table('delete', remove, waits, onRemoval),
+  increment: table('increment', { ...counting, ...call }, '{ max: 100 }', /^by$|^(if[A-Z]|tags$)/),
+  lock: table('lock', lock, expires),
+  elect: table('elect', elect, "{ candidate: 'worker-1' }"),
+  elected: table('elected', call, waits),
+  followElected: table('followElected', { signal }, '{ signal }'),
+  touch: table('touch', touch, expires, onWrite),
+  getAndTouch: table('getAndTouch', { ...touch, as: format }, expires, onWrite),
+  ttl: table('ttl', read, waits),
+  clear: table('clear', clear, ranges, onRange),
+  count: table('count', count, ranges, onRange),
+  watch: table('watch', watch, ranges, onRange),
+  scan: table('scan', scan, ranges, onRange),
+  setMany: table('setMany', set, expires),
+  getMany: table('getMany', get, waits),
+  deleteMany: table('deleteMany', removeMany, waits, onRemoval),
+  transaction: table('transaction', { ...call, as: format }, waits, onWrite),
+  invalidateTag: table('invalidateTag', call, waits),
+  namespace: table('namespace', namespace, expires, onWrite),
+  entry: table('an entry of setMany', entry, "{ key: 'k', value: 'v' }"),
+  deleteEntry: table('a key of deleteMany', deleteEntry, "{ key: 'k' }", onRemoval),
+};
+
+const list = strictRule('an array', Array.isArray);
+
+function step(command: string, rules: OptionTable['rules'], example: string): OptionTable {
+  return table(`a ${command} of a transaction`, { [command]: payload, ...rules }, example, onStep);
+}
+
+type TransactionPart = 'request' | 'condition' | 'get' | 'set' | 'delete' | 'touch' | 'increment';
+
+/** An unknown property of a request or a condition could be a check, so none is ignored. */
+export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> = {
+  request: table(
+    'transaction',
+    { if: list, then: list, else: list },
+    "{ then: [{ set: 'k', value: 'v' }] }",
+    anything,
+  ),
+  condition: table(
+    'a condition of a transaction',
+    {
+      key: payload,
+      exists: strictRule('true or false', (value) => typeof value === 'boolean'),
+      revision,
+      version: strictRule('an integer of at least 0', (value) => isInteger(value, 0)),
+      value: payload,
+    },
+    "{ key: 'k', exists: true }",
+    anything,
+  ),
+  get: step('get', {}, "{ get: 'k' }"),
+  set: step('set', { value: payload, ...expiry, tags }, "{ set: 'k', value: 'v' }"),
+  delete: step('delete', {}, "{ delete: 'k' }"),
+  touch: step('touch', { ttlMs: ttl }, "{ touch: 'k', ttlMs: 60000 }"),
+  increment: step('increment', { by: counter, ...counting }, "{ increment: 'k', by: 1 }"),
+};
+
+export function requireKey(key: unknown): void {
+  if (typeof key !== 'string') throw invalid('a key is a string');
+}
+
+export function touchedMs(verb: string, { ttlMs }: TouchOptions): number {
+  if (ttlMs || ttlMs === null) return ttlMs ?? 0;
+  throw invalid(`${verb} needs ttlMs: an integer of at least 1, or null for no expiry`);
+}

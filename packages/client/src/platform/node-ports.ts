@@ -1,0 +1,47 @@
+import { randomFillSync } from 'node:crypto';
+import type { Clock, Random, Scheduler } from '../core/ports.js';
+import { realTimers } from '../core/real-timers.js';
+import { soonOf } from '../core/soon.js';
+
+export const nodeClock: Clock = { nowMs: realTimers.nowMs };
+
+/**
+ * The end of a turn is setImmediate: everything that the sockets had ready, and every continuation
+ * that follows from it, has then submitted its ops.
+ */
+export function nodeScheduler(): Scheduler {
+  const { after, defer } = realTimers;
+  return {
+    defer,
+    soon: soonOf({ afterCallback, defer }),
+    schedule: (delayMs, run) => after(delayMs, run, true),
+    cancel: (cancelTimer) => (cancelTimer as () => void)(),
+  };
+}
+
+function afterCallback(run: () => void): void {
+  // Asked for by a continuation, the next tick comes when all continuations are over.
+  void Promise.resolve(run).then(realTimers.nextTick);
+}
+
+const poolBytes = 4096;
+
+/** Asks the system for randomness in portions: one call per batch would cost a microsecond. */
+export class NodeRandom implements Random {
+  #pool = new Uint8Array(0);
+  #used = 0;
+
+  bytes8(): Uint8Array {
+    if (this.#used + 8 > this.#pool.length) {
+      this.#pool = randomFillSync(new Uint8Array(poolBytes));
+      this.#used = 0;
+    }
+    const bytes = this.#pool.subarray(this.#used, this.#used + 8);
+    this.#used += 8;
+    return bytes;
+  }
+
+  fraction(): number {
+    return Math.random();
+  }
+}

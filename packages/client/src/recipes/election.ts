@@ -1,0 +1,212 @@
+/** Elections out of locks: who holds the lock of that name leads, and its value tells who it is. */
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { CasheError, type CasheErrorCode } from '../core/index.js';
+import { invalid } from '../options/known-options.js';
+import type {
+  CallOptions,
+  ElectOptions,
+  Leadership,
+  Lock,
+  WatchEvent,
+  Watching,
+} from '../options/options.js';
+import { Pauses, paused, type Time } from '../platform/time.js';
+import { type LockVerbs, tryToAcquire } from './lock.js';
+import { isLockQuotaError } from './lock-errors.js';
+import type { WaitingLines } from './lock-wait-queue.js';
+
+/** Nothing that waiting could change. */
+const FINAL: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
+  'INVALID_ARGUMENT',
+  'TOO_LARGE',
+  'PERMISSION_DENIED',
+  'CLUSTER_MISMATCH',
+  'CLOSED',
+]);
+const CANDIDATE_BYTES_MAX = 256;
+/** What a value has before the candidate. */
+const ID_CHARACTERS = 37;
+
+type Watch = (options: { readonly key: string; readonly signal: AbortSignal }) => Watching<string>;
+
+/** Who held the lock, and as of which revision. */
+interface Seen {
+  readonly holder: string | undefined;
+  readonly revision: number;
+}
+
+interface Candidacy {
+  readonly key: string;
+  readonly candidate: string;
+  readonly ttlMs: number;
+  readonly stop: AbortSignal;
+}
+
+/** The elections in which one client takes part. */
+export class Elections {
+  readonly #verbs: LockVerbs;
+  readonly #time: Time;
+  readonly #lines: WaitingLines;
+  readonly #watch: Watch;
+  readonly #closed: AbortController = new AbortController();
+  readonly #underWay: Set<Promise<unknown>> = new Set();
+
+  constructor(verbs: LockVerbs, lines: WaitingLines, watch: Watch) {
+    this.#verbs = verbs;
+    this.#time = lines.time;
+    this.#lines = lines;
+    this.#watch = watch;
+  }
+
+  /** Stands again and again until `lead` is done while it leads, or somebody ends it. */
+  elect<T>(
+    key: string,
+    lead: (leadership: Leadership) => T | Promise<T>,
+    { candidate = `${hostname()}:${process.pid}`, signal }: ElectOptions,
+    ttlMs: number,
+  ): Promise<T | undefined> {
+    if (typeof candidate !== 'string' || Buffer.byteLength(candidate) > CANDIDATE_BYTES_MAX) {
+      throw invalid(`candidate is a string of at most ${CANDIDATE_BYTES_MAX} bytes`);
+    }
+    const elected = this.#stand({ key, candidate, ttlMs, stop: this.#until(signal) }, lead);
+    this.#underWay.add(elected);
+    const forget = (): boolean => this.#underWay.delete(elected);
+    elected.then(forget, forget);
+    return elected;
+  }
+
+  /** Who leads now; undefined: nobody. */
+  async elected(key: string, options: CallOptions): Promise<string | undefined> {
+    const entry = await this.#verbs.getEntry(key, { ...options, as: 'string', failOpen: false });
+    return entry?.value.slice(ID_CHARACTERS);
+  }
+
+  /** Who leads, now and after each change, until the signal or the client ends it. */
+  async *follow(key: string, signal?: AbortSignal): AsyncIterableIterator<string | undefined> {
+    const stop = this.#until(signal);
+    const changes = this.#watch({ key, signal: stop });
+    try {
+      await changes.ready;
+      let seen = await this.#seen(key, stop);
+      if (stop.aborted) return;
+      yield seen.holder?.slice(ID_CHARACTERS);
+      for await (const event of changes) {
+        if (event.kind !== 'gap' && event.revision <= seen.revision) continue;
+        const { holder } = seen;
+        if (event.kind === 'gap') seen = await this.#seen(key, stop);
+        else seen = { holder: holderAfter(event), revision: event.revision };
+        // An aborted read says nothing about the leader.
+        if (stop.aborted) return;
+        // A holder writes its name again and again.
+        if (seen.holder !== holder) yield seen.holder?.slice(ID_CHARACTERS);
+      }
+    } finally {
+      await changes[Symbol.asyncDispose]();
+    }
+  }
+
+  /** Ends all; resolves when whoever led has handed over, or after so long. */
+  end(withinMs: number): Promise<unknown> | undefined {
+    const details = { outcome: 'notCommitted' } as const;
+    this.#closed.abort(new CasheError('CLOSED', 'the client is being closed', details));
+    if (this.#underWay.size === 0) return undefined;
+    const isOver = new AbortController();
+    const late = paused(this.#time, withinMs, isOver.signal);
+    const handedOver = Promise.allSettled(this.#underWay);
+    return Promise.race([handedOver, late]).finally(() => isOver.abort());
+  }
+
+  #until(signal: AbortSignal | undefined): AbortSignal {
+    const closed = this.#closed.signal;
+    return signal === undefined ? closed : AbortSignal.any([closed, signal]);
+  }
+
+  /** Asks until there is an answer. */
+  async #seen(key: string, stop: AbortSignal): Promise<Seen> {
+    const pauses = new Pauses(this.#time, stop);
+    while (!stop.aborted) {
+      try {
+        const options = { signal: stop, as: 'string', failOpen: false } as const;
+        const entry = await this.#verbs.getEntry(key, options);
+        return { holder: entry?.value, revision: entry?.revision ?? 0 };
+      } catch (error) {
+        if (!stop.aborted && isFinal(error)) throw error;
+      }
+      await pauses.next(Number.POSITIVE_INFINITY);
+    }
+    return { holder: undefined, revision: 0 };
+  }
+
+  async #stand<T>(
+    candidacy: Candidacy,
+    lead: (leadership: Leadership) => T | Promise<T>,
+  ): Promise<T | undefined> {
+    const { key, stop } = candidacy;
+    for (let isNew = true; ; isNew = false) {
+      const lock = await this.#win(candidacy, isNew);
+      if (lock === undefined) return undefined;
+      const signal = AbortSignal.any([lock.signal, stop]);
+      try {
+        if (stop.aborted) return undefined;
+        const result = await lead({ key, token: lock.token, signal });
+        if (!lock.signal.aborted) return result;
+      } catch (error) {
+        if (!isOf(signal, error)) throw error;
+      } finally {
+        // Only now: nobody else leads while `lead` still runs. What cannot be given back expires.
+        await lock.release().catch(() => false);
+      }
+    }
+  }
+
+  /**
+   * Undefined: somebody ended it first. A full lock quota fails a new candidacy, so that the caller
+   * learns of it. An established candidate retries, or one spike would end all candidacies.
+   */
+  async #win(
+    { key, candidate, ttlMs, stop }: Candidacy,
+    isNew: boolean,
+  ): Promise<Lock | undefined> {
+    let isEstablished = !isNew;
+    const time = this.#time;
+    const place = this.#lines.place(key, stop);
+    const pauses = new Pauses(time, stop);
+    try {
+      while (!stop.aborted) {
+        // Each attempt has an id of its own: one that is given up late must not end the next.
+        const claim = { owner: `${randomUUID()} ${candidate}`, ttlMs, time };
+        const patience = { deadlineMs: time.nowMs() + ttlMs, signal: stop };
+        try {
+          const lock = await tryToAcquire(this.#verbs, key, claim, patience);
+          if (lock !== undefined) return lock;
+          isEstablished = true;
+          await place.next(Number.POSITIVE_INFINITY);
+        } catch (error) {
+          if (!stop.aborted && isFinal(error)) throw error;
+          if (!isEstablished && isLockQuotaError(error)) throw error;
+          await pauses.next(ttlMs);
+        }
+      }
+      return undefined;
+    } finally {
+      place.end();
+    }
+  }
+}
+
+function holderAfter(event: Exclude<WatchEvent<string>, { kind: 'gap' }>): string | undefined {
+  return event.kind === 'set' ? event.value : undefined;
+}
+
+function isFinal(error: unknown): boolean {
+  return !(error instanceof CasheError) || FINAL.has(error.code);
+}
+
+/** Whether what was thrown only says that the signal was heard. */
+function isOf(signal: AbortSignal, error: unknown): boolean {
+  if (!signal.aborted) return false;
+  if (error === signal.reason) return true;
+  if (error instanceof CasheError) return error.code === 'ABORTED' || error.code === 'CLOSED';
+  return error instanceof Error && error.name === 'AbortError';
+}

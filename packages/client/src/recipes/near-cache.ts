@@ -1,0 +1,237 @@
+/**
+ * Values in the memory of this process, kept fresh by a watch. What it answers is not linearizable:
+ * another client's change is seen here when the watch reports it. The client's own writes are seen
+ * immediately.
+ */
+import type { Cashe } from '../api/cashe.js';
+import type { ValueFormat, ValueOf } from '../api/values.js';
+import type { OptionRules, OptionTable } from '../core/option-check.js';
+import { realTimers } from '../core/real-timers.js';
+import { callback, checkedOptions, invalid, text, wholeNumber } from '../options/known-options.js';
+import type { Entry, ReadOptions, WatchEvent, Watching } from '../options/options.js';
+import type { OwnWriteSource, WriteScope } from './own-writes.js';
+
+export interface NearCacheOptions<V> {
+  /** Only keys that begin with it can be asked for; default: all. */
+  readonly prefix?: string | undefined;
+  /** Values it holds at most; default 10,000. Those used least recently go. */
+  readonly maxEntries?: number | undefined;
+  /** What it holds at most, about; default 64 MiB. */
+  readonly maxBytes?: number | undefined;
+  /** Values of which nobody has said for so long that they are current are read again; 10,000. */
+  readonly maxStaleMs?: number | undefined;
+  /** Bytes of a value; default: by its text, or its JSON. */
+  readonly sizeOf?: ((value: V) => number) | undefined;
+}
+
+const rules: OptionRules<NearCacheOptions<unknown>> = {
+  prefix: text,
+  maxEntries: wholeNumber,
+  maxBytes: wholeNumber,
+  maxStaleMs: wholeNumber,
+  sizeOf: callback,
+};
+const optionTable: OptionTable = { name: 'nearCache', rules, example: '{ maxEntries: 1000 }' };
+
+/** What a client and a namespace have in common. */
+export interface NearCacheSource<V> {
+  getEntry(key: string, options?: ReadOptions): Promise<Entry<V> | undefined>;
+  watch(options: { readonly prefix?: string | undefined }): Watching<V>;
+}
+
+interface Kept<V> {
+  readonly value: V;
+  readonly revision: number;
+  readonly bytes: number;
+  /** When it was known to be current, whatever the watch says. */
+  readonly readMs: number;
+  readonly dueMs: number;
+}
+
+/** What an entry takes beside its key and value, about. */
+const ENTRY_BYTES = 200;
+
+/**
+ * Answers from memory with values that may be older than those of the cluster, mostly by
+ * milliseconds. Objects that it gives are those that it holds: do not change them.
+ */
+export class NearCache<V> {
+  /** Resolves once changes are told: before that every `get` asks the cluster. */
+  readonly ready: Promise<void>;
+  readonly #source: NearCacheSource<V>;
+  readonly #prefix: string;
+  readonly #entriesMax: number;
+  readonly #bytesMax: number;
+  readonly #staleMsMax: number;
+  readonly #sizeOf: (value: V) => number;
+  readonly #watch: Watching<V>;
+  /** In the order of their last use. */
+  readonly #kept: Map<string, Kept<V>> = new Map();
+  /** Of keys that are being read: the newest change that was told meanwhile. */
+  readonly #reading: Map<string, { revision: number; readers: number }> = new Map();
+  #bytes = 0;
+  #isTold = false;
+
+  /** @internal */
+  constructor(source: NearCacheSource<V>, options: NearCacheOptions<V>) {
+    const { prefix = '', maxBytes = 64 * 1024 * 1024, maxEntries = 10_000 } = options;
+    this.#source = source;
+    this.#prefix = prefix;
+    this.#entriesMax = maxEntries;
+    this.#bytesMax = maxBytes;
+    this.#staleMsMax = options.maxStaleMs ?? 10_000;
+    this.#sizeOf = options.sizeOf ?? bytesIn;
+    const watch: Watching<V> & OwnWriteSource = source.watch({ prefix });
+    this.#watch = watch;
+    watch.onOwnWrite?.((scope, name) => this.#invalidate(scope, prefix + name));
+    this.ready = this.#watch.ready.then(() => {
+      this.#isTold = true;
+    });
+    // Without a watch every `get` asks the cluster; who waits for `ready` hears why.
+    this.ready.catch(() => undefined);
+    this.#follow().catch(() => this.#end());
+  }
+
+  /** How many values it holds. */
+  get size(): number {
+    return this.#kept.size;
+  }
+
+  /** The value, from memory while it is known to be fresh; else as the cluster has it. */
+  async get(key: string, options?: ReadOptions): Promise<V | undefined> {
+    if (!key.startsWith(this.#prefix)) throw invalid(`the keys here begin with ${this.#prefix}`);
+    const kept = this.#kept.get(key);
+    if (kept === undefined || !this.#isFresh(kept)) return this.#read(key, options);
+    this.#kept.delete(key);
+    this.#kept.set(key, kept);
+    return kept.value;
+  }
+
+  /** Ends the watch and forgets all values; then every `get` asks the cluster. */
+  async close(): Promise<void> {
+    this.#end();
+    await this.#watch[Symbol.asyncDispose]();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #isFresh({ dueMs, readMs }: Kept<V>): boolean {
+    const nowMs = realTimers.nowMs();
+    const silentMs = Math.min(this.#watch.silentMs, nowMs - readMs);
+    return nowMs < dueMs && silentMs <= this.#staleMsMax;
+  }
+
+  async #read(key: string, options: ReadOptions | undefined): Promise<V | undefined> {
+    const readMs = realTimers.nowMs();
+    const isTold = this.#isTold && options?.consistency !== 'stale';
+    const change = this.#reading.get(key) ?? { revision: 0, readers: 0 };
+    this.#reading.set(key, change);
+    change.readers += 1;
+    try {
+      const entry = await this.#source.getEntry(key, options);
+      // A change may be told before the answer of who read what was there until then.
+      if (entry === undefined) this.#forget(key);
+      else if (isTold && entry.revision >= change.revision) this.#keep(key, entry, readMs);
+      return entry?.value;
+    } finally {
+      change.readers -= 1;
+      if (change.readers === 0 && this.#reading.get(key) === change) this.#reading.delete(key);
+    }
+  }
+
+  async #follow(): Promise<void> {
+    for await (const event of this.#watch) this.#learn(event);
+    this.#end();
+  }
+
+  #learn(event: WatchEvent<V>): void {
+    if (event.kind === 'gap') {
+      // Nobody knows what changed.
+      this.#invalidate('prefix', '');
+      return;
+    }
+    const { key, revision } = event;
+    const change = this.#reading.get(key);
+    if (change !== undefined) change.revision = Math.max(change.revision, revision);
+    const kept = this.#kept.get(key);
+    // A read may have seen it before it was told.
+    if (kept === undefined || kept.revision >= revision) return;
+    if (event.kind === 'set') this.#keep(key, event, realTimers.nowMs());
+    else this.#forget(key);
+  }
+
+  /** Drops values, and keeps reads in flight from storing theirs. Later reads are unaffected. */
+  #invalidate(scope: WriteScope, name: string): void {
+    // Reads do not return tags, so any value may have an invalidated one.
+    const isAffected = (key: string): boolean => scope === 'tag' || key.startsWith(name);
+    const keys =
+      scope === 'key' ? [name] : [...this.#kept.keys(), ...this.#reading.keys()].filter(isAffected);
+    for (const key of keys) {
+      this.#forget(key);
+      const change = this.#reading.get(key);
+      if (change !== undefined) change.revision = Number.POSITIVE_INFINITY;
+      this.#reading.delete(key);
+    }
+  }
+
+  #keep(
+    key: string,
+    { revision, ttlMs, value }: Pick<Entry<V>, 'revision' | 'ttlMs' | 'value'>,
+    readMs: number,
+  ): void {
+    const there = this.#kept.get(key);
+    if (!this.#isTold || (there !== undefined && there.revision > revision)) return;
+    this.#forget(key);
+    const bytes = this.#sizeOf(value) + 2 * key.length + ENTRY_BYTES;
+    if (bytes > this.#bytesMax) return;
+    const dueMs = readMs + (ttlMs ?? Number.POSITIVE_INFINITY);
+    this.#kept.set(key, { value, revision, bytes, readMs, dueMs });
+    this.#bytes += bytes;
+    for (const oldest of this.#kept.keys()) {
+      if (this.#kept.size <= this.#entriesMax && this.#bytes <= this.#bytesMax) return;
+      this.#forget(oldest);
+    }
+  }
+
+  #forget(key: string): void {
+    this.#bytes -= this.#kept.get(key)?.bytes ?? 0;
+    this.#kept.delete(key);
+  }
+
+  #forgetAll(): void {
+    this.#kept.clear();
+    this.#bytes = 0;
+  }
+
+  #end(): void {
+    this.#isTold = false;
+    this.#forgetAll();
+  }
+}
+
+/**
+ * A near cache of a client's values, or of those of a namespace. There is none unless a program
+ * asks for it: `get` of the client always answers with the latest value.
+ */
+export function nearCache<F extends ValueFormat>(
+  source: Cashe<F>,
+  options?: NearCacheOptions<ValueOf<F>>,
+): NearCache<ValueOf<F>>;
+export function nearCache<V>(
+  source: NearCacheSource<V>,
+  options?: NearCacheOptions<V>,
+): NearCache<V>;
+export function nearCache<V>(
+  source: NearCacheSource<V>,
+  options: NearCacheOptions<V> = {},
+): NearCache<V> {
+  return new NearCache(source, checkedOptions(options, optionTable));
+}
+
+function bytesIn(value: unknown): number {
+  if (value instanceof Uint8Array) return value.length;
+  const text = typeof value === 'string' ? value : JSON.stringify(value);
+  return 2 * (text?.length ?? 0);
+}

@@ -1,0 +1,326 @@
+/**
+ * Watches as an application sees them (R23): an iterator that goes on by itself, from where it
+ * stood, when a node or a connection is lost. What it missed it says. A node that is silent counts
+ * as dead. While the application takes nothing, nothing more is received.
+ */
+import { type Change, type GroupPosition, positionsText, type WatchPart } from '@cashe/codec';
+import { watchSignal } from '../api/callers.js';
+import type { Convert } from '../api/conversions.js';
+import type { ValueFormat } from '../api/values.js';
+import { Backoff } from '../core/backoff.js';
+import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
+import type { LinkFailure, WatchConnector, WatchStream } from '../core/ports.js';
+import { realTimers } from '../core/real-timers.js';
+import { invalid } from '../options/known-options.js';
+import type { WatchEvent, Watching, WatchOptions } from '../options/options.js';
+import type { Time } from '../platform/time.js';
+import type { OwnWrites, WriteListener } from '../recipes/own-writes.js';
+import { type WatchedKeys, watchedKeys } from './watched-keys.js';
+
+/** Parts of the cluster that a watch needs. */
+export interface WatchPorts {
+  readonly core: Pick<Core, 'status' | 'onceReady'>;
+  readonly connector: WatchConnector;
+  readonly fraction: () => number;
+  /** Default: real time. */
+  readonly time?: Time | undefined;
+  readonly ownWrites?: OwnWrites | undefined;
+}
+
+const reconnectMinMs = 50;
+const reconnectMaxMs = 2_000;
+/** A node says something at least this often; */
+const partMs = 5_000;
+/** and is given up after so many times without a word. Looks are counted, not time. */
+const silentLooksMax = 2;
+/** Events that wait to be taken; beyond them nothing more is received. */
+const waitingMax = 1_024;
+
+/** Another node says the same of these. */
+const lasting: ReadonlySet<CasheErrorCode> = new Set([
+  'INVALID_ARGUMENT',
+  'PERMISSION_DENIED',
+  'CLUSTER_MISMATCH',
+]);
+/** And of these, when the first one was not merely late or full. */
+const repeated: ReadonlySet<CasheErrorCode> = new Set(['UNAUTHENTICATED', 'RESOURCE_EXHAUSTED']);
+
+/** What waits to be taken, and where the watch stands behind it. */
+interface Waiting {
+  readonly told: Change | Extract<WatchEvent<never>, { kind: 'gap' }>;
+  readonly position: GroupPosition;
+}
+
+type Result<V> = IteratorResult<WatchEvent<V>, undefined>;
+
+interface Taker<V> {
+  resolve(result: Result<V>): void;
+  reject(error: unknown): void;
+}
+
+class KeyWatch<V> implements Watching<V> {
+  readonly ready: Promise<void>;
+  readonly #ports: WatchPorts;
+  readonly #keys: WatchedKeys;
+  readonly #convert: (key: string, value: Uint8Array) => V;
+  readonly #onEnded: () => void;
+  readonly #backoff: Backoff;
+  readonly #time: Time;
+  #cancelSilenceCheck: () => void;
+  /** Where it stands behind what was received, and behind what was taken. */
+  readonly #received = new Map<number, GroupPosition>();
+  readonly #taken = new Map<number, GroupPosition>();
+  #waiting: Waiting[] = [];
+  readonly #takers: Taker<V>[] = [];
+  /**
+   * A watch has either one stream or one pending reconnect (a backoff timer, then a wait for a
+   * connected node). A second stream would deliver every event again.
+   */
+  #stream: WatchStream | undefined;
+  #cancelReconnect: (() => void) | undefined;
+  #unsubscribe: (() => void) | undefined;
+  #settle: { resolve(): void; reject(error: CasheError): void } | undefined;
+  #failure: CasheError | undefined;
+  #isOver = false;
+  #isPaused = false;
+  #silentLooks = 0;
+  #heardMs = Number.NEGATIVE_INFINITY;
+  #refusals = 0;
+  /** Which of the nodes that are there. */
+  #node: number;
+
+  constructor(
+    ports: WatchPorts,
+    keys: WatchedKeys,
+    convert: (key: string, value: Uint8Array) => V,
+    onEnded: () => void,
+  ) {
+    this.#ports = ports;
+    this.#time = ports.time ?? realTimers;
+    this.#keys = keys;
+    this.#convert = convert;
+    this.#onEnded = onEnded;
+    this.#backoff = new Backoff(reconnectMinMs, reconnectMaxMs, { fraction: ports.fraction });
+    this.#node = Math.floor(ports.fraction() * Number.MAX_SAFE_INTEGER);
+    this.ready = new Promise((resolve, reject) => {
+      this.#settle = { resolve, reject };
+    });
+    // Who loops over the events hears of it there.
+    this.ready.catch(() => undefined);
+    for (const position of keys.positions) this.#received.set(position.group, position);
+    this.#cancelSilenceCheck = this.#scheduleSilenceCheck();
+    this.#connectWhenReady();
+  }
+
+  get position(): string {
+    return positionsText(this.#taken.values());
+  }
+
+  get silentMs(): number {
+    return this.#time.nowMs() - this.#heardMs;
+  }
+
+  /** See `OwnWriteSource`. A watch has at most one listener: its near cache. */
+  onOwnWrite(listener: WriteListener): void {
+    if (this.#isOver) return;
+    const { prefix } = this.#keys;
+    this.#unsubscribe = this.#ports.ownWrites?.subscribe((scope, name) => {
+      if (scope === 'tag') listener(scope, name);
+      else if (name.startsWith(prefix)) listener(scope, name.slice(prefix.length));
+      else if (scope === 'prefix' && prefix.startsWith(name)) listener(scope, '');
+    });
+  }
+
+  next(): Promise<Result<V>> {
+    return new Promise((resolve, reject) => {
+      this.#takers.push({ resolve, reject });
+      this.#serve();
+    });
+  }
+
+  return(): Promise<Result<V>> {
+    this.end();
+    return Promise.resolve(over);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.end();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  /** Nothing more comes, and who waits is told that it is over, or why. */
+  end(failure?: CasheError): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#failure = failure;
+    this.#cancelSilenceCheck();
+    this.#cancelReconnect?.();
+    this.#unsubscribe?.();
+    this.#stream?.close();
+    this.#stream = undefined;
+    if (failure === undefined) {
+      this.#waiting = [];
+      this.#settle?.resolve();
+    } else {
+      this.#settle?.reject(failure);
+    }
+    this.#onEnded();
+    this.#serve();
+  }
+
+  #connectWhenReady(): void {
+    this.#cancelReconnect = this.#ports.core.onceReady(() => this.#connect());
+  }
+
+  #connect(): void {
+    if (this.#isOver) return;
+    const { connector, core } = this.#ports;
+    const query = { ...this.#keys, positions: [...this.#received.values()] };
+    const { clusterId } = core.status();
+    this.#silentLooks = 0;
+    this.#stream = connector.open(
+      () => this.#nextAddress(),
+      { ...query, clusterId },
+      {
+        onPart: (part) => this.#onPart(part),
+        onEnded: (failure) => this.#onLost(failure),
+      },
+    );
+    if (this.#isPaused) this.#stream.pause();
+  }
+
+  #nextAddress(): string {
+    const nodes = this.#ports.core.status().nodes.filter(({ state }) => state === 'ready');
+    this.#node += 1;
+    return nodes[this.#node % nodes.length]?.address ?? '';
+  }
+
+  #onPart({ changes, gap, positions }: WatchPart): void {
+    this.#silentLooks = 0;
+    this.#heardMs = this.#time.nowMs();
+    this.#refusals = 0;
+    this.#backoff.reset();
+    for (const position of positions) {
+      const { group } = position;
+      this.#received.set(group, position);
+      if (gap?.group === group) {
+        this.#waiting.push({ told: { kind: 'gap', reason: gap.reason }, position });
+      }
+      // Its place is known although nothing of it was taken yet.
+      const isTaken = !this.#waiting.some((one) => one.position.group === group);
+      if (isTaken && changes.length === 0) this.#taken.set(group, position);
+    }
+    const [{ group } = { group: 0 }] = positions;
+    for (const change of changes) {
+      const { ordinal, revision } = change;
+      this.#waiting.push({ told: change, position: { group, revision, ordinal: ordinal + 1 } });
+    }
+    this.#settle?.resolve();
+    this.#settle = undefined;
+    this.#serve();
+  }
+
+  #onLost({ code, message }: LinkFailure): void {
+    if (this.#isOver) return;
+    this.#stream = undefined;
+    this.#refusals = repeated.has(code) ? this.#refusals + 1 : 0;
+    if (lasting.has(code) || this.#refusals > 1) {
+      this.end(new CasheError(code, message, { outcome: 'notCommitted' }));
+      return;
+    }
+    this.#cancelReconnect = this.#time.after(this.#backoff.nextMs(), () =>
+      this.#connectWhenReady(),
+    );
+  }
+
+  /** This timer also keeps the process alive while the watch is open. */
+  #scheduleSilenceCheck(): () => void {
+    return this.#time.after(partMs, () => this.#lookForSilence(), true);
+  }
+
+  #lookForSilence(): void {
+    this.#cancelSilenceCheck = this.#scheduleSilenceCheck();
+    if (this.#isPaused || this.#stream === undefined) return;
+    this.#silentLooks += 1;
+    if (this.#silentLooks <= silentLooksMax) return;
+    this.#stream.close(true);
+    this.#onLost({ code: 'UNAVAILABLE', message: 'the node stopped responding' });
+  }
+
+  #serve(): void {
+    while (this.#takers.length > 0 && (this.#waiting.length > 0 || this.#isOver)) {
+      const taker = this.#takers.shift() as Taker<V>;
+      const waiting = this.#waiting.shift();
+      if (waiting !== undefined) this.#give(waiting, taker);
+      else if (this.#failure === undefined) taker.resolve(over);
+      else taker.reject(this.#failure);
+    }
+    const isFull = this.#waiting.length >= waitingMax;
+    if (this.#isOver || isFull === this.#isPaused) return;
+    if (isFull) this.#stream?.pause();
+    else if (this.#waiting.length > waitingMax / 2) return;
+    else this.#stream?.resume();
+    this.#isPaused = isFull;
+  }
+
+  #give({ position, told }: Waiting, taker: Taker<V>): void {
+    this.#taken.set(position.group, position);
+    try {
+      taker.resolve({ value: told.kind === 'gap' ? told : this.#eventOf(told), done: false });
+    } catch (error) {
+      // A loop is over with that; its watch goes on behind the event if it is begun again.
+      taker.reject(error);
+      this.end();
+    }
+  }
+
+  #eventOf(change: Change): WatchEvent<V> {
+    const { kind, previousRevision, previousValue, revision, ttlMs, value, version } = change;
+    const key = Buffer.from(change.key).toString();
+    const before = previousValue && this.#convert(key, previousValue);
+    const changed = { key, revision, previousRevision, previousValue: before };
+    if (kind !== 'set') return { kind, ...changed };
+    return { kind, ...changed, value: this.#convert(key, value), version, ttlMs };
+  }
+}
+
+/** All watches of a client. */
+export class Watches {
+  readonly #core: Core;
+  readonly #ports: Omit<WatchPorts, 'core'> | undefined;
+  readonly #open = new Set<KeyWatch<unknown>>();
+  #isClosed = false;
+
+  constructor(core: Core, ports: Omit<WatchPorts, 'core'> | undefined) {
+    this.#core = core;
+    this.#ports = ports;
+  }
+
+  open<V>(options: WatchOptions<ValueFormat>, convert: Convert<V>): Watching<V> {
+    const keys = watchedKeys(options);
+    if (this.#ports === undefined) throw invalid('this client has no nodes that it could watch');
+    const { signal } = options;
+    const unwatch = signal && watchSignal(signal, () => watch.end());
+    const ports = { ...this.#ports, core: this.#core };
+    const watch: KeyWatch<V> = new KeyWatch(ports, keys, convert, () => {
+      unwatch?.();
+      this.#open.delete(watch);
+    });
+    this.#open.add(watch);
+    if (signal?.aborted) watch.end();
+    else if (this.#isClosed) {
+      watch.end(new CasheError('CLOSED', 'the client was closed', { outcome: 'notCommitted' }));
+    }
+    return watch;
+  }
+
+  end(): void {
+    this.#isClosed = true;
+    for (const watch of [...this.#open]) watch.end();
+  }
+}
+
+const over: IteratorReturnResult<undefined> = { value: undefined, done: true };

@@ -1,0 +1,99 @@
+// Goal: the calls of a busy client stay together over several groups, and wait for a moment only.
+// Method: the core over a scripted node with two groups of keys, virtual time.
+import { expect, it } from '@jest/globals';
+import { type CoreOptions, coreDefaults } from '../../src/core/index.js';
+import { answerWrite, Harness, lead, openOnly } from '../support/harness.js';
+
+const { gatherMs } = coreDefaults;
+
+/** With a batch under way in each group. */
+function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {}) {
+  const harness = new Harness();
+  const node = harness.net.add('n1', { groupCount });
+  openOnly(node);
+  harness.start([node.address], options);
+  const sent = (afterMs = 0): number => {
+    harness.time.settle();
+    harness.time.advance(afterMs);
+    return node.of('write').length;
+  };
+  const call = (value = 'v'): void => {
+    for (let at = 0; at < callers; at++) harness.set(`key${at}`, value);
+  };
+  const answer = (batch: number): void => answerWrite(node, node.of('write')[batch]!);
+  call();
+  expect(sent()).toBe(Math.max(1, groupCount - 1));
+  /** Both groups answer after so long, and their callers call again. */
+  const round = (ms: number): void => {
+    const count = sent(ms);
+    answer(count - 2);
+    answer(count - 1);
+    call();
+  };
+  return { answer, call, harness, node, round, sent };
+}
+
+type Busy = ReturnType<typeof busy>;
+
+/** How long new calls wait for a group that is late, after answers that took so long. */
+function waitAfter(answersMs: readonly number[], meanwhile?: (client: Busy) => void): number {
+  const client = busy(40);
+  const { answer, call, round, sent } = client;
+  for (const ms of answersMs) round(ms);
+  const before = sent(answersMs.at(-1));
+  answer(before - 2);
+  call();
+  meanwhile?.(client);
+  let waitedMs = 0;
+  while (sent(waitedMs === 0 ? 0 : 1) === before) waitedMs += 1;
+  return waitedMs;
+}
+
+const often = (ms: number): number[] => new Array<number>(30).fill(ms);
+
+it('sends new calls once all groups have answered', () => {
+  const { answer, call, sent } = busy(40);
+  answer(0);
+  call();
+  expect(sent()).toBe(2);
+  answer(1);
+  expect(sent()).toBe(4);
+});
+
+it('waits for a late answer for gatherMs, and not for the same one again', () => {
+  const { answer, call, sent } = busy(40);
+  answer(0);
+  call();
+  expect([sent(gatherMs - 1), sent(1)]).toEqual([2, 4]);
+  answer(2);
+  answer(3);
+  call();
+  expect(sent()).toBe(6);
+});
+
+it.each([
+  ['as long as answers wait in the queues of nodes', [1, ...often(21)], 20],
+  ['ten times gatherMs at most', [1, ...often(200)], 10 * gatherMs],
+  ['no longer for nodes that are far away', often(50), gatherMs],
+  ['no longer once the queues are gone', [1, ...often(21), ...often(1)], gatherMs],
+])('waits %s', (_, answersMs, waitedMs) => {
+  expect(waitAfter(answersMs)).toBe(waitedMs);
+});
+
+it.each<[string, (client: Busy) => void]>([
+  ['a call has little time', ({ harness }) => harness.set('soon', 'v', { waitMs: 25 })],
+  ['another node leads', ({ node }) => lead(node, 2, 1)],
+])('waits no longer for busy nodes when %s', (_, meanwhile) => {
+  expect(waitAfter([1, ...often(200)], meanwhile)).toBe(gatherMs);
+});
+
+it.each([
+  ['few callers', () => busy(10), 'v', 4],
+  ['one group', () => busy(40, 1), 'v', 2],
+  ['gatherMs 0', () => busy(40, 3, { gatherMs: 0 }), 'v', 4],
+  ['batches that are large already', () => busy(40), 'v'.repeat(4096), 4],
+])('holds nothing back with %s', (_, start, value, batches) => {
+  const { call, sent } = start();
+  call(value);
+  expect(sent()).toBe(batches);
+});

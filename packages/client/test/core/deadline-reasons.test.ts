@@ -1,0 +1,61 @@
+// Goal: a call that ends at its deadline says why its group refuses, also when it was never sent.
+import { Code, Outcome } from '@cashe/codec';
+import { beforeEach, expect, it } from '@jest/globals';
+import type { FakeNode } from '../support/fake-net.js';
+import { Harness, lead, serve } from '../support/harness.js';
+import { ModelGroup } from '../support/model-group.js';
+
+const refusal = { code: Code.NOT_LEADER, message: 'no leader is known for group 0' };
+const reason = `(NOT_LEADER: ${refusal.message})`;
+let harness: Harness;
+let node: FakeNode;
+
+beforeEach(() => {
+  harness = new Harness();
+  node = harness.net.add('n1');
+  harness.start([node.address], { resendMinMs: 1_000, resendMaxMs: 1_000 });
+});
+
+function refuseAll(): void {
+  node.onRequest = ({ kind, ...request }, link) => {
+    const head = { ...refusal, transmission: 'transmission' in request ? request.transmission : 0 };
+    const outcome = Outcome.NOT_COMMITTED;
+    if (kind === 'open') link.reply({ kind: 'session', ...head, session: 0 });
+    if (kind === 'read') link.reply({ kind, ...head, revision: 0, ageMs: 0, results: [] });
+    if (kind === 'write') link.reply({ kind, ...head, outcome, firstRevision: 0, exceptions: [] });
+  };
+}
+
+it('a read behind a write that gets no session has the reason of that', () => {
+  refuseAll();
+  harness.set('a', '1');
+  const read = harness.get('a', { waitMs: 100 });
+  harness.time.advance(200);
+  expect(read.error?.message).toContain(reason);
+});
+
+it.each(['get', 'set'] as const)('a %s that waits out a pause has the reason of that', (verb) => {
+  const call = (waitMs: number) => {
+    return verb === 'get' ? harness.get('a', { waitMs }) : harness.set('a', '1', { waitMs });
+  };
+  serve(node, new ModelGroup(4));
+  call(100);
+  harness.time.advance(50);
+  refuseAll();
+  call(100);
+  harness.time.advance(10);
+  const unsent = call(100);
+  harness.time.advance(200);
+  expect(unsent.error?.message).toContain(reason);
+});
+
+it('a reason is forgotten once the group has a leader', () => {
+  refuseAll();
+  harness.set('a', '1', { waitMs: 100 });
+  harness.time.advance(200);
+  lead(node, 2);
+  node.down();
+  const late = harness.set('a', '1', { waitMs: 100 });
+  harness.time.advance(200);
+  expect(late.error?.message).toMatch(/before the write was sent$/);
+});

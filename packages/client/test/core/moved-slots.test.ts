@@ -1,0 +1,127 @@
+// Goal: an op whose slot went to another group is sent there as a new one, in the order in which
+// its client made its calls, and the client goes there at once from then on (R41). Method: the
+// core over a scripted node that serves two groups, virtual time.
+import { Code, encodeScanPage, type OpException, Outcome, opFor, packSlots } from '@cashe/codec';
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import type { FakeNode, Request } from '../support/fake-net.js';
+import { answerWrite, describeWrite, Harness, openOnly } from '../support/harness.js';
+import { decodedOps } from '../support/model-group.js';
+
+let harness: Harness;
+let node: FakeNode;
+
+beforeEach(() => {
+  harness = new Harness();
+  node = harness.net.add('n1');
+  openOnly(node);
+});
+
+/** Group and keys of each batch of writes after the first `skipped`. */
+function written(skipped = 0): string[] {
+  const batches = node.of('write').slice(skipped);
+  return batches.map((batch) => `${batch.group}: ${describeWrite(batch)}`);
+}
+
+function refuse({ transmission }: Request<'write'>, indexes: readonly number[], group = 1): void {
+  const exceptions: OpException[] = indexes.map((index) => {
+    return { index, code: Code.WRONG_GROUP, message: '', revision: group };
+  });
+  const done = { code: Code.OK, outcome: Outcome.COMMITTED, message: '', firstRevision: 1 };
+  node.reply({ kind: 'write', transmission, ...done, exceptions });
+  harness.time.settle();
+}
+
+describe('a slot that went to another group (R41)', () => {
+  it('takes the ops along that were refused, and those called after them', () => {
+    harness.start([node.address]);
+    const [first, other] = [harness.set('a', '1'), harness.set('b', '1')];
+    harness.time.settle();
+    const second = harness.set('a', '2');
+    harness.time.settle();
+    expect(written()).toEqual(['0: 7/1 a,b', '0: 7/2 a']);
+    refuse(node.of('write')[0]!, [0]);
+    expect(other.summary).toBe('written 1');
+    // The second one is still on its way back: nothing of its key may pass it.
+    const third = harness.set('a', '3');
+    const read = harness.get('a');
+    harness.set('b', '2');
+    harness.time.settle();
+    expect(written(2)).toEqual(['0: 7/3 b']);
+    refuse(node.of('write')[1]!, [0]);
+    expect(written(3)).toEqual(['1: 8/1 a,a,a']);
+    const values = decodedOps(node.of('write')[3]!.ops, 'write').map(({ value }) => String(value));
+    expect(values).toEqual(['1', '2', '3']);
+    expect(node.of('read')).toMatchObject([{ group: 1, session: 8, afterSequence: 1 }]);
+    answerWrite(node, node.of('write')[3]!, Code.OK, { firstRevision: 5 });
+    expect([first, second, third].map(({ summary }) => summary)).toEqual([
+      ...['written 5', 'written 6', 'written 7'],
+    ]);
+    expect(read.summary).toBe('pending');
+    harness.set('a', '4');
+    harness.time.settle();
+    expect(written(4)).toEqual(['1: 8/2 a']);
+  });
+
+  it('does not wait for what the first group was asked of other slots', () => {
+    harness.start([node.address]);
+    harness.set('a', '1');
+    harness.time.settle();
+    harness.set('b', '1');
+    harness.time.settle();
+    refuse(node.of('write')[0]!, [0]);
+    expect(written(2)).toEqual(['1: 8/1 a']);
+  });
+
+  it('is asked for in turn while neither group has it, and fails at the deadline', () => {
+    harness.start([node.address]);
+    const call = harness.set('a', '1', { waitMs: 100 });
+    harness.time.settle();
+    for (let answered = 0; call.summary === 'pending'; ) {
+      const batches = node.of('write');
+      for (; answered < batches.length; answered += 1) {
+        refuse(batches[answered]!, [0], batches[answered]!.group === 0 ? 1 : 0);
+      }
+      harness.time.advance(1);
+    }
+    expect(call.summary).toBe('DEADLINE_EXCEEDED notCommitted');
+    // With a pause between two.
+    expect(node.of('write').length).toBeLessThan(40);
+  });
+
+  it('is known from the hello on', () => {
+    const slots = packSlots(new Uint16Array(1024).fill(2));
+    node.hello = { ...node.hello, slots };
+    harness.start([node.address]);
+    harness.set('a', '1');
+    harness.time.settle();
+    expect(written()).toEqual(['2: 7/1 a']);
+  });
+});
+
+describe('a scan while slots move (R22, R41)', () => {
+  it('asks again until every slot is in one page', () => {
+    const half = new Uint16Array(1024).fill(1, 512);
+    const asked: number[] = [];
+    node.onRequest = (request, link) => {
+      if (request.kind !== 'read') return;
+      const { group, transmission } = request;
+      asked.push(group);
+      // The first time the second group has yet to open them.
+      const isOpen = group === 0 || asked.filter((one) => one === 1).length > 1;
+      const slots = packSlots(isOpen ? half : new Uint16Array(1024));
+      const key = new Uint8Array([97 + group]);
+      const shown = { key, isFolder: false, value: key, revision: 1, version: 1, ttlMs: undefined };
+      const value = encodeScanPage({ keys: [shown], cursor: undefined, slots });
+      const result = { found: true, value, revision: 0, version: 0, ttlMs: undefined };
+      const results = [{ ...result, code: Code.UNSPECIFIED, message: '' }];
+      const answer = { code: Code.OK, message: '', revision: 1, ageMs: 0, results };
+      link.reply({ kind: 'read', transmission, ...answer });
+    };
+    harness.start([node.address]);
+    const scan = harness.submit(opFor.scan('', {}));
+    harness.time.advance(50);
+    expect(scan.summary).toContain('read');
+    expect(asked.slice(-2).sort()).toEqual([0, 1]);
+    expect(asked.length).toBeLessThan(9);
+  });
+});

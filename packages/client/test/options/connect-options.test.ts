@@ -1,0 +1,98 @@
+// How connect turns its arguments and CASHE_URL into endpoints, TLS and a token.
+import { describe, expect, it } from '@jest/globals';
+import { connectOptionsOf, coreOptionsOf } from '../../src/options/connect-options.js';
+
+describe('a connection URL', () => {
+  it.each([
+    ['cashe://a:3000,b:3001', { endpoints: ['a:3000', 'b:3001'], tls: false, token: undefined }],
+    ['cashes://a/', { endpoints: ['a:3000'], tls: true }],
+    [' CASHE://[::1], [::2]:1\n', { endpoints: ['[::1]:3000', '[::2]:1'] }],
+    ['cashe://secret@a', { token: 'secret' }],
+    ['cashe://:se%2Fcret%3D@a', { token: 'se/cret=' }],
+    ['cashe://app:se/cret@a', { endpoints: ['a:3000'], token: 'se/cret' }],
+    [new URL('cashes://a:1'), { endpoints: ['a:1'], tls: true }],
+  ])('%s', (url, expected) => {
+    expect(connectOptionsOf(url, undefined, 'cashe://ignored')).toMatchObject(expected);
+  });
+
+  it('is combined with options, which take precedence', () => {
+    const options = { tls: { ca: 'ca.crt' }, token: 'mine', timeoutMs: 7 };
+    for (const url of ['cashes://other@a', 'cashe://a']) {
+      expect(connectOptionsOf(url, options, undefined)).toMatchObject(options);
+    }
+  });
+
+  it.each([
+    ['redis://app:secret@a:1', /is not a Cashe URL/],
+    ['a:3000', /expected cashe:\/\/host:port/],
+    ['', /is not a Cashe URL/],
+    ['cashe://', /invalid host or port at position 1/],
+    ['cashe://a,app:secret', /invalid host or port at position 2/],
+    ['cashe://a:70000', /invalid host or port/],
+    ['cashe://a/0', /has a path or parameters/],
+    ['cashe://a?token=secret', /has a path or parameters/],
+    ['cashe://secret%@a', /invalid percent-encoding/],
+  ])('%j is rejected without being shown', (url, message) => {
+    const parse = () => connectOptionsOf(url, undefined, undefined);
+    expect(parse).toThrow(message);
+    expect(parse).not.toThrow(/secret/);
+  });
+
+  it('is rejected when options contradict it', () => {
+    expect(() => connectOptionsOf('cashes://a', { tls: false }, '')).toThrow(/asks for TLS/);
+    expect(() => connectOptionsOf('cashe://a', { endpoints: ['b:1'] }, '')).toThrow(/not both/);
+  });
+});
+
+describe('without an address', () => {
+  it.each([undefined, {}, { lazy: true, region: 'eu' }])('%j uses the defaults', (options) => {
+    expect(connectOptionsOf(options, undefined, 'cashe://a:1').endpoints).toEqual(['a:1']);
+    for (const unset of [undefined, '']) {
+      expect(connectOptionsOf(options, undefined, unset).endpoints).toEqual(['localhost:3000']);
+    }
+  });
+
+  it('keeps the options that follow an undefined URL', () => {
+    expect(connectOptionsOf(undefined, { lazy: true }, undefined).lazy).toBe(true);
+  });
+
+  it('names CASHE_URL when it is malformed, but only if it is needed', () => {
+    expect(() => connectOptionsOf(undefined, undefined, 'x')).toThrow(/CASHE_URL is not a Cashe/);
+    expect(connectOptionsOf({ endpoints: ['a:1'] }, undefined, 'x').endpoints).toEqual(['a:1']);
+  });
+
+  it.each([{ host: 'a', port: 1 }, { url: 'cashe://a' }, { endpoints: undefined }])(
+    '%j does not fall back to another cluster',
+    (options) => {
+      expect(() => connectOptionsOf(options, undefined, undefined)).toThrow(/needs endpoints/);
+    },
+  );
+});
+
+it("takes an application's own configuration object", () => {
+  const config = {
+    endpoints: new Set(['a:1']),
+    region: 'eu',
+    name: 'shop',
+    cluster: 'blue',
+    url: 'https://shop.example',
+    port: 8080,
+    ttl: 60,
+    timeoutMs: '9000',
+    connectTimeoutMs: Number.POSITIVE_INFINITY,
+    waitingOpsMax: '50',
+    token: null,
+    tls: { ca: 'ca.crt', rejectUnauthorized: true },
+    tuning: { linksMax: undefined, sweepMs: 5, comment: 'ours' },
+  };
+  const options = connectOptionsOf(config, undefined, undefined);
+  expect(options).toEqual({
+    endpoints: ['a:1'],
+    timeoutMs: 9000,
+    connectTimeoutMs: 2 ** 31 - 1,
+    waitingOpsMax: 50,
+    tls: { ca: 'ca.crt' },
+    tuning: { sweepMs: 5 },
+  });
+  expect(coreOptionsOf(options, []).linksMax).toBe(16);
+});

@@ -1,0 +1,96 @@
+// Goal: of all who want a lock one has it at a time, and each a higher token than those before,
+// whoever is cut off, loses answers or gives it back. Method: random contenders on Jest's clock,
+// with ways of their own to one key, looked at again and again.
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import * as fc from 'fast-check';
+import type { Lock } from '../../src/options/options.js';
+import { acquire } from '../../src/recipes/lock.js';
+import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { globalTime } from '../support/global-time.js';
+import { SmallCache, type SmallCaller } from '../support/small-cache.js';
+
+const ttlMs = 300;
+const lookMs = 11;
+const contenders = 3;
+
+beforeEach(() => {
+  jest.useFakeTimers();
+});
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+class Contender {
+  readonly caller: SmallCaller;
+  readonly #tokens: number[];
+  #lock: Lock | undefined;
+  #isAsking = false;
+
+  /** `tokens`: of all locks, as they were got. */
+  constructor(caller: SmallCaller, tokens: number[]) {
+    this.caller = caller;
+    this.#tokens = tokens;
+  }
+
+  get holds(): boolean {
+    return this.#lock?.signal.aborted === false;
+  }
+
+  ask(): void {
+    if (this.#isAsking || this.holds) return;
+    this.#isAsking = true;
+    const patience = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
+    const asked = acquire(this.caller, 'k', ttlMs, patience, new WaitingLines(globalTime));
+    const end = (lock?: Lock): void => {
+      this.#isAsking = false;
+      this.#lock = lock;
+      if (lock !== undefined) this.#tokens.push(lock.token);
+    };
+    asked.then(end, () => end());
+  }
+
+  release(): void {
+    this.#lock?.release().catch(() => false);
+  }
+}
+
+interface Action {
+  readonly who: number;
+  readonly does: 'ask' | 'release' | 'cut' | 'heal' | 'lose';
+  readonly waitMs: number;
+}
+
+const action: fc.Arbitrary<Action> = fc.record({
+  who: fc.nat(contenders - 1),
+  does: fc.constantFrom('ask', 'ask', 'release', 'cut', 'heal', 'lose'),
+  waitMs: fc.nat(ttlMs),
+});
+
+it('a lock has one holder at a time, with rising tokens', async () => {
+  let locks = 0;
+  const holds = async (script: readonly Action[]): Promise<void> => {
+    const cluster = new SmallCache();
+    const tokens: number[] = [];
+    const all = Array.from({ length: contenders }, () => new Contender(cluster.caller(), tokens));
+    for (const { does, waitMs, who } of script) {
+      const one = all[who] as Contender;
+      if (does === 'ask') one.ask();
+      else if (does === 'release') one.release();
+      else if (does === 'lose') one.caller.unanswered = 1;
+      else one.caller.isGone = does === 'cut';
+      for (let waited = 0; waited <= waitMs; waited += lookMs) {
+        await jest.advanceTimersByTimeAsync(lookMs);
+        expect(all.filter(({ holds: isHeld }) => isHeld).length).toBeLessThanOrEqual(1);
+      }
+    }
+    expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+    locks += tokens.length;
+    jest.clearAllTimers();
+  };
+  const scripts = fc.array(action, { minLength: 20, maxLength: 40 });
+  // How many locks 25 scripts come to is chance.
+  for (let round = 0; round < 4 && locks <= 40; round++) {
+    await fc.assert(fc.asyncProperty(scripts, holds), { numRuns: 25 });
+  }
+  expect(locks).toBeGreaterThan(40);
+});

@@ -1,0 +1,163 @@
+// Goal: who holds a lock renews it in time, knows its own writes again, and stops first.
+// Method: time is Jest's; the cluster is one key that a test can lose answers of.
+
+import { lockFlag } from '@cashe/codec';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { CasheError } from '../../src/index.js';
+import type { Lock } from '../../src/options/options.js';
+import { paused } from '../../src/platform/time.js';
+import { acquire } from '../../src/recipes/lock.js';
+import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { globalTime } from '../support/global-time.js';
+import { SmallCache, type SmallCaller } from '../support/small-cache.js';
+
+const ttlMs = 3_000;
+const time = globalTime;
+let cluster: SmallCache;
+let caller: SmallCaller;
+let lock: Lock;
+
+beforeEach(async () => {
+  jest.useFakeTimers();
+  cluster = new SmallCache();
+  caller = cluster.caller();
+  const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
+  lock = await acquire(caller, 'k', ttlMs, waiting, new WaitingLines(time));
+});
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+describe('the holder of a lock', () => {
+  it('renews it three times in its time to live', async () => {
+    await jest.advanceTimersByTimeAsync(10 * ttlMs);
+    expect(lock.signal.aborted).toBe(false);
+    expect(cluster.at('k')?.version).toBeGreaterThanOrEqual(30);
+    expect(lock.token).toBe(1);
+    expect(await lock.release()).toBe(true);
+    expect(cluster.at('k')).toBeUndefined();
+    expect(jest.getTimerCount()).toBe(0);
+  });
+
+  it('knows a renewal again whose answer was lost', async () => {
+    caller.unanswered = 2;
+    await jest.advanceTimersByTimeAsync(2 * ttlMs);
+    expect(lock.signal.aborted).toBe(false);
+    caller.unanswered = 1;
+    await jest.advanceTimersByTimeAsync(ttlMs / 3);
+    expect(await lock.release()).toBe(true);
+  });
+
+  it('stops before the lock expires when nobody answers', async () => {
+    await jest.advanceTimersByTimeAsync(ttlMs / 2);
+    caller.isGone = true;
+    // The last renewal was sent after a third of the time.
+    await jest.advanceTimersByTimeAsync((ttlMs * 5) / 6 - 100);
+    expect(lock.signal.aborted).toBe(false);
+    await jest.advanceTimersByTimeAsync(100);
+    expect(lock.signal.aborted).toBe(true);
+    expect(jest.getTimerCount()).toBe(0);
+  });
+
+  it('is told at once that it lost a lock whose answer came after its time (B49)', async () => {
+    await lock.release();
+    const { set } = caller;
+    caller.set = async (...call) => {
+      const written = await set.apply(caller, call);
+      await jest.advanceTimersByTimeAsync(ttlMs);
+      return written;
+    };
+    const waiting = { deadlineMs: time.nowMs() + 2 * ttlMs, signal: undefined };
+    const late = await acquire(caller, 'k', ttlMs, waiting, new WaitingLines(time));
+    expect(late.signal.aborted).toBe(true);
+    expect(jest.getTimerCount()).toBe(0);
+  });
+
+  it('never is one who was told that it has no lock', async () => {
+    await lock.release();
+    caller.unanswered = 1;
+    const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
+    const late = acquire(caller, 'k', ttlMs, waiting, new WaitingLines(time));
+    await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+    await jest.advanceTimersByTimeAsync(0);
+    expect(cluster.at('k')).toBeUndefined();
+  });
+
+  it('tries a few times in its time, and not at all once its client is closed', async () => {
+    let tries = 0;
+    const code = { now: 'UNAVAILABLE' as 'UNAVAILABLE' | 'CLOSED' };
+    caller.set = async () => {
+      tries += 1;
+      throw new CasheError(code.now, 'no', { outcome: 'notCommitted' });
+    };
+    await jest.advanceTimersByTimeAsync(ttlMs / 2);
+    expect(tries).toBeLessThanOrEqual(6);
+    code.now = 'CLOSED';
+    await jest.advanceTimersByTimeAsync(ttlMs / 30);
+    expect(String(lock.signal.reason)).toContain('the client was closed');
+    expect(jest.getTimerCount()).toBe(0);
+  });
+
+  it('hears that the lock is gone', async () => {
+    cluster.remove('k');
+    await jest.advanceTimersByTimeAsync(ttlMs / 2);
+    expect(String(lock.signal.reason)).toContain('the lock is gone');
+    expect(await lock.release()).toBe(false);
+  });
+});
+
+describe('a caller that times out on a held lock', () => {
+  /** Responses take `delayMs()`, and a call that has less time than that fails like a real one. */
+  function waitFor(timeoutMs: number, delayMs: () => number) {
+    const waiter = cluster.caller();
+    const { set } = waiter;
+    waiter.set = async (key, value, options) => {
+      const neededMs = delayMs();
+      await paused(time, Math.min(neededMs, options.timeoutMs), undefined);
+      if (neededMs <= options.timeoutMs) return set.call(waiter, key, value, options);
+      throw new CasheError('UNKNOWN_OUTCOME', 'no response', { outcome: 'unknown' });
+    };
+    const waiting = { deadlineMs: time.nowMs() + timeoutMs, signal: undefined };
+    return acquire(waiter, 'k', ttlMs, waiting, new WaitingLines(time)).catch((error) => error);
+  }
+
+  it.each([5, 90, 600])('is told that it is held when responses take %i ms', async (delayMs) => {
+    const failure = waitFor(1_000, () => delayMs);
+    await jest.advanceTimersByTimeAsync(1_100);
+    const message = expect.stringContaining('somebody else holds the lock');
+    expect(await failure).toMatchObject({ code: 'DEADLINE_EXCEEDED', message });
+  });
+
+  it('is told of an outage that began while it waited', async () => {
+    const delaysMs = [5, 5];
+    const failure = waitFor(5_000, () => delaysMs.pop() ?? Number.POSITIVE_INFINITY);
+    await jest.advanceTimersByTimeAsync(5_100);
+    expect(String(await failure)).toContain('no answer came');
+  });
+});
+
+it.each([
+  'node a does not know field 11 of set: it may run an older release',
+  'node b runs a release that does not know this: upgrade it first',
+])('a lock is held without the flag until the upgrade ends: %s', async (message) => {
+  const holder = cluster.caller();
+  const { set } = holder;
+  let rejection = new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
+  let isFlagged: boolean | undefined;
+  holder.set = async (key, value, options) => {
+    if (options[lockFlag] && rejection !== undefined) throw rejection;
+    isFlagged = options[lockFlag];
+    return set.call(holder, key, value, options);
+  };
+  const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
+  const held = await acquire(holder, 'other', ttlMs, waiting, new WaitingLines(time));
+  await jest.advanceTimersByTimeAsync(2 * ttlMs);
+  rejection = new CasheError('RESOURCE_EXHAUSTED', 'the lock quota is used up', {
+    outcome: 'notCommitted',
+  });
+  await jest.advanceTimersByTimeAsync(2 * ttlMs);
+  expect([held.signal.aborted, isFlagged]).toEqual([false, false]);
+  rejection = undefined;
+  await jest.advanceTimersByTimeAsync(ttlMs);
+  expect([held.signal.aborted, isFlagged]).toEqual([false, true]);
+});

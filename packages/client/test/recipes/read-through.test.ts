@@ -1,0 +1,148 @@
+// Goal: a load that never ends does not stop its key for ever, and one for the whole cluster is
+// done by one process, whatever becomes of it. What else getOrSet promises is tested at a node.
+// Method: a small cache, and a clock of the test.
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import type { Load } from '../../src/options/options.js';
+import { paused } from '../../src/platform/time.js';
+import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { ReadThrough } from '../../src/recipes/read-through.js';
+import { globalTime } from '../support/global-time.js';
+import { SmallCache, type SmallCaller } from '../support/small-cache.js';
+
+it('a load that hangs is joined for a minute, and then there is another', async () => {
+  let nowMs = 0;
+  const empty = {
+    getEntry: async () => undefined,
+    set: async () => ({ revision: 1, applied: true }),
+    delete: async () => false,
+  };
+  const loads: string[] = [];
+  const readThrough = new ReadThrough(
+    empty,
+    new WaitingLines({ ...globalTime, nowMs: () => nowMs }),
+  );
+  const ask = (name: string, value: Promise<string>): Promise<Uint8Array | undefined> => {
+    const load = (): Promise<string> => {
+      loads.push(name);
+      return value;
+    };
+    return readThrough.get('k', load, {}, { deadlineMs: nowMs + 20, failsOpen: false });
+  };
+  const never = new Promise<string>(() => undefined);
+  await expect(ask('first', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+  nowMs = 59_999;
+  await expect(ask('second', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+  nowMs = 60_000;
+  expect(await ask('third', Promise.resolve('v'))).toEqual(Buffer.from('v'));
+  expect(loads).toEqual(['first', 'third']);
+});
+
+it('a caller who leaves as the cluster answers does not wait for the load', async () => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const leaving = {
+    getEntry: async () => {
+      controller.abort();
+      return undefined;
+    },
+    set: async () => ({ revision: 1, applied: true }),
+    delete: async () => false,
+  };
+  const never = (): Promise<string> => new Promise(() => undefined);
+  const waiting = { deadlineMs: globalTime.nowMs() + 60_000, failsOpen: false };
+  const left = new ReadThrough(leaving, new WaitingLines(globalTime)).get(
+    'k',
+    never,
+    { signal },
+    waiting,
+  );
+  await expect(left).rejects.toMatchObject({ code: 'ABORTED' });
+});
+
+describe('a load for the whole cluster', () => {
+  const time = globalTime;
+  let cluster: SmallCache;
+  let loads: string[];
+
+  beforeEach(() => {
+    jest.useFakeTimers();
+    cluster = new SmallCache();
+    loads = [];
+  });
+  afterEach(() => {
+    jest.useRealTimers();
+  });
+
+  /** One process that asks. */
+  function ask(
+    name: string,
+    load: Load,
+    waitMs = 60_000,
+    caller: SmallCaller = cluster.caller(),
+  ): Promise<string | undefined> {
+    const loaded: Load = (key) => {
+      loads.push(name);
+      return load(key);
+    };
+    const options = { ttlMs: 600_000, lock: 'cluster' } as const;
+    const waiting = { deadlineMs: time.nowMs() + waitMs, failsOpen: false };
+    const value = new ReadThrough(caller, new WaitingLines(time)).get(
+      'k',
+      loaded,
+      options,
+      waiting,
+    );
+    return value.then((bytes) => bytes && Buffer.from(bytes).toString());
+  }
+
+  /** Takes so long, and brings the value. */
+  const slow =
+    (value: string, ms: number): Load =>
+    async () => {
+      await paused(time, ms, undefined);
+      return value;
+    };
+
+  it('is done once, and the others get what it brought', async () => {
+    const asked = ['a', 'b', 'c', 'd'].map((name) => ask(name, slow(name, 25_000)));
+    await jest.advanceTimersByTimeAsync(26_000);
+    expect(loads).toEqual(['a']);
+    expect(await Promise.all(asked)).toEqual(['a', 'a', 'a', 'a']);
+    expect(cluster.at('loading:{k}')).toBeUndefined();
+  });
+
+  it('is done by the next one when its process dies', async () => {
+    const dies = cluster.caller();
+    ask('a', slow('a', 1_000_000), 1_000, dies).catch(() => undefined);
+    await jest.advanceTimersByTimeAsync(100);
+    dies.isGone = true;
+    const next = ask('b', slow('b', 10));
+    await jest.advanceTimersByTimeAsync(9_000);
+    expect(loads).toEqual(['a']);
+    await jest.advanceTimersByTimeAsync(5_000);
+    expect(await next).toBe('b');
+    expect(loads).toEqual(['a', 'b']);
+  });
+
+  it('is done by the next one when it fails, whose error nobody else hears', async () => {
+    const fails = ask('a', () => Promise.reject(new Error('the source is down')));
+    const next = ask('b', slow('b', 10));
+    await expect(fails).rejects.toThrow('the source is down');
+    await jest.advanceTimersByTimeAsync(1_000);
+    expect(await next).toBe('b');
+  });
+
+  it('lets who waits go at its deadline, and load after a minute', async () => {
+    ask('a', slow('late', 90_000), 1_000).catch(() => undefined);
+    const left = ask('b', slow('b', 10), 5_000).catch((error: Error) => error.message);
+    const stays = ask('c', slow('c', 10), 70_000);
+    await jest.advanceTimersByTimeAsync(6_000);
+    expect(await left).toMatch(/^DEADLINE_EXCEEDED: /);
+    await jest.advanceTimersByTimeAsync(56_000);
+    expect(loads).toEqual(['a', 'c']);
+    expect(await stays).toBe('c');
+    await jest.advanceTimersByTimeAsync(60_000);
+    // What came later does not replace it.
+    expect(cluster.at('k')?.value).toBe('c');
+  });
+});

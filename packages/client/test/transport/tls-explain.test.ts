@@ -1,0 +1,33 @@
+// Goal: what Node.js says when TLS meets plain text, a certificate does not verify or a server is
+// at its bound reads as such.
+import { describe, expect, it } from '@jest/globals';
+import { explained } from '../../src/transport/explain.js';
+
+describe('a failed connection', () => {
+  it.each([
+    ['80:error:0A00010B:SSL routines:x:wrong version number:../y.c:350', /does not speak TLS/],
+    ['unable to verify the first certificate', /^the certificate of the server at h:1 does/],
+    ['certificate has expired', /does not verify: certificate has expired$/],
+    ['Hostname/IP does not match', /does not verify: Hostname/],
+    ['80:error:0A00042E:SSL routines::tlsv1 alert protocol version', /refused the TLS hand/],
+    ['read ECONNRESET', /broke the TLS handshake off/],
+    ['connect ECONNREFUSED 1.2.3.4:5', /^connect ECONNREFUSED 1.2.3.4:5$/],
+  ])('with TLS: %s', (message, text) => {
+    expect(explained(new Error(message), 'h:1', true)).toMatch(text);
+  });
+
+  it.each([
+    ['Protocol error', /^the server at h:1 does not speak HTTP\/2 in plain text; if it speaks TLS/],
+    ['connect ECONNREFUSED 1.2.3.4:5', /^connect ECONNREFUSED 1.2.3.4:5$/],
+    ['Stream closed with error code NGHTTP2_ENHANCE_YOUR_CALM', /stream: it held too much/],
+    ['Session closed with error code 11', /stream: it held too much/],
+  ])('without TLS: %s', (message, text) => {
+    expect(explained(new Error(message), 'h:1', false)).toMatch(text);
+  });
+
+  it('is told by its reason, and for every address of a name', () => {
+    const tried = new AggregateError([new Error('no ::1'), new Error('no 127.0.0.1')]);
+    const cancelled = new Error('The pending stream has been canceled', { cause: tried });
+    expect(explained(cancelled, 'h:1', false)).toBe('no ::1, no 127.0.0.1');
+  });
+});

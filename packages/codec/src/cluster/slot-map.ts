@@ -1,0 +1,42 @@
+/**
+ * Which group has which slot, as data: as founded it follows from the number of groups, and splits
+ * change it (R41). In messages it is a list of numbers: where a run of slots ends, and whose it is.
+ */
+import { CodecError } from '../errors.js';
+import { groupOfSlot, SLOT_COUNT } from './slot.js';
+
+/** By slot. */
+export type SlotMap = Uint16Array;
+
+export function foundedSlots(groupCount: number): SlotMap {
+  return Uint16Array.from({ length: SLOT_COUNT }, (_, slot) => groupOfSlot(slot, groupCount));
+}
+
+export function packSlots(map: SlotMap): number[] {
+  const packed: number[] = [];
+  for (let slot = 1; slot <= SLOT_COUNT; slot++) {
+    if (slot === SLOT_COUNT || map[slot] !== map[slot - 1]) packed.push(slot, map[slot - 1]!);
+  }
+  return packed;
+}
+
+/** Throws a CodecError on what does not say of every slot whose it is. */
+export function unpackSlots(packed: readonly number[]): SlotMap {
+  const map = new Uint16Array(SLOT_COUNT);
+  let first = 0;
+  for (let at = 0; at < packed.length; at += 2) {
+    const [end = 0, group = GROUP_MAX + 1] = packed.slice(at, at + 2);
+    if (end <= first || end > SLOT_COUNT || group > GROUP_MAX) throw broken();
+    map.fill(group, first, end);
+    first = end;
+  }
+  if (first !== SLOT_COUNT) throw broken();
+  return map;
+}
+
+/** Of the numbers of groups. */
+const GROUP_MAX = 0xffff;
+
+function broken(): CodecError {
+  return new CodecError('the slots of the groups are no whole map');
+}

@@ -1,0 +1,54 @@
+import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
+import { keyText } from './key-span.js';
+import { alwaysTells, noTags, type Op, type OpKind } from './ops.js';
+
+/**
+ * An op where it was received: key and value are places in the batch's bytes, and nothing is copied
+ * or turned into a string on the way to the state machine (R50). `key` and `value` are made when
+ * somebody asks for them: for people, logs and rules about names.
+ */
+export class DecodedOp implements Op {
+  readonly kind: OpKind;
+  readonly bytes: Uint8Array;
+  keyStart = 0;
+  keyEnd = 0;
+  valueStart = 0;
+  valueEnd = 0;
+  ttlMs = 0;
+  keepTtl = false;
+  noTtl = false;
+  ifAbsent = false;
+  ifPresent = false;
+  ifRevision = 0;
+  returnPrevious: boolean;
+  clearing = false;
+  lock = false;
+  tags: readonly string[] = noTags;
+
+  constructor(kind: OpKind, bytes: Uint8Array) {
+    this.kind = kind;
+    this.bytes = bytes;
+    this.returnPrevious = alwaysTells(kind);
+  }
+
+  get key(): string {
+    return keyText(this);
+  }
+
+  get value(): Uint8Array {
+    return this.bytes.subarray(this.valueStart, this.valueEnd);
+  }
+
+  /** An op that was never on the wire, for who calls a state machine directly. */
+  static of({ kind, key, value, ...fields }: Op): DecodedOp {
+    const keyBytes = utf8Bytes(key);
+    const bytes = new Uint8Array(keyBytes + value.length);
+    writeUtf8(key, bytes, 0);
+    bytes.set(value, keyBytes);
+    const op = new DecodedOp(kind, bytes);
+    op.keyEnd = keyBytes;
+    op.valueStart = keyBytes;
+    op.valueEnd = bytes.length;
+    return Object.assign(op, fields);
+  }
+}

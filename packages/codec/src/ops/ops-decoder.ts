@@ -1,0 +1,153 @@
+import { slotOfKey } from '../cluster/slot.js';
+import { Code } from '../code.js';
+import { CodecError } from '../errors.js';
+import { type DerivedLimits, INTEGER_MAX, TAG_BYTES } from '../limits.js';
+import { quoted } from '../text/quoted.js';
+import type { Verdict } from '../types.js';
+import { readLength } from '../wire/varint.js';
+import type { DecodedOp } from './decoded-op.js';
+import type { Refusal } from './key.js';
+import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
+import { type OpsKind, opRule } from './ops.js';
+import { opWeight } from './transaction.js';
+
+/** A refusal of one op, with a sentence for the caller that the log does not carry. */
+export interface RefusedOp extends Verdict {
+  readonly message: string;
+}
+
+export type DecodedOps =
+  | {
+      readonly kind: 'ops';
+      /** In batch order; undefined where there is a verdict. Values are views. */
+      readonly ops: readonly (DecodedOp | undefined)[];
+      /** Ascending by index. */
+      readonly verdicts: readonly RefusedOp[];
+      /** The oldest format of entries that has all of them (R12). */
+      readonly format: number;
+      /** As how many ops they count. */
+      readonly weight: number;
+    }
+  | ({ readonly kind: 'refused' } & Refusal);
+
+export interface DecodeOpsOptions {
+  readonly kind: OpsKind;
+  readonly limits: DerivedLimits;
+  /** Id of the node that decodes: callers of a newer release are told who does not know an op. */
+  readonly nodeId?: string | undefined;
+}
+
+/**
+ * The gateway's decoder (R12, R13). What is wrong inside an op refuses that op; broken framing,
+ * a batch over its limits and an op of the wrong kind refuse the batch.
+ */
+export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): DecodedOps {
+  const { kind, limits, nodeId } = options;
+  const { batchBytesMax, batchOpsMax, opBytesMax } = limits;
+  if (bytes.length > batchBytesMax) {
+    return tooLarge(`the batch has ${bytes.length} bytes, more than ${batchBytesMax}`);
+  }
+  const end = kind === 'write' ? bytes.length - TAG_BYTES : bytes.length;
+  if (end <= 0) return malformed(end < 0 ? 'the batch has no tag' : 'the batch has no ops');
+  const parser = new OpParser(bytes, limits.valueBytesMax, nodeId);
+  const ops: (DecodedOp | undefined)[] = [];
+  const verdicts: RefusedOp[] = [];
+  let weight = 0;
+  for (let start = 0; start < end; ) {
+    if (weight >= batchOpsMax) return tooLarge(`the batch has more than ${batchOpsMax} ops`);
+    parser.pos = start;
+    const length = readLength(parser, end);
+    if (length < 0) return malformed(`op ${ops.length} is cut off`);
+    start = parser.pos;
+    if (length > 0 && isOtherKind(bytes[start]!, kind)) {
+      return malformed(`op ${ops.length} is no ${kind}`);
+    }
+    const parsed = length > opBytesMax ? undefined : parser.parse(start, start + length);
+    const misrouted = parsed?.kind === 'transaction' ? routingRefusal(parsed) : undefined;
+    const op = misrouted === undefined ? parsed : undefined;
+    if (op === undefined) {
+      const refusal =
+        length > opBytesMax ? opTooLarge(length, opBytesMax) : (misrouted ?? parser.refusal);
+      verdicts.push({ index: ops.length, code: refusal.code, message: refusal.message });
+    }
+    ops.push(op);
+    weight += op === undefined ? 1 : opWeight(op);
+    start += length;
+  }
+  if (weight > batchOpsMax) return tooLarge(`the ops of the batch count more than ${batchOpsMax}`);
+  return { kind: 'ops', ops, verdicts, format: parser.format, weight };
+}
+
+/**
+ * The ops of a batch in a committed entry. Those with a verdict are skipped by their length and
+ * stay undefined, everything else must be as some leader let it through, by the rules of its time:
+ * those that `decodeOps` adds for new ops do not hold here. Throws a CodecError otherwise.
+ */
+export function decodeOpsForApply(
+  bytes: Uint8Array,
+  opCount: number,
+  verdicts: readonly Verdict[],
+): (DecodedOp | undefined)[] {
+  const end = bytes.length - TAG_BYTES;
+  const parser = new OpParser(bytes, INTEGER_MAX);
+  const ops: (DecodedOp | undefined)[] = [];
+  let verdict = 0;
+  let start = 0;
+  while (start < end && ops.length < opCount) {
+    parser.pos = start;
+    const length = readLength(parser, end);
+    if (length < 0) throw new CodecError(`op ${ops.length} is cut off`);
+    start = parser.pos;
+    if (verdicts[verdict]?.index === ops.length) {
+      verdict++;
+      ops.push(undefined);
+    } else {
+      ops.push(parseWrite(parser, start, start + length, ops.length));
+    }
+    start += length;
+  }
+  if (start !== end || ops.length !== opCount) {
+    throw new CodecError(`the batch does not hold ${opCount} ops and a tag`);
+  }
+  if (verdict !== verdicts.length) throw new CodecError('a verdict names no op of the batch');
+  return ops;
+}
+
+/**
+ * Routing and slot ownership go by the transaction's own key, so the keys inside must be in its
+ * slot; the parser has checked that they share one. `apply` does not repeat this check, because old
+ * logs may hold such transactions and must replay to the same state.
+ */
+function routingRefusal(op: DecodedOp): Refusal | undefined {
+  const { conditions, ops, elseOps } = decodeTransaction(op);
+  const first = conditions[0] ?? ops[0] ?? elseOps[0];
+  if (first === undefined || slotOfKey(first.key) === slotOfKey(op.key)) return undefined;
+  const keys = `routing key ${quoted(op.key)} is not in the slot of its key ${quoted(first.key)}`;
+  const message = `the transaction's ${keys}: route a transaction by its first key`;
+  return { code: Code.INVALID_ARGUMENT, message };
+}
+
+function parseWrite(parser: OpParser, start: number, end: number, index: number): DecodedOp {
+  const op = isOtherKind(parser.bytes[start]!, 'write') ? undefined : parser.parse(start, end);
+  if (op === undefined) throw new CodecError(`op ${index} is no write: ${parser.refusal.message}`);
+  return op;
+}
+
+/** What this release does not know may be of this kind: the parser refuses it alone. */
+function isOtherKind(tag: number, does: OpsKind): boolean {
+  const kind = kindOfTag(tag);
+  return kind !== undefined && opRule(kind).does !== does;
+}
+
+function opTooLarge(bytes: number, bytesMax: number): Refusal {
+  const message = `the op has ${bytes} bytes, more than ${bytesMax}`;
+  return { code: Code.TOO_LARGE, message };
+}
+
+function malformed(message: string): DecodedOps {
+  return { kind: 'refused', code: Code.INVALID_ARGUMENT, message };
+}
+
+function tooLarge(message: string): DecodedOps {
+  return { kind: 'refused', code: Code.TOO_LARGE, message };
+}

@@ -1,0 +1,206 @@
+import { CodecError } from '../errors.js';
+import { deriveLimits, TAG_BYTES, VALUE_BYTES_MAX_DEFAULT } from '../limits.js';
+import { allocate } from '../wire/memory.js';
+import { isWellFormed, utf8Bytes, writeAscii, writeUtf8 } from '../wire/utf8.js';
+import { varintBytes, writeVarint } from '../wire/varint.js';
+import { KEY_TAG, type Op, type OpField, opFields, opRule } from './ops.js';
+
+const CAPACITY_BYTES_MIN = 4096;
+/** A buffer that grew beyond this is given back by reset. */
+const CAPACITY_BYTES_KEPT = 256 * 1024;
+
+type Flag = Exclude<OpField, 'value' | 'tags' | 'ttlMs' | 'ifRevision'>;
+
+const onlyValue: readonly OpField[] = ['value'];
+const none: readonly OpField[] = [];
+
+/** Whether it has more than key and value. Most have not, and need no look at each field. */
+function statesOptions(op: Op): boolean {
+  if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0 || op.lock) return true;
+  return op.keepTtl || op.noTtl || op.ifAbsent || op.ifPresent || op.returnPrevious || op.clearing;
+}
+
+/** Bytes of the message inside the op (SetRequest, DeleteRequest, OpKey). */
+function requestBytes(op: Op, takes: readonly OpField[], keyBytes: number): number {
+  let size = keyBytes === 0 ? 0 : 1 + varintBytes(keyBytes) + keyBytes;
+  for (let at = 0; at < takes.length; at++) size += fieldBytes(op, takes[at]!);
+  return size;
+}
+
+function fieldBytes(op: Op, field: OpField): number {
+  switch (field) {
+    case 'value': {
+      const { length } = op.value;
+      return length === 0 ? 0 : 1 + varintBytes(length) + length;
+    }
+    case 'tags': {
+      const bytes = op.tags.length === 0 ? 0 : tagsBytes(op.tags);
+      return bytes === 0 ? 0 : 1 + varintBytes(bytes) + bytes;
+    }
+    case 'ttlMs':
+    case 'ifRevision': {
+      const number = field === 'ttlMs' ? op.ttlMs : op.ifRevision;
+      return number === 0 ? 0 : 1 + varintBytes(number);
+    }
+    default:
+      return hasFlag(op, field) ? 2 : 0;
+  }
+}
+
+/** `op[field]`, which takes V8 ten times as long where several fields are asked for. */
+function hasFlag(op: Op, field: Flag): boolean {
+  switch (field) {
+    case 'keepTtl':
+      return op.keepTtl;
+    case 'noTtl':
+      return op.noTtl;
+    case 'ifAbsent':
+      return op.ifAbsent;
+    case 'ifPresent':
+      return op.ifPresent;
+    case 'returnPrevious':
+      return op.returnPrevious;
+    case 'clearing':
+      return op.clearing;
+    case 'lock':
+      return op.lock;
+  }
+}
+
+/** Of the message that has their names. */
+function tagsBytes(tags: readonly string[]): number {
+  return tags.reduce((bytes, tag) => {
+    const length = utf8Bytes(tag);
+    return bytes + 1 + varintBytes(length) + length;
+  }, 0);
+}
+
+/** Bytes the op takes in a batch, its length prefix included. */
+export function encodedOpBytes(op: Op): number {
+  const request = requestBytes(op, opRule(op.kind).takes, utf8Bytes(op.key));
+  const size = 1 + varintBytes(request) + request;
+  return varintBytes(size) + size;
+}
+
+/**
+ * Builds the op bytes of one batch: length-delimited ops, for writes then the tag (R14). Ops are
+ * validated before (validateKey, limits, ttlMs a safe integer); what `finish` returns is a copy,
+ * so an encoder serves one batch after the other.
+ */
+export class OpsEncoder {
+  readonly #bytesMax: number;
+  #bytes: Uint8Array = allocate(CAPACITY_BYTES_MIN);
+  #pos = 0;
+  #count = 0;
+
+  /** bytesMax: `batchBytesMax` of the limits in force. */
+  constructor(bytesMax: number = deriveLimits(VALUE_BYTES_MAX_DEFAULT).batchBytesMax) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Bytes of the ops so far; the tag will add 8. */
+  get byteLength(): number {
+    return this.#pos;
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Adds an op. False, and nothing is added, when the batch with its tag would be too large. */
+  add(op: Op): boolean {
+    const { key } = op;
+    // Nearly every key is ASCII, which the first attempt finds out while it writes.
+    const added = this.#tryAdd(op, key.length);
+    if (added !== undefined) return added;
+    if (!isWellFormed(key)) throw new CodecError('a key with a lone surrogate has no bytes');
+    return this.#tryAdd(op, utf8Bytes(key)) === true;
+  }
+
+  /** Undefined, and nothing is added, when the key does not have keyBytes bytes. */
+  #tryAdd(op: Op, keyBytes: number): boolean | undefined {
+    const { key } = op;
+    const rule = opRule(op.kind);
+    const takes = statesOptions(op) ? rule.takes : rule.takes[0] === 'value' ? onlyValue : none;
+    const request = requestBytes(op, takes, keyBytes);
+    const size = 1 + varintBytes(request) + request;
+    const needed = this.#pos + varintBytes(size) + size;
+    if (needed > this.#bytesMax - TAG_BYTES) return false;
+    if (needed > this.#bytes.length) this.#grow(needed);
+    const bytes = this.#bytes;
+    let pos = writeVarint(size, bytes, this.#pos);
+    bytes[pos++] = rule.tag;
+    pos = writeVarint(request, bytes, pos);
+    if (keyBytes > 0) {
+      bytes[pos++] = KEY_TAG;
+      pos = writeVarint(keyBytes, bytes, pos);
+      const isAscii = keyBytes === key.length;
+      pos = isAscii ? writeAscii(key, bytes, pos) : writeUtf8(key, bytes, pos);
+      if (pos < 0) return undefined;
+    }
+    for (let at = 0; at < takes.length; at++) pos = writeField(op, takes[at]!, bytes, pos);
+    this.#pos = pos;
+    this.#count++;
+    return true;
+  }
+
+  /** The batch's bytes, for writes with its tag; the encoder keeps its content. */
+  finish(tag: Uint8Array | undefined): Uint8Array {
+    if (tag !== undefined && tag.length !== TAG_BYTES) {
+      throw new CodecError(`a tag has ${TAG_BYTES} bytes, not ${tag.length}`);
+    }
+    const result = allocate(this.#pos + (tag === undefined ? 0 : TAG_BYTES));
+    result.set(this.#bytes.subarray(0, this.#pos));
+    if (tag !== undefined) result.set(tag, this.#pos);
+    return result;
+  }
+
+  reset(): void {
+    this.#pos = 0;
+    this.#count = 0;
+    if (this.#bytes.length > CAPACITY_BYTES_KEPT) this.#bytes = allocate(CAPACITY_BYTES_MIN);
+  }
+
+  #grow(needed: number): void {
+    const doubled = Math.min(2 * this.#bytes.length, this.#bytesMax);
+    const grown = allocate(Math.max(needed, doubled));
+    grown.set(this.#bytes.subarray(0, this.#pos));
+    this.#bytes = grown;
+  }
+}
+
+function writeField(op: Op, field: OpField, bytes: Uint8Array, start: number): number {
+  let pos = start;
+  switch (field) {
+    case 'value': {
+      const { value } = op;
+      if (value.length === 0) return pos;
+      bytes[pos++] = opFields.value.tag;
+      pos = writeVarint(value.length, bytes, pos);
+      bytes.set(value, pos);
+      return pos + value.length;
+    }
+    case 'tags':
+      if (op.tags.length === 0) return pos;
+      bytes[pos++] = opFields.tags.tag;
+      pos = writeVarint(tagsBytes(op.tags), bytes, pos);
+      for (const tag of op.tags) {
+        bytes[pos++] = KEY_TAG;
+        pos = writeVarint(utf8Bytes(tag), bytes, pos);
+        pos = writeUtf8(tag, bytes, pos);
+      }
+      return pos;
+    case 'ttlMs':
+    case 'ifRevision': {
+      const number = field === 'ttlMs' ? op.ttlMs : op.ifRevision;
+      if (number === 0) return pos;
+      bytes[pos++] = opFields[field].tag;
+      return writeVarint(number, bytes, pos);
+    }
+    default:
+      if (!hasFlag(op, field)) return pos;
+      bytes[pos++] = opFields[field].tag;
+      bytes[pos++] = 1;
+      return pos;
+  }
+}

@@ -1,0 +1,72 @@
+/** Finds the conditions and ops of a transaction in the bytes of its op. */
+
+import { CodecError } from '../errors.js';
+import { TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX } from '../limits.js';
+import { seenOnce, WireReader } from '../wire/wire-reader.js';
+import type { DecodedOp } from './decoded-op.js';
+import type { Refusal } from './key.js';
+import { type KeyCondition, type Transaction, tooMany } from './transaction.js';
+
+/** What reads single ops. */
+interface StepParser {
+  readonly bytes: Uint8Array;
+  readonly refusal: Refusal;
+  parse(start: number, end: number): DecodedOp | undefined;
+}
+
+/** What is wrong with the bytes, as a sentence, if something is. */
+export function readTransaction(
+  parser: StepParser,
+  start: number,
+  end: number,
+): Transaction<DecodedOp> | string {
+  const conditions: KeyCondition[] = [];
+  const [ops, elseOps]: [DecodedOp[], DecodedOp[]] = [[], []];
+  try {
+    const reader = new WireReader(parser.bytes, start, end);
+    for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+      if (tag === 0x0a) {
+        if (conditions.length === TRANSACTION_CONDITIONS_MAX) return tooMany('conditions');
+        conditions.push(readCondition(reader));
+      } else if (tag === 0x12 || tag === 0x1a) {
+        const list = tag === 0x12 ? ops : elseOps;
+        if (list.length === TRANSACTION_OPS_MAX) return tooMany('ops');
+        const from = reader.start();
+        const op = parser.parse(from, reader.pos);
+        if (op === undefined)
+          return `${stepName(list === elseOps, list.length)}: ${parser.refusal.message}`;
+        list.push(op);
+      } else return `field ${tag >>> 3} of a transaction is unknown`;
+    }
+  } catch (error) {
+    if (error instanceof CodecError) return error.message;
+    throw error;
+  }
+  return { conditions, ops, elseOps };
+}
+
+/** An op in words, for whoever has to mend it. */
+export function stepName(isElse: boolean, index: number): string {
+  return `${isElse ? 'else op' : 'op'} ${index}`;
+}
+
+function readCondition(reader: WireReader): KeyCondition {
+  let key = '';
+  let exists: boolean | undefined;
+  let revision: number | undefined;
+  let version: number | undefined;
+  let value: Uint8Array | undefined;
+  let seen = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    seen = seenOnce(seen, tag);
+    if (tag === 0x0a) key = reader.string();
+    else if (tag === 0x10) exists = reader.bool();
+    else if (tag === 0x18) revision = reader.uint();
+    else if (tag === 0x20) version = reader.uint();
+    else if (tag === 0x2a) value = reader.view();
+    else throw new CodecError(`field ${tag >>> 3} of a condition is unknown`);
+  }
+  reader.leave(outer);
+  return { key, exists, revision, version, value };
+}

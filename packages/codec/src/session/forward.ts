@@ -1,0 +1,224 @@
+/** Messages of the nodes' Forward stream (R30): the same bodies, with who asked. */
+
+import { CodecError } from '../errors.js';
+import type {
+  CloseSession,
+  OpenSession,
+  ReadAnswer,
+  ReadBatch,
+  SessionAnswer,
+  WriteAnswer,
+  WriteBatch,
+} from '../types.js';
+import { decodeOneof, encodeOneof } from '../wire/oneof.js';
+import { utf8Bytes } from '../wire/utf8.js';
+import type { WireReader } from '../wire/wire-reader.js';
+import { WireWriter } from '../wire/wire-writer.js';
+import {
+  REQUEST_BASE_BYTES_MAX,
+  readCloseSession,
+  readOpenSession,
+  readReadBatch,
+  readWriteBatch,
+  writeCloseSession,
+  writeOpenSession,
+  writeReadBatch,
+  writeWriteBatch,
+} from './request-bodies.js';
+import {
+  readAnswerBytesMax,
+  readReadAnswer,
+  readSessionAnswer,
+  readWriteAnswer,
+  writeAnswerBytesMax,
+  writeReadAnswer,
+  writeSessionAnswer,
+  writeWriteAnswer,
+} from './response-bodies.js';
+
+/** Who a call comes from, as the node that the caller reached tells. */
+export interface Origin {
+  readonly principal: string;
+  /** The connection's other end as `address:port`; empty: a node asks by itself. */
+  readonly address: string;
+  /** Id of the node that forwarded the call; known where it arrives, not part of the message. */
+  readonly via?: string;
+  /** The part of the address that tells an anonymous caller apart; found once, where it arrives. */
+  readonly network?: string;
+}
+
+export interface ForwardedWrite {
+  readonly kind: 'write';
+  readonly batch: WriteBatch;
+  readonly origin: Origin;
+}
+export interface ForwardedRead {
+  readonly kind: 'read';
+  readonly batch: ReadBatch;
+  readonly origin: Origin;
+}
+export interface ForwardedOpen {
+  readonly kind: 'open';
+  readonly open: OpenSession;
+  readonly origin: Origin;
+}
+export interface ForwardedClose {
+  readonly kind: 'close';
+  readonly close: CloseSession;
+  readonly origin: Origin;
+}
+/** hello and admin are rare: their encoded bodies (PeerHello, ForwardedAdmin) pass as they are. */
+export type ForwardRequest =
+  | { readonly kind: 'hello'; readonly hello: Uint8Array }
+  | ForwardedWrite
+  | ForwardedRead
+  | ForwardedOpen
+  | ForwardedClose
+  | { readonly kind: 'admin'; readonly admin: Uint8Array };
+
+/** admin: an encoded ForwardedAdminAnswer. */
+export type ForwardResponse =
+  | { readonly kind: 'hello'; readonly hello: Uint8Array }
+  | WriteAnswer
+  | ReadAnswer
+  | SessionAnswer
+  | { readonly kind: 'admin'; readonly admin: Uint8Array };
+
+export function encodeForwardRequest(message: ForwardRequest): Uint8Array {
+  switch (message.kind) {
+    case 'hello':
+      return encodeOpaque(1, message.hello);
+    case 'write':
+      return encodeForwarded(2, message.batch.ops.length, message.origin, (writer) => {
+        writeWriteBatch(writer, message.batch);
+      });
+    case 'read':
+      return encodeForwarded(3, message.batch.ops.length, message.origin, (writer) => {
+        writeReadBatch(writer, message.batch);
+      });
+    case 'open':
+      return encodeForwarded(4, 0, message.origin, (writer) => {
+        writeOpenSession(writer, message.open);
+      });
+    case 'close':
+      return encodeForwarded(5, 0, message.origin, (writer) => {
+        writeCloseSession(writer, message.close);
+      });
+    case 'admin':
+      return encodeOpaque(6, message.admin);
+  }
+}
+
+export function encodeForwardResponse(message: ForwardResponse): Uint8Array {
+  switch (message.kind) {
+    case 'hello':
+      return encodeOpaque(1, message.hello);
+    case 'write':
+      return encodeOneof(2, writeAnswerBytesMax(message), message, writeWriteAnswer);
+    case 'read':
+      return encodeOneof(3, readAnswerBytesMax(message), message, writeReadAnswer);
+    case 'session':
+      return encodeOneof(4, REQUEST_BASE_BYTES_MAX, message, writeSessionAnswer);
+    case 'admin':
+      return encodeOpaque(5, message.admin);
+  }
+}
+
+const OPAQUE_FRAMING_BYTES_MAX = 32;
+
+function encodeOpaque(field: number, body: Uint8Array): Uint8Array {
+  const writer = new WireWriter(OPAQUE_FRAMING_BYTES_MAX + body.length);
+  writer.bytesAlways(field, body);
+  return writer.finish();
+}
+
+/** A forwarded body is field 1 of its message; who asked, fields 2 and 3. */
+function encodeForwarded(
+  field: number,
+  opsBytes: number,
+  { principal, address }: Origin,
+  writeBody: (writer: WireWriter) => void,
+): Uint8Array {
+  const bodyBytesMax = REQUEST_BASE_BYTES_MAX + opsBytes;
+  const originBytesMax = REQUEST_BASE_BYTES_MAX + utf8Bytes(principal) + utf8Bytes(address);
+  const bytesMax = bodyBytesMax + originBytesMax;
+  return encodeOneof(field, bytesMax, principal, (writer) => {
+    writer.begin(1, bodyBytesMax);
+    writeBody(writer);
+    writer.end();
+    writer.string(2, principal);
+    writer.string(3, address);
+  });
+}
+
+/** `ops` and opaque bodies are views on bytes. */
+export function decodeForwardRequest(bytes: Uint8Array): ForwardRequest {
+  return decodeOneof(bytes, readRequestBody);
+}
+
+/** Values and opaque bodies are views on bytes. */
+export function decodeForwardResponse(bytes: Uint8Array): ForwardResponse {
+  return decodeOneof(bytes, readResponseBody);
+}
+
+function readRequestBody(reader: WireReader, tag: number): ForwardRequest | undefined {
+  switch (tag) {
+    case 0x0a:
+      return { kind: 'hello', hello: reader.view() };
+    case 0x12: {
+      const { body, origin } = readForwarded(reader, readWriteBatch);
+      return { kind: 'write', batch: body, origin };
+    }
+    case 0x1a: {
+      const { body, origin } = readForwarded(reader, readReadBatch);
+      return { kind: 'read', batch: body, origin };
+    }
+    case 0x22: {
+      const { body, origin } = readForwarded(reader, readOpenSession);
+      return { kind: 'open', open: body, origin };
+    }
+    case 0x2a: {
+      const { body, origin } = readForwarded(reader, readCloseSession);
+      return { kind: 'close', close: body, origin };
+    }
+    case 0x32:
+      return { kind: 'admin', admin: reader.view() };
+    default:
+      return undefined;
+  }
+}
+
+function readForwarded<T>(
+  reader: WireReader,
+  read: (reader: WireReader) => T,
+): { readonly body: T; readonly origin: Origin } {
+  let body: T | undefined;
+  let [principal, address] = ['', ''];
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x0a) body = read(reader);
+    else if (tag === 0x12) principal = reader.string();
+    else if (tag === 0x1a) address = reader.string();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  if (body === undefined) throw new CodecError('a forwarded call has no body');
+  return { body, origin: { principal, address } };
+}
+
+function readResponseBody(reader: WireReader, tag: number): ForwardResponse | undefined {
+  switch (tag) {
+    case 0x0a:
+      return { kind: 'hello', hello: reader.view() };
+    case 0x12:
+      return readWriteAnswer(reader);
+    case 0x1a:
+      return readReadAnswer(reader);
+    case 0x22:
+      return readSessionAnswer(reader);
+    case 0x2a:
+      return { kind: 'admin', admin: reader.view() };
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,247 @@
+/** Bodies of answers to batches; SessionResponse and the nodes' ForwardResponse wrap them. */
+import { Code, Outcome } from '../code.js';
+import { CodecError } from '../errors.js';
+import { BATCH_OPS_MAX } from '../limits.js';
+import { type Count, countOfText } from '../ops/counter.js';
+import type {
+  OpException,
+  ReadAnswer,
+  ReadResult,
+  SessionAnswer,
+  Told,
+  WriteAnswer,
+} from '../types.js';
+import { readCode, readOutcome } from '../wire/enums.js';
+import { utf8Bytes } from '../wire/utf8.js';
+import { varintBytes } from '../wire/varint.js';
+import type { WireReader } from '../wire/wire-reader.js';
+import type { WireWriter } from '../wire/wire-writer.js';
+
+/** Bytes of an answer beside its texts and lists, at most, framing included. */
+const ANSWER_BASE_BYTES_MAX = 64;
+const EXCEPTION_BASE_BYTES_MAX = 80;
+
+export function writeAnswerBytesMax(answer: WriteAnswer): number {
+  let bytes = ANSWER_BASE_BYTES_MAX + utf8Bytes(answer.message);
+  for (const { message, previous, result } of answer.exceptions) {
+    const toldBytes = (previous?.value.length ?? 0) + (result?.length ?? 0);
+    bytes += EXCEPTION_BASE_BYTES_MAX + utf8Bytes(message) + toldBytes;
+  }
+  return bytes;
+}
+
+export function writeWriteAnswer(writer: WireWriter, answer: WriteAnswer): void {
+  writer.uint(1, answer.transmission);
+  writer.uint(2, answer.code);
+  writer.uint(3, answer.outcome);
+  writer.string(4, answer.message);
+  writer.uint(5, answer.firstRevision);
+  for (const exception of answer.exceptions) writeException(writer, 6, exception);
+}
+
+/** Answers and the snapshots that remember them have the same. */
+export function writeException(writer: WireWriter, field: number, exception: OpException): void {
+  const { index, code, message, revision, counted, previous, result } = exception;
+  writer.begin(field, (previous?.value ?? result)?.length);
+  writer.uint(1, index);
+  writer.uint(2, code);
+  writer.string(3, message);
+  writer.uint(4, revision);
+  if (counted !== undefined) {
+    writer.string(5, String(counted.count));
+    if (counted.ttlMs !== undefined) writer.uintAlways(6, counted.ttlMs);
+  }
+  if (previous !== undefined) {
+    writer.bytesAlways(7, previous.value);
+    writer.uint(8, previous.revision);
+  }
+  if (result !== undefined) writer.bytesAlways(17, result);
+  writer.end();
+}
+
+export function readWriteAnswer(reader: WireReader): WriteAnswer {
+  const exceptions: OpException[] = [];
+  let transmission = 0;
+  let code: Code = Code.UNSPECIFIED;
+  let outcome: Outcome = Outcome.UNSPECIFIED;
+  let message = '';
+  let firstRevision = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x08) transmission = reader.uint();
+    else if (tag === 0x10) code = readCode(reader.uint());
+    else if (tag === 0x18) outcome = readOutcome(reader.uint());
+    else if (tag === 0x22) message = reader.string();
+    else if (tag === 0x28) firstRevision = reader.uint();
+    else if (tag === 0x32) exceptions.push(readException(reader, exceptions.length));
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  return { kind: 'write', transmission, code, outcome, message, firstRevision, exceptions };
+}
+
+function readException(reader: WireReader, count: number): OpException {
+  checkCount(count);
+  let index = 0;
+  let code: Code = Code.UNSPECIFIED;
+  let message = '';
+  let revision = 0;
+  let countText = '';
+  let ttlMs: number | undefined;
+  let result: Uint8Array | undefined;
+  let value: Uint8Array | undefined;
+  let valueRevision = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x08) index = reader.uint32();
+    else if (tag === 0x10) code = readCode(reader.uint());
+    else if (tag === 0x1a) message = reader.string();
+    else if (tag === 0x20) revision = reader.uint();
+    else if (tag === 0x2a) countText = reader.string();
+    else if (tag === 0x30) ttlMs = reader.uint();
+    else if (tag === 0x3a) value = reader.view();
+    else if (tag === 0x40) valueRevision = reader.uint();
+    else if (tag === 0x8a) result = reader.view();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  const counted = countText === '' ? undefined : { count: toldCount(countText), ttlMs };
+  const previous = value && { value, revision: valueRevision };
+  return telling({ index, code, message, revision }, { counted, previous, result });
+}
+
+/** Of an exception, in answers and in snapshots. */
+export function toldCount(text: string): Count {
+  const count = countOfText(text);
+  if (count === undefined) throw new CodecError('a count is no integer of 64 bits');
+  return count;
+}
+
+/** What is undefined is left out: most exceptions have none of it. */
+export function telling(
+  exception: OpException,
+  { counted, previous, result }: { readonly [Name in keyof Told]: Told[Name] | undefined },
+): OpException {
+  if (counted === undefined && previous === undefined && result === undefined) return exception;
+  const told = { ...(counted && { counted }), ...(previous && { previous }) };
+  return { ...exception, ...told, ...(result && { result }) };
+}
+
+/** Bytes of one encoded ReadResult: exact, so that a value is written once, at its place. */
+function resultBytes(result: ReadResult): number {
+  const { value, revision, version, ttlMs, code, message } = result;
+  let bytes = result.found ? 2 : 0;
+  if (value.length > 0) bytes += 1 + varintBytes(value.length) + value.length;
+  if (revision > 0) bytes += 1 + varintBytes(revision);
+  if (version > 0) bytes += 1 + varintBytes(version);
+  if (ttlMs !== undefined) bytes += 1 + varintBytes(ttlMs);
+  if (code > 0) bytes += 1 + varintBytes(code);
+  if (message === '') return bytes;
+  const messageBytes = utf8Bytes(message);
+  return bytes + 1 + varintBytes(messageBytes) + messageBytes;
+}
+
+const RESULT_FRAMING_BYTES_MAX = 6;
+
+export function readAnswerBytesMax(answer: ReadAnswer): number {
+  let bytes = ANSWER_BASE_BYTES_MAX + utf8Bytes(answer.message);
+  for (const result of answer.results) bytes += RESULT_FRAMING_BYTES_MAX + resultBytes(result);
+  return bytes;
+}
+
+export function writeReadAnswer(writer: WireWriter, answer: ReadAnswer): void {
+  writer.uint(1, answer.transmission);
+  writer.uint(2, answer.code);
+  writer.string(3, answer.message);
+  writer.uint(4, answer.revision);
+  writer.uint(5, answer.ageMs);
+  for (const result of answer.results) writeResult(writer, result);
+}
+
+function writeResult(writer: WireWriter, result: ReadResult): void {
+  writer.begin(6, resultBytes(result));
+  writer.bool(1, result.found);
+  writer.bytes(2, result.value);
+  writer.uint(3, result.revision);
+  writer.uint(4, result.version);
+  if (result.ttlMs !== undefined) writer.uintAlways(5, result.ttlMs);
+  writer.uint(6, result.code);
+  writer.string(7, result.message);
+  writer.end();
+}
+
+export function readReadAnswer(reader: WireReader): ReadAnswer {
+  const results: ReadResult[] = [];
+  let transmission = 0;
+  let code: Code = Code.UNSPECIFIED;
+  let message = '';
+  let revision = 0;
+  let ageMs = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x08) transmission = reader.uint();
+    else if (tag === 0x10) code = readCode(reader.uint());
+    else if (tag === 0x1a) message = reader.string();
+    else if (tag === 0x20) revision = reader.uint();
+    else if (tag === 0x28) ageMs = reader.uint32();
+    else if (tag === 0x32) results.push(readResult(reader, results.length));
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  return { kind: 'read', transmission, code, message, revision, ageMs, results };
+}
+
+function readResult(reader: WireReader, count: number): ReadResult {
+  checkCount(count);
+  let found = false;
+  let value: Uint8Array | undefined;
+  let revision = 0;
+  let version = 0;
+  let ttlMs: number | undefined;
+  let code: Code = Code.UNSPECIFIED;
+  let message = '';
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x08) found = reader.bool();
+    else if (tag === 0x12) value = reader.view();
+    else if (tag === 0x18) revision = reader.uint();
+    else if (tag === 0x20) version = reader.uint();
+    else if (tag === 0x28) ttlMs = reader.uint();
+    else if (tag === 0x30) code = readCode(reader.uint());
+    else if (tag === 0x3a) message = reader.string();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  value ??= reader.bytes.subarray(0, 0);
+  return { found, value, revision, version, ttlMs, code, message };
+}
+
+export function writeSessionAnswer(writer: WireWriter, answer: SessionAnswer): void {
+  writer.uint(1, answer.transmission);
+  writer.uint(2, answer.code);
+  writer.string(3, answer.message);
+  writer.uint(4, answer.session);
+}
+
+export function readSessionAnswer(reader: WireReader): SessionAnswer {
+  let transmission = 0;
+  let code: Code = Code.UNSPECIFIED;
+  let message = '';
+  let session = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 0x08) transmission = reader.uint();
+    else if (tag === 0x10) code = readCode(reader.uint());
+    else if (tag === 0x1a) message = reader.string();
+    else if (tag === 0x20) session = reader.uint();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  return { kind: 'session', transmission, code, message, session };
+}
+
+/** A batch has no more ops than this, so neither has its answer (R35). */
+function checkCount(count: number): void {
+  if (count === BATCH_OPS_MAX)
+    throw new CodecError(`an answer is for ${BATCH_OPS_MAX} ops at most`);
+}

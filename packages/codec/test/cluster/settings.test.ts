@@ -1,0 +1,97 @@
+// Goal: one table says all about the replicated settings, and what clusters wrote with the releases
+// before it still means the same. Bytes are those of the release that had no table.
+import { Buffer } from 'node:buffer';
+import { describe, expect, it } from '@jest/globals';
+import {
+  askedProblem,
+  changeableSettings,
+  decodeEntry,
+  encodeEntry,
+  FORMAT_VERSION,
+  formatVersionOf,
+  initialSettings,
+  type SettingRule,
+  type SettingsChanges,
+  settingNames,
+  settingRules,
+  settingsFrom,
+  validateSettings,
+} from '../../src/index.js';
+
+const written = '0a2108016a1d0a190805108380808080201802200528073009380b4081808080201003';
+const changes: SettingsChanges = {
+  ...{ entriesMax: 5, bytesMax: 2 ** 40 + 3, eviction: 'noeviction', replicationFactor: 5 },
+  ...{ sessionsMax: 7, sessionWindow: 9, sessionBytesMax: 11, sessionIdleMs: 2 ** 33 + 1 },
+};
+
+describe('a change of settings', () => {
+  it('has the bytes that it always had', () => {
+    const payload = decodeEntry(Buffer.from(written, 'hex'));
+    expect(payload.header.command).toEqual({ kind: 'changeSettings', changes, revision: 3 });
+    expect(Buffer.from(encodeEntry(payload)).toString('hex')).toBe(written);
+  });
+
+  it('to a choice that is not known is refused by its name', () => {
+    const unknown = Buffer.from(written.replace('1802', '1803'), 'hex');
+    expect(() => decodeEntry(unknown)).toThrow('SettingsChanges: eviction is 3');
+  });
+});
+
+describe('the table of settings', () => {
+  it('has fields and keys of their own, and starts with what one may ask for', () => {
+    const snapshotFields = settingNames.map((name) => {
+      return settingRules[name].snapshotField ?? settingRules[name].field;
+    });
+    expect(new Set(snapshotFields).size).toBe(settingNames.length);
+    const fields = changeableSettings.map((name) => settingRules[name].field);
+    expect(new Set(fields).size).toBe(changeableSettings.length);
+    expect(validateSettings(initialSettings)).toBeUndefined();
+  });
+
+  it('reads a setting that came later as 0 where it is absent (R12)', () => {
+    for (const name of settingNames) {
+      const rule: SettingRule = settingRules[name];
+      const { format = 1 } = rule;
+      expect(format).toBeLessThanOrEqual(FORMAT_VERSION);
+      if (format > 1 && rule.kind !== 'choice') expect(rule.min).toBe(0);
+    }
+  });
+
+  it('gives an entry the oldest format that has what is changed', () => {
+    const formatOf = (stated: SettingsChanges): number =>
+      formatVersionOf({ kind: 'changeSettings', changes: stated, revision: 0 });
+    expect([formatOf({}), formatOf({ entriesMax: 1 }), formatOf(changes)]).toEqual([1, 1, 1]);
+    expect(formatOf({ entriesMax: 1, defaultTtlMs: 0 })).toBe(3);
+    expect(formatOf({ reads: 'lease' })).toBe(6);
+  });
+
+  it('knows no third choice of two', () => {
+    const numbers = { ...initialSettings, eviction: 3, reads: 1, autoSplit: 1, ttlAfterRestart: 1 };
+    expect(() => settingsFrom(numbers)).toThrow('eviction is 3, a choice that this release does');
+    expect(settingsFrom({ ...numbers, eviction: 0 }).eviction).toBe('lru');
+  });
+});
+
+describe('what may be asked for', () => {
+  it.each([
+    ['sessionsMax', 64, 65_536],
+    ['sessionBytesMax', 1024 * 1024, 1024 * 1024 * 1024],
+    ['sessionIdleMs', 60_000, 86_400_000],
+  ] as const)('%s is refused where it would stop writes', (name, min, max) => {
+    for (const value of [min, max]) {
+      expect(askedProblem({ [name]: value })).toBeUndefined();
+    }
+    for (const value of [1, min - 1, max + 1]) {
+      expect(askedProblem({ [name]: value })).toBe(
+        `${name} is ${value}; it must be an integer from ${min} to ${max}`,
+      );
+    }
+    const own = { groupsPerNode: undefined, slotsPerNode: undefined, splitHolds: undefined };
+    expect(askedProblem({ ...initialSettings, ...own })).toBeUndefined();
+  });
+
+  it('leaves out what the cluster sets itself', () => {
+    const message = 'cluster.groups_per_node follows from where the groups are: leave it out';
+    expect(askedProblem({ groupsPerNode: 3 })).toBe(message);
+  });
+});

@@ -1,0 +1,197 @@
+// Op bytes of the SDK's encoder against generated code, both ways.
+import {
+  CodecError,
+  type DecodedOp,
+  decodeOps,
+  decodeOpsForApply,
+  deriveLimits,
+  encodedOpBytes,
+  type Op,
+  OpsEncoder,
+  opFor,
+  opKinds,
+  opRule,
+  opWith,
+  VALUE_BYTES_MAX_DEFAULT,
+  WIDE_COUNTS_FORMAT,
+} from '@cashe/codec';
+import { Op as GeneratedOp } from '@cashe/proto';
+import { describe, expect, it } from '@jest/globals';
+import * as fc from 'fast-check';
+import { damage, readOp, writeOp } from '../support/arbitraries.js';
+import { generatedOp, generatedOpBytes } from '../support/generated.js';
+import { holds } from '../support/holds.js';
+import { framesOf, hex, readBatchOf, tag, writeBatchOf } from '../support/raw.js';
+
+/** Some ops count as many. */
+const limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), batchOpsMax: 8192 };
+
+function encode(ops: readonly Op[], withTag: Uint8Array | undefined): Uint8Array {
+  const encoder = new OpsEncoder();
+  for (const op of ops) encoder.add(op);
+  return encoder.finish(withTag);
+}
+
+/** What the ops say, without where it lies. */
+function plain(ops: readonly (DecodedOp | undefined)[]): (Op | undefined)[] {
+  return ops.map((op) => {
+    if (op === undefined) return undefined;
+    const { kind, key, value, ttlMs, keepTtl, noTtl, ...rest } = op;
+    const { ifAbsent, ifPresent, ifRevision, returnPrevious, clearing, lock, tags } = rest;
+    const fields = { value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision };
+    return { kind, key, ...fields, returnPrevious, clearing, lock, tags };
+  });
+}
+
+function decoded(bytes: Uint8Array, kind: 'write' | 'read'): (Op | undefined)[] {
+  const ops = decodeOps(bytes, { kind, limits });
+  if (ops.kind === 'refused') throw new Error(ops.message);
+  expect(ops.verdicts).toEqual([]);
+  return plain(ops.ops);
+}
+
+describe('op bytes', () => {
+  it('are those of generated code, for writes', () => {
+    holds(
+      // No more: a batch has a bounded number of ops that answer with values.
+      fc.property(fc.array(writeOp, { minLength: 1, maxLength: 4 }), (ops) => {
+        const expected = writeBatchOf(...ops.map((op) => Array.from(generatedOpBytes(op))));
+        expect(hex(encode(ops, tag))).toBe(hex(expected));
+        expect(decoded(expected, 'write')).toEqual(ops);
+        expect(plain(decodeOpsForApply(expected, ops.length, []))).toEqual(ops);
+      }),
+    );
+  });
+
+  it('are those of generated code, for reads', () => {
+    holds(
+      fc.property(fc.array(readOp, { minLength: 1, maxLength: 8 }), (ops) => {
+        const expected = readBatchOf(...ops.map((op) => Array.from(generatedOpBytes(op))));
+        expect(hex(encode(ops, undefined))).toBe(hex(expected));
+        expect(decoded(expected, 'read')).toEqual(ops);
+      }),
+    );
+  });
+
+  it.each(opKinds)('have each field of a %s, also where it is the only one', (kind) => {
+    const bare = { ...opWith(kind, 'k', {}), returnPrevious: false };
+    const stated = { value: Uint8Array.of(1), tags: ['t'] };
+    const sizes = opRule(kind).takes.map((field) => {
+      const op = { ...bare, [field]: field === 'value' || field === 'tags' ? stated[field] : 1 };
+      return encode([op], undefined).length;
+    });
+    expect(Math.min(...sizes)).toBeGreaterThan(encode([bare], undefined).length);
+  });
+
+  it('have the size that encodedOpBytes tells', () => {
+    holds(
+      fc.property(fc.oneof(writeOp, readOp), (op) => {
+        expect(encode([op], undefined)).toHaveLength(encodedOpBytes(op));
+      }),
+    );
+  });
+
+  it('decode from a plain Uint8Array as from a Buffer, wherever it lies', () => {
+    const ops = [opFor.set('ключ', Uint8Array.of(1, 2, 3), 5), opFor.delete('k')];
+    const bytes = encode(ops, tag);
+    const shifted = new Uint8Array(bytes.length + 7).subarray(7);
+    shifted.set(bytes);
+    for (const source of [shifted, Buffer.from(bytes), new Uint8Array(bytes)]) {
+      expect(decoded(source, 'write')).toEqual(ops);
+    }
+  });
+
+  it('give keys and values where they were received (R50)', () => {
+    const bytes = encode([opFor.set('key', Uint8Array.of(1, 2, 3))], tag);
+    const [op] = decodeOpsForApply(bytes, 1, []);
+    if (op === undefined) throw new Error('the op is missing');
+    expect(op.bytes).toBe(bytes);
+    expect(Buffer.from(bytes.subarray(op.keyStart, op.keyEnd)).toString()).toBe('key');
+    expect(op.value.buffer).toBe(bytes.buffer);
+  });
+});
+
+/** A flag that is stated as false means what one means that is left out. */
+function meant({ kind }: GeneratedOp): unknown {
+  const stated = Object.entries(kind?.value ?? {}).filter(([, value]) => value !== false);
+  return [kind?.$case, Object.fromEntries(stated)];
+}
+
+describe('what a damaged batch still yields', () => {
+  // Whatever the strict decoder accepts means the same to every decoder, and to apply.
+  it('is what generated code and apply read there', () => {
+    const writes = fc.array(writeOp, { minLength: 1, maxLength: 4 });
+    holds(
+      fc.property(writes, damage, (good, change) => {
+        const bytes = change(encode(good, tag));
+        const found = decodeOps(bytes, { kind: 'write', limits });
+        if (found.kind === 'refused') return;
+        const frames = framesOf(bytes, bytes.length - tag.length);
+        expect(frames).toHaveLength(found.ops.length);
+        found.ops.forEach((op, index) => {
+          const isRefused = found.verdicts.some((verdict) => verdict.index === index);
+          expect(op === undefined).toBe(isRefused);
+          // Generated code has no numbers for counts of 64 bits.
+          if (op === undefined || found.format >= WIDE_COUNTS_FORMAT) return;
+          expect(meant(GeneratedOp.decode(frames[index]!))).toEqual(meant(generatedOp(op)));
+        });
+        const { ops, verdicts } = found;
+        expect(plain(decodeOpsForApply(bytes, ops.length, verdicts))).toEqual(plain(ops));
+      }),
+      { numRuns: 3000 },
+    );
+  });
+});
+
+describe('OpsEncoder', () => {
+  it('counts ops and bytes, and starts again after reset', () => {
+    const encoder = new OpsEncoder();
+    const op = opFor.set('key', new Uint8Array(300_000));
+    expect(encoder.add(op)).toBe(true);
+    expect(encoder.add(opFor.delete('é'))).toBe(true);
+    expect(encoder.count).toBe(2);
+    expect(encoder.byteLength).toBe(encodedOpBytes(op) + encodedOpBytes(opFor.delete('é')));
+    encoder.reset();
+    expect([encoder.count, encoder.byteLength]).toEqual([0, 0]);
+    encoder.add(opFor.get('a'));
+    expect(hex(encoder.finish(undefined))).toBe(hex(encode([opFor.get('a')], undefined)));
+  });
+
+  it('hands out bytes that its next batch leaves alone', () => {
+    const encoder = new OpsEncoder();
+    encoder.add(opFor.get('a'));
+    const first = encoder.finish(undefined);
+    const copy = Array.from(first);
+    encoder.reset();
+    encoder.add(opFor.get('zzzzzz'));
+    encoder.finish(undefined);
+    expect(hex(first)).toBe(hex(copy));
+  });
+
+  it('adds nothing that would not fit with the tag', () => {
+    const op = opFor.set('key', new Uint8Array(10));
+    const encoder = new OpsEncoder(2 * encodedOpBytes(op) + tag.length);
+    expect([encoder.add(op), encoder.add(op), encoder.add(opFor.delete('k'))]).toEqual([
+      true,
+      true,
+      false,
+    ]);
+    expect(encoder.count).toBe(2);
+    expect(encoder.finish(tag)).toHaveLength(2 * encodedOpBytes(op) + tag.length);
+  });
+
+  it('does not fit a key of many bytes by its number of characters', () => {
+    const op = opFor.get('é'.repeat(20));
+    const encoder = new OpsEncoder(encodedOpBytes(op) + tag.length - 1);
+    expect(encoder.add(op)).toBe(false);
+    expect([encoder.count, encoder.byteLength]).toEqual([0, 0]);
+  });
+
+  it('refuses a lone surrogate and a tag that has not eight bytes', () => {
+    const encoder = new OpsEncoder();
+    expect(() => encoder.add(opFor.get('a\ud800'))).toThrow(CodecError);
+    expect([encoder.count, encoder.byteLength]).toEqual([0, 0]);
+    encoder.add(opFor.delete('k'));
+    expect(() => encoder.finish(new Uint8Array(7))).toThrow(CodecError);
+  });
+});

@@ -1,0 +1,102 @@
+/**
+ * What a call changed, for the audit log: old and new value by name. Never a secret, and of a large
+ * policy only the beginning.
+ */
+import type { AccessPolicy, AccessRole, Settings } from '@cashe/codec';
+import type { NodeRecord } from '@cashe/store';
+import type { AdminCall } from '../ports.js';
+
+/** By name; a side is absent where there was or is nothing. */
+export type Changes = Readonly<Record<string, Change>>;
+
+interface Change {
+  readonly from?: unknown;
+  readonly to?: unknown;
+}
+
+/** What group 0 had when the call was executed. */
+interface StateBefore {
+  settings(): Settings;
+  access(): AccessPolicy;
+  nodes(): readonly NodeRecord[];
+}
+
+const CHANGES_MAX = 32;
+const VALUE_CHARACTERS_MAX = 256;
+
+/** Takes what was there now; the answer is asked for once the call is done. */
+export function changesOf(call: AdminCall, state: StateBefore): Changes | undefined {
+  switch (call.kind) {
+    case 'changeSettings':
+      return differences({ ...state.settings() }, { ...call.changes });
+    case 'setAccess':
+      return policyChanges(state.access(), call.policy);
+    case 'addMember': {
+      const { nodeUid, clientAddress, raftAddress, zone } = call;
+      const node = state.nodes().find((one) => one.nodeId === call.nodeId);
+      const before = { zone: '', ...node };
+      return differences(before, { nodeUid, clientAddress, raftAddress, zone });
+    }
+    case 'cordonMember':
+    case 'uncordonMember': {
+      const { cordoned } = state.nodes().find((one) => one.nodeId === call.nodeId) ?? {};
+      return differences({ cordoned }, { cordoned: call.kind === 'cordonMember' });
+    }
+    case 'moveReplica':
+      return { [`replica of group ${call.group}`]: { from: call.from, to: call.to } };
+    case 'splitGroup':
+      return { [`group ${call.group}`]: { from: 'one group', to: call.into || 'several' } };
+    case 'removeMember':
+      return { id: { from: 'member', to: call.replace ? 'free' : 'kept out' } };
+    case 'readmitMember':
+      return { id: { from: 'kept out', to: 'free' } };
+    default:
+      return undefined;
+  }
+}
+
+type Values = Readonly<Record<string, unknown>>;
+
+/** `whole`: what only `before` has is gone. */
+export function differences(before: Values, after: Values, whole = false): Changes {
+  const names = new Set([...(whole ? Object.keys(before) : []), ...Object.keys(after)]);
+  const changes: Record<string, Change> = {};
+  for (const name of names) {
+    const [from, to] = [before[name], after[name]];
+    if (from === to || (to === undefined && !whole)) continue;
+    changes[name] = { ...(from !== undefined && { from }), ...(to !== undefined && { to }) };
+  }
+  return changes;
+}
+
+function policyChanges(before: AccessPolicy, after: AccessPolicy): Changes {
+  const hashes = new Map(before.tokens.map(({ name, sha256 }) => [name, sha256]));
+  const renewed = after.tokens.filter(({ name, sha256 }) => {
+    const known = hashes.get(name);
+    return known !== undefined && sha256 !== '' && sha256 !== known;
+  });
+  const secrets = renewed.map(({ name }) => [`token ${name}`, { to: 'another secret' }]);
+  const parts = differences(policyParts(before), policyParts(after), true);
+  return bounded({ ...parts, ...Object.fromEntries(secrets) });
+}
+
+/** Texts by which two policies are compared; the hashes of tokens are left out. */
+function policyParts({ roles, bindings, tokens }: AccessPolicy): Values {
+  return Object.fromEntries([
+    ...roles.map((role) => [`role ${role.name}`, grantsText(role)]),
+    ...bindings.map(({ principal, role }) => [`binding ${principal} ${role}`, 'bound']),
+    ...tokens.map(({ name }) => [`token ${name}`, 'known']),
+  ]);
+}
+
+function grantsText({ grants }: AccessRole): string {
+  const text = grants.map(({ verb, prefix }) => `${verb} ${JSON.stringify(prefix)}`).join(', ');
+  return text.length > VALUE_CHARACTERS_MAX ? `${text.slice(0, VALUE_CHARACTERS_MAX)}…` : text;
+}
+
+function bounded(changes: Changes): Changes {
+  const entries = Object.entries(changes);
+  if (entries.length <= CHANGES_MAX) return changes;
+  const more = { to: `${entries.length - CHANGES_MAX} more` };
+  return Object.fromEntries([...entries.slice(0, CHANGES_MAX), ['…', more]]);
+}

@@ -1,0 +1,54 @@
+/** Who holds how much of what the callers of a group's leader share (R35). */
+import type { Origin } from '@cashe/codec';
+import type { StateMachine } from '@cashe/store';
+import type { Replica } from '../replica/replica.js';
+import { Shares } from './quotas.js';
+import { SessionShares } from './session-quotas.js';
+
+/** An idle session is closed to make room: nobody waits for it. */
+const EVICTION_MS = 1000;
+
+export class GroupShares {
+  readonly writeBatches: Shares;
+  readonly writeBytes: Shares;
+  readonly sessionCalls: Shares;
+  readonly #replica: Replica;
+  readonly #nowMs: () => number;
+  #store: StateMachine | undefined;
+  #sessions: SessionShares | undefined;
+
+  constructor(replica: Replica, nowMs: () => number) {
+    const { config } = replica;
+    this.#replica = replica;
+    this.#nowMs = nowMs;
+    this.writeBatches = new Shares('writeBatches', () => config.proposalsMax);
+    this.writeBytes = new Shares('writeBytes', () => config.proposalBytesMax);
+    this.sessionCalls = new Shares('sessionCalls', () => config.sessionCallsMax);
+  }
+
+  /** Those of the state machine that is in use: a snapshot brings another one. */
+  get sessions(): SessionShares {
+    const { store } = this.#replica;
+    if (this.#sessions !== undefined && store === this.#store) return this.#sessions;
+    this.#store = store;
+    const clusterTimeMs = (): number => this.#replica.clusterClock.stamp(this.#nowMs());
+    this.#sessions = new SessionShares(store, clusterTimeMs, (command, done) => {
+      const isQueued = this.#replica.command(command, this.#nowMs() + EVICTION_MS, done);
+      if (!isQueued) done();
+    });
+    return this.#sessions;
+  }
+
+  /** Charges a write batch; how to give it back, or undefined: it is more than a share. */
+  takeWrite(origin: Origin, bytes: number): (() => void) | undefined {
+    if (!this.writeBatches.take(origin, 1)) return undefined;
+    if (!this.writeBytes.take(origin, bytes)) {
+      this.writeBatches.give(origin, 1);
+      return undefined;
+    }
+    return () => {
+      this.writeBatches.give(origin, 1);
+      this.writeBytes.give(origin, bytes);
+    };
+  }
+}

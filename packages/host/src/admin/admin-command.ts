@@ -1,0 +1,30 @@
+import { Code, type EntryCommand } from '@cashe/codec';
+import { olderMember, upgradeFirst } from '../node/version-gate.js';
+import type { AdminAnswer } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import type { CommandResult } from '../requests/writes.js';
+import { refusal } from './rejection.js';
+
+/**
+ * Logs a command for a call on the leader of group 0: `done` hears of a refusal, `next` goes on
+ * once it is applied.
+ */
+export function runCommand(
+  replica: Pick<Replica, 'command' | 'store'>,
+  command: EntryCommand,
+  deadlineMs: number,
+  done: (answer: AdminAnswer) => void,
+  next: (result: CommandResult) => void,
+): void {
+  const older = olderMember(replica.store.nodes(), command);
+  if (older !== undefined) {
+    done(refusal(Code.INVALID_ARGUMENT, upgradeFirst(older)));
+    return;
+  }
+  const queued = replica.command(command, deadlineMs, (result) => {
+    const { code, outcome, message } = result;
+    if (code === Code.OK) next(result);
+    else done({ kind: 'admin', result: 'refused', code, outcome, message });
+  });
+  if (!queued) done(refusal(Code.BUSY, 'too many commands are waiting'));
+}

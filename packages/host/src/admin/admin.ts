@@ -1,0 +1,318 @@
+/**
+ * Members and leadership (R26), executed on the leader of group 0; admission, access and settings
+ * are handed on. What takes more than one entry is recorded in group 0 and driven by `tick`, so
+ * that a new leader goes on with it; callers wait here for the result, bounded in number and time.
+ */
+
+import { Code, packSlots } from '@cashe/codec';
+import type { ReplicaId } from '@cashe/raft';
+import type { NodeRecord } from '@cashe/store';
+import { Shares } from '../access/quotas.js';
+import { Admission } from '../membership/admission.js';
+import { Repair } from '../membership/auto-remove.js';
+import { setCordon } from '../membership/cordon.js';
+import { startHandOver } from '../membership/leader-transfer.js';
+import { leaversWait } from '../membership/leaving-nodes.js';
+import { memberViews } from '../membership/member-views.js';
+import { nextMembershipStep, takeMembershipStep } from '../membership/membership.js';
+import { nodeToDrop } from '../membership/membership-plan.js';
+import type { HeardGroup } from '../placement/group-heartbeats.js';
+import { Placement } from '../placement/placement.js';
+import { hostsOf } from '../placement/replica-hosts.js';
+import { Splits } from '../placement/splits.js';
+import type {
+  AdminAnswer,
+  AdminCall,
+  Clock,
+  Logger,
+  MoveProgress,
+  ReplicaPlace,
+} from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import type { BarrierDone } from '../requests/reads.js';
+import { runCommand } from './admin-command.js';
+import { untilLeft } from './admin-retry.js';
+import { type Caller, IntendedState, type SettingsRule } from './desired-state.js';
+import type { Room } from './memory-budget.js';
+import { refusal, unknown } from './rejection.js';
+
+type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
+type Done = (answer: AdminAnswer) => void;
+
+interface Wait {
+  readonly caller: Caller;
+  readonly done: Done;
+  /** The answer once there is one. */
+  readonly check: () => AdminAnswer | undefined;
+  /** What is still to come, for whoever waited in vain. */
+  readonly missing?: () => string;
+  /** Whether losing leadership leaves the outcome open. */
+  readonly leaderOnly: boolean;
+}
+
+interface AdminParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly clusterId: string;
+  readonly genesisRecord: Uint8Array;
+  readonly membershipMs: number;
+  readonly tickMs: number;
+  readonly tlsOn: boolean;
+  readonly settingsProblem?: SettingsRule | undefined;
+  readonly ownRoom: Room;
+  readonly otherRooms: () => readonly Room[];
+  /** The replication factor that the cluster was founded with. */
+  readonly foundingFactor: number;
+  readonly growsByItself: boolean;
+  readonly isFoundedOpen: boolean;
+  readonly splitAfterMs: number;
+  /** As it is now. */
+  readonly groupCount: number;
+  /** Those that run. */
+  readonly replicas: () => Iterable<Replica>;
+  /** What the leader of a group of keys told last. */
+  readonly heard: (group: number) => HeardGroup | undefined;
+  readonly places: () => readonly ReplicaPlace[];
+}
+
+/** Calls waiting for a result; more are refused. */
+const WAITS_MAX = 256;
+const LATE = 'the change goes on, but took too long to wait for';
+const NOTHING_MOVES = { replicasInPlace: 0, replicasWanted: 0, slotsMoved: 0, slotsToMove: 0 };
+const NOBODY: ReadonlySet<ReplicaId> = new Set();
+
+export class Admin {
+  readonly #parts: AdminParts;
+  readonly #meta: Replica;
+  readonly #admission: Admission;
+  readonly #intended: IntendedState;
+  readonly #placement: Placement;
+  readonly #repair: Repair;
+  readonly #splits: Splits;
+  #waits: Wait[] = [];
+  readonly #waitShares = new Shares('clusterWaits', () => WAITS_MAX);
+  #steppedAtMs = 0;
+  /** The command that drops a node's record is on its way. */
+  #dropping = false;
+
+  /** `meta` is this node's replica of group 0. */
+  constructor(parts: AdminParts, meta: Replica) {
+    this.#parts = parts;
+    this.#meta = meta;
+    this.#admission = new Admission(parts, meta, (caller, done, check) =>
+      this.#wait({ caller, done, check, leaderOnly: true }),
+    );
+    this.#intended = new IntendedState(parts, meta, (wait) =>
+      this.#wait({ ...wait, leaderOnly: true }),
+    );
+    this.#placement = new Placement(parts, meta);
+    this.#repair = new Repair(meta, parts);
+    this.#splits = new Splits(parts, meta);
+  }
+
+  /** As the leader of group 0 sees it; elsewhere it says nothing of use. */
+  get waitsFor(): readonly string[] {
+    const leavers = this.#meta.isSettled ? leaversWait(this.#meta, (one) => this.#isHost(one)) : [];
+    return [...this.#splits.waitsFor, ...this.#placement.waitsFor, ...leavers];
+  }
+
+  get putsOffNewcomers(): boolean {
+    return this.#splits.putsOffNewcomers;
+  }
+
+  get #progress(): MoveProgress | undefined {
+    const [replicas, slots] = [this.#placement.progress, this.#splits.progress];
+    if (replicas === undefined && slots === undefined) return undefined;
+    return { ...NOTHING_MOVES, ...replicas, ...slots };
+  }
+
+  /** Only on the leader of group 0; elsewhere it answers NOT_LEADER. */
+  execute(call: AdminCall, caller: Caller, answer: Done): void {
+    const { deadlineMs } = caller;
+    const done = untilLeft(caller.signal, answer);
+    if (call.kind === 'transferLeadership') {
+      this.#transfer(call.group, call.nodeId, caller, done);
+    } else if (!this.#meta.leads) {
+      done(refusal(Code.NOT_LEADER, 'this node does not lead group 0'));
+    } else if (call.kind === 'listMembers') {
+      this.#listMembers(caller, done);
+    } else if (call.kind === 'addMember') {
+      this.#admission.addMember(call, caller, done);
+    } else if (call.kind === 'removeMember') {
+      this.#removeMember(call, caller, done);
+    } else if (call.kind === 'readmitMember') {
+      this.#admission.readmitMember(call.nodeId, deadlineMs, done);
+    } else if (call.kind === 'moveReplica') {
+      this.#wait({ caller, done, check: this.#placement.startMove(call), leaderOnly: true });
+    } else if (call.kind === 'splitGroup') {
+      this.#splits.start(call, deadlineMs, done);
+    } else if (call.kind === 'holdSplits') {
+      this.#splits.hold(call.holds);
+      this.#intended.execute({ kind: 'getSettings' }, caller, done);
+    } else if (call.kind === 'cordonMember' || call.kind === 'uncordonMember') {
+      const cordon = { nodeId: call.nodeId, cordoned: call.kind === 'cordonMember' };
+      setCordon(cordon, { meta: this.#meta, log: this.#parts.log }, deadlineMs, done);
+    } else {
+      this.#intended.execute(call, caller, done);
+    }
+  }
+
+  /** Once per host tick. */
+  tick(): void {
+    this.checkWaits();
+    const nowMs = this.#parts.clock.nowMs();
+    if (nowMs - this.#steppedAtMs < this.#parts.membershipMs) return;
+    this.#steppedAtMs = nowMs;
+    for (const replica of this.#parts.replicas()) {
+      this.#step(replica);
+      this.#intended.step(replica);
+    }
+    this.#placement.step();
+    this.#repair.step();
+    this.#splits.step(this.#placement.waitsFor.length > 0);
+    this.#dropNode();
+  }
+
+  /** Something changed: some waits may be over. */
+  checkWaits(): void {
+    if (this.#waits.length === 0) return;
+    const waits = this.#waits;
+    this.#waits = [];
+    const nowMs = this.#parts.clock.nowMs();
+    for (const wait of waits) {
+      const answer = wait.check() ?? this.#expired(wait, nowMs);
+      if (answer === undefined) {
+        this.#waits.push(wait);
+        continue;
+      }
+      this.#waitShares.give(wait.caller.origin, 1);
+      wait.done(answer);
+    }
+  }
+
+  #expired(wait: Wait, nowMs: number): AdminAnswer | undefined {
+    const { deadlineMs, signal } = wait.caller;
+    if (signal?.aborted === true) return unknown(Code.UNKNOWN_OUTCOME, 'the caller left');
+    if (deadlineMs <= nowMs) {
+      return unknown(Code.DEADLINE_EXCEEDED, wait.missing?.() ?? LATE);
+    }
+    if (wait.leaderOnly && !this.#meta.leads) {
+      return unknown(Code.UNKNOWN_OUTCOME, 'leadership moved while the change was going on');
+    }
+    return undefined;
+  }
+
+  #step(replica: Replica): void {
+    const nodes = hostsOf(this.#meta.store, replica.group);
+    const { foundingFactor } = this.#parts;
+    const held = replica === this.#meta ? this.#held(nodes) : NOBODY;
+    const action = nextMembershipStep(replica, nodes, { foundingFactor, held });
+    if (action !== undefined) takeMembershipStep(replica, action, this.#parts.log);
+  }
+
+  /**
+   * Who has replicas of other groups: group 0 lets a node go last, since its process ends then, and
+   * the others may need its vote until they have let it go.
+   */
+  #held(nodes: readonly NodeRecord[]): ReadonlySet<ReplicaId> {
+    const hosts = nodes.filter((node) => this.#isHost(node));
+    return new Set(hosts.map((node) => node.replicaId));
+  }
+
+  #isHost({ nodeUid }: NodeRecord): boolean {
+    return this.#meta.store.placement().some((replica) => replica.nodeUid === nodeUid);
+  }
+
+  /** One record at a time: a second command could hit a node that joined again meanwhile. */
+  #dropNode(): void {
+    if (this.#dropping || !this.#meta.isSettled) return;
+    const { configurationCommitted } = this.#meta.raft.status();
+    const nodes = this.#meta.store.nodes().filter((one) => !this.#isHost(one));
+    const node = nodeToDrop(nodes, configurationCommitted);
+    if (node === undefined) return;
+    const { nodeId, nodeUid } = node;
+    const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
+    this.#dropping = this.#meta.command({ kind: 'removeNode', nodeUid }, deadlineMs, (result) => {
+      this.#dropping = false;
+      if (result.code === Code.OK) this.#parts.log.info('member removed', { nodeId, nodeUid });
+    });
+  }
+
+  #wait(wait: Wait): void {
+    const answer = wait.check();
+    if (answer !== undefined) wait.done(answer);
+    else if (this.#waitShares.take(wait.caller.origin, 1)) this.#waits.push(wait);
+    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, this.#waitShares.refusal));
+  }
+
+  #listMembers({ deadlineMs, origin }: Caller, done: Done): void {
+    const confirmed: BarrierDone = (code, message) => {
+      if (code !== Code.OK) {
+        done(refusal(code, message));
+        return;
+      }
+      // A node may have joined since the last tick: nobody is to read that all is balanced.
+      this.#placement.look();
+      const members = memberViews(this.#meta);
+      const { later, slots: map, split } = this.#meta.store.groups();
+      const slots = later.length === 0 ? [] : packSlots(map);
+      const groups = { replicas: this.#parts.places(), slots, splitting: split?.group };
+      const moves = { waitsFor: this.waitsFor, progress: this.#progress };
+      done({ kind: 'admin', result: 'members', members, ...groups, ...moves });
+    };
+    if (this.#meta.barrier(deadlineMs, confirmed, origin)) return;
+    done(refusal(Code.BUSY, this.#meta.readRefusal));
+  }
+
+  // ---- removal ----
+
+  #removeMember(call: RemoveMember, caller: Caller, done: Done): void {
+    const { nodeId } = call;
+    const { deadlineMs } = caller;
+    const node = this.#node((record) => record.nodeId === nodeId);
+    if (node === undefined) {
+      done(refusal(Code.NOT_FOUND, `no member has the id ${nodeId}`));
+      return;
+    }
+    const staying = this.#meta.store.nodes().filter((other) => other !== node && !other.leaving);
+    if (staying.length === 0) {
+      const message = `${nodeId} is the last member: it cannot leave, only stop`;
+      done(refusal(Code.INVALID_ARGUMENT, message));
+      return;
+    }
+    const { nodeUid } = node;
+    const check = (): AdminAnswer | undefined =>
+      this.#node((record) => record.nodeUid === nodeUid) === undefined
+        ? { kind: 'admin', result: 'removed' }
+        : undefined;
+    const missing = (): string => [LATE, ...this.waitsFor].join('; ');
+    const next = (): void => this.#wait({ caller, done, check, missing, leaderOnly: true });
+    this.#admission.settleId(call, caller, done, () => {
+      if (node.leaving) {
+        next();
+        return;
+      }
+      this.#parts.log.info('member asked to leave', { nodeId, nodeUid });
+      const leave = { kind: 'updateNode', nodeUid, leaving: true, ...KEEP_RECORD } as const;
+      runCommand(this.#meta, leave, deadlineMs, done, next);
+    });
+  }
+
+  // ---- leadership ----
+
+  #transfer(group: number, nodeId: string, caller: Caller, done: Done): void {
+    const replica = [...this.#parts.replicas()].find((candidate) => candidate.group === group);
+    if (replica === undefined || !replica.leads) {
+      done(refusal(Code.NOT_LEADER, `this node does not lead group ${group}`));
+      return;
+    }
+    const check = startHandOver(replica, hostsOf(this.#meta.store, group), nodeId);
+    this.#wait({ caller, done, check, leaderOnly: false });
+  }
+
+  #node(matches: (node: NodeRecord) => boolean): NodeRecord | undefined {
+    return this.#meta.store.nodes().find(matches);
+  }
+}
+
+const KEEP_RECORD = { clientAddress: '', raftAddress: '', formatVersionMax: 0 };

@@ -1,0 +1,188 @@
+/**
+ * Who becomes a member (R25), and under which ids of removed nodes nobody does until an admin
+ * readmits them; decided on the leader of group 0.
+ */
+import { Code, type EntryCommand, FORMAT_VERSION } from '@cashe/codec';
+import type { NodeRecord } from '@cashe/store';
+import { runCommand } from '../admin/admin-command.js';
+import type { Caller } from '../admin/desired-state.js';
+import { roomProblem } from '../admin/memory-budget.js';
+import { refusal } from '../admin/rejection.js';
+import { knowZones, olderMember } from '../node/version-gate.js';
+import type { AdminAnswer, AdminCall, Logger } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import { memberViews } from './member-views.js';
+
+type AddMember = Extract<AdminCall, { kind: 'addMember' }>;
+type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
+type Done = (answer: AdminAnswer) => void;
+
+interface AdmissionParts {
+  readonly log: Logger;
+  readonly clusterId: string;
+  readonly genesisRecord: Uint8Array;
+}
+
+/** Calls `done` as soon as `check` has an answer, while this node leads. */
+type Wait = (caller: Caller, done: Done, check: () => AdminAnswer | undefined) => void;
+
+export class Admission {
+  readonly #parts: AdmissionParts;
+  readonly #meta: Replica;
+  readonly #wait: Wait;
+
+  /** `meta` is this node's replica of group 0. */
+  constructor(parts: AdmissionParts, meta: Replica, wait: Wait) {
+    this.#parts = parts;
+    this.#meta = meta;
+    this.#wait = wait;
+  }
+
+  addMember(call: AddMember, caller: Caller, done: Done): void {
+    const refused = this.#refuse(call);
+    if (refused !== undefined) {
+      done(refused);
+      return;
+    }
+    const existing = this.#node((node) => node.nodeUid === call.nodeUid);
+    // The node tells its zone again once all members know what that is.
+    const isKnown = knowZones([...this.#meta.store.nodes(), call]);
+    const zone = isKnown ? call.zone : (existing?.zone ?? '');
+    if (existing !== undefined && sameRecord(existing, { ...call, zone })) {
+      this.#awaitMembership(existing.replicaId, caller, done);
+      return;
+    }
+    if (!this.#meta.makeRoomForIds()) {
+      done(refusal(Code.BUSY, 'the log takes no entries right now'));
+      return;
+    }
+    const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax } = call;
+    const record = { nodeUid, clientAddress, raftAddress, formatVersionMax };
+    const command: EntryCommand =
+      existing === undefined
+        ? { kind: 'addNode', nodeId, ...record, zone }
+        : {
+            kind: 'updateNode',
+            leaving: false,
+            ...record,
+            ...(zone !== existing.zone && { zone }),
+          };
+    runCommand(this.#meta, command, caller.deadlineMs, done, ({ index }) => {
+      this.#parts.log.info('member admitted', { nodeId, nodeUid, raftAddress });
+      const node = this.#node((candidate) => candidate.nodeUid === nodeUid);
+      this.#awaitMembership(node?.replicaId ?? index, caller, done);
+    });
+  }
+
+  /**
+   * Before a member is made to leave: nobody shall come back under its id, or one new directory
+   * may. A node that leaves by itself cannot undo what an admin said.
+   */
+  settleId({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
+    const isOwnCall = caller.origin.principal === `node/${nodeId}`;
+    if (replace && isOwnCall) next();
+    else this.#bar(nodeId, !replace, caller.deadlineMs, done, next);
+  }
+
+  readmitMember(nodeId: string, deadlineMs: number, done: Done): void {
+    if (this.#isBarred(nodeId)) {
+      this.#bar(nodeId, false, deadlineMs, done, () => {
+        done({ kind: 'admin', result: 'readmitted' });
+      });
+      return;
+    }
+    done(refusal(Code.NOT_FOUND, `no node with the id ${nodeId} is kept out`));
+  }
+
+  #bar(nodeId: string, barred: boolean, deadlineMs: number, done: Done, next: () => void): void {
+    if (this.#isBarred(nodeId) === barred) {
+      next();
+      return;
+    }
+    const command = { kind: 'barNode', nodeId, barred } as const;
+    const old = olderMember(this.#meta.store.nodes(), command);
+    if (old !== undefined) {
+      // Removing a node must work during an upgrade, too.
+      const reason = `${old.nodeId} runs an older release`;
+      this.#parts.log.warn('a removed id can join again', { nodeId, reason });
+      next();
+      return;
+    }
+    runCommand(this.#meta, command, deadlineMs, done, () => {
+      this.#parts.log.info(barred ? 'id kept out' : 'id readmitted', { nodeId });
+      next();
+    });
+  }
+
+  #isBarred(nodeId: string): boolean {
+    return this.#meta.store.barred().includes(nodeId);
+  }
+
+  #refuse(call: AddMember): AdminAnswer | undefined {
+    const { clusterId } = this.#parts;
+    if (call.clusterId !== '' && call.clusterId !== clusterId) {
+      const message = `this is cluster ${clusterId}, not ${call.clusterId}`;
+      return refusal(Code.CLUSTER_MISMATCH, message);
+    }
+    const same = this.#node((node) => node.nodeUid === call.nodeUid);
+    // A member of an older release stays one, and may have moved.
+    if (same === undefined && call.formatVersionMax < FORMAT_VERSION) {
+      const formats = `the node applies log format ${call.formatVersionMax} at most`;
+      const message = `${formats}, this cluster writes ${FORMAT_VERSION}: use a newer release`;
+      return refusal(Code.INVALID_ARGUMENT, message);
+    }
+    if (same?.leaving === true) {
+      const wayOut = 'wait until it is gone, then start it with --rejoin';
+      const message = `node ${same.nodeId} is leaving: ${wayOut}`;
+      return refusal(Code.INVALID_ARGUMENT, message);
+    }
+    if (same !== undefined && same.nodeId !== call.nodeId) {
+      const message = `this data directory is member ${same.nodeId}: use --id=${same.nodeId}`;
+      return refusal(Code.INVALID_ARGUMENT, message);
+    }
+    // Whoever is a member serves with what memory it has, and says so.
+    const small = same === undefined ? this.#roomProblem(call) : undefined;
+    if (small !== undefined) return refusal(Code.INVALID_ARGUMENT, small);
+    const other = this.#node((node) => node.nodeId === call.nodeId);
+    if (other !== undefined && other.nodeUid !== call.nodeUid) {
+      const owner = `a member with another data directory (nodeUid ${other.nodeUid})`;
+      const replace = `cashe leave ${call.nodeId} --replace`;
+      const wayOut = `remove that member first (${replace}), or use another id`;
+      const message = `id ${call.nodeId} belongs to ${owner}: ${wayOut}`;
+      return refusal(Code.INVALID_ARGUMENT, message);
+    }
+    if (same !== undefined || !this.#isBarred(call.nodeId)) return undefined;
+    const wayOut = `cashe readmit ${call.nodeId} lets one new data directory join under it`;
+    return refusal(Code.PERMISSION_DENIED, `node ${call.nodeId} was removed: ${wayOut}`);
+  }
+
+  #roomProblem(call: AddMember): string | undefined {
+    const problem = roomProblem(this.#meta.store.settings(), [call]);
+    return problem && `${problem}: give it more, or lower the cluster's limit first`;
+  }
+
+  /** Answers when the configuration that holds the new replica is committed. */
+  #awaitMembership(replicaId: number, caller: Caller, done: Done): void {
+    this.#wait(caller, done, () => {
+      const { configurationCommitted } = this.#meta.raft.status();
+      const { voters, learners } = configurationCommitted;
+      if (!voters.includes(replicaId) && !learners.includes(replicaId)) return undefined;
+      const { clusterId, genesisRecord } = this.#parts;
+      const members = memberViews(this.#meta);
+      return { kind: 'admin', result: 'added', clusterId, replicaId, genesisRecord, members };
+    });
+  }
+
+  #node(matches: (node: NodeRecord) => boolean): NodeRecord | undefined {
+    return this.#meta.store.nodes().find(matches);
+  }
+}
+
+function sameRecord(node: NodeRecord, call: AddMember): boolean {
+  return (
+    node.clientAddress === call.clientAddress &&
+    node.raftAddress === call.raftAddress &&
+    node.zone === call.zone &&
+    node.formatVersionMax === call.formatVersionMax
+  );
+}

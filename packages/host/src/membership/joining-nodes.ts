@@ -1,0 +1,58 @@
+/**
+ * Nodes that join a cluster of one group wait for their replica of group 0 until that has given its
+ * keys away (R41): else each would copy them all, only to delete them.
+ */
+import type { ReplicaId } from '@cashe/raft';
+import { isMoving } from '../placement/group-heartbeats.js';
+import type { Replica } from '../replica/replica.js';
+import { targetVoters } from './membership-plan.js';
+
+/** If no slot has moved for so long, they get group 0 as it is. */
+const NEWCOMER_WAIT_MS_MAX = 60_000;
+
+/** Who answers, has nothing of group 0 yet, and could wait for it; `meta` leads it. */
+export function waitingNewcomers(meta: Replica): readonly ReplicaId[] {
+  if (needsVoter(meta)) return [];
+  const { config, raft } = meta;
+  const { patienceTicks, progress } = raft.status();
+  const waiting = progress.filter(({ learner, matchIndex, silentTicks, state }) => {
+    const answers = silentTicks < config.electionTicksMax + patienceTicks;
+    return learner && matchIndex === 0 && state === 'snapshot' && answers;
+  });
+  return waiting.map(({ replicaId }) => replicaId);
+}
+
+export class NewcomerWait {
+  readonly #meta: Replica;
+  #slots = 0;
+  #sinceMs: number | undefined;
+  #isOn = false;
+
+  constructor(meta: Replica) {
+    this.#meta = meta;
+  }
+
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
+  /** `isSplitComing`: group 0 is being split, or is about to be. */
+  step(isSplitComing: boolean, nowMs: number): void {
+    const { count, state } = this.#meta.store.slots;
+    const isWorthIt = isSplitComing && (count > 0 || isMoving(state));
+    if (!isWorthIt || count !== this.#slots) this.#sinceMs = undefined;
+    this.#slots = count;
+    this.#sinceMs ??= nowMs;
+    const isLate = nowMs - this.#sinceMs >= NEWCOMER_WAIT_MS_MAX;
+    this.#isOn = isWorthIt && !isLate && !needsVoter(this.#meta);
+  }
+}
+
+/** A newcomer may have to vote in group 0 soon: that comes before any split. */
+function needsVoter({ raft, store }: Replica): boolean {
+  const { voters } = raft.status().configuration;
+  if (voters.length < targetVoters(store.settings().replicationFactor, Infinity)) return true;
+  return store.nodes().some(({ cordoned, leaving, replicaId }) => {
+    return voters.includes(replicaId) && (cordoned || leaving);
+  });
+}

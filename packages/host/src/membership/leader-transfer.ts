@@ -1,0 +1,101 @@
+/**
+ * Leadership that an operator hands to another voter (thesis section 3.10): one attempt, which ends
+ * within an election timeout whatever becomes of the target. Writes wait meanwhile and go on.
+ */
+import { Code, Outcome } from '@cashe/codec';
+import type { NodeRecord } from '@cashe/store';
+import type { AdminAnswer } from '../ports.js';
+import type { ReplicaView } from '../replica/replica-context.js';
+
+/** Asked again and again: the answer once there is one. */
+type Check = () => AdminAnswer | undefined;
+
+/** Starts the attempt; says what came of it, at once or later. `nodeId` empty: the best voter. */
+export function startHandOver(
+  replica: ReplicaView,
+  nodes: readonly NodeRecord[],
+  nodeId: string,
+): Check {
+  const target = nodeId === '' ? bestTarget(replica, nodes) : namedTarget(replica, nodes, nodeId);
+  if ('kind' in target) return () => target;
+  switch (replica.raft.transferLeadership(target.replicaId)) {
+    case 'started':
+    case 'self':
+      return () => outcomeOf(replica, nodes, target);
+    case 'silent':
+      return () => refused(Code.ABORTED, notTried(target, 'does not answer: look at it'));
+    case 'behind':
+      return () => refused(Code.ABORTED, notTried(target, 'could not serve yet: wait'));
+    case 'notVoter':
+      return () => refused(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
+    case 'notLeader':
+      return () => refused(Code.NOT_LEADER, 'this node no longer leads');
+    case 'pending':
+      return () => refused(Code.BUSY, 'leadership is being handed over already');
+  }
+}
+
+function outcomeOf(
+  replica: ReplicaView,
+  nodes: readonly NodeRecord[],
+  target: NodeRecord,
+): AdminAnswer | undefined {
+  const { group, raft } = replica;
+  const { role, leaderId, currentTerm: term, transferTarget } = raft.status();
+  if (leaderId === target.replicaId) {
+    const { nodeId, clientAddress } = target;
+    return { kind: 'admin', result: 'transferred', group, term, nodeId, clientAddress };
+  }
+  // Between two leaders: the election decides.
+  if (leaderId === 0 || transferTarget === target.replicaId) return undefined;
+  const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId ?? `replica ${leaderId}`;
+  const tried = `${target.nodeId} was asked to lead and did not take over in time`;
+  const now = role === 'leader' ? `${leader} leads on` : `${leader} leads now`;
+  return refused(Code.ABORTED, `${tried}; ${now}: look at ${target.nodeId}, or name another voter`);
+}
+
+function namedTarget(
+  replica: ReplicaView,
+  nodes: readonly NodeRecord[],
+  nodeId: string,
+): NodeRecord | AdminAnswer {
+  const node = nodes.find((record) => record.nodeId === nodeId);
+  if (node === undefined) {
+    const { group } = replica;
+    const there = `${nodeId} has no replica of group ${group}: cashe groups names who has`;
+    return refused(Code.INVALID_ARGUMENT, group > 0 ? there : `no member has the id ${nodeId}`);
+  }
+  if (node.replicaId === replica.replicaId) return node;
+  if (node.leaving) {
+    return refused(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
+  }
+  if (!node.cordoned) return node;
+  const wayOut = `name another voter, or take that back with cashe uncordon ${nodeId}`;
+  return refused(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${wayOut}`);
+}
+
+/** Only one that answers now, could serve at once (R45), and is not cordoned (R46). */
+function bestTarget(replica: ReplicaView, nodes: readonly NodeRecord[]): NodeRecord | AdminAnswer {
+  const voting = replica.raft.ablePeers().filter((peer) => !peer.learner);
+  const able = voting.flatMap(({ replicaId }) => {
+    return nodes.find((record) => record.replicaId === replicaId && !record.leaving) ?? [];
+  });
+  const node = able.find(({ cordoned }) => !cordoned);
+  if (node !== undefined) return node;
+  if (able[0] !== undefined) {
+    const wayOut = `cashe uncordon ${able[0].nodeId} lets it lead`;
+    return refused(Code.ABORTED, `no other voter could serve now but cordoned ones: ${wayOut}`);
+  }
+  const { voters } = replica.raft.status().configuration;
+  if (voters.length === 1) return refused(Code.INVALID_ARGUMENT, 'there is no other voter');
+  const message = 'no other voter answers and could serve now: nothing was tried';
+  return refused(Code.ABORTED, message);
+}
+
+function notTried({ nodeId }: NodeRecord, why: string): string {
+  return `nothing was tried, since ${nodeId} ${why}, or name another voter`;
+}
+
+function refused(code: Code, message: string): AdminAnswer {
+  return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
+}

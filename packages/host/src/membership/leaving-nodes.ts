@@ -1,0 +1,23 @@
+/** What keeps nodes that were asked to leave, once their groups of keys have let them go (R42). */
+import type { NodeRecord } from '@cashe/store';
+import type { Replica } from '../replica/replica.js';
+
+/** A sentence each, for people. `meta` leads group 0. */
+export function leaversWait(
+  meta: Pick<Replica, 'raft' | 'replicaId' | 'store'>,
+  isHost: (node: NodeRecord) => boolean,
+): readonly string[] {
+  const { raft, replicaId: self, store } = meta;
+  const { voters } = raft.status().configurationCommitted;
+  const able = new Set([self, ...raft.ablePeers().map(({ replicaId }) => replicaId)]);
+  const leaving = store.nodes().filter((node) => node.leaving && !isHost(node));
+  return leaving.map(({ nodeId, replicaId }) => {
+    const others = voters.filter((id) => id !== replicaId);
+    const silent = others.filter((id) => !able.has(id));
+    const isNeeded = voters.includes(replicaId) && silent.length >= others.length / 2;
+    if (!isNeeded || silent.length === 0) return `group 0 has yet to let ${nodeId} go`;
+    const names = store.nodes().filter((node) => silent.includes(node.replicaId));
+    const who = names.map((node) => node.nodeId).join(', ');
+    return `${nodeId} leaves once there is a majority without it: no answer from ${who}`;
+  });
+}

@@ -1,0 +1,61 @@
+/** Moves a group towards the members it should have (R26): the leader takes one step at a time. */
+import type { ReplicaId } from '@cashe/raft';
+import type { NodeRecord } from '@cashe/store';
+import type { Logger } from '../ports.js';
+import type { ReplicaView } from '../replica/replica-context.js';
+import { type MembershipAction, planMembership } from './membership-plan.js';
+
+interface MembershipTerms {
+  readonly foundingFactor: number;
+  /** Replicas that must not leave this group yet. */
+  readonly held: ReadonlySet<ReplicaId>;
+}
+
+/**
+ * The next step for the group that `replica` leads; undefined: nothing to do, or not now. A leader
+ * that still applies what came before it knows neither its group nor the nodes (R42). With the
+ * factor that the cluster was founded with its founders vote, however many they are; only another
+ * one takes votes away.
+ */
+export function nextMembershipStep(
+  replica: ReplicaView,
+  nodes: readonly NodeRecord[],
+  { foundingFactor, held }: MembershipTerms,
+): MembershipAction | undefined {
+  if (!replica.isSettled) return undefined;
+  const status = replica.raft.status();
+  if (status.configurationIndex > status.commitIndex || status.transferTarget !== 0) {
+    return undefined;
+  }
+  const caughtUp = replica.raft.ablePeers().filter(({ replicaId, state }) => {
+    return state === 'replicate' && replica.raft.mayVote(replicaId);
+  });
+  const { replicationFactor } = replica.store.settings();
+  return planMembership({
+    self: replica.replicaId,
+    nodes,
+    configuration: status.configuration,
+    replicationFactor,
+    demotes: replicationFactor !== foundingFactor,
+    held,
+    caughtUp: new Set([replica.replicaId, ...caughtUp.map((peer) => peer.replicaId)]),
+  });
+}
+
+/** Carries out a step that only concerns the group's configuration or leadership. */
+export function takeMembershipStep(
+  replica: ReplicaView,
+  action: MembershipAction,
+  log: Logger,
+): void {
+  const { group, raft } = replica;
+  if (action.kind === 'transfer') {
+    const result = raft.transferLeadership(action.to);
+    if (result === 'started') log.info('handing over leadership to leave', { group, ...action });
+    return;
+  }
+  const result = raft.changeMembership(action.change, raft.status().configurationIndex);
+  const isUnderWay = result.kind === 'appended' || result.kind === 'asking';
+  if (isUnderWay) log.info('membership change', { group, ...action.change });
+  else log.debug('membership change has to wait', { group, ...action.change, ...result });
+}

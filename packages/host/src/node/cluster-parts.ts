@@ -1,0 +1,30 @@
+/** What the calls of a node are served by, once it belongs to a cluster. */
+import type { GroupLeader } from '@cashe/codec';
+import type { AccessGuard } from '../access/access-guard.js';
+import type { Admin } from '../admin/admin.js';
+import type { ReplicaAddress, Transport } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import type { HelloView, TopologyView } from '../requests/calls.js';
+import type { Leaderless } from '../requests/leaderless.js';
+
+export interface ClusterParts {
+  readonly nodeId: string;
+  readonly foundedGroupCount: number;
+  readonly groupCount: number;
+  readonly replicas: ReadonlyMap<number, Replica>;
+  readonly admin: Admin;
+  readonly guard: AccessGuard;
+  readonly transport: Transport;
+  readonly leaderless: Leaderless;
+  hello(): HelloView;
+  groupsWith(key: string | undefined): readonly number[];
+  /** `holds`: bits of `SplitHold`. */
+  holdSplits(holds: number): void;
+  topology(): TopologyView;
+  leaders(): readonly GroupLeader[];
+  /** Undefined: no other node is known to lead the group. */
+  leaderOf(group: number): ReplicaAddress | undefined;
+  serving(): boolean;
+  /** It has joined, and what `guard` goes by may have been taken back long ago (R49). */
+  isNew(): boolean;
+}

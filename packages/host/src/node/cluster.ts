@@ -1,0 +1,467 @@
+/**
+ * A node that belongs to a cluster: its replicas, peers and what others may ask of it. Built from
+ * stable storage and ports alone, so that the simulator runs exactly this.
+ */
+import {
+  type GroupLeader,
+  isOpenPolicy,
+  packSlots,
+  type Settings,
+  SLOTS_FORMAT,
+} from '@cashe/codec';
+import type { ReplicaId, SoftState } from '@cashe/raft';
+import { GROUPS_MAX, type NodeRecord } from '@cashe/store';
+import { Admin } from '../admin/admin.js';
+import { groupConfig } from '../loop/group-config.js';
+import { Host } from '../loop/host.js';
+import { memberViews } from '../membership/member-views.js';
+import { GroupNotices, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
+import { groupsWith } from '../placement/key-owners.js';
+import { LeaderSpreader } from '../placement/leader-rebalancer.js';
+import { hostsOf } from '../placement/replica-hosts.js';
+import { replicaPlaces } from '../placement/replica-locations.js';
+import { SlotMover } from '../placement/slot-migration.js';
+import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
+import { handedOver } from '../placement/split-leaders.js';
+import type { GroupNotice, PeerIntroduction, ReplicaAddress, ReplicaPlace } from '../ports.js';
+import { HistoryMonitor } from '../replica/history-monitor.js';
+import type { Replica } from '../replica/replica.js';
+import type { ReplicaView } from '../replica/replica-context.js';
+import { byNode, type GroupView, type HelloView, type TopologyView } from '../requests/calls.js';
+import { Leaderless } from '../requests/leaderless.js';
+import { type HostCondition, replicaCondition } from '../telemetry/condition.js';
+import { LeadershipLog } from '../telemetry/leadership-log.js';
+import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
+import { Hellos } from './hello-cache.js';
+import { LocalReplicas } from './local-replicas.js';
+import { Peers } from './peers.js';
+
+/** Between two looks at who leads what: the last change has settled by then. */
+const LEADER_SPREAD_TICKS = 200;
+/** A shard's leader reports to every node once a second. */
+const LEADER_SILENCE_MS_MAX = 3_000;
+/** Shorter than a heartbeat interval, the least that the repair of a rollback takes. */
+const HISTORY_CHECK_TICKS = 2;
+
+export class Cluster {
+  readonly host: Host;
+  readonly #identity: ClusterIdentity;
+  readonly #ports: ClusterPorts;
+  readonly #peers: Peers;
+  readonly #replicas: LocalReplicas;
+  readonly #notices: GroupNotices;
+  readonly #admin: Admin;
+  readonly #leadershipLog: LeadershipLog;
+  readonly #mover: SlotMover;
+  readonly #history: HistoryMonitor;
+  readonly #holds: HoldReporter;
+  readonly #hellos: Hellos;
+  readonly #spreader: LeaderSpreader;
+  /** It has joined, and its state of group 0 is still one of before that. */
+  #isNew = true;
+  #serving = false;
+  #ticks = 0;
+  #removed = false;
+
+  private constructor(
+    identity: ClusterIdentity,
+    ports: ClusterPorts,
+    host: Host,
+    replicas: LocalReplicas,
+  ) {
+    this.#identity = identity;
+    this.#ports = ports;
+    this.host = host;
+    this.#replicas = replicas;
+    this.#hellos = new Hellos(identity);
+    this.#peers = new Peers(identity, this.#meta().store.placement());
+    this.#notices = new GroupNotices({
+      nowMs: () => ports.clock.nowMs(),
+      self: identity.replicaId,
+      others: () => this.#peers.otherMetaReplicas(),
+      send: (notice) => ports.transport.send(0, notice),
+      onLeader: (group) => this.#onLeader(group),
+      onConfiguration: () => ports.calls.topologyListeners.emit(undefined),
+    });
+    this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
+    this.#history = new HistoryMonitor(ports.log, (one) => this.#peers.byReplica(one)?.nodeId);
+    const replicaOf = (group: number): Replica | undefined => host.replicas.get(group);
+    this.#mover = new SlotMover({ clock: ports.clock, log: ports.log, replicaOf });
+    this.#holds = new HoldReporter(this.#meta(), ports.clock, (holds) => {
+      const call = { kind: 'holdSplits', holds } as const;
+      ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
+    });
+    this.#spreader = new LeaderSpreader({
+      self: identity.replicaId,
+      peers: this.#peers,
+      replicaOf,
+      leaderOf: (group) => this.#peers.byReplica(this.#leadership(group).address),
+    });
+    this.#admin = new Admin(
+      {
+        clock: ports.clock,
+        log: ports.log,
+        clusterId: identity.clusterId,
+        genesisRecord: identity.genesisRecord,
+        membershipMs: ports.config.membershipMs,
+        splitAfterMs: ports.config.splitAfterMs,
+        tickMs: ports.config.tickMs,
+        tlsOn: ports.access.tlsOn,
+        settingsProblem: ports.settingsProblem,
+        ownRoom: { nodeId: identity.nodeId, roomBytes: ports.roomBytes ?? 0 },
+        otherRooms: () => this.#peers.rooms(),
+        foundingFactor: identity.genesis(0).settings.replicationFactor,
+        growsByItself: identity.genesis(0).nodes.every((one) => {
+          return one.formatVersionMax >= SLOTS_FORMAT;
+        }),
+        isFoundedOpen: isOpenPolicy(identity.genesis(0).access),
+        get groupCount(): number {
+          return metaOf(host).store.groups().count;
+        },
+        replicas: () => host.replicas.values(),
+        heard: (group) => this.#notices.of(group),
+        places: () => this.#places(),
+      },
+      this.#meta(),
+    );
+  }
+
+  /** Reads every group back from storage; nothing runs until `start`. */
+  static async load(identity: ClusterIdentity, given: ClusterPorts): Promise<Cluster> {
+    const { groupCount, genesis } = identity;
+    const { valueBytesMax } = genesis(0).settings;
+    const ports = { ...given, config: groupConfig(given.config, groupCount, valueBytesMax) };
+    let cluster: Cluster | undefined;
+    const host: Host = new Host({
+      ...ports,
+      members: () => metaOf(host).store.nodes(),
+      isKnown: (replica) => cluster?.knows(replica) === true,
+      putsOffNewReplicas: (group) => group === 0 && cluster?.putsOffNewcomers === true,
+      onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
+      onMembership: () => cluster?.onMembership(),
+      onNotice: (notice) => cluster?.onNotice(notice),
+      onTick: () => cluster?.onTick(),
+      onTurn: () => cluster?.onTurn() === true,
+    });
+    const replicas = new LocalReplicas(identity, ports, host);
+    await replicas.load();
+    cluster = new Cluster(identity, ports, host, replicas);
+    return cluster;
+  }
+
+  /** The transport must be attached. */
+  start(): void {
+    const { calls, clock, transport } = this.#ports;
+    const groupCount = (): number => this.#heardGroupCount;
+    calls.attach({
+      nodeId: this.#identity.nodeId,
+      foundedGroupCount: this.#identity.groupCount,
+      get groupCount(): number {
+        return groupCount();
+      },
+      replicas: this.host.replicas,
+      admin: this.#admin,
+      guard: this.#meta().access,
+      transport,
+      leaderless: new Leaderless({
+        nodeId: this.#identity.nodeId,
+        nowMs: () => clock.nowMs(),
+        placesOf: (group) => this.#places().filter((place) => place.group === group),
+        isConnected: (place) => transport.isConnected(place),
+        hasMoved: () => this.#hasMoved(),
+        rolledBack: (group) => this.host.replicas.get(group)?.raft.status().rolledBackVoters ?? [],
+        mayView: (origin) => this.#meta().access.mayView(origin),
+      }),
+      hello: () => this.hello(),
+      groupsWith: (key) => groupsWith(this.#meta().store.groups(), this.#notices.groupCount, key),
+      holdSplits: (holds) => this.#holds.observe(holds),
+      topology: () => this.topology(),
+      leaders: () => this.leaders(),
+      leaderOf: (group) => this.#remoteLeaderOf(group),
+      serving: () => this.#serving,
+      isNew: () => this.#isNew,
+    });
+    this.onMembership();
+    this.host.start();
+  }
+
+  settings(): Settings {
+    return this.#meta().store.settings();
+  }
+
+  members(): readonly NodeRecord[] {
+    return this.#peers.all();
+  }
+
+  /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
+  get historyProblem(): string | undefined {
+    return this.#history.waitingFor;
+  }
+
+  knows(replica: ReplicaAddress): boolean {
+    return this.#peers.byReplica(replica) !== undefined;
+  }
+
+  get putsOffNewcomers(): boolean {
+    return this.#admin.putsOffNewcomers;
+  }
+
+  /** Whether this node listens at another peer address than its record says. */
+  #hasMoved(): boolean {
+    const { nodeUid, raftAddress } = this.#identity;
+    const record = this.#peers.all().find((node) => node.nodeUid === nodeUid);
+    return raftAddress !== undefined && record !== undefined && record.raftAddress !== raftAddress;
+  }
+
+  #meta(): Replica {
+    return metaOf(this.host);
+  }
+
+  /** As far as this node has applied. */
+  get #groupCount(): number {
+    return this.#meta().store.groups().count;
+  }
+
+  /** A node that is behind a split hears of the new groups from their leaders (R24). */
+  get #heardGroupCount(): number {
+    return Math.max(this.#groupCount, this.#notices.groupCount);
+  }
+
+  // ---- views ----
+
+  hello(): HelloView {
+    return this.#hellos.of(this.#meta().store);
+  }
+
+  topology(): TopologyView {
+    const { clusterId } = this.#identity;
+    const meta = this.#meta();
+    return {
+      clusterId,
+      appliedIndex: meta.store.appliedIndex,
+      groupCount: this.#groupCount,
+      members: memberViews(meta, this.#isNew ? this.#peers.all() : undefined),
+      leaders: this.leaders(),
+      replicas: this.#places(),
+      slots: packSlots(meta.store.groups().slots),
+    };
+  }
+
+  #places(): ReplicaPlace[] {
+    const groups = Array.from({ length: this.#groupCount }, (_, group) => {
+      const here = this.host.replicas.get(group)?.raft.status().configurationCommitted;
+      const configuration = this.#notices.of(group)?.configuration ?? here;
+      return { group, leaderId: this.#liveLeaderId(group), configuration };
+    });
+    return replicaPlaces(this.#meta().store, groups);
+  }
+
+  /** 0 if the last known leader has gone silent. Only a successor would announce its loss. */
+  #liveLeaderId(group: number): ReplicaId {
+    const { leaderId, address } = this.#leadership(group);
+    const heard = this.#notices.of(group);
+    if (heard === undefined || address.group === group) return leaderId;
+    const { clock, transport } = this.#ports;
+    const isReachable = heard.from === this.#identity.replicaId || transport.isConnected(address);
+    return isReachable && clock.nowMs() - heard.heardMs <= LEADER_SILENCE_MS_MAX ? leaderId : 0;
+  }
+
+  leaders(): GroupLeader[] {
+    return Array.from({ length: this.#heardGroupCount }, (_, group) => this.#leaderOf(group));
+  }
+
+  groups(): GroupView[] {
+    return [...this.host.replicas.values()].map((replica) => ({
+      group: replica.group,
+      raft: replica.raft.status(),
+      leader: this.#leaderOf(replica.group),
+      digest: replica.store.digest(),
+      snapshotIndex: replica.snapshotIndex,
+      arriving: replica.snapshots.arriving,
+      stats: replica.store.stats(),
+      ...replica.lookups,
+      watchedBytes: replica.changes.bytes,
+      slots: replica.store.slots.count,
+    }));
+  }
+
+  /** What readiness checks look at. */
+  condition(): HostCondition {
+    const { config } = this.#ports;
+    return {
+      stalled: this.host.stalled,
+      syncWaitingMs: this.host.commit.waitingMs(),
+      tickMs: config.tickMs,
+      log: this.#ports.wal.status(),
+      replicas: [...this.host.replicas.values()].map((one) => replicaCondition(one, config)),
+      failures: this.host.failures,
+      isNew: this.#isNew,
+      historyProblem: this.historyProblem,
+      placementWaits: this.#meta().leads ? this.#admin.waitsFor.length : 0,
+    };
+  }
+
+  #leaderOf(group: number): GroupLeader {
+    const { term, address } = this.#leadership(group);
+    const node = this.#peers.byReplica(address);
+    const { nodeId = '', clientAddress = '' } = node ?? {};
+    return { kind: 'leader', group, term, nodeId, clientAddress };
+  }
+
+  #leadership(group: number): Leadership {
+    return leadershipOf(group, this.host.replicas.get(group), this.#notices.of(group));
+  }
+
+  /** Where calls for the group go from here; undefined: nobody is known to lead it elsewhere. */
+  #remoteLeaderOf(group: number): ReplicaAddress | undefined {
+    const { address } = this.#leadership(group);
+    const node = this.#peers.byReplica(address);
+    return node === undefined || node.nodeUid === this.#identity.nodeUid ? undefined : address;
+  }
+
+  // ---- what happens ----
+
+  onLeadership(replica: ReplicaView, state: SoftState): void {
+    const { group } = replica;
+    const { role, term } = state;
+    const leader = this.#leaderOf(group).nodeId;
+    this.#leadershipLog.note({ group, role, term, leader });
+    this.#ports.observer?.leadership(group, state);
+    this.#onLeader(group);
+    if (role === 'leader') this.#tellOf(replica);
+    this.#updateServing();
+  }
+
+  #onLeader(group: number): void {
+    this.#ports.calls.leaderListeners.emit(this.#leaderOf(group));
+    this.#ports.calls.topologyListeners.emit(undefined);
+  }
+
+  /** Only other members are believed: replicas come and go by what they say (R8, R43). */
+  onNotice(notice: GroupNotice): void {
+    const { from, about } = notice;
+    if (from === this.#identity.replicaId || !this.knows({ group: 0, replicaId: from })) return;
+    if (about.group > 0 && about.group < GROUPS_MAX) this.#notices.hear(notice);
+  }
+
+  /** Of group 0 every node has a replica. */
+  #tellOf(replica: ReplicaView): void {
+    if (replica.group > 0 && replica.leads) this.#notices.tell(replica);
+  }
+
+  onMembership(): void {
+    const meta = this.#meta();
+    const { store } = meta;
+    const nodes = store.nodes();
+    // A joiner's state is that of genesis until the log arrives: keep what admission told.
+    const knowsItself = nodes.some((node) => node.replicaId === this.#identity.replicaId);
+    if (knowsItself) {
+      this.#isNew = false;
+      this.#peers.replace(nodes, store.placement());
+      this.#replicas.follow(store);
+    }
+    for (const { group, raft } of this.host.replicas.values()) {
+      const hosts = hostsOf(store, group).filter((node) => node.cordoned);
+      raft.setCordoned(new Set(hosts.map((node) => node.replicaId)));
+    }
+    this.#ports.transport.setPeers(this.#peers.others());
+    this.#admin.checkWaits();
+    this.#ports.calls.topologyListeners.emit(undefined);
+  }
+
+  onPeerHello(peer: PeerIntroduction): void {
+    this.#notices.repeat();
+    if (this.#peers.introduce(peer)) this.#ports.transport.setPeers(this.#peers.others());
+  }
+
+  onTick(): void {
+    this.#holds.tick();
+    this.#admin.tick();
+    this.#leadershipLog.tick();
+    this.#updateServing();
+    this.#ticks += 1;
+    if (this.#ticks % HISTORY_CHECK_TICKS === 0) this.#history.check(this.host.replicas.values());
+    if (this.#groupCount > 1) this.#tickGroups();
+    if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
+    if (this.#ticks % LEADER_SPREAD_TICKS === 0) this.#spreader.look(this.#meta().store);
+    const removed = this.#meta().raft.status().removed;
+    if (!removed || this.#removed) return;
+    this.#removed = true;
+    this.#ports.log.warn('this node was removed from the cluster');
+    this.#ports.onRemoved();
+  }
+
+  #tickGroups(): void {
+    this.#replicas.tick();
+    const { membershipMs, tickMs } = this.#ports.config;
+    if (this.#ticks % Math.ceil(membershipMs / tickMs) !== 0) return;
+    this.#replicas.follow(this.#meta().store);
+    for (const replica of this.host.replicas.values()) this.#tellOf(replica);
+    this.#gatherLeaders();
+  }
+
+  /** Slots go from one group to another on a node that leads both (R41). */
+  #gatherLeaders(): void {
+    const { store } = this.#meta();
+    const { split } = store.groups();
+    if (split === undefined) return;
+    const { group } = split;
+    const uidOf = (replicaId: ReplicaId): string | undefined =>
+      this.#peers.byReplica({ group, replicaId })?.nodeUid;
+    const leading = this.host.replicas.get(group);
+    const able = leading?.isSettled === true ? leading.raft.ablePeers() : [];
+    const voters = able.filter(({ learner }) => !learner);
+    const others = voters.map(({ replicaId }) => ({ replicaId, nodeUid: uidOf(replicaId) ?? '' }));
+    const moves = handedOver({
+      ...{ split, placement: store.placement(), selfUid: this.#identity.nodeUid },
+      votersOf: (other) => this.#notices.of(other)?.configuration.voters,
+      leaderUid: uidOf(this.#leadership(group).leaderId),
+      source: leading?.leads ? { slots: leading.store.slots.state, able: others } : undefined,
+    });
+    for (const move of moves) {
+      const replica = this.host.replicas.get(move.group);
+      if (replica?.leads === true) replica.raft.transferLeadership(move.to);
+    }
+  }
+
+  /** True: there is more to do at once. */
+  onTurn(): boolean {
+    return this.#groupCount > 1 && this.#mover.step();
+  }
+
+  /**
+   * Whoever a replica's configuration names may be gone, too. Others are known from admission, or
+   * were admitted by its log and came into the configuration only after that.
+   */
+  #askWhetherGone(): void {
+    const others = this.#peers.others().flatMap(({ replicas }) => replicas);
+    for (const { group, raft } of this.host.replicas.values()) {
+      if (raft.status().leaderId !== 0) continue;
+      const members = others.filter((one) => one.group === group);
+      raft.askWhetherGone(members.map(({ replicaId }) => replicaId));
+    }
+  }
+
+  #updateServing(): void {
+    const knowsCallers = !this.#isNew || isOpenPolicy(this.#meta().access.policy());
+    const serving =
+      knowsCallers && [...this.host.replicas.values()].some((one) => this.#serves(one));
+    if (serving === this.#serving) return;
+    this.#serving = serving;
+    this.#ports.calls.servingListeners.emit(serving);
+  }
+
+  #serves(replica: Replica): boolean {
+    const { leaderId, leaderSilentTicks, patienceTicks } = replica.raft.status();
+    const heard = leaderSilentTicks <= this.#ports.config.electionTicksMax + patienceTicks;
+    // R9: a follower whose disk stalls is not ready; a leader still serves reads.
+    const stalled = this.host.stalled && !replica.leads;
+    return leaderId !== 0 && heard && !stalled && !this.#removed;
+  }
+}
+
+function metaOf(host: Host): Replica {
+  const meta = host.replicas.get(0);
+  if (meta === undefined) throw new Error('this node has no replica of group 0');
+  return meta;
+}

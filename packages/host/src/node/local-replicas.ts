@@ -1,0 +1,193 @@
+/**
+ * Which replicas this node has (R44): read back when it starts, and from then on those that group 0
+ * says are to be here. A new one exists once the log has it. One is deleted only when its group has
+ * let it go for ever: a member tells it so, or group 0 records it no more, and knew of it before.
+ * First nothing of it runs, then its tombstone is durable, then its snapshots go.
+ */
+import { Raft, type ReplicaId, type RestoredState, type SnapshotMeta } from '@cashe/raft';
+import { createStore, type PlacedReplica, type StateMachine } from '@cashe/store';
+import { groupConfig } from '../loop/group-config.js';
+import type { Host } from '../loop/host.js';
+import type { HostConfig } from '../loop/host-config.js';
+import { bootReplica } from '../replica/boot.js';
+import { ClusterClock } from '../replica/cluster-clock.js';
+import { LogStamp } from '../replica/log-stamp.js';
+import { Replica } from '../replica/replica.js';
+import type { SnapshotSlot } from '../snapshot/snapshots.js';
+import type { GroupLog, GroupRecords, SnapshotMarker } from '../storage-ports.js';
+import type { ChangeHistory } from '../watch/change-history.js';
+import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
+
+interface ReplicaParts {
+  readonly group: number;
+  readonly replicaId: ReplicaId;
+  readonly restored: RestoredState;
+  readonly store: StateMachine;
+  readonly stamp: LogStamp;
+  readonly marker: SnapshotMarker | undefined;
+  readonly history?: ChangeHistory | undefined;
+}
+
+const NO_STATE = { currentTerm: 0, votedFor: 0, commitIndex: 0 };
+
+export class LocalReplicas {
+  readonly #identity: ClusterIdentity;
+  readonly #ports: ClusterPorts;
+  readonly #host: Host;
+  /** Of all replicas here: they take their snapshots one after the other. */
+  readonly #slot: SnapshotSlot = { busy: false };
+  /** Groups whose replica is being made or deleted. */
+  readonly #changing: Set<number> = new Set();
+  /** Deleted but for their snapshots, which one that ended may still be busy with. */
+  readonly #ended: Map<number, Replica | undefined> = new Map();
+
+  constructor(identity: ClusterIdentity, ports: ClusterPorts, host: Host) {
+    this.#identity = identity;
+    this.#ports = ports;
+    this.#host = host;
+  }
+
+  /** Reads back all that there are. */
+  async load(): Promise<void> {
+    const { wal, snapshots, scheduler, configurationCodec, config, onApplied } = this.#ports;
+    for (const log of wal.groupLogs()) {
+      const { group, replicaId, snapshot: marker } = log;
+      this.#refuseOlder(log);
+      if (!this.#isLive(log)) {
+        this.#ended.set(group, undefined);
+        continue;
+      }
+      const booted = await bootReplica(log, {
+        ...{ wal, snapshots, scheduler, configurationCodec, onApplied },
+        tailBytesMax: config.tailBytesMax,
+        readBytesMax: config.applyingBytesMax,
+        changeBytesMax: config.changeBytesMax,
+        newStore: (id) => createStore(this.#identity.genesis(id)),
+      });
+      this.#run({ group, replicaId, ...booted, marker });
+    }
+  }
+
+  /** Who joined once had all groups, under its own id: no table names these, so they would go. */
+  #refuseOlder({ group, replicaId }: GroupLog): void {
+    const { genesis, replicaId: own } = this.#identity;
+    if (group === 0 || replicaId !== own) return;
+    if (genesis(0).nodes.some((founder) => founder.replicaId === own)) return;
+    const found = `group ${group} is here as a release had it that had every group on every node`;
+    throw new Error(`${found}: go on with that one`);
+  }
+
+  /** Of group 0 the node's own one; admission has buried all others of earlier memberships (R8). */
+  #isLive({ group, replicaId, tombstonedReplicaId }: GroupLog): boolean {
+    return group === 0 ? replicaId === this.#identity.replicaId : replicaId > tombstonedReplicaId;
+  }
+
+  /** After each change of what group 0 records. */
+  follow(meta: Pick<StateMachine, 'placement' | 'appliedIndex'>): void {
+    const placed = meta.placement();
+    for (const { group, replicaId, tombstonedReplicaId } of this.#ports.wal.groupLogs()) {
+      const isHere = group > 0 && replicaId > tombstonedReplicaId;
+      if (!isHere || this.#changing.has(group)) continue;
+      const isPlaced = placed.some((one) => one.group === group && one.replicaId === replicaId);
+      // An id is the index of the entry that placed it: before that, nothing is known of it.
+      const isDropped = !isPlaced && meta.appliedIndex >= replicaId;
+      const isTold = this.#host.replicas.get(group)?.raft.status().removed === true;
+      if (isDropped || isTold) this.#delete(group, replicaId);
+    }
+    for (const replica of placed) if (this.#isMissing(replica)) this.#create(replica);
+  }
+
+  /** Never again one that was deleted, however old the record is that names it. */
+  #isMissing({ group, nodeUid, replicaId, leaving }: PlacedReplica): boolean {
+    if (nodeUid !== this.#identity.nodeUid || leaving) return false;
+    if (this.#changing.has(group) || this.#ended.has(group)) return false;
+    const log = this.#ports.wal.groupLog(group);
+    if (log === undefined) return true;
+    return log.replicaId <= log.tombstonedReplicaId && replicaId > log.tombstonedReplicaId;
+  }
+
+  #create({ group, replicaId }: PlacedReplica): void {
+    const marker = { meta: this.#start(group), file: '', replacesLog: false };
+    this.#write({ ...recordsOf(group, replicaId), hardState: NO_STATE, snapshot: marker }, () => {
+      const store = createStore(this.#identity.genesis(group));
+      const base = marker.meta;
+      const nothing = { entries: [], appliedIndex: 0, mayHavePromised: false };
+      const restored = { hardState: NO_STATE, base, ...nothing };
+      const stamp = new LogStamp(undefined, 0, 0);
+      this.#run({ group, replicaId, restored, store, stamp, marker });
+      this.#ports.log.info('a replica begins here', { group, replicaId });
+    });
+  }
+
+  /** A group starts from the founders, or from the replicas that a split gave it (R41). */
+  #start(group: number): SnapshotMeta {
+    const later = this.#host.replicas.get(0)?.store.groups().later ?? [];
+    const founders = this.#identity.genesis(0).nodes.map((node) => node.replicaId);
+    const voters = later.find((one) => one.group === group)?.voters ?? founders;
+    const replicaIdMax = Math.max(...voters);
+    const configuration = { voters, votersOutgoing: [], learners: [], replicaIdMax };
+    return { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration };
+  }
+
+  #delete(group: number, replicaId: ReplicaId): void {
+    const replica = this.#host.replicas.get(group);
+    this.#host.retire(group);
+    this.#write({ ...recordsOf(group, replicaId), tombstone: true }, () => {
+      this.#ended.set(group, replica);
+      this.#ports.log.info('a replica was moved away and ends here', { group, replicaId });
+    });
+  }
+
+  #write(records: GroupRecords, done: () => void): void {
+    const { group } = records;
+    this.#changing.add(group);
+    this.#host.commit.addRecords(undefined, records, () => {
+      this.#changing.delete(group);
+      done();
+    });
+    this.#host.wake();
+  }
+
+  /** Once per tick: what a replica leaves behind goes when nobody uses it any more. */
+  tick(): void {
+    for (const [group, replica] of this.#ended) {
+      if (this.#changing.has(group) || replica?.snapshots.isBusy === true) continue;
+      this.#changing.add(group);
+      this.#ports.snapshots.retain(group, [], (error) => {
+        this.#changing.delete(group);
+        this.#ended.delete(group);
+        if (error === undefined) return;
+        this.#ports.log.warn('old snapshots not deleted', { group, error: error.message });
+      });
+    }
+  }
+
+  /** Groups of splits share what those had with which the cluster was founded. */
+  #configOf(group: number): HostConfig {
+    const { config } = this.#ports;
+    const { genesis, groupCount } = this.#identity;
+    if (group < groupCount) return config;
+    const { count = 2, later = [] } = this.#host.replicas.get(0)?.store.groups() ?? {};
+    const { valueBytesMax } = genesis(0).settings;
+    return groupConfig(config, Math.max(2, count - later.length, later.length + 1), valueBytesMax);
+  }
+
+  #run({ group, replicaId, restored, store, stamp, marker, history }: ReplicaParts): void {
+    const { configurationCodec, random, wal, snapshots, scheduler } = this.#ports;
+    const config = this.#configOf(group);
+    const seed = Math.floor(random() * 0x1_0000_0000);
+    const raft = new Raft({ ...config, replicaId, configurationCodec, seed }, restored);
+    const replica = new Replica({
+      ...{ group, replicaId, raft, store, stamp, marker, history },
+      clusterClock: new ClusterClock(),
+      context: { ...this.#host.context, config },
+      snapshotPorts: { wal, snapshots, scheduler, slot: this.#slot, jitter: random() },
+    });
+    this.#host.add(replica);
+  }
+}
+
+function recordsOf(group: number, replicaId: ReplicaId): GroupRecords {
+  const nothing = { hardState: undefined, entries: [], snapshot: undefined };
+  return { group, replicaId, ...nothing, tombstone: false };
+}

@@ -1,0 +1,44 @@
+/** Something for each of many replicas: an id says who it is only within its group (R8). */
+import type { ReplicaId } from '@cashe/raft';
+import type { ReplicaAddress } from '../ports.js';
+
+export class ReplicaMap<T> {
+  readonly #groups = new Map<number, Map<ReplicaId, T>>();
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get({ group, replicaId }: ReplicaAddress): T | undefined {
+    return this.#groups.get(group)?.get(replicaId);
+  }
+
+  set({ group, replicaId }: ReplicaAddress, value: T): void {
+    const known = this.#groups.get(group) ?? new Map<ReplicaId, T>();
+    this.#groups.set(group, known);
+    if (!known.has(replicaId)) this.#size += 1;
+    known.set(replicaId, value);
+  }
+
+  delete({ group, replicaId }: ReplicaAddress): void {
+    const known = this.#groups.get(group);
+    if (known?.delete(replicaId) !== true) return;
+    this.#size -= 1;
+    if (known.size === 0) this.#groups.delete(group);
+  }
+
+  clear(): void {
+    this.#groups.clear();
+    this.#size = 0;
+  }
+
+  /** As they are now: what is deleted meanwhile still comes. */
+  entries(): [ReplicaAddress, T][] {
+    return [...this.#groups].flatMap(([group, replicas]) => {
+      return Array.from(replicas, ([replicaId, value]): [ReplicaAddress, T] => {
+        return [{ group, replicaId }, value];
+      });
+    });
+  }
+}

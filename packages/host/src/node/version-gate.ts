@@ -1,0 +1,88 @@
+/**
+ * Members of an older release (R12): what they could not apply is not logged before all are
+ * upgraded; it is refused, with the name of one of them.
+ */
+import {
+  AUTO_SPLIT_FORMAT,
+  Code,
+  type DecodedOp,
+  type DecodedOps,
+  decodeTransaction,
+  type EntryCommand,
+  formatOf,
+  formatOfNodes,
+  formatVersionOf,
+  SLOTS_FORMAT,
+} from '@cashe/codec';
+import type { NodeRecord, StateMachine } from '@cashe/store';
+import type { AdminCall } from '../ports.js';
+
+type Release = Pick<NodeRecord, 'formatVersionMax'>;
+
+const PLACES_FORMAT = formatOfNodes([{ cordoned: true, zone: '' }]);
+
+/** Of a batch. */
+type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
+
+export function olderMember(
+  nodes: readonly NodeRecord[],
+  command: EntryCommand,
+): NodeRecord | undefined {
+  return olderThan(nodes, formatVersionOf(command));
+}
+
+/**
+ * The leader of group 0, if it would skip settings that it does not know and change the others, or
+ * could not read the call.
+ */
+export function olderLeader(
+  call: AdminCall,
+  replica: { readonly leaderId: number; readonly store: Pick<StateMachine, 'nodes'> } | undefined,
+): NodeRecord | undefined {
+  const format = formatOfCall(call);
+  if (format === 1 || replica === undefined) return undefined;
+  const leader = replica.store.nodes().filter((node) => node.replicaId === replica.leaderId);
+  return olderThan(leader, format);
+}
+
+function formatOfCall(call: AdminCall): number {
+  if (call.kind === 'changeSettings') return formatVersionOf({ ...call, revision: 0 });
+  if (call.kind === 'splitGroup') return SLOTS_FORMAT;
+  if (call.kind === 'holdSplits') return AUTO_SPLIT_FORMAT;
+  const isNew = ['cordonMember', 'uncordonMember', 'moveReplica'].includes(call.kind);
+  return isNew ? PLACES_FORMAT : 1;
+}
+
+/** Whether all could apply a record with a zone; until then zones are left out. */
+export function knowZones(nodes: readonly Release[]): boolean {
+  return olderThan(nodes, PLACES_FORMAT) === undefined;
+}
+
+export function upgradeFirst({ nodeId }: NodeRecord): string {
+  return `node ${nodeId} runs a release that does not know this: upgrade it first`;
+}
+
+/** The batch with a verdict for each op that some member could not apply. */
+export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
+  if (olderThan(nodes, batch.format) === undefined) return batch;
+  const verdicts = [...batch.verdicts];
+  const ops = batch.ops.map((op, index) => {
+    const older = op && olderThan(nodes, neededBy(op));
+    if (older === undefined) return op;
+    verdicts.push({ index, code: Code.INVALID_ARGUMENT, message: upgradeFirst(older) });
+    return undefined;
+  });
+  const format = Math.max(1, ...ops.map((op) => (op === undefined ? 1 : neededBy(op))));
+  return { ...batch, ops, verdicts: verdicts.toSorted((a, b) => a.index - b.index), format };
+}
+
+/** With what is in it. */
+function neededBy(op: DecodedOp): number {
+  if (op.kind !== 'transaction') return formatOf(op);
+  const { ops, elseOps } = decodeTransaction(op);
+  return Math.max(...[op, ...ops, ...elseOps].map(formatOf));
+}
+
+function olderThan<Node extends Release>(nodes: readonly Node[], format: number): Node | undefined {
+  return nodes.find((node) => node.formatVersionMax < format);
+}

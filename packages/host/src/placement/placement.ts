@@ -1,0 +1,225 @@
+/**
+ * Carries out what `placement-plan.ts` decides, on the leader of group 0 (R42, R43): one entry of
+ * its log at a time. The leaders of the groups do the rest, and tell what came of it.
+ */
+import { Code, type EntryCommand, keyGroupCount } from '@cashe/codec';
+import { slotsPerNode } from '@cashe/store';
+import { refusal } from '../admin/rejection.js';
+import type { AdminAnswer, Clock, Logger, MoveProgress } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import type { CommandResult } from '../requests/writes.js';
+import type { HeardGroup } from './group-heartbeats.js';
+import { decideMove, type ReplicaMove } from './manual-move.js';
+import { type PlacementStep, planPlacement } from './placement-plan.js';
+import { isNewcomer, replicaProgress } from './placement-progress.js';
+import type { PlacementInput } from './placement-view.js';
+import { hostsOf } from './replica-hosts.js';
+
+interface PlacementParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly groupCount: number;
+  readonly heard: (group: number) => HeardGroup | undefined;
+}
+
+type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group> ? Group : never;
+
+/** What a leader told longer ago may not be so any more; it tells once a second. */
+const FRESH_MS = 5000;
+const MOVING: AdminAnswer = { kind: 'admin', result: 'replicaMoving' };
+const NOT_PLANNED = 'the leader of group 0 has yet to look where the replicas are';
+
+export class Placement {
+  readonly #parts: PlacementParts;
+  readonly #meta: Replica;
+  #isBusy = false;
+  #waitsFor: readonly string[];
+
+  /** `meta` is this node's replica of group 0. */
+  constructor(parts: PlacementParts, meta: Replica) {
+    this.#parts = parts;
+    this.#meta = meta;
+    this.#waitsFor = parts.groupCount === 1 ? [] : [NOT_PLANNED];
+  }
+
+  /** What is still to come, a sentence each; none: every node has its share. */
+  get waitsFor(): readonly string[] {
+    return this.#waitsFor;
+  }
+
+  /** undefined: there is nothing to do, or it has yet to be looked at. */
+  get progress(): Pick<MoveProgress, 'replicasInPlace' | 'replicasWanted'> | undefined {
+    const isMoving = this.#waitsFor.length > 0 && this.#meta.isSettled;
+    return isMoving ? replicaProgress(this.#input()) : undefined;
+  }
+
+  /** One decision, unless the last one is still on its way. */
+  step(): void {
+    const step = this.look();
+    if (step !== undefined) this.#take(step);
+  }
+
+  /** What would be decided now; from then on `waitsFor` knows all that was committed. */
+  look(): PlacementStep | undefined {
+    if (this.#parts.groupCount === 1) return undefined;
+    if (!this.#meta.isSettled) this.#waitsFor = [NOT_PLANNED];
+    if (this.#isBusy || !this.#meta.isSettled) return undefined;
+    const input = this.#input();
+    const { step = this.#joined(input), waitsFor } = planPlacement(input);
+    const newcomers = input.hosts.filter((host) => isNewcomer(host, input));
+    const next = step === undefined ? [] : [this.#whatComes(step)];
+    this.#waitsFor = [...next, ...waitsFor, ...newcomers.map((one) => hasToCatchUp(one, input))];
+    return step;
+  }
+
+  /**
+   * Slots move only where both groups have a replica that could lead (R41). When all nodes of a new
+   * group were replaced meanwhile, it gets one there in place of another.
+   */
+  #joined({ groups, replicas }: PlacementInput): PlacementStep | undefined {
+    const { raft, store } = this.#meta;
+    const { split } = store.groups();
+    if (split === undefined) return undefined;
+    const source =
+      split.group === 0
+        ? raft.status().configurationCommitted
+        : groups.get(split.group)?.configuration;
+    const voters = hostsOf(store, split.group).filter((one) =>
+      source?.voters.includes(one.replicaId),
+    );
+    const [first] = voters.filter(({ leaving }) => !leaving);
+    if (first === undefined) return undefined;
+    const uids = new Set(voters.map(({ nodeUid }) => nodeUid));
+    for (const { group } of split.parts) {
+      const own = replicas.filter((one) => one.group === group);
+      const isSettled = own.every(({ leaving }) => !leaving) && groups.has(group);
+      const [leaves] = own;
+      if (!isSettled || leaves === undefined || own.some(({ nodeUid }) => uids.has(nodeUid)))
+        continue;
+      return { kind: 'place', group, nodeUid: first.nodeUid, leaves: leaves.replicaId };
+    }
+    return undefined;
+  }
+
+  /** By hand; asked again and again, the answer says what came of it once that is known. */
+  startMove(move: ReplicaMove): () => AdminAnswer | undefined {
+    if (!this.#meta.isSettled) return () => refusal(Code.BUSY, `${NOT_PLANNED}: ask again`);
+    if (this.#isBusy) return () => refusal(Code.BUSY, 'another replica is being placed: ask again');
+    const decided = decideMove(this.#input(), move);
+    if (decided.kind === 'done') return () => MOVING;
+    if (decided.kind === 'refused') return () => refusal(decided.code, decided.message);
+    let answer: AdminAnswer | undefined;
+    this.#take(decided.step, ({ code, outcome, message }) => {
+      const refused = { kind: 'admin', result: 'refused', code, outcome, message } as const;
+      answer = code === Code.OK ? MOVING : refused;
+    });
+    if (!this.#isBusy) answer ??= refusal(Code.BUSY, 'the log cannot take this now: ask again');
+    return () => answer;
+  }
+
+  #input(): PlacementInput {
+    const { store } = this.#meta;
+    return {
+      hosts: this.#hosts(),
+      replicas: store.placement(),
+      groups: this.#groups(),
+      groupCount: this.#parts.groupCount,
+      replicationFactor: store.settings().replicationFactor,
+      ...this.#room(),
+    };
+  }
+
+  #room(): Pick<PlacementInput, 'groupsPerNode' | 'slots' | 'splitting'> {
+    const { store } = this.#meta;
+    const { count, later, slots, split } = store.groups();
+    const settings = store.settings();
+    if (later.length === 0) {
+      return { groupsPerNode: settings.groupsPerNode || keyGroupCount(count) };
+    }
+    const counts = new Map<number, number>();
+    for (const group of slots) counts.set(group, (counts.get(group) ?? 0) + 1);
+    const perNode = slotsPerNode(settings, count - later.length);
+    return { groupsPerNode: perNode, slots: counts, splitting: split?.group };
+  }
+
+  #whatComes(step: PlacementStep): string {
+    switch (step.kind) {
+      case 'place': {
+        const node = this.#meta.store.nodes().find((one) => one.nodeUid === step.nodeUid);
+        return `${node?.nodeId ?? step.nodeUid} is to have a replica of group ${step.group}`;
+      }
+      case 'share':
+        return `the limits are to leave room for ${step.groupsPerNode} ${this.#unit} on each node`;
+      case 'drop':
+      case 'withdraw':
+        return `group ${step.group} is to have a replica less`;
+    }
+  }
+
+  #hosts(): PlacementInput['hosts'] {
+    const { replicaId: self, raft, store } = this.#meta;
+    const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');
+    const able = new Set([self, ...settled.map((peer) => peer.replicaId)]);
+    return store.nodes().map((node) => ({ ...node, isAble: able.has(node.replicaId) }));
+  }
+
+  #groups(): PlacementInput['groups'] {
+    const { store } = this.#meta;
+    const groups = new Map<number, Observed>();
+    for (let group = 1; group < this.#parts.groupCount; group += 1) {
+      const heard = this.#parts.heard(group);
+      if (heard === undefined) continue;
+      if (this.#parts.clock.nowMs() - heard.heardMs > FRESH_MS) continue;
+      const leader = store.placement().find((one) => {
+        return one.group === group && one.replicaId === heard.leaderId;
+      });
+      const isTold = heard.settingsRevision >= store.settingsRevision();
+      groups.set(group, {
+        leaderUid: leader?.nodeUid ?? '',
+        configuration: heard.configuration,
+        caughtUp: new Set(heard.caughtUp),
+        isWithinLimits: isTold && heard.isWithinLimits,
+      });
+    }
+    return groups;
+  }
+
+  get #unit(): 'groups' | 'slots' {
+    return this.#meta.store.groups().later.length === 0 ? 'groups' : 'slots';
+  }
+
+  #take(step: PlacementStep, done?: (result: CommandResult) => void): void {
+    const command = commandOf(step, this.#unit);
+    // A replica's id is the index of its entry.
+    if (command.kind === 'placeReplica' && !this.#meta.makeRoomForIds()) return;
+    // Without a deadline: one that was given up could still be carried out, beside the next.
+    this.#isBusy = this.#meta.command(command, Infinity, (result) => {
+      const { code, message } = result;
+      this.#isBusy = false;
+      done?.(result);
+      if (code === Code.OK) this.#parts.log.info('placement', { ...step });
+      else this.#parts.log.debug('placement has to wait', { ...step, code, message });
+    });
+  }
+}
+
+function hasToCatchUp({ nodeId }: { nodeId: string }, { splitting }: PlacementInput): string {
+  if (splitting === 0) return `${nodeId} gets its share once group 0 is split`;
+  return `${nodeId} has yet to catch up, or does not answer`;
+}
+
+function commandOf(step: PlacementStep, unit: 'groups' | 'slots'): EntryCommand {
+  switch (step.kind) {
+    case 'drop':
+      return { kind: 'dropReplica', group: step.group, replicaId: step.replicaId };
+    case 'place':
+      return { ...step, kind: 'placeReplica' };
+    case 'withdraw':
+      return { kind: 'placeReplica', group: step.group, nodeUid: '', leaves: step.replicaId };
+    case 'share': {
+      const { groupsPerNode } = step;
+      const changes = unit === 'groups' ? { groupsPerNode } : { slotsPerNode: groupsPerNode };
+      return { kind: 'changeSettings', changes, revision: 0 };
+    }
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Gets reasons to hold automatic splits into the meta group's log. The node that observes a reason
+ * reports it to the leader until it has applied the entry itself, so a lost message or a leader
+ * change does not lose the hold.
+ */
+import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
+import { olderMember } from '../node/version-gate.js';
+import type { Clock, Logger } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+
+type Meta = Pick<Replica, 'store' | 'isSettled' | 'command'>;
+
+/** Interval between reports, and the time that one report may take. */
+export const HOLD_REPORT_MS = 1_000;
+
+/** Runs on every node. */
+export class HoldReporter {
+  readonly #meta: Meta;
+  readonly #clock: Clock;
+  readonly #send: (holds: number) => void;
+  #observed = 0;
+  #nextReportMs = Number.NEGATIVE_INFINITY;
+
+  constructor(meta: Meta, clock: Clock, send: (holds: number) => void) {
+    this.#meta = meta;
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  observe(holds: number): void {
+    this.#observed |= holds;
+    this.tick();
+  }
+
+  tick(): void {
+    const holds = unrecorded(this.#meta, this.#observed);
+    if (holds === 0 || this.#clock.nowMs() < this.#nextReportMs) return;
+    this.#nextReportMs = this.#clock.nowMs() + HOLD_REPORT_MS;
+    this.#send(holds);
+  }
+}
+
+/** Runs on the meta group's leader. */
+export class HoldRecorder {
+  readonly #meta: Meta;
+  readonly #log: Logger;
+  /** In force before they are in the log, which during a rolling upgrade cannot take them. */
+  #reported = 0;
+  #isRecording = false;
+
+  constructor(meta: Meta, log: Logger) {
+    this.#meta = meta;
+    this.#log = log;
+  }
+
+  get allowsAutoSplit(): boolean {
+    const { store } = this.#meta;
+    const { autoSplit, splitHolds } = store.settings();
+    const settings = { autoSplit, splitHolds: splitHolds | this.#reported };
+    return allowsAutoSplit(settings, store.groups().count);
+  }
+
+  add(holds: number): void {
+    const added = unrecorded(this.#meta, holds) & ~this.#reported;
+    if (added === 0) return;
+    this.#reported |= added;
+    this.#log.warn('automatic splits are held', {
+      reason: describeSplitHolds(added).join('; '),
+      release: 'upgrade all clients, then run: cashe config set cluster.auto_split on',
+    });
+    this.step();
+  }
+
+  /** One entry at a time, because each replaces the whole bit set. */
+  step(): void {
+    const { isSettled, store } = this.#meta;
+    const holds = unrecorded(this.#meta, this.#reported);
+    if (holds === 0 || this.#isRecording || !isSettled) return;
+    const changes = { splitHolds: store.settings().splitHolds | holds };
+    const command = { kind: 'changeSettings', changes, revision: 0 } as const;
+    if (olderMember(store.nodes(), command) !== undefined) return;
+    this.#isRecording = this.#meta.command(command, Infinity, ({ code }) => {
+      this.#isRecording = false;
+      if (code === Code.OK) this.step();
+    });
+  }
+}
+
+/** The given holds that are not in the log yet and could still prevent a split. */
+function unrecorded({ store }: Meta, holds: number): number {
+  if (holds === 0) return 0;
+  const { autoSplit, splitHolds } = store.settings();
+  if (autoSplit === 'on' || store.groups().count > 1) return 0;
+  return holds & ~splitHolds & settingRules.splitHolds.max;
+}

@@ -1,0 +1,260 @@
+/**
+ * Splits of groups on the leader of group 0 (R41): it decides which groups are to be, records them,
+ * and says when all of a split has come about. What happens between is in slot-mover.ts.
+ */
+import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/codec';
+import type { GroupsState, NodeRecord, Split } from '@cashe/store';
+import { runCommand } from '../admin/admin-command.js';
+import { refusal } from '../admin/rejection.js';
+import { NewcomerWait, waitingNewcomers } from '../membership/joining-nodes.js';
+import { olderMember } from '../node/version-gate.js';
+import type { AdminAnswer, Clock, Logger, MoveProgress } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import { type HeardGroup, isMoving } from './group-heartbeats.js';
+import { hostsOf } from './replica-hosts.js';
+import { HoldRecorder } from './split-holds.js';
+
+interface SplitCall {
+  readonly group: number;
+  /** 0: the default number of groups. */
+  readonly into: number;
+  readonly isAutomatic?: true;
+}
+
+interface SplitParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Clients of clusters that an older release founded may not follow slots. */
+  readonly growsByItself: boolean;
+  readonly isFoundedOpen: boolean;
+  readonly splitAfterMs: number;
+  readonly heard: (group: number) => HeardGroup | undefined;
+}
+
+interface Progress {
+  readonly moved: number;
+  readonly all: number;
+  readonly isOver: boolean;
+}
+
+/** For the record of a split that nobody has asked for. */
+const RECORD_MS = 10_000;
+
+export class Splits {
+  readonly #parts: SplitParts;
+  readonly #meta: Replica;
+  readonly #newcomers: NewcomerWait;
+  readonly #holds: HoldRecorder;
+  #isEnding = false;
+  /** Who could bear groups when it was looked at last, and since when it is them. */
+  #hosts = '';
+  #sinceMs = 0;
+
+  /** `meta` is this node's replica of group 0. */
+  constructor(parts: SplitParts, meta: Replica) {
+    this.#parts = parts;
+    this.#meta = meta;
+    this.#newcomers = new NewcomerWait(meta);
+    this.#holds = new HoldRecorder(meta, parts.log);
+  }
+
+  /** `holds`: bits of `SplitHold`. */
+  hold(holds: number): void {
+    this.#holds.add(holds);
+  }
+
+  /** Nodes that have joined get group 0 only once it is split. */
+  get putsOffNewcomers(): boolean {
+    return this.#newcomers.isOn;
+  }
+
+  /** A sentence for people while a group is being split, or is about to be. */
+  get waitsFor(): readonly string[] {
+    const { split } = this.#meta.store.groups();
+    if (split === undefined) {
+      const next = this.#nextGroup();
+      return next === undefined ? [] : [`group ${next} is to be split for the nodes that came`];
+    }
+    const { all, moved } = this.#progress(split);
+    return [`group ${split.group} is being split: ${moved} of ${all} slots have moved`];
+  }
+
+  /** undefined: no group is being split. */
+  get progress(): Pick<MoveProgress, 'slotsMoved' | 'slotsToMove'> | undefined {
+    const { split } = this.#meta.store.groups();
+    if (split === undefined) return undefined;
+    const { all, moved } = this.#progress(split);
+    return { slotsMoved: moved, slotsToMove: all };
+  }
+
+  /** `isMoving`: replicas have yet to go to where they should be. */
+  step(isMoving: boolean): void {
+    if (!this.#parts.growsByItself && this.#wantedGroup() !== undefined) {
+      this.hold(SplitHold.OLD_CLUSTER);
+    }
+    this.#holds.step();
+    const { split } = this.#meta.store.groups();
+    const isComing = (split?.group ?? this.#nextGroup()) === 0;
+    const { clock, isFoundedOpen } = this.#parts;
+    // They would show the cluster to everybody meanwhile, as it was founded.
+    const wasClosed = isFoundedOpen && !isOpenPolicy(this.#meta.store.access());
+    this.#newcomers.step(isComing && !wasClosed, clock.nowMs());
+    if (!this.#meta.isSettled) return;
+    if (split !== undefined) this.#end(split);
+    this.#grow(isMoving || split !== undefined);
+  }
+
+  /** A cluster of more nodes than copies has as many groups as nodes, or more (R46). */
+  #grow(isBusy: boolean): void {
+    const { clock, log, splitAfterMs } = this.#parts;
+    const known = this.#bearers()
+      .map(({ nodeUid }) => nodeUid)
+      .join();
+    const nowMs = clock.nowMs();
+    if (known !== this.#hosts) {
+      this.#hosts = known;
+      this.#sinceMs = nowMs;
+    }
+    if (isBusy || nowMs - this.#sinceMs < splitAfterMs) return;
+    const group = this.#nextGroup();
+    if (group === undefined) return;
+    this.#sinceMs = nowMs;
+    this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (answer) => {
+      if (answer.result === 'refused') {
+        log.info('a group is not split for more nodes', { group, reason: answer.message });
+      } else if (known === this.#hosts) {
+        // The next split for the same nodes need not wait for them again.
+        this.#sinceMs = nowMs - splitAfterMs;
+      }
+    });
+  }
+
+  #nextGroup(): number | undefined {
+    return this.#holds.allowsAutoSplit ? this.#wantedGroup() : undefined;
+  }
+
+  /** The group that would be split next if nothing held it. */
+  #wantedGroup(): number | undefined {
+    const { isSettled, store } = this.#meta;
+    if (!isSettled || this.#parts.splitAfterMs === Infinity) return undefined;
+    const { replicationFactor } = store.settings();
+    const nodes = this.#bearers().length;
+    if (nodes <= replicationFactor) return undefined;
+    return groupToSplit(store.groups().slots, nodes, replicationFactor);
+  }
+
+  #bearers(): readonly NodeRecord[] {
+    return this.#ableNodes().filter(({ cordoned }) => !cordoned);
+  }
+
+  /** Records the end of a split once all groups have told that it has come about. */
+  #end(split: Split): void {
+    if (this.#isEnding || !this.#progress(split).isOver) return;
+    const { group } = split;
+    this.#isEnding = this.#meta.command({ kind: 'endSplit', group }, Infinity, ({ code }) => {
+      this.#isEnding = false;
+      if (code === Code.OK) this.#parts.log.info('a group was split', { group });
+    });
+  }
+
+  /** Answers once it is recorded; from then on it comes about by itself. */
+  start(call: SplitCall, deadlineMs: number, done: (answer: AdminAnswer) => void): void {
+    const { group } = call;
+    const { store } = this.#meta;
+    if (!this.#meta.isSettled) {
+      done(refusal(Code.BUSY, 'the leader of group 0 has yet to apply its log: ask again'));
+      return;
+    }
+    const groups = store.groups();
+    const problem = problemWith(groups, group);
+    if (problem !== undefined) {
+      done(refusal(Code.INVALID_ARGUMENT, problem));
+      return;
+    }
+    const nodeUids = this.#hostsFor(group).map(({ nodeUid }) => nodeUid);
+    if (group === 0 && nodeUids.length < this.#votersWanted()) {
+      const message = 'a voter does not answer or has yet to catch up, and new groups begin on all';
+      done(refusal(Code.BUSY, `${message}: ask again once it has`));
+      return;
+    }
+    const into = call.into || (group === 0 ? Math.max(2, this.#ableNodes().length) : 2);
+    const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
+    const marked = { ...plain, isAutomatic: true } as const;
+    // While a member cannot read the mark, the log has no holds to check it against.
+    const command = call.isAutomatic && !olderMember(store.nodes(), marked) ? marked : plain;
+    runCommand(this.#meta, command, deadlineMs, done, () => {
+      const { split } = store.groups();
+      const begun = (split?.parts ?? []).map((part) => part.group);
+      this.#parts.log.info('a group is being split', { group, into: begun });
+      done({ kind: 'admin', result: 'splitting', groups: begun });
+    });
+  }
+
+  /** Where the new groups begin: slots go over on a node that leads both (R41). */
+  #hostsFor(group: number): readonly NodeRecord[] {
+    const { store } = this.#meta;
+    if (group !== 0) return hostsOf(store, group).filter(({ leaving }) => !leaving);
+    const { voters } = this.#meta.raft.status().configurationCommitted;
+    const able = this.#ableNodes().filter(({ replicaId }) => voters.includes(replicaId));
+    const self = able.filter(({ replicaId }) => replicaId === this.#meta.replicaId);
+    const hosts = [...self, ...able.filter((node) => !self.includes(node))];
+    return hosts.slice(0, this.#votersWanted());
+  }
+
+  /**
+   * As many as group 0 has, up to the factor, and an odd number: groups that begin on fewer could
+   * be stopped for good by the loss of one node that group 0 survives.
+   */
+  #votersWanted(): number {
+    const { raft, store } = this.#meta;
+    const { voters } = raft.status().configurationCommitted;
+    const most = Math.min(voters.length, store.settings().replicationFactor);
+    return most % 2 === 0 ? most - 1 : most;
+  }
+
+  /** They answer, have caught up or wait for that, and are to stay. */
+  #ableNodes(): readonly NodeRecord[] {
+    const { raft, replicaId, store } = this.#meta;
+    const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');
+    const able = new Set([replicaId, ...settled.map((peer) => peer.replicaId)]);
+    for (const newcomer of waitingNewcomers(this.#meta)) able.add(newcomer);
+    return store.nodes().filter((node) => able.has(node.replicaId) && !node.leaving);
+  }
+
+  #progress({ group, parts }: Split): Progress {
+    const all = parts.reduce((sum, { end, first }) => sum + end - first, 0);
+    const told = parts.map((part) => this.#parts.heard(part.group));
+    const moved = told.reduce((sum, heard) => sum + (heard?.slots ?? 0), 0);
+    const isIdle = told.every((heard) => heard?.isMovingSlots === false);
+    return { moved, all, isOver: moved === all && isIdle && this.#isRid(group, all) };
+  }
+
+  /** The group that was split has nothing left of what it was to give. */
+  #isRid(group: number, given: number): boolean {
+    const { slots } = this.#meta.store;
+    if (group === 0) return slots.count === 0 && !isMoving(slots.state);
+    const had = this.#meta.store.groups().slots.filter((one) => one === group).length;
+    const heard = this.#parts.heard(group);
+    return heard?.isMovingSlots === false && heard.slots === had - given;
+  }
+}
+
+/** The one with most slots; undefined: there are enough groups for so many nodes. */
+export function groupToSplit(
+  slots: SlotMap,
+  nodes: number,
+  replicationFactor: number,
+): number | undefined {
+  const counts = new Map<number, number>();
+  for (const group of slots) counts.set(group, (counts.get(group) ?? 0) + 1);
+  if (nodes <= replicationFactor || nodes <= counts.size) return undefined;
+  const [most] = [...counts].sort(([a, held], [b, other]) => other - held || a - b);
+  return most?.[0];
+}
+
+function problemWith({ count, slots, split }: GroupsState, group: number): string | undefined {
+  if (group >= count) return `there is no group ${group}: groups are 0 to ${count - 1}`;
+  if (split !== undefined) return `group ${split.group} is still being split: one at a time`;
+  if (slots.includes(group)) return undefined;
+  return `group ${group} has none of the ${SLOT_COUNT} slots of keys: cashe groups shows who has`;
+}

@@ -1,0 +1,216 @@
+/**
+ * Brings a replica back from stable storage: the state machine from its snapshot, then the log
+ * after it in bounded pieces, applying what is known to be committed on the way (R37).
+ */
+import { decodeEntry, ownedBytes } from '@cashe/codec';
+import type {
+  Configuration,
+  ConfigurationCodec,
+  Entry,
+  LogIndex,
+  RestoredState,
+  SnapshotMeta,
+} from '@cashe/raft';
+import type { AppliedEntry, StateMachine } from '@cashe/store';
+import type { Scheduler } from '../ports.js';
+import { restoreSnapshot } from '../snapshot/restore.js';
+import type { GroupLog, SnapshotStore, Wal } from '../storage-ports.js';
+import { ChangeHistory, RECALLED_CHANGES_MAX } from '../watch/change-history.js';
+import { LogStamp } from './log-stamp.js';
+import type { ApplyObserver } from './replica-context.js';
+
+interface BootedReplica {
+  readonly restored: RestoredState;
+  readonly store: StateMachine;
+  readonly stamp: LogStamp;
+  /** What changed of late; undefined: nothing ever did. */
+  readonly history: ChangeHistory | undefined;
+}
+
+interface BootParts {
+  readonly wal: Pick<Wal, 'readEntries'>;
+  readonly snapshots: Pick<SnapshotStore, 'open'>;
+  readonly scheduler: Scheduler;
+  readonly configurationCodec: ConfigurationCodec;
+  /** Bytes of entries kept in memory once applied (R6). */
+  readonly tailBytesMax: number;
+  /** Of changes that are remembered (R23); undefined: none are. */
+  readonly changeBytesMax?: number | undefined;
+  /** Bytes read from the log at a time. */
+  readonly readBytesMax: number;
+  /** The state of a group that has no snapshot yet. */
+  newStore(group: number): StateMachine;
+  readonly onApplied: ApplyObserver | undefined;
+}
+
+/** To remember the changes of an entry costs a little: those of a long log are not all of use. */
+const RECALLED_ENTRIES_MAX = 4096;
+const SAMPLED_ENTRIES_MAX = 16;
+
+class BootError extends Error {
+  override readonly name = 'BootError';
+}
+
+export async function bootReplica(log: GroupLog, parts: BootParts): Promise<BootedReplica> {
+  const marker = log.snapshot;
+  if (marker === undefined) {
+    throw new BootError(`group ${log.group} has a log without the state it starts from`);
+  }
+  const store = marker.file === '' ? parts.newStore(log.group) : await restored(marker.file, parts);
+  const tail = new BootTail(marker.meta, parts);
+  let mayHavePromised = false;
+  let next = marker.meta.lastIncludedIndex + 1;
+  const isNew = marker.file === '' && log.lastIndex < next;
+  const { changeBytesMax = 0 } = parts;
+  const history = isNew || changeBytesMax === 0 ? undefined : new ChangeHistory(changeBytesMax);
+  if (log.lastIndex >= next && log.firstIndex > next) {
+    throw new BootError(`group ${log.group}: entries ${next} to ${log.firstIndex - 1} are missing`);
+  }
+  while (next <= log.lastIndex) {
+    const entries = await readEntries(log.group, next, parts);
+    if (entries.length === 0) throw new BootError(`group ${log.group}: no entry at ${next}`);
+    const recalledFrom = log.hardState.commitIndex - recalledEntries(entries);
+    for (const entry of entries) {
+      if (history?.isEmpty && entry.index >= recalledFrom) recall(store, history);
+      if (entry.index <= log.hardState.commitIndex) {
+        const result = apply(store, entry);
+        parts.onApplied?.(log.group, entry, result, store);
+      } else {
+        mayHavePromised ||= allowsLeases(entry);
+      }
+      tail.push(entry, store.appliedIndex);
+    }
+    next += entries.length;
+    await pause(parts.scheduler);
+  }
+  const restoredState: RestoredState = {
+    hardState: log.hardState,
+    base: tail.base,
+    entries: tail.entries,
+    appliedIndex: store.appliedIndex,
+    mayHavePromised: mayHavePromised || store.settings().reads === 'lease',
+  };
+  const { lastIncludedTerm } = marker.meta;
+  const stamp = new LogStamp(tail.lastNormal, stampWallMs(log), lastIncludedTerm);
+  if (history?.isEmpty) recall(store, history);
+  return { restored: restoredState, store, stamp, history };
+}
+
+/**
+ * The wall time from which downtime is measured; 0 if unknown. A snapshot from the leader is newer
+ * than the entries it replaced, so measuring from those would expire keys early. The snapshot that
+ * `cashe recover` writes for an only voter is as old as they are.
+ */
+function stampWallMs({ lastEntryWallTimeMs, lastIndex, replicaId, snapshot }: GroupLog): number {
+  if (!snapshot?.replacesLog || lastIndex > snapshot.meta.lastIncludedIndex) {
+    return lastEntryWallTimeMs;
+  }
+  const isOnlyVoter = snapshot.meta.configuration.voters.every((id) => id === replicaId);
+  return isOnlyVoter ? lastEntryWallTimeMs : 0;
+}
+
+/** How many entries at the end of the log are recalled, if they have as many ops as these. */
+function recalledEntries(entries: readonly Entry[]): number {
+  const sample = entries.slice(-SAMPLED_ENTRIES_MAX).filter(({ kind }) => kind === 'normal');
+  const envelopes = sample.flatMap(({ data }) => decodeEntry(data).header.envelopes);
+  const ops = envelopes.reduce((sum, { opCount }) => sum + opCount, 0);
+  if (ops === 0) return RECALLED_ENTRIES_MAX;
+  return Math.min(RECALLED_ENTRIES_MAX, (RECALLED_CHANGES_MAX * sample.length) / ops);
+}
+
+/** Watches of before go on where they stood, if nothing before that matters to them. */
+function recall(store: StateMachine, history: ChangeHistory): void {
+  history.recall({ revision: store.stats().revision + 1, ordinal: 0 });
+  store.watchChanges(history);
+}
+
+/** The newest entries, at most `tailBytesMax` of what is applied, and what lies before them. */
+class BootTail {
+  readonly #parts: BootParts;
+  #entries: Entry[] = [];
+  #head = 0;
+  #bytes = 0;
+  #base: SnapshotMeta;
+  lastNormal: Entry | undefined;
+
+  constructor(base: SnapshotMeta, parts: BootParts) {
+    this.#base = base;
+    this.#parts = parts;
+  }
+
+  get base(): SnapshotMeta {
+    return this.#base;
+  }
+
+  get entries(): readonly Entry[] {
+    return this.#entries.slice(this.#head);
+  }
+
+  push(entry: Entry, appliedIndex: LogIndex): void {
+    // A slice of the log is mostly padding.
+    this.#entries.push({ ...entry, data: ownedBytes(entry.data) });
+    this.#bytes += entry.data.length;
+    if (entry.kind === 'normal') this.lastNormal = entry;
+    while (this.#bytes > this.#parts.tailBytesMax && this.#head < this.#entries.length) {
+      const oldest = this.#entries[this.#head] as Entry;
+      if (oldest.index > appliedIndex) break;
+      this.#drop(oldest);
+    }
+  }
+
+  #drop(entry: Entry): void {
+    this.#head += 1;
+    this.#bytes -= entry.data.length;
+    const configuration: Configuration =
+      entry.kind === 'configuration'
+        ? this.#parts.configurationCodec.decode(entry.data)
+        : this.#base.configuration;
+    this.#base = {
+      lastIncludedIndex: entry.index,
+      lastIncludedTerm: entry.term,
+      configuration,
+    };
+    if (this.#head * 2 < this.#entries.length) return;
+    this.#entries = this.#entries.slice(this.#head);
+    this.#head = 0;
+  }
+}
+
+/** What is committed may have been known, and in force, when the node stopped (R57). */
+function allowsLeases({ kind, data }: Entry): boolean {
+  if (kind !== 'normal') return false;
+  const { command } = decodeEntry(data).header;
+  return command?.kind === 'changeSettings' && command.changes.reads === 'lease';
+}
+
+function apply(store: StateMachine, entry: Entry): AppliedEntry | undefined {
+  if (entry.kind === 'normal') return store.apply(entry.index, entry.data, undefined);
+  store.skip(entry.index);
+  return undefined;
+}
+
+function restored(file: string, parts: BootParts): Promise<StateMachine> {
+  return new Promise((resolve, reject) => {
+    restoreSnapshot(parts.snapshots, file, parts.scheduler, (error, store) => {
+      if (store === undefined) reject(error ?? new BootError(`${file} could not be restored`));
+      else resolve(store);
+    });
+  });
+}
+
+function readEntries(
+  group: number,
+  fromIndex: LogIndex,
+  parts: BootParts,
+): Promise<readonly Entry[]> {
+  return new Promise((resolve, reject) => {
+    parts.wal.readEntries(group, fromIndex, parts.readBytesMax, (error, entries) => {
+      if (error === undefined) resolve(entries);
+      else reject(error);
+    });
+  });
+}
+
+function pause(scheduler: Scheduler): Promise<void> {
+  return new Promise((resolve) => scheduler.defer(resolve));
+}

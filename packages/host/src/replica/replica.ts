@@ -1,0 +1,447 @@
+/**
+ * One replica of a group on this node: the consensus core, the state machine, and what waits
+ * between them. The host calls its steps in the order of a turn; nothing here runs on its own.
+ */
+import {
+  Code,
+  type DerivedLimits,
+  deriveLimits,
+  type EntryCommand,
+  type Origin,
+} from '@cashe/codec';
+import type {
+  Entry,
+  InstallSnapshotRequest,
+  LogIndex,
+  RaftCore,
+  ReplicaId,
+  Role,
+  SnapshotMeta,
+  SoftState,
+} from '@cashe/raft';
+import type { StateMachine } from '@cashe/store';
+import { AccessGuard } from '../access/access-guard.js';
+import { Outbox } from '../loop/outbox.js';
+import { takeDecoded } from '../loop/received-entries.js';
+import { isForCore } from '../loop/stale-timeout-filter.js';
+import { knownToAll } from '../node/version-gate.js';
+import type { PeerMessage, SnapshotSink } from '../ports.js';
+import { type BarrierDone, barrierRead, type QueuedRead, Reads } from '../requests/reads.js';
+import {
+  type BuiltEntry,
+  type CommandResult,
+  clockEntry,
+  type EntryStamp,
+  type QueuedWrite,
+  Writes,
+} from '../requests/writes.js';
+import { type SnapshotPorts, Snapshots } from '../snapshot/snapshots.js';
+import type { SnapshotMarker } from '../storage-ports.js';
+import { ReplicaReporter } from '../telemetry/replica-reporter.js';
+import type { ChangeHistory } from '../watch/change-history.js';
+import { ChangeReads } from '../watch/change-reads.js';
+import { CatchUp } from './catch-up-throttle.js';
+import type { ClockedMessage, ClusterClock } from './cluster-clock.js';
+import { CommittedEntries } from './committed-entries.js';
+import { Freshness } from './freshness.js';
+import { LeaderStamp } from './leader-stamp.js';
+import { LeasePermission } from './lease-permission.js';
+import { StoredReads } from './log-reads.js';
+import type { LogStamp } from './log-stamp.js';
+import type { ReplicaContext, ReplicaView } from './replica-context.js';
+import { ReplicaDigests } from './replica-digests.js';
+
+export class Replica implements ReplicaView {
+  readonly group: number;
+  readonly replicaId: ReplicaId;
+  readonly raft: RaftCore;
+  readonly clusterClock: ClusterClock;
+  /** By the policy in this group's own log: a right that was taken away stays so (R49). */
+  readonly access: AccessGuard;
+  readonly lookups = { hits: 0, misses: 0 };
+  /** What watches ask (R23). */
+  readonly changes: ChangeReads;
+  readonly #context: ReplicaContext;
+  readonly #writes: Writes;
+  readonly #reads: Reads;
+  readonly #outbox: Outbox;
+  readonly #digests: ReplicaDigests;
+  readonly snapshots: Snapshots;
+  readonly #storedReads: StoredReads;
+  readonly #leaderStamp: LeaderStamp;
+  readonly #leases: LeasePermission;
+  readonly #stamp: LogStamp;
+  readonly #reporter: ReplicaReporter;
+  #store: StateMachine;
+  #limits: DerivedLimits;
+  #inbox: PeerMessage[] = [];
+  readonly #committed = new CommittedEntries();
+  readonly #catchUp = new CatchUp();
+  #held: BuiltEntry[] = [];
+  #role: Role = 'follower';
+  #leaderId: ReplicaId = 0;
+  #term = 0;
+  readonly #freshness: Freshness = new Freshness();
+  #logFull = false;
+
+  constructor(options: {
+    readonly group: number;
+    readonly replicaId: ReplicaId;
+    readonly raft: RaftCore;
+    readonly store: StateMachine;
+    readonly clusterClock: ClusterClock;
+    readonly stamp: LogStamp;
+    readonly context: ReplicaContext;
+    readonly snapshotPorts: SnapshotPorts;
+    /** Changes of the log that it was made from. */
+    readonly history?: ChangeHistory | undefined;
+    /** The snapshot the state machine was restored from at boot. */
+    readonly marker: SnapshotMarker | undefined;
+  }) {
+    this.group = options.group;
+    this.replicaId = options.replicaId;
+    this.raft = options.raft;
+    this.clusterClock = options.clusterClock;
+    this.#store = options.store;
+    this.access = new AccessGuard(() => this.#store.access(), options.context.access);
+    this.#stamp = options.stamp;
+    this.#context = options.context;
+    this.#reporter = new ReplicaReporter(options.group, options.context);
+    this.#limits = deriveLimits(options.store.settings().valueBytesMax);
+    this.#writes = new Writes(options.context.config);
+    this.#reads = new Reads(options.context.config);
+    this.snapshots = new Snapshots(this, options.context, options.snapshotPorts, options.marker);
+    this.#storedReads = new StoredReads(this, options.context, options.snapshotPorts.wal);
+    this.#outbox = new Outbox(this, options.context, this.snapshots);
+    this.#digests = new ReplicaDigests(this, options.context);
+    this.#leaderStamp = new LeaderStamp(this, options.context, this.#digests, options.stamp);
+    this.#leases = new LeasePermission(this);
+    this.#term = options.raft.status().currentTerm;
+    this.changes = new ChangeReads(this, options.context, options.history);
+  }
+
+  get store(): StateMachine {
+    return this.#store;
+  }
+  get limits(): DerivedLimits {
+    return this.#limits;
+  }
+  get leads(): boolean {
+    return this.#role === 'leader';
+  }
+  get isSettled(): boolean {
+    return this.#leaderStamp.isSettled;
+  }
+  get leaderId(): ReplicaId {
+    return this.#leaderId;
+  }
+  get term(): number {
+    return this.#term;
+  }
+  get config(): ReplicaContext['config'] {
+    return this.#context.config;
+  }
+  get snapshotIndex(): LogIndex {
+    return this.snapshots.index;
+  }
+
+  // ---- what others put in; each wakes the host ----
+
+  receive(message: PeerMessage): void {
+    if (this.#inbox.length >= this.#context.config.inboxMax) return;
+    // The log takes no entries until a snapshot frees some of it (R6): as if they were lost. When
+    // none can, what fills it is not committed, and needs the leader's entries to be.
+    const canShrink = this.#logFull && this.snapshotIndex < this.#store.appliedIndex;
+    if (canShrink && message.kind === 'appendEntriesRequest' && message.entries.length > 0) return;
+    this.#inbox.push(message);
+    this.#context.wake();
+  }
+
+  /** A snapshot begins to arrive; undefined: from a stranger, or another one is still arriving. */
+  receiveSnapshot(message: InstallSnapshotRequest, sizeBytes: number): SnapshotSink | undefined {
+    if (!this.raft.listensTo(message.from)) return undefined;
+    const isPaced = this.#catchUp.isPaced && this.#store.appliedIndex === 0;
+    return this.snapshots.receive(message, { sizeBytes, isPaced }, () => this.receive(message));
+  }
+
+  write(write: QueuedWrite): boolean {
+    this.#context.wake();
+    return this.#reporter.write(write, this.#writes);
+  }
+
+  read(read: QueuedRead): boolean {
+    this.#context.wake();
+    return this.#reporter.read(read, this.#reads);
+  }
+
+  /** Answers once everything committed before now is applied here (leader only). */
+  barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean {
+    return this.read(barrierRead(deadlineMs, done, origin));
+  }
+
+  /** Why a read or a barrier was not taken. */
+  get readRefusal(): string {
+    return this.#reads.refusal;
+  }
+
+  command(
+    command: EntryCommand,
+    deadlineMs: number,
+    done: (result: CommandResult) => void,
+  ): boolean {
+    this.#context.wake();
+    return this.#writes.pushCommand(command, deadlineMs, done);
+  }
+
+  /** Of a STALE lookup nothing else is of use: it does not count for eviction (R18). */
+  countLookup(found: boolean): void {
+    if (found) this.lookups.hits += 1;
+    else this.lookups.misses += 1;
+  }
+
+  setLogFull(full: boolean): void {
+    this.#logFull = full;
+  }
+
+  // ---- the steps of a turn, in order ----
+
+  /** Group commit made every Ready up to `number` durable. */
+  durable(number: number): void {
+    this.#outbox.release(number);
+    this.#reporter.persisted(() => this.raft.status().persistedIndex);
+  }
+
+  /** Handles received messages; true when some are left for the next turn. */
+  stepInbox(): boolean {
+    this.#storedReads.deliver();
+    if (this.#inbox.length === 0) return false;
+    const nowMs = this.#context.clock.nowMs();
+    const messages = this.#catchUp.take(this.#inbox, this.#committed, this.#context);
+    for (const message of messages) this.#step(message, nowMs);
+    return this.#inbox.length > 0 && messages.length > 0;
+  }
+
+  #step(message: PeerMessage, nowMs: number): void {
+    const isHeard = message.to === this.replicaId && this.raft.listensTo(message.from);
+    if (isHeard) this.#observe(message, nowMs);
+    this.#reporter.stepped(message);
+    // Even if it is meant for another replica: the core may know that its sender is gone (R8).
+    const { tickMs } = this.#context.config;
+    if (isForCore(message, this.clusterClock.lateness, nowMs, tickMs)) this.raft.step(message);
+  }
+
+  #observe(message: PeerMessage, nowMs: number): void {
+    switch (message.kind) {
+      case 'digestReport':
+        this.#digests.onReport(message);
+        break;
+      case 'digestVerdict':
+        this.#digests.onVerdict(message);
+        break;
+      case 'requestVoteResponse':
+        this.clusterClock.observeVote(message.clusterTime, message.clusterTimeTerm);
+        break;
+      case 'appendEntriesRequest':
+        if (message.term >= this.#term) this.#hear(message, message.leaderCommit, nowMs);
+        break;
+      case 'heartbeatRequest':
+        if (message.term >= this.#term) this.#hear(message, message.commitIndex, nowMs);
+        break;
+      case 'installSnapshotRequest':
+        if (message.term >= this.#term) this.#hear(message, 0, nowMs);
+        break;
+      default:
+        break;
+    }
+  }
+
+  /** A message of the current leader: its clock, and how far it has committed (R16, R24). */
+  #hear(from: ClockedMessage, commitIndex: LogIndex, nowMs: number): void {
+    this.clusterClock.observe(from.clusterTime, from.term, nowMs);
+    if (commitIndex !== 0) this.#freshness.heard(commitIndex, nowMs);
+  }
+
+  /**
+   * Time since this replica held all that the leader had committed when last heard (R24);
+   * undefined while it has not heard from one since it started.
+   */
+  ageMs(): number | undefined {
+    if (this.leads) return 0;
+    return this.#freshness.ageMs(this.#context.clock.nowMs());
+  }
+
+  /** `isNeeded`: commits of some group may wait for this node. */
+  tick(isBeat: boolean = false, isNeeded: boolean = true): void {
+    const nowMs = this.#context.clock.nowMs();
+    this.#writes.expire(nowMs, this.#held);
+    this.#reads.expire(nowMs);
+    this.raft.tick(isBeat);
+    this.#catchUp.tick(isNeeded && !this.raft.hasVote, this.#store.appliedIndex, this.#context);
+    this.#maybeClock(false);
+    this.snapshots.tick();
+    this.changes.tick();
+  }
+
+  /** Proposes what is queued and asks for a read point; `stalled`: the disk is too slow (R9). */
+  propose(stalled: boolean): void {
+    if (!this.leads) {
+      if (this.#writes.hasQueued) this.#refuseWrites(Code.NOT_LEADER, 'this node does not lead');
+      if (this.#reads.hasQueued) this.#reads.abandon();
+      return;
+    }
+    if (stalled) {
+      this.#refuseWrites(Code.BUSY, "the leader's disk has not answered for a second");
+    } else if (this.#held.length > 0) {
+      this.#append(this.#held);
+    } else if (this.isSettled && this.#writes.hasQueued) {
+      const stamp = (room: number): EntryStamp => this.#leaderStamp.next(room);
+      const permit = (write: QueuedWrite): QueuedWrite =>
+        knownToAll(this.access.permit(write), this.#context.members());
+      this.#append(this.#writes.take(this.#limits, stamp, permit));
+    }
+    this.#reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
+  }
+
+  /** Takes one Ready and does as it says; true when it leads and sends new entries to others. */
+  takeReady(): boolean {
+    if (!this.raft.hasReady()) return false;
+    const ready = this.raft.ready(this.#context.clock.nowMs());
+    if (ready.softState !== undefined) this.#onSoftState(ready.softState);
+    if (ready.entries.length > 0) this.#stamp.appended(ready.entries);
+    this.#outbox.send(ready);
+    this.#storedReads.start(ready.fetches);
+    if (ready.snapshot !== undefined) this.#install(ready.snapshot);
+    this.#reporter.committed(ready.committedEntries);
+    this.#committed.add(ready.committedEntries);
+    for (const state of ready.readStates) this.#reporter.confirmed(state, this.#reads);
+    for (const context of ready.readsAborted) this.#reads.aborted(context);
+    return this.leads && ready.entries.length > 0 && ready.messages.length > 0;
+  }
+
+  /** Applies committed entries and serves reads, both bounded; true when work is left (R34). */
+  applyAndServe(): boolean {
+    const applied = this.#catchUp.apply(this.#committed, this.#context, (entry) => {
+      this.#applyEntry(entry);
+    });
+    if (applied > 0) {
+      this.raft.applied(this.#store.appliedIndex);
+      this.#leases.applied();
+      if (this.#leaderStamp.applied(this.#store.appliedIndex)) this.#context.wake();
+      this.changes.applied();
+    }
+    this.#freshness.applied(this.#store.appliedIndex);
+    const more = this.#serveReads();
+    return more || this.#catchUp.hasWork(this.#committed, this.#context) || this.raft.hasReady();
+  }
+
+  // ---- leader ----
+
+  #refuseWrites(code: Code, message: string): void {
+    this.#writes.refuse(this.#held, code, message);
+    this.#held = [];
+    this.#writes.refuseQueued(code, message);
+  }
+
+  #append(built: BuiltEntry[]): LogIndex {
+    if (built.length === 0) return 0;
+    const result = this.raft.propose(built.map((entry) => entry.data));
+    this.#held = [];
+    if (result.kind === 'appended') {
+      this.#writes.appended(built, result.term, result.firstIndex);
+      const headers = built.map((entry) => entry.decoded.payload.header);
+      this.#leaderStamp.appended(headers, result.firstIndex);
+      this.#leases.appended(built, result.firstIndex);
+      this.#reporter.appended(built, result.firstIndex);
+      return result.firstIndex;
+    }
+    if (result.kind === 'notLeader') {
+      this.#writes.refuse(built, Code.NOT_LEADER, 'this node does not lead');
+    } else {
+      // Until the tail can shrink (R6), or the hand-over ends, by an election timeout at most.
+      // The queue behind them is bounded.
+      this.#held = built;
+    }
+    return 0;
+  }
+
+  /** Proposes an entry for the clock's sake when one is due (R16, R17). */
+  #maybeClock(readWaits: boolean): void {
+    if (!this.leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
+    this.#leaderStamp.clockProposed(this.#append([clockEntry(this.#leaderStamp.next(0))]));
+  }
+
+  #onSoftState(state: SoftState): void {
+    const led = this.leads;
+    this.#role = state.role;
+    this.#leaderId = state.leaderId;
+    this.#term = state.term;
+    this.#storedReads.forget();
+    if (this.leads && !led) this.#leaderStamp.lead();
+    if (led && !this.leads) {
+      this.abandonCalls();
+      this.#leaderStamp.stepDown();
+    }
+    this.#context.onLeadership(this, state);
+  }
+
+  /** What waits here for an answer gets it now: others may serve it. */
+  abandonCalls(): void {
+    this.#refuseWrites(Code.NOT_LEADER, 'this node no longer leads');
+    this.#writes.abandon();
+    this.#reads.abandon();
+  }
+
+  /**
+   * An admitted node's replica id is the index of its entry (R8), and founders have 1 to n: fills
+   * a log that is still shorter than that. False when the leader cannot append now.
+   */
+  makeRoomForIds(): boolean {
+    const { lastIndex, configuration } = this.raft.status();
+    const missing = configuration.replicaIdMax - lastIndex;
+    if (missing <= 0) return true;
+    if (this.#held.length > 0) return false;
+    const built = Array.from({ length: missing }, () => clockEntry(this.#leaderStamp.next(0)));
+    this.#context.wake();
+    return this.#append(built) > 0;
+  }
+
+  // ---- state machine ----
+
+  #applyEntry(entry: Entry): void {
+    const { index, term, kind, data } = entry;
+    const decoded = this.#writes.decodedAt(index, term) ?? takeDecoded(entry);
+    const result = kind === 'normal' ? this.#store.apply(index, data, decoded) : undefined;
+    if (result === undefined) this.#store.skip(index);
+    this.#context.onApplied?.(this.group, entry, result, this.#store);
+    this.#writes.applied(index, term, result);
+    if (result?.metaChanged === true || kind === 'configuration') this.#context.onMembership(this);
+    if (result !== undefined) this.#digests.applied(index, result.digest);
+  }
+
+  #serveReads(): boolean {
+    if (!this.#reads.hasWaiting) return false;
+    const nowMs = this.#context.clock.nowMs();
+    const { due, more } = this.#reads.serve({
+      store: this.#store,
+      access: this.access,
+      clusterTimeMs: this.clusterClock.stamp(nowMs),
+      nowMs,
+      hints: this.#leaderStamp.hints,
+      looked: (found) => this.countLookup(found),
+    });
+    if (due) this.#maybeClock(true);
+    return more;
+  }
+
+  /** The core goes on from a snapshot, and the state machine with it. */
+  #install({ lastIncludedTerm }: SnapshotMeta): void {
+    this.#committed.clear();
+    this.#stamp.installed(lastIncludedTerm);
+    this.#store = this.snapshots.takeInstalled();
+    this.#limits = deriveLimits(this.#store.settings().valueBytesMax);
+    this.raft.applied(this.#store.appliedIndex);
+    this.#leases.applied();
+    this.changes.restart();
+    this.#context.onMembership(this);
+  }
+}

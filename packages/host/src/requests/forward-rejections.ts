@@ -1,0 +1,40 @@
+/** How forwarded calls are refused, of whatever kind they are. */
+import { type Code, Outcome } from '@cashe/codec';
+import type { ForwardedAnswer, ForwardedCall } from '../ports.js';
+
+/** The caller's own transmission number; admin calls have none. */
+export function transmissionOf(call: ForwardedCall): number {
+  switch (call.kind) {
+    case 'write':
+    case 'read':
+      return call.batch.transmission;
+    case 'open':
+      return call.open.transmission;
+    case 'close':
+      return call.close.transmission;
+    case 'admin':
+      return 0;
+  }
+}
+
+/** The answer to a call that certainly did nothing: safe to repeat (R29). */
+export function notServed(call: ForwardedCall, code: Code, message: string): ForwardedAnswer {
+  const transmission = transmissionOf(call);
+  switch (call.kind) {
+    case 'write': {
+      const refused = { code, outcome: Outcome.NOT_COMMITTED, message };
+      return { kind: 'write', transmission, ...refused, firstRevision: 0, exceptions: [] };
+    }
+    case 'read': {
+      const nothing = { revision: 0, ageMs: 0, results: [] };
+      return { kind: 'read', transmission, code, message, ...nothing };
+    }
+    case 'open':
+    case 'close':
+      return { kind: 'session', transmission, code, message, session: 0 };
+    case 'admin': {
+      const outcome = Outcome.NOT_COMMITTED;
+      return { kind: 'admin', result: 'refused', code, outcome, message };
+    }
+  }
+}

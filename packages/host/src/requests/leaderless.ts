@@ -1,0 +1,103 @@
+/**
+ * What callers are told of a group without a leader: who votes in it, whom of them this node cannot
+ * reach, and what to do about that. Words for people; nothing is decided by them.
+ */
+import { Code, type Origin } from '@cashe/codec';
+import type { ForwardedAnswer, ReplicaPlace } from '../ports.js';
+
+interface LeaderlessPorts {
+  readonly nodeId: string;
+  nowMs(): number;
+  placesOf(group: number): readonly ReplicaPlace[];
+  isConnected(place: ReplicaPlace): boolean;
+  /** Whether this node listens at another peer address than the cluster has recorded. */
+  hasMoved(): boolean;
+  /** The group's replicas that are known to be rolled back. */
+  rolledBack(group: number): readonly number[];
+  /** Whether the caller could have the same names from WatchTopology. */
+  mayView(origin: Origin): boolean;
+}
+
+interface Finding {
+  readonly atMs: number;
+  readonly lacksMajority: boolean;
+  readonly message: string;
+}
+
+const NO_LEADER = 'no leader is known';
+const NEW_ADDRESSES =
+  'if their addresses have changed, restart the nodes with --leaderaddr set to the new client ' +
+  'address of one member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
+/** Calls are refused by the thousand then, and all within this time share one message. */
+const FRESH_MS = 100;
+
+export class Leaderless {
+  readonly #ports: LeaderlessPorts;
+  /** One for each group at the most. */
+  readonly #findings: Map<number, Finding> = new Map();
+
+  constructor(ports: LeaderlessPorts) {
+    this.#ports = ports;
+  }
+
+  message(group: number, origin: Origin): string {
+    if (!this.#ports.mayView(origin)) return `${NO_LEADER} for group ${group}`;
+    return this.#findingOf(group).message;
+  }
+
+  /**
+   * A node without a replica goes on asking who led last, since only a new leader would tell it
+   * otherwise. That this one is away is not the whole trouble when the majority is, too.
+   */
+  explained(answer: ForwardedAnswer, group: number, origin: Origin): ForwardedAnswer {
+    if (!('code' in answer) || answer.code !== Code.UNAVAILABLE) return answer;
+    if (!this.#findingOf(group).lacksMajority) return answer;
+    return { ...answer, message: this.message(group, origin) };
+  }
+
+  #findingOf(group: number): Finding {
+    const atMs = this.#ports.nowMs();
+    const known = this.#findings.get(group);
+    if (known !== undefined && atMs - known.atMs < FRESH_MS) return known;
+    const finding = { atMs, ...this.#look(group) };
+    this.#findings.set(group, finding);
+    return finding;
+  }
+
+  #look(group: number): Omit<Finding, 'atMs'> {
+    const { isConnected, nodeId, placesOf } = this.#ports;
+    const places = placesOf(group);
+    const voters = places.filter(({ role }) => role === 'voter');
+    // Who votes only a leader tells, and none may have since this node started.
+    const asked = voters.length > 0 ? voters : places;
+    const missing = asked.filter((place) => place.nodeId !== nodeId && !isConnected(place));
+    const rolledBackIds = this.#ports.rolledBack(group);
+    const rolledBack = asked.filter(
+      (place) => rolledBackIds.includes(place.replicaId) && !missing.includes(place),
+    );
+    const lacksMajority =
+      missing.length > 0 && 2 * (missing.length + rolledBack.length) >= asked.length;
+    const who = `its ${voters.length > 0 ? 'voters' : 'replicas'} are ${namesOf(asked)}`;
+    // By name, since the answer may be handed on by another node.
+    const reach = missing.length > 0 ? `cannot reach ${namesOf(missing)}` : 'reaches them all';
+    const discounted =
+      rolledBack.length > 0 ? `; rolled back and not counted: ${namesOf(rolledBack)}` : '';
+    const wayOut = lacksMajority
+      ? this.#remedy()
+      : 'that leaves a majority, which should elect one soon';
+    const cause = `${who}, and ${nodeId} ${reach}${discounted}`;
+    const message = `${NO_LEADER} for group ${group}: ${cause}; ${wayOut}`;
+    return { lacksMajority, message };
+  }
+
+  /** A node whose own address has changed suggests that the others are not lost but have moved. */
+  #remedy(): string {
+    if (this.#ports.hasMoved()) return `bring them back; ${NEW_ADDRESSES}`;
+    const recover = 'see `cashe recover` if a majority is lost for good';
+    return `bring them back, or ${recover}; ${NEW_ADDRESSES}`;
+  }
+}
+
+function namesOf(places: readonly ReplicaPlace[]): string {
+  return places.map(({ nodeId }) => nodeId).join(', ');
+}

@@ -1,0 +1,452 @@
+/**
+ * Every call a node accepts (R30): executed here when this node leads the group, otherwise sent
+ * once to the node that does. A forwarded call goes no further; only its owner repeats it.
+ */
+import {
+  type AccessPolicy,
+  type CloseSession,
+  Code,
+  Consistency,
+  type GroupLeader,
+  isOpenPolicy,
+  type OpenSession,
+  type Origin,
+  Outcome,
+  type ReadAnswer,
+  type ReadBatch,
+  type SessionAnswer,
+  SplitHold,
+  type WriteAnswer,
+  type WriteBatch,
+} from '@cashe/codec';
+import type { AccessRefusal } from '../access/access-guard.js';
+import { type Changes, changesOf } from '../access/audited-changes.js';
+import { GroupShares } from '../access/group-quotas.js';
+import { originAt } from '../access/quotas.js';
+import { askRepeatedly, RETRYABLE } from '../admin/admin-retry.js';
+import type { ClusterParts } from '../node/cluster-parts.js';
+import { Listeners } from '../node/listeners.js';
+import { olderLeader, upgradeFirst } from '../node/version-gate.js';
+import type {
+  AdminAnswer,
+  AdminCall,
+  Asker,
+  Clock,
+  ForwardedAnswer,
+  ForwardedCall,
+  ForwardingNode,
+  LeaveSignal,
+  Scheduler,
+} from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import { type BackupAnswer, openBackup } from '../snapshot/backup.js';
+import { type Lineage, lineageOf } from '../watch/group-lineage.js';
+import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
+import { notServed } from './forward-rejections.js';
+import { strangerProblem } from './forwarder-check.js';
+import { refusedRead } from './reads.js';
+import {
+  type SubmitContext,
+  submitOpen,
+  submitRead,
+  submitSessionCommand,
+  submitWrite,
+} from './submit.js';
+import type { CommandResult } from './writes.js';
+import { refusedWrite } from './writes.js';
+
+interface NodeCallsPorts {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  crc32(bytes: Uint8Array): number;
+  /** The whole status, with or without a cluster. */
+  status(): NodeView;
+}
+
+const NO_CLUSTER = 'this node does not belong to a cluster yet';
+const NO_POLICY = {
+  code: Code.UNAVAILABLE,
+  message: 'this node has joined, and has yet to learn who may do what: ask another one',
+};
+const NOT_SETTLED = 'the leader has not applied all that was committed before it';
+
+export class NodeCalls implements Calls {
+  readonly leaderListeners: Listeners<GroupLeader> = new Listeners();
+  readonly topologyListeners: Listeners<undefined> = new Listeners();
+  readonly servingListeners: Listeners<boolean> = new Listeners();
+  readonly #ports: NodeCallsPorts;
+  readonly #shares = new WeakMap<Replica, GroupShares>();
+  #cluster: ClusterParts | undefined;
+  #isStopped = false;
+
+  constructor(ports: NodeCallsPorts) {
+    this.#ports = ports;
+  }
+
+  attach(cluster: ClusterParts): void {
+    this.#cluster = cluster;
+  }
+
+  /** The node ends: what would be asked for again is refused instead. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  hello(): HelloView | undefined {
+    return this.#cluster?.hello();
+  }
+  groupsWith(key: string | undefined): readonly number[] {
+    return this.#cluster?.groupsWith(key) ?? [];
+  }
+  lineageOf(group: number): Lineage {
+    const groups = this.#cluster?.replicas.get(0)?.store.groups();
+    return groups === undefined ? { sources: [], isReceiving: false } : lineageOf(groups, group);
+  }
+  oldClientConnected(origin: Origin): void {
+    // A caller without any permission must not be able to hold splits.
+    if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.holdSplits(SplitHold.OLD_CLIENT);
+  }
+  access(): AccessPolicy | undefined {
+    return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;
+  }
+  checkView(origin: Origin, action: string): AccessRefusal | undefined {
+    const isUnsure = origin.principal === 'anonymous' && this.#lacksPolicy;
+    return isUnsure ? NO_POLICY : this.#cluster?.guard.checkView(origin, action);
+  }
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRefusal | undefined {
+    const cluster = this.#cluster;
+    if (cluster === undefined) return { code: Code.UNAVAILABLE, message: NO_CLUSTER };
+    return this.#lacksPolicy ? NO_POLICY : cluster.guard.checkNodeAdmin(origin, action, changes);
+  }
+  get #lacksPolicy(): boolean {
+    return this.#cluster?.isNew() === true && !isOpenPolicy(this.#cluster.guard.policy());
+  }
+  status(): NodeView {
+    return this.#ports.status();
+  }
+  topology(): TopologyView {
+    const nobody = { members: [], leaders: [], replicas: [], slots: [] };
+    const none = { clusterId: '', appliedIndex: 0, groupCount: 0, ...nobody };
+    return this.#cluster?.topology() ?? none;
+  }
+  serving(): boolean {
+    return this.#cluster?.serving() ?? false;
+  }
+  leaders(): readonly GroupLeader[] {
+    return this.#cluster?.leaders() ?? [];
+  }
+  onLeader(listener: (leader: GroupLeader) => void): () => void {
+    return this.leaderListeners.add(listener);
+  }
+  onTopology(listener: () => void): () => void {
+    return this.topologyListeners.add(listener);
+  }
+  onServing(listener: (serving: boolean) => void): () => void {
+    return this.servingListeners.add(listener);
+  }
+
+  write(batch: WriteBatch, origin: Origin, done: (answer: WriteAnswer) => void): void {
+    this.#write(batch, origin, 0, done);
+  }
+
+  #write(
+    batch: WriteBatch,
+    origin: Origin,
+    hop: number,
+    done: (answer: WriteAnswer) => void,
+  ): void {
+    const target = this.#route(batch.group, origin, hop);
+    if (target.kind === 'refused') {
+      done(refusedWrite({ batch }, target.code, target.message));
+    } else if (target.kind === 'local') {
+      submitWrite(target.replica, this.#submitContext(target.replica), batch, origin, done);
+    } else {
+      target.forward({ kind: 'write', batch, origin }, (answer) => {
+        if (answer?.kind === 'write') done(answer);
+        else done({ ...refusedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
+      });
+    }
+  }
+
+  read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void {
+    this.#read(batch, origin, 0, done);
+  }
+
+  #read(batch: ReadBatch, origin: Origin, hop: number, done: (answer: ReadAnswer) => void): void {
+    const stale = batch.consistency === Consistency.STALE;
+    const here = stale ? this.#here(batch.group, origin, hop) : undefined;
+    const target = here ?? this.#route(batch.group, origin, hop);
+    if (target.kind === 'refused') {
+      done(refusedRead(batch, target.code, target.message));
+    } else if (target.kind === 'local') {
+      submitRead(target.replica, this.#submitContext(target.replica), batch, origin, done);
+    } else {
+      target.forward({ kind: 'read', batch, origin }, (answer) => {
+        done(answer?.kind === 'read' ? answer : refusedRead(batch, Code.NOT_LEADER, LOST));
+      });
+    }
+  }
+
+  /** For stale reads; not one that has yet to catch up, if another node can answer. */
+  #here(group: number, origin: Origin, hop: number): Target | undefined {
+    const replica = this.#cluster?.replicas.get(group);
+    if (replica === undefined) return undefined;
+    const isBlank = replica.ageMs() === undefined;
+    if (isBlank && this.#route(group, origin, hop).kind === 'remote') return undefined;
+    return { kind: 'local', replica };
+  }
+
+  open(open: OpenSession, origin: Origin, done: (answer: SessionAnswer) => void): void {
+    this.#open(open, origin, 0, done);
+  }
+
+  #open(
+    open: OpenSession,
+    origin: Origin,
+    hop: number,
+    done: (answer: SessionAnswer) => void,
+  ): void {
+    const deadlineMs = this.#ports.clock.nowMs() + open.remainingMs;
+    const call = { kind: 'open', open, origin } as const;
+    this.#sessionCommand(open, hop, call, done, (replica, result) =>
+      submitOpen(replica, this.#sharesOf(replica), origin, deadlineMs, result),
+    );
+  }
+
+  close(close: CloseSession, origin: Origin, done: (answer: SessionAnswer) => void): void {
+    this.#close(close, origin, 0, done);
+  }
+
+  #close(
+    close: CloseSession,
+    origin: Origin,
+    hop: number,
+    done: (answer: SessionAnswer) => void,
+  ): void {
+    const deadlineMs = this.#ports.clock.nowMs() + CLOSE_MS;
+    const { principal } = origin;
+    const command = { kind: 'closeSession', session: close.session, principal } as const;
+    const call = { kind: 'close', close, origin } as const;
+    this.#sessionCommand(close, hop, call, done, (replica, result) => {
+      const shares = this.#sharesOf(replica);
+      submitSessionCommand(replica, shares, origin, { command, deadlineMs }, result);
+    });
+  }
+
+  #sessionCommand(
+    request: OpenSession | CloseSession,
+    hop: number,
+    call: ForwardedCall,
+    done: (answer: SessionAnswer) => void,
+    submit: (replica: Replica, result: (result: CommandResult) => void) => void,
+  ): void {
+    const { transmission } = request;
+    const answer = (code: Code, message: string, session: number): void =>
+      done({ kind: 'session', transmission, code, message, session });
+    const target = this.#route(request.group, call.origin, hop);
+    if (target.kind === 'refused') {
+      answer(target.code, target.message, 0);
+    } else if (target.kind === 'local') {
+      submit(target.replica, ({ code, message, index }) =>
+        answer(code, message, request.kind === 'open' ? index : request.session),
+      );
+    } else {
+      target.forward(call, (forwarded) => {
+        if (forwarded?.kind === 'session') done(forwarded);
+        else answer(Code.UNKNOWN_OUTCOME, LOST, 0);
+      });
+    }
+  }
+
+  admin(
+    call: AdminCall,
+    origin: Origin,
+    remainingMs: number,
+    done: (answer: AdminAnswer) => void,
+    signal?: LeaveSignal,
+  ): void {
+    const { clock, scheduler } = this.#ports;
+    const ports = {
+      ...{ clock, scheduler },
+      isLasting: (code: Code) => this.#isStopped || !this.#isRetryable(code),
+      ask: (leftMs: number, answered: (answer: AdminAnswer) => void) =>
+        this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, answered),
+    };
+    askRepeatedly(ports, call, { remainingMs, signal }, done);
+  }
+
+  backup(
+    group: number,
+    origin: Origin,
+    remainingMs: number,
+    done: (answer: BackupAnswer) => void,
+  ): () => void {
+    const target = this.#route(group, origin, 0);
+    const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
+    const refused = target.kind === 'refused' ? target : denied;
+    if (refused !== undefined) done({ ...refused, kind: 'refused' });
+    else if (target.kind === 'local') {
+      const { clock } = this.#ports;
+      return openBackup(target.replica, clock, clock.nowMs() + remainingMs, done);
+    } else done({ kind: 'refused', code: Code.NOT_LEADER, message: this.#whoLeads(group) });
+    return () => undefined;
+  }
+
+  #whoLeads(group: number): string {
+    const leader = this.leaders().find((one) => one.group === group);
+    return `this node does not lead group ${group}: ask ${leader?.clientAddress || 'its leader'}`;
+  }
+
+  #isRetryable(code: Code): boolean {
+    return RETRYABLE.has(code) || (code === Code.UNAVAILABLE && this.#cluster !== undefined);
+  }
+
+  #adminOnce(call: AdminCall, asker: Asker, done: (answer: AdminAnswer) => void): void {
+    const target = this.#route(groupOfCall(call), asker.origin, 0, Code.WRONG_GROUP);
+    const older = olderLeader(call, this.#cluster?.replicas.get(0));
+    if (older !== undefined) {
+      done(adminRefusal(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
+    } else if (target.kind === 'refused') {
+      done(adminRefusal(target.code, Outcome.NOT_COMMITTED, target.message));
+    } else if (target.kind === 'local') {
+      this.#executeAdmin(call, asker, done);
+    } else {
+      const remainingMs = Math.max(0, Math.floor(asker.remainingMs));
+      target.forward({ kind: 'admin', call, ...asker, remainingMs }, (answer) => {
+        if (answer?.kind === 'admin') done(answer);
+        else done(adminRefusal(Code.UNKNOWN_OUTCOME, UNKNOWN, LOST));
+      });
+    }
+  }
+
+  /** A call that another node accepted: executed here or refused, never sent on (R30). */
+  forwarded(
+    call: ForwardedCall,
+    from: ForwardingNode,
+    answer: (answer: ForwardedAnswer) => void,
+  ): void {
+    const { principal, address } = call.origin;
+    const origin = originAt(principal, address, from.nodeId);
+    const stranger = strangerProblem(this.#cluster?.replicas.get(0), from);
+    if (stranger !== undefined) {
+      if (stranger.isCertain) this.#cluster?.guard.strangerRefused(origin, call.kind);
+      answer(notServed(call, Code.UNAVAILABLE, stranger.message));
+      return;
+    }
+    switch (call.kind) {
+      case 'write':
+        this.#write(call.batch, origin, 1, answer);
+        return;
+      case 'read':
+        this.#read(call.batch, origin, 1, answer);
+        return;
+      case 'open':
+        this.#open(call.open, origin, 1, answer);
+        return;
+      case 'close':
+        this.#close(call.close, origin, 1, answer);
+        return;
+      case 'admin':
+        this.#executeAdmin(call.call, { ...call, origin }, answer);
+    }
+  }
+
+  /** The leader decides whether the principal may (R40); elsewhere the call is refused anyway. */
+  #executeAdmin(
+    call: AdminCall,
+    { origin, remainingMs, signal }: Asker,
+    done: (answer: AdminAnswer) => void,
+  ): void {
+    const cluster = this.#cluster;
+    if (cluster === undefined) {
+      done(adminRefusal(Code.UNAVAILABLE, Outcome.NOT_COMMITTED, NO_CLUSTER));
+      return;
+    }
+    const { guard } = cluster;
+    const replica = cluster.replicas.get(groupOfCall(call));
+    const leads = replica?.leads === true;
+    if (leads && !replica.isSettled) {
+      // It may still have to apply the policy that decides about this call.
+      done(adminRefusal(Code.NOT_LEADER, Outcome.NOT_COMMITTED, NOT_SETTLED));
+      return;
+    }
+    const refusal = leads ? guard.checkAdmin(origin, call) : undefined;
+    if (refusal !== undefined) {
+      done(adminRefusal(refusal.code, Outcome.NOT_COMMITTED, refusal.message));
+      return;
+    }
+    const deadlineMs = this.#ports.clock.nowMs() + remainingMs;
+    const changes = leads ? changesOf(call, replica.store) : undefined;
+    cluster.admin.execute(call, { origin, deadlineMs, signal }, (answer) => {
+      const outcome = answer.result === 'refused' ? 'failed' : 'done';
+      if (leads) guard.adminEnded(origin, call, outcome, changes);
+      done(answer);
+    });
+  }
+
+  #sharesOf(replica: Replica): GroupShares {
+    const known = this.#shares.get(replica);
+    if (known !== undefined) return known;
+    const shares = new GroupShares(replica, () => this.#ports.clock.nowMs());
+    this.#shares.set(replica, shares);
+    return shares;
+  }
+
+  #submitContext(replica: Replica): SubmitContext {
+    return {
+      shares: this.#sharesOf(replica),
+      groupCount: this.#cluster?.foundedGroupCount ?? 1,
+      nodeId: this.#cluster?.nodeId ?? '',
+      nowMs: this.#ports.clock.nowMs(),
+      crc32: this.#ports.crc32,
+    };
+  }
+
+  /** `unknown`: of a group that this node has not heard of; it may only be behind a split (R24). */
+  #route(group: number, origin: Origin, hop: number, unknown: Code = Code.NOT_LEADER): Target {
+    const cluster = this.#cluster;
+    if (cluster === undefined) return refused(Code.UNAVAILABLE, NO_CLUSTER);
+    if (group >= cluster.groupCount) {
+      const known = `only 0 to ${cluster.groupCount - 1}`;
+      return refused(unknown, `${cluster.nodeId} knows no group ${group}, ${known}`);
+    }
+    const replica = cluster.replicas.get(group);
+    if (replica?.leads === true) return { kind: 'local', replica };
+    const leader = cluster.leaderOf(group);
+    const { leaderless, transport } = cluster;
+    if (leader === undefined) return refused(Code.NOT_LEADER, leaderless.message(group, origin));
+    if (hop > 0) return refused(Code.NOT_LEADER, 'this node does not lead the group');
+    return {
+      kind: 'remote',
+      forward: (call, done) =>
+        transport.forward(leader, call, (answer) => {
+          done(answer && leaderless.explained(answer, group, origin));
+        }),
+    };
+  }
+}
+
+type Target =
+  | { readonly kind: 'refused'; readonly code: Code; readonly message: string }
+  | { readonly kind: 'local'; readonly replica: Replica }
+  | {
+      readonly kind: 'remote';
+      forward(call: ForwardedCall, done: (answer: ForwardedAnswer | undefined) => void): void;
+    };
+
+const LOST = 'the connection to the leader broke before it answered';
+const UNKNOWN = Outcome.UNKNOWN;
+/** A session that its client closes is evicted when idle anyway: no reason to wait longer. */
+const CLOSE_MS = 1000;
+
+function groupOfCall(call: AdminCall): number {
+  return call.kind === 'transferLeadership' ? call.group : 0;
+}
+
+function refused(code: Code, message: string): Target {
+  return { kind: 'refused', code, message };
+}
+
+function adminRefusal(code: Code, outcome: Outcome, message: string): AdminAnswer {
+  return { kind: 'admin', result: 'refused', code, outcome, message };
+}

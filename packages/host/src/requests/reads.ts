@@ -1,0 +1,334 @@
+/**
+ * Read batches on their way to an answer (R4, R13, R17). A linearizable batch waits, in this order,
+ * for a ReadIndex round sent after it arrived, until the state machine has applied that index, for
+ * its own session's earlier writes, and until no key of it is due but not yet expired in the log.
+ * At whichever it waits, it ends at its deadline. One with scans also waits until the keys are in
+ * order, and brings that further meanwhile (R52).
+ */
+import {
+  Code,
+  Consistency,
+  type DecodedOp,
+  type Origin,
+  opRule,
+  type ReadAnswer,
+  type ReadBatch,
+  type ReadResult,
+  type RefusedOp,
+} from '@cashe/codec';
+import type { LogIndex } from '@cashe/raft';
+import type { RecencyHints, StateMachine } from '@cashe/store';
+import type { AccessGuard } from '../access/access-guard.js';
+import { Shares } from '../access/quotas.js';
+import type { HostConfig } from '../loop/host-config.js';
+import { Deadlines } from './deadlines.js';
+
+export interface QueuedRead {
+  readonly batch: ReadBatch;
+  readonly origin: Origin;
+  /** An op the decoder refused is undefined; its result is in `verdicts`. */
+  readonly ops: readonly (DecodedOp | undefined)[];
+  readonly verdicts: readonly RefusedOp[];
+  readonly deadlineMs: number;
+  readonly done: (answer: ReadAnswer) => void;
+}
+
+interface WaitingRead extends QueuedRead {
+  readonly index: LogIndex;
+  /** When the wait for the session's writes began; 0 until it did. */
+  sinceMs: number;
+  readonly scans: number;
+  /**
+   * When a batch with scans was looked at first, in cluster time; 0: not yet. It is answered as of
+   * then: among many keys there is always one that is due and not yet expired in the log.
+   */
+  scannedAtMs: number;
+}
+
+function waitingFor(read: QueuedRead, index: LogIndex): WaitingRead {
+  const { batch, origin, ops, verdicts, deadlineMs, done } = read;
+  return {
+    batch,
+    origin,
+    ops,
+    verdicts,
+    deadlineMs,
+    done,
+    index,
+    sinceMs: 0,
+    scans: scansIn(read),
+    scannedAtMs: 0,
+  };
+}
+
+/** What serving needs of the replica. */
+interface ReadView {
+  readonly store: StateMachine;
+  readonly access: AccessGuard;
+  /** Leader's cluster time now, ms. */
+  readonly clusterTimeMs: number;
+  readonly nowMs: number;
+  /** Of a leader: what is told of the keys that a get or getMany finds (R18). */
+  readonly hints: RecencyHints | undefined;
+  /** A get or getMany looked for a key. */
+  looked(found: boolean): void;
+}
+
+interface Served {
+  /** A key is due that the log has not expired yet: a clock entry is wanted (R17). */
+  readonly due: boolean;
+  /** The step's work is used up: some of the rest can be served by the next one. */
+  readonly more: boolean;
+}
+
+export class Reads {
+  readonly #config: HostConfig;
+  #queued: QueuedRead[] = [];
+  /** By context of the ReadIndex request that covers them. */
+  readonly #rounds: Map<number, QueuedRead[]> = new Map();
+  #waiting: WaitingRead[] = [];
+  #context = 0;
+  /** Whatever waits here is somebody's, barriers too (R35). */
+  readonly #shares: Shares;
+  readonly #deadlines = new Deadlines();
+
+  constructor(config: HostConfig) {
+    this.#config = config;
+    this.#shares = new Shares('readBatches', () => config.readBatchesMax);
+  }
+
+  /** Why `push` took none. */
+  get refusal(): string {
+    return this.#shares.refusal;
+  }
+
+  get hasQueued(): boolean {
+    return this.#queued.length > 0;
+  }
+
+  get hasWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
+  push(read: QueuedRead): boolean {
+    if (!this.#shares.take(read.origin, 1)) return false;
+    this.#queued.push(read);
+    this.#deadlines.note(read.deadlineMs);
+    return true;
+  }
+
+  /** Ends what nobody waits for any more, also while rounds fail or the state machine lags. */
+  expire(nowMs: number): void {
+    if (!this.#deadlines.areDue(nowMs)) return;
+    const late: QueuedRead[] = [];
+    const isAwaited = (read: QueuedRead): boolean => {
+      if (this.#deadlines.awaits(read, nowMs)) return true;
+      late.push(read);
+      return false;
+    };
+    this.#queued = this.#queued.filter(isAwaited);
+    for (const [context, reads] of this.#rounds) {
+      this.#rounds.set(context, reads.filter(isAwaited));
+    }
+    this.#waiting = this.#waiting.filter(isAwaited);
+    for (const read of late) this.#refuse(read, Code.DEADLINE_EXCEEDED, TOO_LATE);
+  }
+
+  /** Everything queued shares one ReadIndex request; `ask` passes its context to the core. */
+  startRound(ask: (context: number) => 'accepted' | 'notLeader' | 'full'): void {
+    if (this.#queued.length === 0) return;
+    this.#context += 1;
+    const batches = this.#queued;
+    const result = ask(this.#context);
+    if (result === 'full') return;
+    this.#queued = [];
+    if (result === 'accepted') this.#rounds.set(this.#context, batches);
+    else for (const read of batches) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
+  }
+
+  /** Says how many batches it was. */
+  confirmed(context: number, index: LogIndex): number {
+    const batches = this.#rounds.get(context) ?? [];
+    this.#rounds.delete(context);
+    for (const read of batches) this.#waiting.push(waitingFor(read, index));
+    return batches.length;
+  }
+
+  aborted(context: number): void {
+    const batches = this.#rounds.get(context) ?? [];
+    this.#rounds.delete(context);
+    for (const read of batches) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
+  }
+
+  /** Leadership was lost: nothing here can be answered any more. */
+  abandon(): void {
+    for (const context of [...this.#rounds.keys()]) this.aborted(context);
+    const rest = [...this.#queued, ...this.#waiting];
+    this.#queued = [];
+    this.#waiting = [];
+    for (const read of rest) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
+  }
+
+  /** Answers what can be answered now. */
+  serve(view: ReadView): Served {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    let opsLeft = this.#config.readOpsPerStepMax;
+    let due = false;
+    const isOrdered = !waiting.some(({ scans }) => scans > 0) || view.store.order();
+    for (const read of waiting) {
+      if (opsLeft <= 0 || read.index > view.store.appliedIndex) {
+        this.#waiting.push(read);
+        continue;
+      }
+      const session = sessionState(read, view.store);
+      if (session === 'unknown') {
+        this.#refuse(read, Code.SESSION_UNKNOWN, 'no such session: closed, or evicted while idle');
+      } else if (session === 'behind') {
+        this.#holdForSession(read, view.nowMs);
+      } else if (read.scans > 0 && !isOrdered) {
+        this.#waiting.push(read);
+      } else {
+        const seen = read.scans > 0 ? viewOfScan(read, view) : view;
+        if (read.ops.some((op) => op && view.store.isDue(op, seen.clusterTimeMs))) {
+          due = true;
+          this.#waiting.push(read);
+          continue;
+        }
+        opsLeft -= read.ops.length + read.scans * OPS_PER_SCAN;
+        this.#shares.give(read.origin, 1);
+        read.done(answerRead(read, seen, this.#config.readAnswerBytesMax));
+      }
+    }
+    return { due, more: (opsLeft <= 0 || !isOrdered) && this.#waiting.length > 0 };
+  }
+
+  #holdForSession(read: WaitingRead, nowMs: number): void {
+    if (read.sinceMs === 0) read.sinceMs = nowMs;
+    if (nowMs - read.sinceMs >= this.#config.readWaitMs) {
+      this.#refuse(read, Code.RETRY, 'earlier writes of the session have not arrived');
+    } else {
+      this.#waiting.push(read);
+    }
+  }
+
+  #refuse(read: QueuedRead, code: Code, message: string): void {
+    this.#shares.give(read.origin, 1);
+    read.done(refusedRead(read.batch, code, message));
+  }
+}
+
+/** A page takes a millisecond or two: a batch of 1,024 would keep the node from all else. */
+const SCANS_PER_BATCH_MAX = 4;
+/** As much as so many reads of one key, which take half a microsecond. */
+const OPS_PER_SCAN = 4096;
+const NOT_LEADER = 'this node does not lead the group';
+const TOO_LATE = 'deadline passed before the read was served';
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+/**
+ * Whether the writes this read was called after are applied. Of a session the group does not know
+ * nothing can be said: they may be on their way still, to be sent again in another session.
+ */
+function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'behind' | 'unknown' {
+  const { afterSequence, session } = batch;
+  if (afterSequence === 0) return 'ready';
+  const position = store.session(session);
+  if (position === undefined) return 'unknown';
+  const { appliedSequence, firstOutstanding } = position;
+  return appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready' : 'behind';
+}
+
+/** How many of the ops are scans that will be answered. */
+function scansIn({ ops }: QueuedRead): number {
+  let count = 0;
+  for (const op of ops) if (op !== undefined && opRule(op.kind).isRange) count += 1;
+  return Math.min(count, SCANS_PER_BATCH_MAX);
+}
+
+function viewOfScan(read: WaitingRead, view: ReadView): ReadView {
+  read.scannedAtMs ||= view.clusterTimeMs;
+  return { ...view, clusterTimeMs: read.scannedAtMs };
+}
+
+/** Reads every op of the batch at the state, and by the policy, applied now. */
+export function answerRead(read: QueuedRead, view: ReadView, bytesMax: number): ReadAnswer {
+  const { ops, verdicts } = view.access.checkOps(read.origin, 'read', read);
+  const results: ReadResult[] = [];
+  let bytes = 0;
+  let prefetched = 0;
+  let scans = 0;
+  for (const op of ops) {
+    if (results.length === prefetched) prefetched = view.store.prefetch(ops, prefetched);
+    if (op === undefined) {
+      results.push(opRefusal(Code.INVALID_ARGUMENT, ''));
+      continue;
+    }
+    const { isRange, isUse } = opRule(op.kind);
+    if (isRange) scans += 1;
+    if (scans > SCANS_PER_BATCH_MAX) {
+      results.push(opRefusal(Code.RETRY, 'these are too many scans at once: ask again'));
+      continue;
+    }
+    const result = view.store.read(op, view.clusterTimeMs, view.hints);
+    if (bytes > 0 && bytes + result.value.length > bytesMax) {
+      results.push(opRefusal(Code.RETRY, 'the answer is full: ask for the rest again'));
+      continue;
+    }
+    if (isUse) view.looked(result.found);
+    bytes += result.value.length;
+    results.push(result);
+  }
+  for (const { index, code, message } of verdicts) results[index] = opRefusal(code, message);
+  return {
+    kind: 'read',
+    transmission: read.batch.transmission,
+    code: Code.OK,
+    message: '',
+    revision: view.store.stats().revision,
+    ageMs: 0,
+    results,
+  };
+}
+
+function opRefusal(code: Code, message: string): ReadResult {
+  return { found: false, value: EMPTY, revision: 0, version: 0, ttlMs: undefined, code, message };
+}
+
+export function refusedRead(batch: ReadBatch, code: Code, message: string): ReadAnswer {
+  return {
+    kind: 'read',
+    transmission: batch.transmission,
+    code,
+    message,
+    revision: 0,
+    ageMs: 0,
+    results: [],
+  };
+}
+
+/** Who is charged for what a node asks for itself. */
+const THIS_NODE: Origin = { principal: '', address: '' };
+
+export type BarrierDone = (code: Code, message: string) => void;
+
+/** A read of nothing. */
+export function barrierRead(
+  deadlineMs: number,
+  done: BarrierDone,
+  origin: Origin = THIS_NODE,
+): QueuedRead {
+  const answered = ({ code, message }: ReadAnswer): void => done(code, message);
+  return { batch: BARRIER, origin, ops: [], verdicts: [], deadlineMs, done: answered };
+}
+
+export const BARRIER: ReadBatch = {
+  kind: 'read',
+  transmission: 0,
+  group: 0,
+  session: 0,
+  afterSequence: 0,
+  consistency: Consistency.LINEARIZABLE,
+  remainingMs: 0,
+  ops: new Uint8Array(0),
+};

@@ -1,0 +1,259 @@
+/**
+ * What every batch passes at a replica that leads: it is checked and decoded once, then queued
+ * (section 3, steps 2 and 3). What is refused here was never proposed.
+ */
+import {
+  Code,
+  Consistency,
+  type DecodedOp,
+  type DecodedOps,
+  decodeOps,
+  type EntryCommand,
+  groupOfSlot,
+  type OpsKind,
+  type Origin,
+  opRule,
+  type ReadAnswer,
+  type ReadBatch,
+  slotOfKeyAt,
+  type WriteAnswer,
+  type WriteBatch,
+} from '@cashe/codec';
+import type { GroupShares } from '../access/group-quotas.js';
+import { answerBytesMax } from '../access/session-quotas.js';
+import type { Replica } from '../replica/replica.js';
+import { answerRead, type BarrierDone, refusedRead } from './reads.js';
+import {
+  answerOf,
+  type CommandResult,
+  type QueuedWrite,
+  refusedCommand,
+  refusedWrite,
+} from './writes.js';
+
+export interface SubmitContext {
+  /** With which the cluster was founded. */
+  readonly groupCount: number;
+  /** Of this node. */
+  readonly nodeId: string;
+  readonly nowMs: number;
+  readonly shares: GroupShares;
+  crc32(bytes: Uint8Array): number;
+}
+
+export function submitWrite(
+  replica: Replica,
+  context: SubmitContext,
+  batch: WriteBatch,
+  origin: Origin,
+  done: (answer: WriteAnswer) => void,
+): void {
+  const decoded = decodeInGroup('write', replica, batch, context);
+  if (decoded.kind === 'refused') {
+    done(refusedWrite({ batch }, decoded.code, decoded.message));
+    return;
+  }
+  const { ops, verdicts, format, weight } = decoded;
+  const { shares } = context;
+  const released = shares.takeWrite(origin, batch.ops.length);
+  if (released === undefined) {
+    done(refusedWrite({ batch }, Code.BUSY, shares.writeBytes.refusal));
+    return;
+  }
+  const crc = context.crc32(batch.ops);
+  const deadlineMs = context.nowMs + batch.remainingMs;
+  const decodedOps = { ops, verdicts, format, weight };
+  const write = { batch, origin, ...decodedOps, crc, deadlineMs, done, released };
+  const deniedCount = replica.access.countDenied(origin, ops);
+  const refusedCount = verdicts.length + deniedCount;
+  const isForbidden = deniedCount > 0 && refusedCount === ops.length;
+  // Not of calls that share the session of a node: what is refused leaves a gap in its numbers, and
+  // the others would wait until that is skipped.
+  if (isForbidden && origin.address !== '') refuseForbidden(replica, shares, write);
+  else queueWrite(replica, shares, write, refusedCount);
+}
+
+/** `write.released` gives back what it has taken so far. */
+function queueWrite(
+  replica: Replica,
+  { sessions }: GroupShares,
+  write: QueuedWrite,
+  refusedCount: number,
+): void {
+  const { batch, origin, ops, done } = write;
+  const bytes = answerBytesMax(ops, refusedCount, replica.store);
+  const isTelling = ops.some((op) => op?.returnPrevious);
+  const remembered = sessions.write(batch, origin, { bytes, isTelling });
+  if (typeof remembered !== 'function') {
+    write.released();
+    done(refusedWrite({ batch }, remembered.code, remembered.message));
+    return;
+  }
+  const released = (): void => {
+    write.released();
+    remembered();
+  };
+  if (replica.write({ ...write, released })) return;
+  released();
+  done(refusedWrite({ batch }, Code.BUSY, 'too many batches wait to be proposed'));
+}
+
+/**
+ * The caller may write none of the keys, by the policy applied here: the answer does not need the
+ * log, and costs about what a read does (R40). A quorum confirms that this node leads, so that the
+ * policy in force decides and not that of a leader that was replaced. The refusal is about this
+ * transmission (R15); what became of earlier ones the session table knows by then.
+ */
+function refuseForbidden(replica: Replica, shares: GroupShares, write: QueuedWrite): void {
+  const { batch, origin, deadlineMs } = write;
+  const answer = (answered: WriteAnswer): void => {
+    write.released();
+    write.done(answered);
+  };
+  const confirmed: BarrierDone = (code, message) => {
+    if (code !== Code.OK) {
+      answer(refusedWrite(write, code, message));
+      return;
+    }
+    const { crc } = write;
+    const settled = replica.store.settled({ ...batch, crc, principal: origin.principal });
+    if (settled !== undefined) {
+      answer(answerOf(write, settled));
+      return;
+    }
+    const judged = replica.access.permit(write);
+    const refusedCount = judged.verdicts.length;
+    if (refusedCount === judged.ops.length) answer(refusalOf(judged));
+    else queueWrite(replica, shares, judged, refusedCount);
+  };
+  if (replica.barrier(deadlineMs, confirmed, origin)) return;
+  answer(refusedWrite(write, Code.BUSY, replica.readRefusal));
+}
+
+/** Each op has its own reason; the first one speaks for the batch. */
+function refusalOf({ batch, verdicts }: QueuedWrite): WriteAnswer {
+  const denial = verdicts.find(({ code }) => code === Code.PERMISSION_DENIED);
+  const refusal = refusedWrite({ batch }, Code.PERMISSION_DENIED, denial?.message ?? '');
+  return { ...refusal, exceptions: verdicts.map((verdict) => ({ ...verdict, revision: 0 })) };
+}
+
+export function submitRead(
+  replica: Replica,
+  context: SubmitContext,
+  batch: ReadBatch,
+  origin: Origin,
+  done: (answer: ReadAnswer) => void,
+): void {
+  const decoded = decodeInGroup('read', replica, batch, context);
+  if (decoded.kind === 'refused') {
+    done(refusedRead(batch, decoded.code, decoded.message));
+    return;
+  }
+  const deadlineMs = context.nowMs + batch.remainingMs;
+  const { ops, verdicts } = decoded;
+  const read = { batch, origin, ops, verdicts, deadlineMs, done };
+  if (ops.some((op) => op?.kind === 'changes')) {
+    replica.changes.read(read);
+    return;
+  }
+  if (batch.consistency === Consistency.STALE) {
+    done(answerStale(replica, context, read));
+    return;
+  }
+  if (!replica.read(read)) done(refusedRead(batch, Code.BUSY, replica.readRefusal));
+}
+
+/** Opens a session, whose number is the index of its entry. */
+export function submitOpen(
+  replica: Replica,
+  shares: GroupShares,
+  origin: Origin,
+  deadlineMs: number,
+  done: (result: CommandResult) => void,
+): void {
+  const denied = replica.access.checkOpen(origin);
+  if (denied !== undefined) {
+    done(refusedCommand(Code.PERMISSION_DENIED, denied));
+    return;
+  }
+  const { sessions } = shares;
+  const refusal = sessions.open(origin);
+  if (refusal !== undefined) {
+    done(refusedCommand(refusal.code, refusal.message));
+    return;
+  }
+  const command = { kind: 'openSession', owner: origin.principal } as const;
+  submitSessionCommand(replica, shares, origin, { command, deadlineMs }, (result) => {
+    sessions.opened(origin, result.code === Code.OK ? result.index : 0);
+    done(result);
+  });
+}
+
+/** Each takes an entry of its own: who wants many must leave room for others. */
+export function submitSessionCommand(
+  replica: Replica,
+  { sessionCalls }: GroupShares,
+  origin: Origin,
+  { command, deadlineMs }: { readonly command: EntryCommand; readonly deadlineMs: number },
+  done: (result: CommandResult) => void,
+): void {
+  if (!sessionCalls.take(origin, 1)) {
+    done(refusedCommand(Code.BUSY, sessionCalls.refusal));
+    return;
+  }
+  const ended = (result: CommandResult): void => {
+    sessionCalls.give(origin, 1);
+    done(result);
+  };
+  const queued = replica.command(command, deadlineMs, ended);
+  if (!queued) ended(refusedCommand(Code.BUSY, 'too many commands are waiting'));
+}
+/** Answered from what this replica has applied, with its age (R24); no use for eviction (R18). */
+function answerStale(
+  replica: Replica,
+  context: SubmitContext,
+  read: Parameters<typeof answerRead>[0],
+): ReadAnswer {
+  const ageMs = replica.ageMs();
+  if (ageMs === undefined) {
+    const message = 'no leader has told yet how old the state of this node is';
+    return refusedRead(read.batch, Code.UNAVAILABLE, message);
+  }
+  const view = {
+    store: replica.store,
+    access: replica.access,
+    clusterTimeMs: replica.clusterClock.hiddenUntil(context.nowMs),
+    nowMs: context.nowMs,
+    hints: undefined,
+    looked: (found: boolean) => replica.countLookup(found),
+  };
+  const answer = answerRead(read, view, replica.config.readAnswerBytesMax);
+  return { ...answer, ageMs: Math.round(ageMs) };
+}
+
+/**
+ * The ops of a batch, all of the group it names (R24). Where slots moved, the state machine says so
+ * of each op alone (R41).
+ */
+function decodeInGroup(
+  kind: OpsKind,
+  { limits, store }: Replica,
+  { ops: bytes, group }: WriteBatch | ReadBatch,
+  { groupCount, nodeId }: SubmitContext,
+): DecodedOps {
+  const decoded = decodeOps(bytes, { kind, limits, nodeId });
+  const isFounded = groupCount > 1 && !store.slots.isPartial;
+  if (decoded.kind === 'refused' || !isFounded) return decoded;
+  const groupOf = (op: DecodedOp): number =>
+    groupOfSlot(slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), groupCount);
+  const wrong = decoded.ops.find((op: DecodedOp | undefined) => {
+    if (op === undefined) return false;
+    const { isForAll, isRange } = opRule(op.kind);
+    if (isForAll || isRange) return false;
+    return groupOf(op) !== group;
+  });
+  if (wrong === undefined) return decoded;
+  const right = groupOf(wrong);
+  const message = `a key belongs to group ${right} of ${groupCount}, not to ${group}`;
+  return { kind: 'refused', code: Code.WRONG_GROUP, message };
+}

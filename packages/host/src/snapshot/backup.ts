@@ -1,0 +1,94 @@
+/**
+ * A group's entries as they are at one moment, for who wants to keep them elsewhere: read from a
+ * snapshot on this node's disk, so that a slow reader costs the state machine nothing.
+ */
+import { Code } from '@cashe/codec';
+import { SavedEntries, type SavedEntry, type SavedState } from '@cashe/store';
+import type { Clock } from '../ports.js';
+import type { Replica } from '../replica/replica.js';
+import type { SnapshotReader } from '../storage-ports.js';
+
+/** Read piece by piece, one at a time; `close` ends it at any time, also after the end. */
+export interface Backup {
+  readonly group: number;
+  readonly state: SavedState;
+  /** Wall time of the request, ms since 1970. */
+  readonly timeMs: number;
+  /** `undefined` entries and no error: the end. */
+  read(done: (error: Error | undefined, entries: readonly SavedEntry[] | undefined) => void): void;
+  close(): void;
+}
+
+export type BackupAnswer =
+  | { readonly kind: 'refused'; readonly code: Code; readonly message: string }
+  | { readonly kind: 'backup'; readonly backup: Backup };
+
+/** Only on the leader: it has all that was acknowledged. Returns how to give it up. */
+export function openBackup(
+  replica: Replica,
+  clock: Clock,
+  deadlineMs: number,
+  done: (answer: BackupAnswer) => void,
+): () => void {
+  const { group, snapshots } = replica;
+  let giveUp = (): void => undefined;
+  let isLeft = false;
+  const refuse = (code: Code, message: string): void => done({ kind: 'refused', code, message });
+  const isQueued = replica.barrier(deadlineMs, (code, message) => {
+    if (isLeft) return;
+    if (code !== Code.OK) {
+      refuse(code, message);
+      return;
+    }
+    const timeMs = Math.floor(clock.wallMs());
+    const saved = new SavedEntries(replica.clusterClock.hiddenUntil(clock.nowMs()));
+    giveUp = snapshots.whenCovers(replica.store.appliedIndex, (error, reader) => {
+      if (reader === undefined) refuse(Code.UNAVAILABLE, `no snapshot: ${error?.message}`);
+      else if (isLeft) close(reader);
+      else begin(reader, saved, { group, timeMs }, done);
+    });
+  });
+  if (!isQueued) refuse(Code.BUSY, replica.readRefusal);
+  return () => {
+    isLeft = true;
+    giveUp();
+  };
+}
+
+/** Up to the header, which is in the first bytes. */
+function begin(
+  reader: SnapshotReader,
+  saved: SavedEntries,
+  { group, timeMs }: Pick<Backup, 'group' | 'timeMs'>,
+  done: (answer: BackupAnswer) => void,
+): void {
+  let first: readonly SavedEntry[] | undefined;
+  const next: Backup['read'] = (taken) => {
+    reader.read((error, bytes) => {
+      if (error !== undefined || bytes === undefined) taken(error, undefined);
+      else taken(undefined, saved.push(bytes));
+    });
+  };
+  next((error, entries) => {
+    const { state } = saved;
+    if (state === undefined) {
+      close(reader);
+      const message = `the snapshot cannot be read: ${error?.message ?? 'it has no header'}`;
+      done({ kind: 'refused', code: Code.UNAVAILABLE, message });
+      return;
+    }
+    first = entries;
+    const read: Backup['read'] = (taken) => {
+      const held = first;
+      first = undefined;
+      if (held === undefined) next(taken);
+      else taken(undefined, held);
+    };
+    done({ kind: 'backup', backup: { group, state, timeMs, read, close: () => close(reader) } });
+  });
+}
+
+/** A read-only file: there is nothing to do about an error on closing it. */
+function close(reader: SnapshotReader): void {
+  reader.close(() => undefined);
+}

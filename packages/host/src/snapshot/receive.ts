@@ -1,0 +1,107 @@
+/**
+ * Takes a snapshot from the network to a file, and from there into a state machine. Only then does
+ * the core hear of it: it replaces log and state for good, and bytes that passed every checksum may
+ * still be no snapshot, or one of a newer release (R38). Until then the replica keeps what it has.
+ */
+import type { SnapshotMeta } from '@cashe/raft';
+import type { StateMachine } from '@cashe/store';
+import type { ArrivingSnapshot, Scheduler, SnapshotSink } from '../ports.js';
+import type { SnapshotWriter } from '../storage-ports.js';
+import { restoreSnapshot } from './restore.js';
+import type { SnapshotFiles } from './throttle.js';
+import { writePieces } from './write.js';
+
+/** A snapshot that is durable here, and what it holds. */
+export interface ReceivedSnapshot {
+  readonly file: string;
+  readonly store: StateMachine;
+}
+
+interface Receiving {
+  readonly snapshots: SnapshotFiles;
+  readonly scheduler: Scheduler;
+  readonly group: number;
+  readonly meta: SnapshotMeta;
+  readonly sizeBytes: number;
+  /** Once, with what was received; else why there is nothing, or undefined: the sender gave up. */
+  readonly ended: (result: ReceivedSnapshot | Error | undefined) => void;
+}
+
+export interface Arrival extends SnapshotSink {
+  readonly arriving: ArrivingSnapshot;
+}
+
+type Done = (error: Error | undefined) => void;
+
+export function receiveSnapshot(receiving: Receiving): Arrival {
+  return new Sink(receiving);
+}
+
+class Sink implements Arrival {
+  readonly #receiving: Receiving;
+  #writer: SnapshotWriter | undefined;
+  #receivedBytes = 0;
+  #isOver = false;
+
+  constructor(receiving: Receiving) {
+    this.#receiving = receiving;
+  }
+
+  get arriving(): ArrivingSnapshot {
+    return { receivedBytes: this.#receivedBytes, sizeBytes: this.#receiving.sizeBytes };
+  }
+
+  write(chunk: Uint8Array, done: Done): void {
+    this.#receivedBytes += chunk.length;
+    const { chunkBytesMax } = this.#receiving.snapshots;
+    this.#open(done, (writer) => writePieces(writer, chunk, chunkBytesMax, done));
+  }
+
+  finish(done: Done): void {
+    const fail = (error: Error | undefined): void => {
+      this.#end(error);
+      done(error);
+    };
+    this.#open(fail, (writer) => {
+      writer.commit((error, file) => {
+        if (error === undefined) this.#restore(file, done);
+        else fail(error);
+      });
+    });
+  }
+
+  abort(): void {
+    if (this.#isOver) return;
+    this.#end(undefined);
+    // A leftover file is collected by `retain`.
+    this.#writer?.abort(() => undefined);
+  }
+
+  #restore(file: string, done: Done): void {
+    const { snapshots, scheduler } = this.#receiving;
+    restoreSnapshot(snapshots, file, scheduler, (error, store) => {
+      this.#end(store === undefined ? error : { file, store });
+      done(error);
+    });
+  }
+
+  #open(fail: Done, use: (writer: SnapshotWriter) => void): void {
+    if (this.#writer !== undefined) {
+      use(this.#writer);
+      return;
+    }
+    const { snapshots, group, meta } = this.#receiving;
+    snapshots.begin(group, meta, (error, writer) => {
+      this.#writer = writer;
+      if (writer === undefined) fail(error);
+      else if (this.#isOver) writer.abort(() => fail(new Error('aborted')));
+      else use(writer);
+    });
+  }
+
+  #end(result: ReceivedSnapshot | Error | undefined): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#receiving.ended(result);
+  }
+}

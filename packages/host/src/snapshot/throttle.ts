@@ -1,0 +1,94 @@
+/**
+ * Callers come first (R27): nobody waits for the snapshot that a new replica begins with, so it is
+ * written, sent and read in with a rest after each chunk. That goes by how long the chunk took,
+ * with all waiting for processor, disk and network: the busier a node is, the less it does.
+ */
+
+import type { HostConfig } from '../loop/host-config.js';
+import type { Clock, Scheduler } from '../ports.js';
+import { REST_PER_WORK } from '../replica/catch-up-throttle.js';
+import type { SnapshotReader, SnapshotStore, SnapshotWriter } from '../storage-ports.js';
+
+/** What is needed to write and read a snapshot. */
+export type SnapshotFiles = Pick<SnapshotStore, 'begin' | 'chunkBytesMax' | 'open'>;
+
+/** Far below the time after which a transfer counts as stuck. */
+const REST_MS_MAX = 100;
+
+interface Pace {
+  readonly clock: Clock;
+  readonly scheduler: Pick<Scheduler, 'after'>;
+  readonly config: Pick<HostConfig, 'snapshotRestMsMax'>;
+  /** Asked after each chunk. */
+  isPaced(): boolean;
+}
+
+/** `sizeBytes`: about how large the one is that will be written. */
+export function paced(files: SnapshotFiles, pace: Pace, sizeBytes: number = 0): SnapshotFiles {
+  return {
+    chunkBytesMax: files.chunkBytesMax,
+    begin: (group, meta, done) =>
+      files.begin(group, meta, (error, writer) => {
+        done(error, writer && pacedWriter(writer, new Rests(pace, sizeBytes)));
+      }),
+    open: (file, done) =>
+      files.open(file, (error, reader) => {
+        done(error, reader && pacedReader(reader, new Rests(pace, reader.bytes)));
+      }),
+  };
+}
+
+function pacedWriter(writer: SnapshotWriter, rests: Rests): SnapshotWriter {
+  return {
+    get bytes(): number {
+      return writer.bytes;
+    },
+    write: (chunk, done) =>
+      writer.write(chunk, (error) => rests.after(chunk.length, () => done(error))),
+    commit: (done) => writer.commit(done),
+    abort: (done) => writer.abort(done),
+  };
+}
+
+function pacedReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
+  const { bytes, group, meta } = reader;
+  return {
+    ...{ bytes, group, meta },
+    read: (done) =>
+      reader.read((error, chunk) => rests.after(chunk?.length ?? 0, () => done(error, chunk))),
+    close: (done) => reader.close(done),
+  };
+}
+
+/** Of one pass over a snapshot. Each chunk earns its part of their bound: they last to its end. */
+class Rests {
+  readonly #pace: Pace;
+  readonly #sizeBytes: number;
+  #earnedBytes = 0;
+  #restedMs = 0;
+  #workedMs = 0;
+  #sinceMs: number;
+
+  constructor(pace: Pace, sizeBytes: number) {
+    this.#pace = pace;
+    this.#sizeBytes = Math.max(1, sizeBytes);
+    this.#sinceMs = pace.clock.nowMs();
+  }
+
+  /** A chunk of so many bytes is done. */
+  after(bytes: number, next: () => void): void {
+    const { clock, config, isPaced, scheduler } = this.#pace;
+    const goOn = (): void => {
+      this.#sinceMs = clock.nowMs();
+      next();
+    };
+    this.#workedMs += clock.nowMs() - this.#sinceMs;
+    this.#earnedBytes = Math.min(this.#sizeBytes, this.#earnedBytes + bytes);
+    const earnedMs = (config.snapshotRestMsMax * this.#earnedBytes) / this.#sizeBytes;
+    const dueMs = Math.min(earnedMs, REST_PER_WORK * this.#workedMs) - this.#restedMs;
+    const ms = isPaced() ? Math.min(REST_MS_MAX, Math.floor(dueMs)) : 0;
+    this.#restedMs += ms;
+    if (ms > 0) scheduler.after(ms, goOn);
+    else goOn();
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * Tells the other replicas of a group what is watched at this one, so that they remember its
+ * changes as well: a watch goes on there when this node is gone (R23). Lost words are said again.
+ */
+import {
+  BATCH_OPS_MAX,
+  type ChangePosition,
+  Code,
+  Consistency,
+  decodeWatchPart,
+  OpsEncoder,
+  opFor,
+  type ReadAnswer,
+  type ReadBatch,
+} from '@cashe/codec';
+import type { ReplicaId } from '@cashe/raft';
+import type { Transport } from '../ports.js';
+import type { ReplicaView } from '../replica/replica-context.js';
+import { BARRIER } from '../requests/reads.js';
+import { type ChangeFeed, type FeedRange, isBefore } from './change-feed.js';
+
+/** Between two words about the same range: less than a quiet replica recalls after its start. */
+const KEEP_MS = 5_000;
+/** A range that nobody has read for so long, or wanted kept, is watched no more. */
+export const KEPT_MS: number = 2 * KEEP_MS;
+/** Time for the others to take note. */
+const REMAINING_MS = 500;
+/** For this long after a membership change, ranges are resent often: a new replica is starting. */
+const RECONFIGURING_MS = 2_000;
+const RECONFIGURING_KEEP_MS = 200;
+
+export class HistoryKeepers {
+  readonly #replica: ReplicaView;
+  readonly #transport: Pick<Transport, 'forward'>;
+  readonly #toldAtMs = new WeakMap<ChangeFeed, number>();
+  #configuration: string | undefined;
+  #reconfiguringUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(replica: ReplicaView, transport: Pick<Transport, 'forward'>) {
+    this.#replica = replica;
+    this.#transport = transport;
+  }
+
+  /** Returns true if the group's membership has changed since the last call. */
+  noteConfiguration(nowMs: number): boolean {
+    const before = this.#configuration;
+    this.#configuration = JSON.stringify(this.#replica.raft.status().configuration);
+    if (before === undefined || before === this.#configuration) return false;
+    this.#reconfiguringUntilMs = nowMs + RECONFIGURING_MS;
+    return true;
+  }
+
+  /** Says again what was read here of late, unless it has within `everyMs`. */
+  tick(
+    feeds: Iterable<ChangeFeed>,
+    nowMs: number,
+    everyMs: number = this.#intervalMs(nowMs),
+  ): void {
+    const byOwner = new Map<string, ChangeFeed[]>();
+    for (const feed of feeds) {
+      const isRead = feed.readAtMs + KEPT_MS > nowMs;
+      if (!isRead || (this.#toldAtMs.get(feed) ?? -Infinity) + everyMs > nowMs) continue;
+      this.#toldAtMs.set(feed, nowMs);
+      const { principal } = feed.owner;
+      const all = byOwner.get(principal) ?? [];
+      all.push(feed);
+      byOwner.set(principal, all);
+    }
+    const members = this.#others();
+    for (const [principal, all] of byOwner) {
+      for (const ops of batchesOf(all)) this.#tell(members, principal, ops, () => undefined);
+    }
+  }
+
+  #intervalMs(nowMs: number): number {
+    return nowMs < this.#reconfiguringUntilMs ? RECONFIGURING_KEEP_MS : KEEP_MS;
+  }
+
+  #others(): ReplicaId[] {
+    const { learners, voters, votersOutgoing } = this.#replica.raft.status().configuration;
+    const members = new Set([...voters, ...votersOutgoing, ...learners]);
+    return [...members].filter((replicaId) => replicaId !== this.#replica.replicaId);
+  }
+
+  /** Calls back with the first part after `after` that a peer has without a gap, if any has. */
+  fetch(
+    { prefix, ...range }: FeedRange,
+    after: ChangePosition,
+    principal: string,
+    done: (part: Uint8Array | undefined) => void,
+  ): void {
+    const others = this.#others();
+    let awaited = others.length;
+    if (awaited === 0) done(undefined);
+    const encoder = new OpsEncoder();
+    encoder.add(opFor.changes(prefix, { ...range, after }));
+    this.#tell(others, principal, encoder.finish(undefined), (answer) => {
+      if (awaited === 0) return;
+      const part = partBeyond(answer, after);
+      awaited = part === undefined ? awaited - 1 : 0;
+      if (awaited === 0) done(part);
+    });
+  }
+
+  /** Calls back once a majority remembers the range, or no further voter will say so. */
+  share(feed: ChangeFeed, nowMs: number, done: () => void): void {
+    const isNew = !this.#toldAtMs.has(feed);
+    const { voters } = this.#replica.raft.status().configuration;
+    let [missing, awaited] = [Math.floor(voters.length / 2), voters.length - 1];
+    if (!isNew || missing === 0) {
+      done();
+      return;
+    }
+    this.#toldAtMs.set(feed, nowMs);
+    const answered = (answer: ReadAnswer | undefined): void => {
+      if (missing === 0) return;
+      awaited -= 1;
+      missing = awaited === 0 ? 0 : missing - Number(answer !== undefined);
+      if (missing === 0) done();
+    };
+    for (const ops of batchesOf([feed])) this.#tell(voters, feed.owner.principal, ops, answered);
+  }
+
+  #tell(
+    members: Iterable<ReplicaId>,
+    principal: string,
+    ops: Uint8Array,
+    answered: (answer: ReadAnswer | undefined) => void,
+  ): void {
+    const { group, replicaId: self } = this.#replica;
+    const consistency = Consistency.STALE;
+    const batch: ReadBatch = { ...BARRIER, group, consistency, remainingMs: REMAINING_MS, ops };
+    const call = { kind: 'read', batch, origin: { principal, address: '' } } as const;
+    for (const replicaId of members) {
+      if (replicaId === self) continue;
+      this.#transport.forward({ group, replicaId }, call, (answer) => {
+        answered(answer?.kind === 'read' && answer.code === Code.OK ? answer : undefined);
+      });
+    }
+  }
+}
+
+function partBeyond(answer: ReadAnswer | undefined, after: ChangePosition): Uint8Array | undefined {
+  const result = answer?.results[0];
+  if (result?.found !== true) return undefined;
+  const { gap, positions } = decodeWatchPart(result.value);
+  const isBeyond = positions.some((position) => isBefore(after, position));
+  return gap === undefined && isBeyond ? result.value : undefined;
+}
+
+function batchesOf(feeds: readonly ChangeFeed[]): Uint8Array[] {
+  const batches: Uint8Array[] = [];
+  const encoder = new OpsEncoder();
+  for (const { range } of feeds) {
+    const { prefix, ...query } = range;
+    const op = opFor.changes(prefix, { ...query, keep: true });
+    if (encoder.count < BATCH_OPS_MAX && encoder.add(op)) continue;
+    batches.push(encoder.finish(undefined));
+    encoder.reset();
+    encoder.add(op);
+  }
+  if (encoder.count > 0) batches.push(encoder.finish(undefined));
+  return batches;
+}

@@ -1,0 +1,288 @@
+/**
+ * One watch as a node serves it (R23): all groups that have keys of the range, in one stream. At
+ * most one part of each group is on its way to the watcher, and what all watchers have not taken is
+ * bounded: what finds no room is read again later, since whoever remembers it goes on doing so.
+ *
+ * A watch follows its keys through splits. It reads a new group from its first change, and sends
+ * those changes only after everything that the group's sources had committed by then, which keeps
+ * each key in order. A source that is left without watched keys is read to its end and dropped.
+ */
+import {
+  type ChangePosition,
+  type ChangesQuery,
+  type Code,
+  type Consistency,
+  encodeWatchPart,
+  type GapReason,
+  type GroupPosition,
+  INTEGER_MAX,
+  OpsEncoder,
+  type Origin,
+  opFor,
+  type ReadAnswer,
+  type ReadBatch,
+  type WatchQuery,
+} from '@cashe/codec';
+import type { Shares } from '../access/quotas.js';
+import type { Clock, Scheduler } from '../ports.js';
+import { BARRIER } from '../requests/reads.js';
+import { FIRST_POSITION } from './change-feed.js';
+import type { Lineage } from './group-lineage.js';
+import { GroupWatch, type GroupWatchPorts } from './group-watch.js';
+
+export interface WatchSink {
+  /** An encoded WatchResponse; `taken`: the watcher has it. */
+  send(part: Uint8Array, taken: () => void): void;
+  /** The watch cannot go on here; nothing is sent after that. */
+  end(code: Code, message: string): void;
+}
+
+interface WatchPorts {
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  /** Groups that may have the key now; undefined: any key. */
+  groupsWith(key: string | undefined): readonly number[];
+  lineageOf(group: number): Lineage;
+  /** Calls the listener when the groups may have changed; returns how to unsubscribe. */
+  onTopology(listener: () => void): () => void;
+  /** Of the bytes that watchers have not taken. */
+  readonly untaken: Shares;
+  read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;
+  /** The watcher is told that it missed something. */
+  onGap?(reason: GapReason): void;
+}
+
+/** The position of a group that has given away all watched keys; a resumed watch skips it. */
+const DRAINED: ChangePosition = { revision: INTEGER_MAX, ordinal: 0 };
+/** What groups say within this time goes together. */
+const GATHER_MS = 200;
+/** For the longest question, with its way there and back. */
+const REMAINING_MS = 6_000;
+
+export class Watch {
+  readonly #ports: WatchPorts;
+  readonly #query: WatchQuery;
+  readonly #origin: Origin;
+  readonly #sink: WatchSink;
+  readonly #groups = new Map<number, GroupWatch>();
+  /** Groups whose changes can no longer overtake those of their sources. */
+  readonly #inOrder = new Set<number>();
+  readonly #draining = new Set<number>();
+  readonly #drained = new Set<number>();
+  /** Where groups stand that had nothing to tell, until the watcher hears of it. */
+  readonly #quiet = new Map<number, ChangePosition>();
+  #isGathering = false;
+  /** Groups that have yet to say where they stand. */
+  readonly #awaited = new Set<number>();
+  #unsubscribe: (() => void) | undefined;
+  #isOver = false;
+
+  constructor(ports: WatchPorts, query: WatchQuery, origin: Origin, sink: WatchSink) {
+    this.#ports = ports;
+    this.#query = query;
+    this.#origin = origin;
+    this.#sink = sink;
+    for (const { group, revision } of query.positions) {
+      const isDrained = revision === DRAINED.revision && this.#hasGivenSlots(group);
+      if (isDrained) this.#drained.add(group);
+    }
+  }
+
+  start(): void {
+    const current = this.#groupsNow();
+    if (this.#query.positions.length > 0) for (const group of current) this.#addWithSources(group);
+    else {
+      for (const group of current) {
+        this.#add(group, undefined, undefined);
+        if (!this.#ports.lineageOf(group).isReceiving) this.#inOrder.add(group);
+      }
+    }
+    for (const group of this.#groups.keys()) this.#awaited.add(group);
+    this.#unsubscribe = this.#ports.onTopology(() => this.#follow());
+    for (const group of [...this.#groups.values()]) group.go();
+  }
+
+  stop(): void {
+    this.#isOver = true;
+    this.#unsubscribe?.();
+    for (const group of this.#groups.values()) group.stop();
+  }
+
+  #hasGivenSlots(source: number): boolean {
+    return this.#groupsNow().some((group) => this.#ports.lineageOf(group).sources.includes(source));
+  }
+
+  #resumedAt(group: number): ChangePosition | undefined {
+    return this.#query.positions.find((one) => one.group === group);
+  }
+
+  /** Adds the group, and each group that has had its keys since the watch began. */
+  #addWithSources(group: number): void {
+    const path = [group, ...this.#ports.lineageOf(group).sources];
+    const oldest = path.findLastIndex((one) => {
+      return this.#groups.has(one) || this.#drained.has(one) || this.#resumedAt(one) !== undefined;
+    });
+    // No position says what the watcher has seen of these keys.
+    if (oldest < 0) this.#add(group, undefined, 'compacted');
+    for (const one of path.slice(0, oldest + 1)) {
+      if (this.#groups.has(one) || this.#drained.has(one)) continue;
+      this.#add(one, this.#resumedAt(one) ?? FIRST_POSITION, undefined);
+    }
+  }
+
+  /** Starts on groups that have received watched keys, and drains those that have none left. */
+  #follow(): void {
+    if (this.#isOver || this.#awaited.size > 0) return;
+    const current = this.#groupsNow();
+    const known = new Set(this.#groups.keys());
+    for (const group of current) if (!known.has(group)) this.#addWithSources(group);
+    for (const [group, watch] of [...this.#groups]) {
+      if (!known.has(group)) watch.go();
+      if (current.includes(group) || this.#draining.has(group)) continue;
+      this.#draining.add(group);
+      watch.catchUp(() => this.#drop(group, watch));
+    }
+  }
+
+  #drop(group: number, watch: GroupWatch): void {
+    this.#groups.delete(group);
+    this.#drained.add(group);
+    watch.finish();
+    this.#gather(group, DRAINED);
+  }
+
+  /** Calls `done` once the watcher has all that the sources had committed before this call. */
+  #afterSources(sources: readonly number[], done: () => void): void {
+    const watched = sources.flatMap((source) => this.#groups.get(source) ?? []);
+    let awaited = watched.length;
+    if (awaited === 0) done();
+    for (const source of watched) {
+      source.catchUp(() => {
+        awaited -= 1;
+        if (awaited === 0 && !this.#isOver) done();
+      });
+    }
+  }
+
+  #heard(
+    group: number,
+    part: Uint8Array,
+    gap: GapReason | undefined,
+    next: (isTaken: boolean) => void,
+  ): void {
+    const tell = (): void => {
+      if (gap !== undefined) this.#ports.onGap?.(gap);
+      // What it said before would come behind this.
+      this.#quiet.delete(group);
+      this.#tell(part, next);
+    };
+    const lineage = this.#inOrder.has(group) ? undefined : this.#ports.lineageOf(group);
+    if (lineage?.isReceiving) this.#afterSources(lineage.sources, tell);
+    else if (lineage?.sources.some((source) => this.#groups.has(source))) {
+      // No more slots arrive, so one wait is enough. The part is read again instead of being held.
+      this.#afterSources(lineage.sources, () => {
+        this.#inOrder.add(group);
+        next(false);
+      });
+    } else {
+      this.#inOrder.add(group);
+      tell();
+    }
+  }
+
+  /** `position`: undefined to begin now. `gap`: reported when the group has begun. */
+  #add(group: number, position: ChangePosition | undefined, gap: GapReason | undefined): void {
+    const { clock, scheduler } = this.#ports;
+    const events = {
+      begun: (position: ChangePosition, unknown: GapReason | undefined) => {
+        const reason = unknown ?? gap;
+        if (reason !== undefined) this.#tellGap({ group, ...position }, reason);
+        if (this.#awaited.delete(group)) {
+          this.#quiet.set(group, position);
+          if (this.#awaited.size === 0) this.#goOn();
+        } else {
+          this.#gather(group, position);
+          watch.go();
+        }
+      },
+      quiet: (position: ChangePosition) => this.#gather(group, position),
+      heard: (part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void) => {
+        this.#heard(group, part, gap, next);
+      },
+      failed: (code: Code, message: string) => this.#end(code, message),
+    };
+    const ask: GroupWatchPorts['ask'] = (query, consistency, done) => {
+      this.#ports.read(this.#batch(group, query, consistency), this.#origin, done);
+    };
+    const isReceiving = (): boolean => this.#ports.lineageOf(group).isReceiving;
+    const watch = new GroupWatch({ clock, scheduler, ask, isReceiving }, events, position);
+    this.#groups.set(group, watch);
+  }
+
+  #batch(group: number, query: ChangesQuery, consistency: Consistency): ReadBatch {
+    const { end, isKey, prefix, previousValues, start } = this.#query;
+    const encoder = new OpsEncoder();
+    encoder.add(opFor.changes(prefix, { isKey, start, end, previousValues, ...query }));
+    const ops = encoder.finish(undefined);
+    return { ...BARRIER, group, consistency, remainingMs: REMAINING_MS, ops };
+  }
+
+  /** All groups have said where they stand: from here on nothing is missed. */
+  #goOn(): void {
+    this.#tellQuiet();
+    for (const group of [...this.#groups.values()]) group.go();
+    this.#follow();
+  }
+
+  #gather(group: number, position: ChangePosition): void {
+    this.#quiet.set(group, position);
+    if (this.#isGathering) return;
+    this.#isGathering = true;
+    this.#ports.scheduler.after(GATHER_MS, () => this.#tellQuiet());
+  }
+
+  /** One of these is on its way at a time: a later one says all that matters. */
+  #tellQuiet(): void {
+    if (this.#isOver || this.#quiet.size === 0) {
+      this.#isGathering = false;
+      return;
+    }
+    this.#isGathering = true;
+    // Repeated, because the SDK ignores a group's position while its changes wait to be taken.
+    for (const group of this.#drained) this.#quiet.set(group, DRAINED);
+    const positions = Array.from(this.#quiet, ([group, position]) => ({ group, ...position }));
+    this.#quiet.clear();
+    this.#sink.send(encodeWatchPart({ changes: [], positions, gap: undefined }), () => {
+      this.#tellQuiet();
+    });
+  }
+
+  #groupsNow(): readonly number[] {
+    const { isKey, prefix } = this.#query;
+    return this.#ports.groupsWith(isKey ? prefix : undefined);
+  }
+
+  #end(code: Code, message: string): void {
+    if (this.#isOver) return;
+    this.stop();
+    this.#sink.end(code, message);
+  }
+
+  #tellGap(position: GroupPosition, reason: GapReason): void {
+    this.#ports.onGap?.(reason);
+    const gap = { group: position.group, reason };
+    this.#sink.send(encodeWatchPart({ changes: [], positions: [position], gap }), () => undefined);
+  }
+
+  #tell(part: Uint8Array, next: (isTaken: boolean) => void): void {
+    const { untaken } = this.#ports;
+    if (!untaken.take(this.#origin, part.length)) {
+      next(false);
+      return;
+    }
+    this.#sink.send(part, () => {
+      untaken.give(this.#origin, part.length);
+      next(true);
+    });
+  }
+}

@@ -1,0 +1,114 @@
+// The guard alone: what it leaves untouched, how verdicts stand beside those of the decoder, and
+// what it tells the audit log.
+
+import {
+  type AccessPolicy,
+  Code,
+  DecodedOp,
+  encodeTransaction,
+  openPolicy,
+  opFor,
+  type Transaction,
+} from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { originOf } from '../../../server/test/support/origins.js';
+import { AccessGuard, type AuditEvent } from '../../src/access/access-guard.js';
+
+const policy: AccessPolicy = {
+  roles: [{ name: 'a', grants: [{ verb: 'write', prefix: 'a' }] }],
+  bindings: [{ principal: 'client/app', role: 'a' }],
+  tokens: [],
+};
+
+const write = (key: string): DecodedOp => DecodedOp.of(opFor.delete(key));
+
+function guardOf(
+  found: AccessPolicy,
+  withDataOps = false,
+): { guard: AccessGuard; events: AuditEvent[] } {
+  const events: AuditEvent[] = [];
+  const audit = { withDataOps, record: (event: AuditEvent) => void events.push(event) };
+  return { guard: new AccessGuard(() => found, { tlsOn: true, audit }), events };
+}
+
+const tooLarge = { index: 1, code: Code.TOO_LARGE, message: 'the value is too large' };
+const batch = {
+  ops: [write('b'), undefined, write('c')],
+  verdicts: [tooLarge],
+};
+
+describe('a batch', () => {
+  it('is handed on as it is while the policy is open, and where nothing of it is denied', () => {
+    expect(guardOf(openPolicy).guard.checkOps(originOf('anonymous'), 'write', batch)).toBe(batch);
+    const mine = { ops: [write('a'), write('aa')], verdicts: [] };
+    expect(guardOf(policy).guard.checkOps(originOf('client/app'), 'write', mine)).toBe(mine);
+  });
+
+  it('has verdicts in the order of its ops, those of the decoder with their own reason', () => {
+    const { ops, verdicts } = guardOf(policy).guard.checkOps(
+      originOf('client/app'),
+      'write',
+      batch,
+    );
+    expect(ops).toEqual([undefined, undefined, undefined]);
+    expect(verdicts.map(({ index, code }) => [index, code])).toEqual([
+      [0, Code.PERMISSION_DENIED],
+      [1, Code.TOO_LARGE],
+      [2, Code.PERMISSION_DENIED],
+    ]);
+    expect(verdicts[1]).toBe(tooLarge);
+  });
+
+  it('is told of once, with how many of its ops were denied and how many were not', () => {
+    const { guard, events } = guardOf(policy, true);
+    const mixed = { ops: ['a1', 'b', 'a2', 'c', 'd'].map(write), verdicts: [] };
+    guard.checkOps(originOf('client/app'), 'write', mixed);
+    const common = { origin: originOf('client/app'), action: 'write' };
+    expect(events).toEqual([
+      { ...common, target: 'b', ops: 3, outcome: 'denied' },
+      { ...common, target: 'a1', ops: 2, outcome: 'allowed' },
+    ]);
+  });
+
+  it('that was denied stays denied, and is told of once, when it is looked at again', () => {
+    const { guard, events } = guardOf(policy);
+    const queued = { ...batch, origin: originOf('client/app') };
+    const denied = guard.permit(queued);
+    expect(guard.permit(denied)).toBe(denied);
+    expect(events.length).toBe(1);
+  });
+});
+
+describe('a transaction', () => {
+  it('needs the right to each key: to read what it depends on and gets, to write the rest', () => {
+    const readsB = { verb: 'read', prefix: 'b{t}' } as const;
+    const mayRead = { name: 'a', grants: [{ verb: 'write', prefix: 'a' } as const, readsB] };
+    const missing = (asked: Partial<Transaction>): string | undefined => {
+      const bytes = encodeTransaction({ conditions: [], ops: [], elseOps: [], ...asked });
+      const op = DecodedOp.of(opFor.transaction('a{t}', bytes));
+      const { guard } = guardOf({ ...policy, roles: [mayRead] });
+      const ops = { ops: [op], verdicts: [] };
+      return guard.checkOps(originOf('client/app'), 'write', ops).verdicts[0]?.message;
+    };
+    const conditions = [{ key: 'b{t}', exists: true }];
+    const ops = [opFor.get('b{t}'), opFor.delete('a{t}')];
+    expect(missing({ conditions, ops })).toBeUndefined();
+    expect(missing({ conditions: [{ key: 'a{t}', exists: true }] })).toMatch('read on key "a{t}"');
+    expect(missing({ ops: [opFor.get('a{t}')] })).toMatch('read on key "a{t}"');
+    expect(missing({ ops, elseOps: [opFor.delete('b{t}')] })).toMatch('write on key "b{t}"');
+  });
+});
+
+describe('the rights that count', () => {
+  it('are those of the policy at that moment', () => {
+    let current: AccessPolicy = openPolicy;
+    const audit = { withDataOps: false, record: () => undefined };
+    const guard = new AccessGuard(() => current, { tlsOn: true, audit });
+    const one = { ops: [write('b')], verdicts: [] };
+    expect(guard.checkOps(originOf('client/app'), 'write', one).verdicts).toEqual([]);
+    current = policy;
+    expect(guard.checkOps(originOf('client/app'), 'write', one).verdicts.length).toBe(1);
+    current = openPolicy;
+    expect(guard.checkOps(originOf('client/app'), 'write', one).verdicts).toEqual([]);
+  });
+});

@@ -1,0 +1,99 @@
+// What callers share is shared fairly: who is alone may use nearly all, several get equal parts,
+// and there is room for a newcomer at once (R35).
+import { describe, expect, it } from '@jest/globals';
+import * as fc from 'fast-check';
+import { callerName, Shares } from '../../src/access/quotas.js';
+
+const max = 4096;
+const of = (principal: string, port = 1) => ({ principal, address: `192.0.2.1:${port}` });
+const shared = (bound = max): Shares => new Shares('sessionStreams', () => bound);
+
+function takeAll(shares: Shares, origin: ReturnType<typeof of>, amount = 1): number {
+  let count = 0;
+  while (shares.take(origin, amount)) count += 1;
+  return count;
+}
+
+describe('a shared bound', () => {
+  it('gives nearly all to who is alone, and room to a newcomer at once', () => {
+    const shares = shared();
+    expect(takeAll(shares, of('client/greedy'))).toBeGreaterThan(0.79 * max);
+    expect(takeAll(shares, of('client/honest'))).toBeGreaterThan(0.1 * max);
+    expect(shares.take(of('client/third'), 1)).toBe(true);
+  });
+
+  it('refuses the largest holder first, whatever it gives back', () => {
+    const shares = shared();
+    takeAll(shares, of('client/greedy'));
+    for (let calls = 0; calls < 300; calls += 1) {
+      expect(shares.take(of('client/honest'), 1)).toBe(true);
+      expect(shares.take(of('client/greedy'), 1)).toBe(false);
+    }
+  });
+
+  it('is shared equally by all who want everything', () => {
+    const shares = shared();
+    const held = [0, 0, 0, 0];
+    for (let round = 0; round < max; round += 1) {
+      for (const index of held.keys()) {
+        if (shares.take(of(`client/${index}`), 1)) held[index] = (held[index] ?? 0) + 1;
+      }
+    }
+    expect(Math.max(...held) - Math.min(...held)).toBeLessThanOrEqual(1);
+    expect(shares.total).toBeGreaterThan(0.9 * max);
+    expect(shares.take(of('client/newcomer'), 1)).toBe(true);
+  });
+
+  it('tells apart the connections of one caller', () => {
+    const shares = shared();
+    for (let port = 1; port <= 20; port += 1) takeAll(shares, of('anonymous', port));
+    for (let calls = 0; calls < 3; calls += 1) {
+      expect(shares.take(of('anonymous', 99), 1)).toBe(true);
+      shares.give(of('anonymous', 99), 1);
+    }
+  });
+
+  it('lets one large piece of a newcomer pass, and no second one', () => {
+    const shares = shared(100);
+    expect(shares.take(of('a'), 99)).toBe(true);
+    expect(shares.take(of('b'), 50)).toBe(true);
+    expect(shares.take(of('c'), 1)).toBe(false);
+  });
+
+  it('is whole again when all was given back', () => {
+    const step = fc.record({
+      caller: fc.integer({ min: 0, max: 3 }),
+      port: fc.integer({ min: 1, max: 3 }),
+      amount: fc.integer({ min: 1, max: 40 }),
+    });
+    void fc.assert(
+      fc.property(fc.array(step), (steps) => {
+        const shares = shared(200);
+        const taken = steps.filter(({ caller, port, amount }) =>
+          shares.take(of(`client/${caller}`, port), amount),
+        );
+        expect(shares.total).toBe(taken.reduce((sum, { amount }) => sum + amount, 0));
+        expect(shares.total).toBeLessThan(200 + 40);
+        for (const { caller, port, amount } of taken) {
+          shares.give(of(`client/${caller}`, port), amount);
+        }
+        expect(shares.total).toBe(0);
+        expect(takeAll(shares, of('client/0'))).toBe(takeAll(shared(200), of('client/0')));
+      }),
+    );
+  });
+});
+
+describe('an anonymous caller', () => {
+  it.each([
+    ['192.0.2.7:4000', '192.0.2.7'],
+    ['[::ffff:192.0.2.7]:4000', '192.0.2.7'],
+    ['[2001:db8:1:2:3:4:5:6]:4000', '2001:db8:1:2'],
+    ['[2001:db8::5:6]:4000', '2001:db8:0:0'],
+    ['[::1]:4000', '0:0:0:0'],
+    ['', ''],
+  ])('is its address: %s', (address, name) => {
+    expect(callerName({ principal: 'anonymous', address })).toBe(name);
+    expect(callerName({ principal: 'client/a', address })).toBe('client/a');
+  });
+});

@@ -1,0 +1,63 @@
+// Goal: a caller's share is charged for all that its session may have to remember (R48). Method:
+// the answers that the real state machine remembers of ops that do not simply succeed.
+import {
+  DecodedOp,
+  encodeEntry,
+  encodeTransaction,
+  FORMAT_VERSION,
+  initialSettings,
+  type Op,
+  OpsEncoder,
+  openPolicy,
+  opFor,
+  provided,
+  returningPrevious,
+} from '@cashe/codec';
+import { createStore, type StateMachine } from '@cashe/store';
+import { expect, it } from '@jest/globals';
+import { answerBytesMax } from '../../src/access/session-quotas.js';
+
+const word = opFor.set('k', Buffer.from('seven'));
+const transaction = (ops: readonly Op[]): Op => {
+  return opFor.transaction('k', encodeTransaction({ conditions: [], ops, elseOps: [] }));
+};
+const header = {
+  formatVersion: FORMAT_VERSION,
+  clusterTimeMs: 0,
+  restartLeases: false,
+  recencyHints: [],
+};
+
+/** Bytes that a session has more after a batch with the op, on a key whose value is a word. */
+function rememberedBytes(store: StateMachine, op: Op): number {
+  const command = { kind: 'openSession', owner: 'o' } as const;
+  const open = { header: { ...header, envelopes: [], digest: undefined, command }, batches: [] };
+  store.apply(1, encodeEntry(open), undefined);
+  const sizes = [word, op].map((one, at) => {
+    const encoder = new OpsEncoder();
+    encoder.add(one);
+    const numbers = { session: 1, sequence: at + 1, firstOutstanding: 1, crc: at };
+    const envelope = { ...numbers, principal: 'o', opCount: 1, verdicts: [] };
+    const batches = [encoder.finish(new Uint8Array(8))];
+    const stated = { ...header, envelopes: [envelope], digest: undefined, command: undefined };
+    store.apply(at + 2, encodeEntry({ header: stated, batches }), undefined);
+    return store.stats().sessionBytes;
+  });
+  return (sizes[1] ?? 0) - (sizes[0] ?? 0);
+}
+
+it.each<[string, Op]>([
+  ['a set whose condition does not hold', provided(word, { ifAbsent: true })],
+  ['a delete of nothing', opFor.delete('none')],
+  ['an increment', opFor.increment('n', {}, 5)],
+  ['an increment of a word', opFor.increment('k', {})],
+  ['a transaction that reads', transaction([opFor.get('k'), opFor.get('k')])],
+  ['a transaction that is refused', transaction([opFor.increment('k', {})])],
+  ['a write that tells what it found', returningPrevious(word)],
+])('%s costs no more than was charged', (_name, op) => {
+  const genesis = { groupId: 0, groupCount: 1, hashSeed: 1, nodes: [], access: openPolicy };
+  const store = createStore({ ...genesis, settings: initialSettings });
+  const bytes = rememberedBytes(store, op);
+  expect(bytes).toBeGreaterThan(48);
+  expect(answerBytesMax([DecodedOp.of(op)], 0, store)).toBeGreaterThanOrEqual(bytes);
+});

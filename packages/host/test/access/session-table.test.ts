@@ -1,0 +1,149 @@
+// Goal: nobody fills the session table of a group beyond a share (R35), whatever is sent, whoever
+// leads: answers that are remembered cost most, and their clients decide when they are forgotten.
+// Method: one node or three on virtual time; somebody greedy tries, then somebody honest calls.
+import { Code, type Origin, opFor, type WriteAnswer } from '@cashe/codec';
+import type { StateMachine } from '@cashe/store';
+import { describe, expect, it } from '@jest/globals';
+import { originOf } from '../../../server/test/support/origins.js';
+import { SessionShares } from '../../src/access/session-quotas.js';
+import {
+  BOUND,
+  configure,
+  fillAnswers,
+  misses,
+  place,
+  succeeds,
+} from '../support/bounded-group.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+
+const sessionBytesMax = BOUND * 1024;
+const PIPELINED = 60;
+
+describe('a greedy client leaves room in the session table', () => {
+  it('when it repeats what was executed, all at once', async () => {
+    const here = await place(undefined, { sessionBytesMax });
+    const { leader, greedy } = here;
+    const over = { sequence: 1, firstOutstanding: 1 };
+    expect((await greedy.write(leader, misses, over)).code).toBe(Code.OK);
+    for (let count = 0; count < PIPELINED; count += 1) {
+      greedy.send(leader, misses, () => undefined, over);
+    }
+    await succeeds(here);
+  });
+
+  it('when many batches settle the same answers', async () => {
+    const here = await place(undefined, { sessionBytesMax });
+    const { leader, greedy } = here;
+    const next = await fillAnswers(greedy, leader);
+    const answers: WriteAnswer[] = [];
+    for (let sequence = next; sequence < next + PIPELINED; sequence += 1) {
+      const over = { sequence, firstOutstanding: next };
+      greedy.send(leader, misses, (answer) => answers.push(answer), over);
+    }
+    await here.sim.time.until(() => answers.length === PIPELINED, 20_000, 'all answers');
+    expect(answers.some(({ code }) => code === Code.OK)).toBe(true);
+    await succeeds(here);
+  });
+
+  it('when its batches are applied long after their deadlines', async () => {
+    const here = await place(undefined, { sessionBytesMax });
+    const { leader, greedy, sim } = here;
+    leader.holdApplying(true);
+    for (let sequence = 1; sequence <= PIPELINED; sequence += 1) {
+      const over = { sequence, firstOutstanding: 1, remainingMs: 1 };
+      const { code } = await greedy.write(leader, misses, over);
+      if (code === Code.RESOURCE_EXHAUSTED) break;
+    }
+    leader.holdApplying(false);
+    await sim.converge();
+    await succeeds(here);
+  });
+
+  it('when a full cache refuses its sets', async () => {
+    const settings = { sessionBytesMax, eviction: 'noeviction', entriesMax: 1 } as const;
+    const here = await place(undefined, settings);
+    const { leader, greedy } = here;
+    await succeeds(here);
+    const sets = misses.map(({ key }) => opFor.set(key, new Uint8Array(0), 0, false));
+    const answers: WriteAnswer[] = [];
+    for (let sequence = 1; sequence <= PIPELINED; sequence += 1) {
+      const over = { sequence, firstOutstanding: 1 };
+      greedy.send(leader, sets, (answer) => answers.push(answer), over);
+    }
+    await here.sim.time.until(() => answers.length === PIPELINED, 20_000, 'all answers');
+    await succeeds(here);
+  });
+
+  it('when its group has a part of what the node may remember (R48)', async () => {
+    const total = { sessionBytesMax: 2 * 1024 * 1024, sessionWindow: 256 };
+    const here = await place(undefined, total, 2);
+    await fillAnswers(here.greedy, here.leader);
+    await succeeds(here);
+  });
+
+  it('also anonymously, after each change of the leader', async () => {
+    const sim = await HostCluster.start();
+    const settings = { sessionBytesMax, sessionsMax: BOUND };
+    await configure(await sim.waitForLeader(), new HostClient(sim), settings);
+    const at = (address: string): Origin => ({ principal: 'anonymous', address });
+    for (let change = 1; change <= 4; change += 1) {
+      const leader = await sim.waitForLeader();
+      const greedy = new HostClient(sim, at(`192.0.2.1:${change}`));
+      await greedy.open(leader);
+      await fillAnswers(greedy, leader);
+      const codes: Code[] = [];
+      for (let count = 0; count < BOUND; count += 1) {
+        greedy.sendOpen(leader, ({ code }) => codes.push(code));
+      }
+      await sim.time.until(() => codes.length === BOUND, 20_000, 'all answers');
+      const next = sim.nodes.find((node) => node !== leader);
+      await sim.converge();
+      leader.replica.raft.transferLeadership(next?.replicaId ?? 0);
+      const other = await sim.waitForLeader(leader);
+      // One with a session of its own, and one whose calls run in that of the node.
+      for (const address of [`192.0.2.9:${change}`, '']) {
+        const honest = new HostClient(sim, at(address));
+        await honest.open(other);
+        expect((await honest.write(other, [set('honest', '1')])).code).toBe(Code.OK);
+      }
+    }
+  });
+});
+
+it('unary calls of one node leave room for those of another one (R35)', async () => {
+  const sim = await HostCluster.start({ config: { proposalsMax: BOUND } });
+  const leader = await sim.waitForLeader();
+  const [near, far] = sim.nodes.filter((node) => node !== leader);
+  if (near === undefined || far === undefined) throw new Error('there are three nodes');
+  // As the nodes' own sessions do, which run the calls of whoever brings none.
+  const own: Origin = { principal: 'anonymous', address: '' };
+  const [greedy, honest] = [new HostClient(sim, own), new HostClient(sim, own)];
+  await greedy.open(near);
+  await honest.open(far);
+  const codes = new Set<Code>();
+  for (let sent = 0; sent < 2 * BOUND; sent += 1) {
+    greedy.send(near, [set('a', '1')], ({ code }) => codes.add(code));
+  }
+  await sim.time.until(() => codes.has(Code.BUSY), 1_000, 'a refusal');
+  expect((await honest.write(far, [set('honest', '1')])).code).toBe(Code.OK);
+});
+
+it('idle sessions that could not be closed are closed at the next refusal (R14)', () => {
+  const ended: (() => void)[] = [];
+  const store = {
+    settings: () => ({ sessionsMax: 1 }),
+    sessionBytesMax: () => sessionBytesMax,
+    watchSessions: () => undefined,
+    idleSessions: () => [{ id: 1, owner: 'client/idle' }],
+  };
+  const evict = (_: unknown, done: () => void) => void ended.push(done);
+  const shares = new SessionShares(store as never as StateMachine, () => 0, evict);
+  shares.grew(1, 'client/idle', 100);
+  const open = () => shares.open(originOf('client/new'))?.code;
+  expect([open(), open()]).toEqual([Code.BUSY, Code.BUSY]);
+  expect(ended).toHaveLength(1);
+  for (const done of ended) done();
+  expect(open()).toBe(Code.BUSY);
+  expect(ended).toHaveLength(2);
+});

@@ -1,0 +1,106 @@
+// Goal: a machine without time for everybody keeps its leader, and what it learned of lateness is
+// forgotten soon (R7). Method: nodes on virtual time that stand still at random, as real ones were
+// seen to do beside eight busy loops on two cores.
+import { describe, expect, it } from '@jest/globals';
+import { randomNumbers } from '../../../server/test/support/wal.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+/** Every 85 ms of its own a node stands still for 20 ms or longer: for 10 times as long in 1 %. */
+const RUNS_MS = 85;
+const STALL_MS_MIN = 20;
+const STALL_MS_MAX = 500;
+
+class Unrest {
+  readonly #sim: HostCluster;
+  readonly #random: () => number;
+  #isOver = false;
+
+  constructor(sim: HostCluster, nodes: readonly SimNode[], seed: number) {
+    this.#sim = sim;
+    this.#random = randomNumbers(seed);
+    for (const node of nodes) this.#run(node);
+  }
+
+  end(): void {
+    this.#isOver = true;
+  }
+
+  #run(node: SimNode): void {
+    const { time } = this.#sim;
+    time.at(time.nowMs - RUNS_MS * Math.log(1 - this.#random()), () => {
+      if (this.#isOver) return;
+      const stallMs = Math.min(STALL_MS_MIN / Math.sqrt(1 - this.#random()), STALL_MS_MAX);
+      node.pause();
+      time.at(time.nowMs + stallMs, () => {
+        node.resume();
+        this.#run(node);
+      });
+    });
+  }
+}
+
+/** What the nodes know of the machine's unrest after so long. */
+const LEARNED_MS = 10_000;
+/** From the greatest patience to none (R7). */
+const FORGOTTEN_MS = 30_000;
+
+const termOf = (sim: HostCluster): number =>
+  Math.max(...sim.nodes.map((node) => node.replica.term));
+const patienceOf = (node: SimNode): number => node.replica.raft.status().patienceTicks;
+
+/** Elections in half a minute of unrest, after the nodes had time to learn of it. */
+async function elections(seed: number, electionTicksLimit: number): Promise<number> {
+  const sim = await HostCluster.start({ seed, config: { electionTicksLimit } });
+  await sim.waitForLeader();
+  new Unrest(sim, sim.nodes, seed);
+  await sim.time.run(LEARNED_MS);
+  const term = termOf(sim);
+  await sim.time.run(30_000);
+  return termOf(sim) - term;
+}
+
+describe('on a busy machine (R7)', () => {
+  it('a living leader is not replaced, as it is when nodes may not grow patient', async () => {
+    const patient: number[] = [];
+    const impatient: number[] = [];
+    for (const seed of [1, 2, 3]) {
+      patient.push(await elections(seed, 200));
+      impatient.push(await elections(seed, 32));
+    }
+    expect(patient).toEqual([0, 0, 0]);
+    expect(Math.min(...impatient)).toBeGreaterThan(0);
+  });
+
+  it('a leader that stops is replaced late, and soon again once the machine is quiet', async () => {
+    const sim = await HostCluster.start({ seed: 2 });
+    await sim.waitForLeader();
+    const unrest = new Unrest(sim, sim.nodes, 2);
+    await sim.time.run(LEARNED_MS);
+    unrest.end();
+    await sim.time.run(1_000);
+    const first = await sim.waitForLeader();
+    first.pause();
+    await sim.time.until(() => sim.leader() !== first, 2_100, 'a leader within the limit');
+    first.resume();
+    await sim.time.run(FORGOTTEN_MS);
+    expect(sim.nodes.map(patienceOf)).toEqual([0, 0, 0]);
+    const second = await sim.waitForLeader();
+    second.pause();
+    await sim.time.until(() => sim.leader() !== second, 400, 'a leader as on a quiet machine');
+  });
+
+  it.each(['follower', 'leader'])('one slow %s costs no election', async (who) => {
+    const sim = await HostCluster.start({ seed: 3 });
+    const leader = await sim.waitForLeader();
+    const { term } = leader.replica;
+    const followers = sim.nodes.filter((node) => node !== leader);
+    const slow = who === 'leader' ? [leader] : followers.slice(0, 1);
+    new Unrest(sim, slow, 3);
+    await sim.time.run(LEARNED_MS);
+    expect(termOf(sim)).toBe(term);
+    // Whoever is not kept waiting stays as quick as it was.
+    const patient = sim.nodes.filter((node) => patienceOf(node) > 0);
+    expect(patient).toEqual(who === 'leader' ? followers : []);
+  });
+});

@@ -1,0 +1,165 @@
+// R37, section 3 of the architecture: one write in flight, everything else joins the next one.
+import { describe, expect, it } from '@jest/globals';
+import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import {
+  append,
+  BLOCK_BYTES_MAX,
+  entries,
+  hardState,
+  marker,
+  openTestWal,
+  readAll,
+  records,
+} from '../../../server/test/support/wal.js';
+import { GroupCommit } from '../../src/loop/group-commit.js';
+import type { GroupRecords, StorageDone, Wal, WalError } from '../../src/storage-ports.js';
+
+interface Setup {
+  readonly commit: GroupCommit;
+  readonly appends: { readonly groups: number[]; readonly done: StorageDone }[];
+  readonly durable: string[];
+  readonly failures: Error[];
+  add(group: number, number: number): void;
+}
+
+function setup(bytesPerRecord = 10, blockBytesMax = 100): Setup {
+  const appends: Setup['appends'] = [];
+  const durable: string[] = [];
+  const failures: Error[] = [];
+  const wal: Pick<Wal, 'append' | 'bytesOf' | 'blockBytesMax'> = {
+    blockBytesMax,
+    bytesOf: () => bytesPerRecord,
+    append: (records, done) => {
+      appends.push({ groups: records.map((record) => record.group), done });
+    },
+  };
+  const commit = new GroupCommit({
+    wal: wal as Wal,
+    nowMs: () => 0,
+    onDurable: () => durable.push('wake'),
+    onFailed: (error) => failures.push(error),
+  });
+  const add = (group: number, number: number): void => {
+    const client = { group, durable: (upTo: number) => durable.push(`${group}:${upTo}`) };
+    commit.add(client, recordsOf(group), number);
+  };
+  return { commit, appends, durable, failures, add };
+}
+
+const tell = (_group: number, step: () => void): void => step();
+
+function recordsOf(group: number): GroupRecords {
+  const nothing = { hardState: undefined, entries: [], snapshot: undefined, tombstone: false };
+  return { group, replicaId: 1, ...nothing };
+}
+
+describe('group commit (R28, R37)', () => {
+  it('writes what all groups queued in one append, and one append at a time', () => {
+    const { commit, appends, durable, add } = setup();
+    add(0, 1);
+    add(1, 4);
+    commit.flush();
+    add(0, 2);
+    commit.flush();
+    expect(appends.map((append) => append.groups)).toEqual([[0, 1]]);
+    appends[0]?.done(undefined);
+    expect(durable).toEqual(['wake']);
+    commit.deliver(tell);
+    expect(durable).toEqual(['wake', '0:1', '1:4']);
+    commit.flush();
+    expect(appends.map((append) => append.groups)).toEqual([[0, 1], [0]]);
+  });
+
+  it('takes about a block at a time, at least one piece, in order', () => {
+    const { commit, appends, add } = setup(60);
+    for (const number of [1, 2, 3]) add(0, number);
+    commit.flush();
+    expect(appends[0]?.groups).toHaveLength(1);
+    appends[0]?.done(undefined);
+    commit.flush();
+    expect(appends[1]?.groups).toHaveLength(1);
+  });
+
+  it('tells of what goes in pieces once the last of them is durable (B20)', () => {
+    const { commit, appends, durable } = setup(110);
+    const client = { group: 0, durable: (upTo: number) => durable.push(`0:${upTo}`) };
+    commit.add(client, { ...recordsOf(0), entries: entries(1, 3) }, 7);
+    while (!commit.idle) {
+      expect(durable).not.toContain('0:7');
+      commit.flush();
+      appends.at(-1)?.done(undefined);
+      commit.deliver(tell);
+    }
+    expect(appends.length).toBeGreaterThan(2);
+    expect(durable.at(-1)).toBe('0:7');
+  });
+
+  it('tells nobody after a failed write and never writes again', () => {
+    const { commit, appends, durable, failures, add } = setup();
+    add(0, 1);
+    commit.flush();
+    appends[0]?.done(new Error('EIO') as WalError);
+    commit.deliver(tell);
+    add(0, 2);
+    commit.flush();
+    expect(failures).toHaveLength(1);
+    expect(durable).toEqual([]);
+    expect(appends).toHaveLength(1);
+  });
+
+  it('reports idle only once nothing is in flight', () => {
+    const { commit, appends, add } = setup();
+    const idle: string[] = [];
+    add(0, 1);
+    commit.flush();
+    commit.whenIdle(() => idle.push('idle'));
+    expect(idle).toEqual([]);
+    appends[0]?.done(undefined);
+    expect(idle).toEqual(['idle']);
+  });
+
+  it('never lets a boot between two pieces take replaced entries for committed', async () => {
+    const disk = new MemoryDisk();
+    const wal = await openTestWal(disk.root);
+    await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
+    await append(wal, records(0, { entries: entries(1, 10) }));
+    const durable: number[] = [];
+    const next: { write?: () => void } = {};
+    const commit = new GroupCommit({
+      wal,
+      nowMs: () => 0,
+      onDurable: () => next.write?.(),
+      onFailed: (error) => {
+        throw error;
+      },
+    });
+    // A new leader replaces 8 to 10, goes on to 17, and has committed all it sends. Each entry
+    // fills a block, and what comes before the first leaves no room for it.
+    const state = hardState(2, 2, 17);
+    const empty = records(0, { hardState: state, entries: entries(8, 1, 2, 0) });
+    const replacing = entries(8, 10, 2, BLOCK_BYTES_MAX - wal.bytesOf(empty));
+    const other = { group: 1, durable: () => undefined };
+    commit.add(other, records(1, { hardState: hardState(1), snapshot: marker(0, '') }), 1);
+    const client = { group: 0, durable: (number: number) => durable.push(number) };
+    commit.add(client, records(0, { hardState: state, entries: replacing }), 3);
+    const boots: { terms: number[]; commitIndex: number; currentTerm: number }[] = [];
+    while (durable.length === 0) {
+      const written = new Promise<void>((resolve) => {
+        next.write = resolve;
+      });
+      commit.flush();
+      await written;
+      commit.deliver(tell);
+      const booted = await openTestWal(disk.crash(() => true).root);
+      const { commitIndex = 0, currentTerm = 0 } = booted.groupLog(0)?.hardState ?? {};
+      const terms = (await readAll(booted, 0, 1)).map(({ term }) => term);
+      boots.push({ terms, commitIndex, currentTerm });
+    }
+    expect(boots.length).toBeGreaterThan(2);
+    for (const { terms, commitIndex, currentTerm } of boots) {
+      expect(terms.slice(7, commitIndex)).not.toContain(1);
+      expect(Math.max(...terms)).toBeLessThanOrEqual(currentTerm);
+    }
+    expect(boots.at(-1)).toMatchObject({ commitIndex: 17, currentTerm: 2 });
+  });
+});

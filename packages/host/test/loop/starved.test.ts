@@ -1,0 +1,30 @@
+// Goal: nodes that get a small part of the processor still elect a leader. Method: nodes on virtual
+// time that run for a moment and then stand still for a hundred times as long, over and over.
+import { expect, it } from '@jest/globals';
+import { randomNumbers } from '../../../server/test/support/wal.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+function starve({ time }: HostCluster, node: SimNode, random: () => number): void {
+  const run = (): void => {
+    node.resume();
+    time.at(time.nowMs + 0.5 + 2 * random(), () => {
+      node.pause();
+      time.at(time.nowMs + 150 + 250 * random(), run);
+    });
+  };
+  run();
+}
+
+it.each([1, 2, 3])('a leader is found among nodes that hardly run (R7), seed %i', async (seed) => {
+  const sim = await HostCluster.start({ seed });
+  const leader = await sim.waitForLeader();
+  await sim.converge();
+  const random = randomNumbers(seed);
+  leader.crash();
+  const others = sim.nodes.filter((node) => node !== leader);
+  for (const node of others) starve(sim, node, random);
+  // A dozen rounds of theirs.
+  await sim.time.until(() => others.some(({ replica }) => replica.leads), 5_000, 'a leader');
+  expect(others.filter(({ replica }) => replica.leads)).toHaveLength(1);
+});

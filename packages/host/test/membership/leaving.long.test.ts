@@ -1,0 +1,89 @@
+// R26: who is asked to leave right behind the loss of another member. Silence does not show yet
+// that the other is gone, and a group that counts on it would never commit anything again.
+import { Code } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { anonymous } from '../../../server/test/support/origins.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+
+const WAIT_MS = 600_000;
+
+/** A leader, a member that is lost in a moment, and the others. */
+async function about(founders: number, joiners = 0) {
+  const sim = await HostCluster.start({ nodes: founders, joiners });
+  for (const node of sim.nodes.slice(founders)) await sim.join(node);
+  const leader = await sim.waitForLeader();
+  await sim.converge();
+  // Learners count as caught up, and nothing is left to do.
+  await sim.time.run(500);
+  const others = sim.nodes.filter((node) => node !== leader);
+  return { sim, leader, lost: others[0] as SimNode, other: others[1] as SimNode };
+}
+
+function askToLeave(through: SimNode, node: SimNode, replace = false): unknown[] {
+  const answers: unknown[] = [];
+  const call = { kind: 'removeMember', nodeId: node.nodeId, replace } as const;
+  through.calls?.admin(call, anonymous, WAIT_MS, (answer) => answers.push(answer));
+  return answers;
+}
+
+/** A write is acknowledged, as after any loss that a quorum survives. */
+async function serves(sim: HostCluster): Promise<void> {
+  const client = new HostClient(sim);
+  const leader = await sim.waitForLeader();
+  await client.open(leader);
+  expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
+}
+
+describe('a member that is asked to leave when another has just gone', () => {
+  it.each([
+    ['crash', 0, false],
+    ['crash', 90, true],
+    ['pause', 0, false],
+    ['pause', 150, true],
+  ] as const)('stays until that one is back (%s, %i ms before)', async (how, ms, replace) => {
+    const { sim, leader, lost, other } = await about(3);
+    lost[how]();
+    await sim.time.run(ms);
+    const answers = askToLeave(leader, other, replace);
+    await sim.time.run(2_000);
+    await serves(sim);
+    expect([leader.leads, other.removed, answers]).toEqual([true, false, []]);
+    if (how === 'crash') await lost.start();
+    else lost.resume();
+    await sim.time.until(() => other.removed, 2_000, 'its removal');
+    await serves(sim);
+  });
+
+  it('stays also if it led, and when the others leave as well', async () => {
+    const { sim, leader, lost, other } = await about(3);
+    lost.crash();
+    askToLeave(leader, leader);
+    askToLeave(leader, other);
+    await sim.time.run(2_000);
+    await serves(sim);
+    expect([leader.removed, other.removed]).toEqual([false, false]);
+  });
+
+  it('stays if the only one that could vote in its place has gone', async () => {
+    const { sim, leader, lost } = await about(1, 1);
+    lost.crash();
+    askToLeave(leader, leader);
+    await sim.time.run(2_000);
+    await serves(sim);
+    await lost.start();
+    await sim.time.until(() => leader.removed, 2_000, 'its removal');
+    await sim.waitForLeader();
+  });
+
+  it('leaves at once when the lost one is not needed', async () => {
+    const { sim, leader, lost, other } = await about(5);
+    lost.crash();
+    askToLeave(leader, other);
+    await sim.time.until(() => other.removed, 500, 'its removal');
+    await serves(sim);
+  });
+});

@@ -1,0 +1,277 @@
+// R26: the next step towards the members a group should have, as a table.
+import { describe, expect, it } from '@jest/globals';
+import { nodeToDrop, planMembership, targetVoters } from '../../src/membership/membership-plan.js';
+
+interface Given {
+  readonly nodes: readonly number[];
+  readonly leaving?: readonly number[];
+  readonly cordoned?: readonly number[];
+  /** By replica id. */
+  readonly zones?: Readonly<Record<number, string>>;
+  readonly voters: readonly number[];
+  readonly outgoing?: readonly number[];
+  readonly learners?: readonly number[];
+  readonly caughtUp?: readonly number[];
+  readonly factor?: number;
+  readonly idMax?: number;
+  readonly demotes?: boolean;
+  readonly held?: readonly number[];
+}
+
+function plan(given: Given): ReturnType<typeof planMembership> {
+  const { nodes, voters, outgoing = [], learners = [], caughtUp, factor = 3 } = given;
+  const { leaving = [], cordoned = [], zones = {} } = given;
+  const { demotes = true, idMax = Math.max(...voters, ...learners) } = given;
+  return planMembership({
+    self: 1,
+    nodes: nodes.map((replicaId) => ({
+      replicaId,
+      leaving: leaving.includes(replicaId),
+      cordoned: cordoned.includes(replicaId),
+      zone: zones[replicaId] ?? '',
+    })),
+    configuration: { voters, votersOutgoing: outgoing, learners, replicaIdMax: idMax },
+    replicationFactor: factor,
+    demotes,
+    held: new Set(given.held ?? []),
+    caughtUp: new Set(caughtUp ?? nodes),
+  });
+}
+
+function joint(voters: readonly number[], learners: readonly number[] = []): unknown {
+  return { kind: 'change', change: { kind: 'joint', voters, learners } };
+}
+
+describe('the target number of voters (R26)', () => {
+  it.each([
+    [3, 1, 1],
+    [3, 2, 1],
+    [3, 3, 3],
+    [3, 4, 3],
+    [5, 4, 3],
+    [5, 5, 5],
+    [4, 9, 3],
+    [1, 9, 1],
+  ])('with factor %i and %i nodes is %i', (factor, nodes, target) => {
+    expect(targetVoters(factor, nodes)).toBe(target);
+  });
+});
+
+describe('the next membership step (R26)', () => {
+  it('is nothing when all is well, or while a joint change is under way', () => {
+    expect(plan({ nodes: [1, 2, 3], voters: [1, 2, 3] })).toBeUndefined();
+    const half = { nodes: [1, 2, 3, 4], voters: [1, 2, 4], outgoing: [1, 2, 3] };
+    expect(plan(half)).toBeUndefined();
+  });
+
+  it('admits a node as a learner', () => {
+    expect(plan({ nodes: [1, 4], voters: [1] })).toEqual({
+      kind: 'change',
+      change: { kind: 'addLearner', replicaId: 4 },
+    });
+  });
+
+  it('keeps a lone second node a learner', () => {
+    expect(plan({ nodes: [1, 4], voters: [1], learners: [4] })).toBeUndefined();
+  });
+
+  it('promotes two learners together, 1 to 3', () => {
+    const given = { nodes: [1, 4, 5], voters: [1], learners: [4, 5] };
+    expect(plan(given)).toEqual(joint([1, 4, 5]));
+    expect(plan({ ...given, caughtUp: [1, 4] })).toBeUndefined();
+  });
+
+  it('promotes one learner, 2 to 3', () => {
+    const given = { nodes: [1, 2, 5], voters: [1, 2], learners: [5] };
+    expect(plan(given)).toEqual(joint([1, 2, 5]));
+  });
+
+  it('promotes to 5 only with the factor for it', () => {
+    const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3], learners: [4, 5] };
+    expect(plan(given)).toBeUndefined();
+    expect(plan({ ...given, factor: 5 })).toEqual(joint([1, 2, 3, 4, 5]));
+  });
+
+  it('leaves a node beyond the factor a learner', () => {
+    expect(plan({ nodes: [1, 2, 3, 4], voters: [1, 2, 3], learners: [4] })).toBeUndefined();
+  });
+
+  it('takes votes away when the factor was lowered, the leader’s never', () => {
+    const given = { nodes: [1, 2, 3, 4, 5], voters: [5, 4, 3, 2, 1], learners: [] };
+    expect(plan(given)).toEqual(joint([3, 2, 1], [5, 4]));
+    expect(plan({ ...given, factor: 4 })).toEqual(joint([3, 2, 1], [5, 4]));
+    expect(plan({ ...given, factor: 1 })).toEqual(joint([1], [5, 4, 3, 2]));
+    expect(plan({ ...given, factor: 5 })).toBeUndefined();
+    expect(plan({ ...given, demotes: false })).toBeUndefined();
+  });
+
+  it('takes votes from those that are silent first, and never a quorum that answers', () => {
+    const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4, 5] };
+    expect(plan({ ...given, caughtUp: [1, 4, 5] })).toEqual(joint([1, 4, 5], [2, 3]));
+    expect(plan({ ...given, caughtUp: [1, 4] })).toEqual(joint([1, 2, 4], [3, 5]));
+    expect(plan({ ...given, caughtUp: [1] })).toBeUndefined();
+  });
+
+  it('removes a leaving voter plainly when nobody can take its place', () => {
+    expect(plan({ nodes: [1, 2, 3], leaving: [3], voters: [1, 2, 3] })).toEqual({
+      kind: 'change',
+      change: { kind: 'removeVoter', replicaId: 3 },
+    });
+  });
+
+  it('never gives up a voter that answers while the others are no quorum without it', () => {
+    const given = { nodes: [1, 2, 3], leaving: [2], voters: [1, 2, 3], caughtUp: [1, 2] };
+    expect(plan(given)).toBeUndefined();
+    const remove = { kind: 'change', change: { kind: 'removeVoter', replicaId: 3 } };
+    expect(plan({ ...given, leaving: [2, 3] })).toEqual(remove);
+    expect(plan({ ...given, leaving: [3] })).toEqual(remove);
+  });
+
+  it('takes only the vote of who leaves while other groups need it', () => {
+    const given = { nodes: [1, 2, 3, 4], leaving: [3], voters: [1, 2, 3], held: [3] };
+    expect(plan({ ...given, nodes: [1, 2, 3] })).toEqual(joint([1, 2], [3]));
+    expect(plan({ ...given, learners: [4] })).toEqual(joint([1, 2, 4], [3]));
+    const learner = { nodes: [1, 2, 3], leaving: [3], voters: [1], learners: [2, 3], idMax: 3 };
+    expect(plan({ ...learner, held: [3], caughtUp: [1, 3] })).toBeUndefined();
+    expect(plan(learner)).toEqual({
+      kind: 'change',
+      change: { kind: 'removeLearner', replicaId: 3 },
+    });
+  });
+
+  it('swaps a leaving voter with a learner that has caught up, and waits until it has', () => {
+    const given = { nodes: [1, 2, 3, 4], leaving: [3], voters: [1, 2, 3], learners: [4] };
+    expect(plan(given)).toEqual(joint([1, 2, 4]));
+    expect(plan({ ...given, caughtUp: [1, 2, 3] })).toBeUndefined();
+    // One that is lost holds nobody up: with the other member two of three answer again.
+    expect(plan({ ...given, caughtUp: [1, 3, 4] })).toEqual(joint([1, 2, 4]));
+  });
+
+  it('hands over first when the leader leaves, never to a node that leaves too', () => {
+    const given = { nodes: [1, 2, 3], leaving: [1], voters: [1, 2, 3] };
+    expect(plan({ ...given, caughtUp: [1, 3] })).toEqual({ kind: 'transfer', to: 3 });
+    expect(plan({ ...given, caughtUp: [1] })).toBeUndefined();
+    expect(plan({ ...given, leaving: [1, 2] })).toEqual({
+      kind: 'change',
+      change: { kind: 'removeVoter', replicaId: 2 },
+    });
+  });
+
+  it('swaps a lone voter with a learner, and never removes the last one', () => {
+    const given = { nodes: [1, 4], leaving: [1], voters: [1], learners: [4] };
+    expect(plan(given)).toEqual(joint([4]));
+    expect(plan({ nodes: [1], leaving: [1], voters: [1] })).toBeUndefined();
+  });
+
+  it('removes a leaving learner', () => {
+    const given = { nodes: [1, 2, 3, 4], leaving: [4], voters: [1, 2, 3], learners: [4] };
+    expect(plan(given)).toEqual({
+      kind: 'change',
+      change: { kind: 'removeLearner', replicaId: 4 },
+    });
+    expect(plan({ ...given, learners: [], idMax: 4 })).toBeUndefined();
+  });
+
+  it('admits in the order of ids, and so that every removal is on record, also who leaves', () => {
+    const add = { kind: 'change', change: { kind: 'addLearner', replicaId: 4 } };
+    expect(plan({ nodes: [1, 5, 4], voters: [1] })).toEqual(add);
+    expect(plan({ nodes: [1, 5, 4], leaving: [4], voters: [1] })).toEqual(add);
+  });
+});
+
+describe('a cordoned node (R46)', () => {
+  const four = { nodes: [1, 2, 3, 4], voters: [1, 2, 3], learners: [4] };
+
+  it('changes places with a spare that could vote, and there are never fewer voters', () => {
+    expect(plan({ ...four, cordoned: [2] })).toEqual(joint([1, 3, 4], [2]));
+    expect(plan({ ...four, cordoned: [2], caughtUp: [1, 2, 3] })).toBeUndefined();
+    expect(plan({ ...four, cordoned: [2, 4] })).toBeUndefined();
+    expect(plan({ ...four, nodes: [1, 2, 3], learners: [], cordoned: [2] })).toBeUndefined();
+    const swapped = { ...four, voters: [1, 3, 4], learners: [2] };
+    expect(plan({ ...swapped, cordoned: [2] })).toBeUndefined();
+    expect(plan(swapped)).toBeUndefined();
+  });
+
+  it('that leads hands over first, unless nobody else votes', () => {
+    expect(plan({ ...four, cordoned: [1] })).toBeUndefined();
+    const two = { nodes: [1, 4], voters: [1], learners: [4], cordoned: [1] };
+    expect(plan(two)).toEqual(joint([4], [1]));
+  });
+
+  it('gets a vote only when there would be fewer voters without it', () => {
+    const given = { nodes: [1, 4, 5], voters: [1], learners: [4, 5] };
+    expect(plan({ ...given, cordoned: [5] })).toEqual(joint([1, 4, 5], []));
+    expect(plan({ ...given, cordoned: [1, 4] })).toEqual(joint([1, 5, 4], []));
+    const four = { nodes: [1, 4, 5, 6], voters: [1], learners: [4, 5, 6] };
+    expect(plan({ ...four, cordoned: [4] })).toEqual(joint([1, 5, 6], [4]));
+    expect(plan({ ...four, cordoned: [4], caughtUp: [1, 4, 5] })).toBeUndefined();
+  });
+
+  it('is not waited for', () => {
+    const five = { nodes: [1, 4, 5, 6, 7], voters: [1], learners: [4, 5, 6, 7], factor: 5 };
+    expect(plan({ ...five, cordoned: [4] })).toEqual(joint([1, 5, 6, 7, 4], []));
+    const silent = { ...five, cordoned: [4], caughtUp: [1, 5, 6, 7] };
+    expect(plan(silent)).toEqual(joint([1, 5, 6], [4, 7]));
+  });
+
+  it('takes the place of who leaves only when nobody else could', () => {
+    const given = { nodes: [1, 2, 3, 4, 5], leaving: [3], voters: [1, 2, 3], learners: [4, 5] };
+    expect(plan({ ...given, cordoned: [4] })).toEqual(joint([1, 2, 5], [4]));
+    expect(plan({ ...given, cordoned: [4, 5] })).toEqual(joint([1, 2, 4], [5]));
+    expect(plan({ ...given, cordoned: [4], caughtUp: [1, 2, 4] })).toEqual(joint([1, 2, 4], [5]));
+  });
+
+  it('is handed leadership by who leaves only when nobody else could take it', () => {
+    const given = { nodes: [1, 2, 3], leaving: [1], voters: [1, 2, 3], cordoned: [2] };
+    expect(plan(given)).toEqual({ kind: 'transfer', to: 3 });
+    expect(plan({ ...given, caughtUp: [1, 2] })).toEqual({ kind: 'transfer', to: 2 });
+  });
+
+  it('is the first to lose its vote when there are too many', () => {
+    const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4, 5], cordoned: [2, 3] };
+    expect(plan(given)).toEqual(joint([1, 4, 5], [2, 3]));
+  });
+});
+
+describe('the zone of a node (R46)', () => {
+  it('decides who votes next: first whose zone no voter has', () => {
+    const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3], learners: [4, 5] };
+    const zones = { 1: 'a', 2: 'b', 3: 'c', 4: 'a', 5: 'c' };
+    expect(plan({ ...given, zones, leaving: [3] })).toEqual(joint([1, 2, 5], [4]));
+    expect(plan({ ...given, zones, cordoned: [3] })).toEqual(joint([1, 2, 5], [4, 3]));
+    expect(plan({ ...given, leaving: [3] })).toEqual(joint([1, 2, 4], [5]));
+  });
+
+  it('counts among those that are promoted together', () => {
+    const given = { nodes: [1, 4, 5, 6], voters: [1], learners: [4, 5, 6] };
+    const zones = { 1: 'a', 4: 'b', 5: 'b', 6: 'c' };
+    expect(plan({ ...given, zones })).toEqual(joint([1, 4, 6], [5]));
+  });
+});
+
+describe('a table of nodes that lacks some members (R42)', () => {
+  it('removes none of them', () => {
+    expect(plan({ nodes: [1, 2], voters: [1, 2, 9] })).toBeUndefined();
+    expect(plan({ nodes: [1], voters: [1], learners: [9] })).toBeUndefined();
+  });
+
+  it('still counts them, for promotion as for taking votes away', () => {
+    const learner = { nodes: [1, 2], voters: [1, 2], learners: [9], caughtUp: [1, 2, 9] };
+    expect(plan(learner)).toEqual(joint([1, 2, 9]));
+    const five = { nodes: [1], voters: [1, 6, 7, 8, 9], caughtUp: [1, 6, 7, 8, 9], factor: 4 };
+    expect(plan(five)).toEqual(joint([1, 6, 7], [8, 9]));
+  });
+});
+
+describe('the record of a node (R42)', () => {
+  const nodes = [1, 2, 4].map((replicaId) => ({ replicaId }));
+  const group = { voters: [1, 2], votersOutgoing: [], learners: [] };
+
+  it('is dropped once it is committed that the node is no member any more', () => {
+    expect(nodeToDrop(nodes, { ...group, replicaIdMax: 4 })?.replicaId).toBe(4);
+  });
+
+  it('stays while the group has yet to admit the node', () => {
+    expect(nodeToDrop(nodes, { ...group, replicaIdMax: 2 })).toBeUndefined();
+  });
+});

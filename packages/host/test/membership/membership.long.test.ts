@@ -1,0 +1,293 @@
+// Members of whole nodes on virtual time: who is admitted, who votes, and who may decide (R26).
+
+import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import { anonymous } from '../../../server/test/support/origins.js';
+import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+
+function voters(node: SimNode): readonly number[] {
+  return node.replica.raft.status().configurationCommitted.voters;
+}
+
+describe('a leader that still applies what was committed before it (R42)', () => {
+  it('removes nobody that its old table of nodes does not know', async () => {
+    const sim = await HostCluster.start({ nodes: 1, joiners: 2 });
+    const [founder, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
+    await sim.join(late);
+    await sim.converge();
+    late.holdApplying(true);
+    await sim.join(other);
+    await sim.time.until(() => voters(founder).length === 3, 5_000, 'three voters');
+    founder.replica.raft.transferLeadership(late.replicaId);
+    await sim.time.until(() => late.leads, 1_000, 'the new leader');
+    await sim.time.run(2_000);
+    expect(late.leads).toBe(true);
+    expect(late.replica.store.nodes()).toHaveLength(2);
+    expect(voters(late)).toHaveLength(3);
+    late.holdApplying(false);
+    await sim.converge();
+    await sim.time.run(1_000);
+    expect(sim.nodes.map((node) => [node.removed, node.failure])).toEqual(
+      Array(3).fill([false, undefined]),
+    );
+    expect(voters(late)).toHaveLength(3);
+  });
+
+  it('takes no votes away because of a setting that was changed since', async () => {
+    const settings = { replicationFactor: 5 };
+    const sim = await HostCluster.start({ nodes: 5, settings });
+    const leader = await sim.waitForLeader();
+    const change = (replicationFactor: number): void => {
+      const call = { kind: 'changeSettings', changes: { replicationFactor } } as const;
+      leader.calls?.admin(call, anonymous, 5_000, () => undefined);
+    };
+    const haveVotes = (count: number): Promise<void> =>
+      sim.time.until(() => voters(leader).length === count, 5_000, `${count} voters`);
+    change(3);
+    await haveVotes(3);
+    await sim.converge();
+    const others = sim.nodes.filter((node) => node !== leader);
+    const late = others.find(({ replicaId }) => voters(leader).includes(replicaId)) as SimNode;
+    late.holdApplying(true);
+    change(5);
+    await haveVotes(5);
+    await sim.time.run(100);
+    leader.replica.raft.transferLeadership(late.replicaId);
+    await sim.time.until(() => late.leads, 1_000, 'the new leader');
+    await sim.time.run(1_000);
+    expect(late.replica.store.settings().replicationFactor).toBe(3);
+    expect(voters(late)).toHaveLength(5);
+  });
+
+  it('drops no record of a node that left and has joined again since', async () => {
+    const sim = await HostCluster.start({ joiners: 1 });
+    const leader = await sim.waitForLeader();
+    const late = sim.nodes.find((node) => node !== leader) as SimNode;
+    const guest = sim.nodes.at(-1) as SimNode;
+    await sim.join(guest);
+    await sim.converge();
+    late.holdApplying(true);
+    const answers: AdminAnswer[] = [];
+    const leave = { kind: 'removeMember', nodeId: guest.nodeId, replace: true } as const;
+    leader.calls?.admin(leave, anonymous, 5_000, (answer) => answers.push(answer));
+    await sim.time.until(() => answers.length > 0, 5_000, 'the removal');
+    expect(answers).toMatchObject([{ result: 'removed' }]);
+    guest.crash();
+    guest.disk = new MemoryDisk();
+    await sim.join(guest);
+    await sim.time.run(1_000);
+    leader.replica.raft.transferLeadership(late.replicaId);
+    await sim.time.until(() => late.leads, 1_000, 'the new leader');
+    // It plans every 100 ms, and what it would propose waits for as long.
+    await sim.time.run(150);
+    expect(late.replica.isSettled).toBe(false);
+    late.holdApplying(false);
+    await sim.time.run(1_000);
+    expect(late.leads).toBe(true);
+    expect(late.replica.store.nodes()).toHaveLength(4);
+    expect(guest.removed).toBe(false);
+  });
+});
+
+describe('a node that is still applying (R45)', () => {
+  /** Less than one of the values written here. */
+  const config = { applyLagBytesMax: 4_000 };
+  const value = 'v'.repeat(5_000);
+
+  async function behind(): Promise<{ sim: HostCluster; nodes: readonly SimNode[] }> {
+    const sim = await HostCluster.start({ nodes: 1, joiners: 2, config });
+    const [founder, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
+    await sim.join(late);
+    await sim.join(other);
+    late.holdApplying(true);
+    const client = new HostClient(sim);
+    await client.open(founder);
+    await client.write(founder, [set('a', value)]);
+    return { sim, nodes: [founder, late, other] };
+  }
+
+  it('is promoted only once it could serve, and then at once', async () => {
+    const { sim, nodes } = await behind();
+    const [founder, late] = nodes as [SimNode, SimNode];
+    await sim.time.run(1_000);
+    const { lastIndex, progress } = founder.replica.raft.status();
+    expect(progress.map(({ matchIndex }) => matchIndex)).toEqual([lastIndex, lastIndex]);
+    expect(voters(founder)).toHaveLength(1);
+    late.holdApplying(false);
+    await sim.time.until(() => voters(founder).length === 3, 500, 'three voters');
+  });
+
+  it('does not take over from a leader that is gone while another could', async () => {
+    const sim = await HostCluster.start({ config });
+    const leader = await sim.waitForLeader();
+    const [late, able] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+    const client = new HostClient(sim);
+    await client.open(leader);
+    late.holdApplying(true);
+    await client.write(leader, [set('a', value)]);
+    await sim.time.run(100);
+    leader.crash();
+    expect(await sim.waitForLeader()).toBe(able);
+    able.crash();
+    await leader.start();
+    late.holdApplying(false);
+    await sim.waitForLeader(able);
+  });
+});
+
+describe('leadership that an operator hands over (R3)', () => {
+  const WAIT_MS = 10_000;
+
+  async function ready() {
+    const sim = await HostCluster.start();
+    const leader = await sim.waitForLeader();
+    const client = new HostClient(sim);
+    await client.open(leader);
+    const [down, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+    const transfer = (nodeId: string, through = leader): Promise<AdminAnswer> =>
+      client.wait((done) => {
+        const call = { kind: 'transferLeadership', group: 0, nodeId } as const;
+        through.calls?.admin(call, anonymous, WAIT_MS, done);
+      });
+    return { sim, client, leader, down, other, transfer };
+  }
+
+  it('arrives, and writes wait for it or are safe to repeat', async () => {
+    const { sim, client, leader, other, transfer } = await ready();
+    const answer = await transfer(other.nodeId);
+    expect(answer).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
+    expect(await sim.waitForLeader()).toBe(other);
+    expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
+  });
+
+  it('arrives though every sync takes longer than an election timeout', async () => {
+    const { sim, other, transfer } = await ready();
+    await sim.converge();
+    for (const node of sim.nodes) node.syncMs = 400;
+    const answer = await transfer(other.nodeId);
+    expect(answer).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
+    expect(other.leads).toBe(true);
+  });
+
+  it('arrives at one that stood still when it was asked, and soon goes on', async () => {
+    const { sim, other, transfer } = await ready();
+    await sim.converge();
+    other.pause();
+    sim.time.at(sim.time.nowMs + 220, () => other.resume());
+    expect(await transfer(other.nodeId)).toMatchObject({ result: 'transferred' });
+    expect(other.leads).toBe(true);
+  });
+
+  it('is tried once when the other has just stopped: writes wait, and go on', async () => {
+    const { sim, client, leader, down, transfer } = await ready();
+    const { term } = leader.replica;
+    down.pause();
+    const startedMs = sim.time.nowMs;
+    const writes: WriteAnswer[] = [];
+    sim.time.at(startedMs + 50, () =>
+      client.send(leader, [set('a', '1')], (one) => writes.push(one)),
+    );
+    const answer = await transfer(down.nodeId);
+    expect(answer).toMatchObject({ result: 'refused', code: Code.ABORTED });
+    expect(answer).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
+    expect(answer).toMatchObject({ message: expect.stringContaining(`${leader.nodeId} leads on`) });
+    const timeoutMs = sim.config.electionTicksMax * sim.config.tickMs;
+    expect(sim.time.nowMs - startedMs).toBeLessThanOrEqual(timeoutMs + 50);
+    await sim.time.until(() => writes.length === 1, 50, 'the write');
+    expect(writes).toMatchObject([{ code: Code.OK }]);
+    expect(leader.replica.term).toBe(term);
+  });
+
+  it('is not taken later by one that stood still meanwhile', async () => {
+    const { sim, client, leader, down, transfer } = await ready();
+    const { term } = leader.replica;
+    down.pause();
+    expect(await transfer(down.nodeId)).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
+    expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
+    down.resume();
+    await sim.time.run(1_000);
+    expect([sim.leader(), leader.replica.term]).toEqual([leader, term]);
+  });
+
+  it('is not tried with one that is down; without a name another gets it', async () => {
+    const { sim, leader, down, other, transfer } = await ready();
+    down.crash();
+    await sim.time.run(500);
+    const startedMs = sim.time.nowMs;
+    const answer = await transfer(down.nodeId);
+    expect(answer).toMatchObject({ code: Code.ABORTED });
+    expect(answer).toMatchObject({ message: expect.stringContaining('does not answer') });
+    expect(sim.time.nowMs - startedMs).toBeLessThan(20);
+    expect(leader.leads).toBe(true);
+    expect(await transfer('')).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
+  });
+});
+
+describe('leadership without anybody who could take it (R45)', () => {
+  it('stays, and the answer says why', async () => {
+    const sim = await HostCluster.start({ joiners: 1, config: { applyLagBytesMax: 4_000 } });
+    const leader = await sim.waitForLeader();
+    const spare = sim.nodes.at(-1) as SimNode;
+    await sim.join(spare);
+    await sim.converge();
+    const [down, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+    const client = new HostClient(sim);
+    await client.open(leader);
+    const ask = (call: AdminCall, ms = 5_000): Promise<AdminAnswer> =>
+      client.wait((done) => leader.calls?.admin(call, anonymous, ms, done));
+    const transfer = (nodeId: string) => ask({ kind: 'transferLeadership', group: 0, nodeId });
+    down.crash();
+    other.holdApplying(true);
+    await client.write(leader, [set('a', 'v'.repeat(5_000))]);
+    await sim.time.run(500);
+    const nobody = { code: Code.ABORTED, message: expect.stringContaining('no other voter') };
+    expect(await transfer('')).toMatchObject(nobody);
+    spare.crash();
+    other.holdApplying(false);
+    await sim.time.run(500);
+    await ask({ kind: 'removeMember', nodeId: other.nodeId, replace: false }, 200);
+    const leaving = { message: expect.stringContaining(`${other.nodeId} is leaving`) };
+    expect(await transfer(other.nodeId)).toMatchObject(leaving);
+    expect(await transfer('')).toMatchObject(nobody);
+    expect(leader.leads).toBe(true);
+  });
+});
+
+describe('the list of members (R26)', () => {
+  it('shows what is committed, and beside it what is under way', async () => {
+    const sim = await HostCluster.start({ nodes: 1, joiners: 2 });
+    const [founder, first, second] = sim.nodes as [SimNode, SimNode, SimNode];
+    await sim.join(first);
+    await sim.join(second);
+    const parts = (): unknown => {
+      const { members = [] } = founder.calls?.topology() ?? {};
+      return members.map(({ role, becomes }) => [role, becomes]);
+    };
+    const { raft } = founder.replica;
+    const isJoint = (): boolean => raft.status().configuration.votersOutgoing.length > 0;
+    await sim.time.until(isJoint, 1_000, 'the promotion');
+    first.pause();
+    second.pause();
+    await sim.time.run(100);
+    const joining = ['learner', 'voter'];
+    expect(parts()).toEqual([['voter', undefined], joining, joining]);
+    first.resume();
+    second.resume();
+    await sim.time.until(() => !isJoint(), 1_000, 'the end of the joint configuration');
+    first.pause();
+    second.pause();
+    await sim.time.run(100);
+    expect(parts()).toEqual([['voter', undefined], joining, joining]);
+    first.resume();
+    second.resume();
+    await sim.time.until(() => voters(second).length === 3, 1_000, 'three voters');
+    await sim.converge();
+    expect(parts()).toEqual(Array(3).fill(['voter', undefined]));
+  });
+});

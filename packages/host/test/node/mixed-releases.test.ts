@@ -1,0 +1,165 @@
+// R12: two releases side by side. An op that came later is refused while one member runs the older
+// release, alone and with its name; nothing else fails, and that member gets no entry it could not
+// read. Once it runs the new release, the op works.
+import {
+  Code,
+  decodeEntry,
+  encodeTransaction,
+  FORMAT_VERSION,
+  type Op,
+  opFor,
+  type WriteAnswer,
+} from '@cashe/codec';
+import { expect, it } from '@jest/globals';
+import { anonymous } from '../../../server/test/support/origins.js';
+import type { AdminAnswer } from '../../src/ports.js';
+import { byNode } from '../../src/requests/calls.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+const OLDER = 3;
+const later: Op = opFor.set('later', new Uint8Array(1), 0, false, true);
+
+/** As a node does when it starts: it tells what it is. */
+async function announce(
+  client: HostClient,
+  leader: SimNode,
+  { nodeId, nodeUid }: SimNode,
+  formatVersionMax: number,
+  zone: string = '',
+): Promise<void> {
+  const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
+  const node = { nodeId, nodeUid, ...addresses, formatVersionMax, zone };
+  const call = { kind: 'addMember', ...node, clusterId: '', rejoin: false, roomBytes: 0 } as const;
+  const answer = await client.wait<AdminAnswer>((done) =>
+    leader.calls?.admin(call, byNode(nodeId), 5_000, done),
+  );
+  expect(answer.result).toBe('added');
+}
+
+/** The newest format of the entries that the replica receives from now on. */
+function newestReceived({ replica }: SimNode): () => number {
+  let newest = 0;
+  const { receive } = replica;
+  replica.receive = (message) => {
+    if (message.kind === 'appendEntriesRequest') {
+      for (const { kind, data } of message.entries) {
+        if (kind === 'normal') newest = Math.max(newest, decodeEntry(data).header.formatVersion);
+      }
+    }
+    receive.call(replica, message);
+  };
+  return () => newest;
+}
+
+it('refuses an op under load until the last member knows it, and nothing else', async () => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const older = sim.nodes.find((node) => node !== leader) as SimNode;
+  const clients = Array.from({ length: 8 }, () => new HostClient(sim));
+  for (const client of clients) await client.open(leader);
+  const [first] = clients as [HostClient];
+  const load = (): Promise<WriteAnswer[]> =>
+    Promise.all(
+      clients.map((client, at) =>
+        client.write(leader, [set(`a${at}`, 'x'), later, set(`b${at}`, 'x')]),
+      ),
+    );
+
+  await announce(first, leader, older, OLDER);
+  const newest = newestReceived(older);
+  const message = `node ${older.nodeId} runs a release that does not know this: upgrade it first`;
+  for (let round = 0; round < 20; round += 1) {
+    for (const answer of await load()) {
+      expect(answer).toMatchObject({
+        code: Code.OK,
+        exceptions: [{ index: 1, code: Code.INVALID_ARGUMENT, message }],
+      });
+    }
+  }
+  expect(newest()).toBe(1);
+
+  await announce(first, leader, older, FORMAT_VERSION);
+  for (const answer of await load()) {
+    expect(answer).toMatchObject({ code: Code.OK, exceptions: [] });
+  }
+  await sim.converge();
+  expect(newest()).toBe(4);
+  expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
+});
+
+it('counts in 64 bits once all members can, alone and in a transaction', async () => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const older = sim.nodes.find((node) => node !== leader) as SimNode;
+  const client = new HostClient(sim);
+  await client.open(leader);
+  const large = opFor.increment('n', { max: 2n ** 63n - 1n });
+  const transaction = encodeTransaction({ conditions: [], ops: [large], elseOps: [] });
+  const ops = [large, opFor.transaction('n', transaction), opFor.increment('n', { by: 5 })];
+  const codes = async (): Promise<unknown> => {
+    const { exceptions } = await client.write(leader, ops);
+    return exceptions.map(({ code }) => code);
+  };
+
+  await announce(client, leader, older, 13);
+  const newest = newestReceived(older);
+  expect(await codes()).toEqual([Code.INVALID_ARGUMENT, Code.INVALID_ARGUMENT, Code.OK]);
+  expect(newest()).toBe(9);
+  await announce(client, leader, older, FORMAT_VERSION);
+  expect(await codes()).toEqual([Code.OK, Code.OK, Code.OK]);
+  await sim.converge();
+  expect([newest(), sim.nodes.map(({ failure }) => failure)]).toEqual([
+    14,
+    [undefined, undefined, undefined],
+  ]);
+});
+
+it('neither cordons a node nor notes a zone while a member could not apply that', async () => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const [older, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+  const client = new HostClient(sim);
+  await announce(client, leader, older, 9);
+  const newest = newestReceived(older);
+  const recorded = ({ nodeUid }: SimNode): unknown => {
+    const node = leader.replica.store.nodes().find((one) => one.nodeUid === nodeUid);
+    return [node?.formatVersionMax, node?.zone, node?.cordoned];
+  };
+  const cordon = (): Promise<AdminAnswer> => {
+    const call = { kind: 'cordonMember', nodeId: other.nodeId } as const;
+    return client.wait((done) => other.calls?.admin(call, anonymous, 5_000, done));
+  };
+  const message = `node ${older.nodeId} runs a release that does not know this: upgrade it first`;
+  expect(await cordon()).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
+  await announce(client, leader, other, FORMAT_VERSION, 'west');
+  await sim.converge();
+  expect([recorded(other), newest()]).toEqual([[FORMAT_VERSION, '', false], 0]);
+
+  // Its own record says so first; what it is told of with it comes by the next call.
+  await announce(client, leader, older, FORMAT_VERSION, 'east');
+  expect(recorded(older)).toEqual([FORMAT_VERSION, '', false]);
+  await announce(client, leader, older, FORMAT_VERSION, 'east');
+  await announce(client, leader, other, FORMAT_VERSION, 'west');
+  expect(await cordon()).toMatchObject({ result: 'cordonSet' });
+  expect(recorded(older)).toEqual([FORMAT_VERSION, 'east', false]);
+  expect(recorded(other)).toEqual([FORMAT_VERSION, 'west', true]);
+  await sim.converge();
+  expect(newest()).toBe(10);
+});
+
+it('asks no leader to cordon a node that could not read the call', async () => {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const other = sim.nodes.find((node) => node !== leader) as SimNode;
+  const client = new HostClient(sim);
+  await announce(client, leader, leader, 9);
+  await sim.converge();
+  const call = { kind: 'uncordonMember', nodeId: other.nodeId } as const;
+  const answer = await client.wait<AdminAnswer>((done) =>
+    other.calls?.admin(call, anonymous, 5_000, done),
+  );
+  const message = `node ${leader.nodeId} runs a release that does not know this: upgrade it first`;
+  expect(answer).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
+});

@@ -1,0 +1,57 @@
+// R12: an op that a member of an older release could not apply is refused by itself, with the name
+// of that member; once all know it, the entry says which format it needs.
+import { Code, DecodedOp, decodeEntry, deriveLimits, opFor } from '@cashe/codec';
+import type { NodeRecord } from '@cashe/store';
+import { expect, it } from '@jest/globals';
+import { anonymous } from '../../../server/test/support/origins.js';
+import { hostConfig } from '../../src/loop/host-config.js';
+import { knownToAll } from '../../src/node/version-gate.js';
+import { Writes } from '../../src/requests/writes.js';
+
+const value = new Uint8Array(1);
+const known = DecodedOp.of(opFor.set('a', value, 5));
+const later = DecodedOp.of(opFor.set('b', value, 0, false, true));
+
+function members(...formats: readonly number[]): NodeRecord[] {
+  return formats.map((formatVersionMax, at) => ({
+    ...{ nodeId: `n${at}`, nodeUid: '', clientAddress: '', raftAddress: '' },
+    ...{ replicaId: at + 1, formatVersionMax, leaving: false, cordoned: false, zone: '' },
+  }));
+}
+
+it('refuses an op alone while a member could not apply it', () => {
+  const refused = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
+  const batch = { ops: [undefined, known, later], verdicts: [refused], format: 4, weight: 3 };
+  const message = 'node n1 runs a release that does not know this: upgrade it first';
+  expect(knownToAll(batch, members(4, 3, 4))).toEqual({
+    ops: [undefined, known, undefined],
+    verdicts: [refused, { index: 2, code: Code.INVALID_ARGUMENT, message }],
+    format: 1,
+    weight: 3,
+  });
+  expect(knownToAll(batch, members(4, 4, 4))).toBe(batch);
+});
+
+it('gives an entry the oldest format that has its ops', () => {
+  const formatWith = (format: number): number | undefined => {
+    const writes = new Writes(hostConfig());
+    const numbers = { transmission: 1, session: 1, sequence: 1, firstOutstanding: 1 };
+    const batch = { ...numbers, group: 0, remainingMs: 1, ops: new Uint8Array(20) };
+    writes.push({
+      batch: { kind: 'write', ...batch },
+      ...{ origin: anonymous, ops: [known], verdicts: [], format, weight: 1 },
+      ...{ crc: 0, deadlineMs: 1 },
+      ...{ done: () => undefined, released: () => undefined },
+    });
+    const stamp = { clusterTimeMs: 0, restartLeases: false, recencyHints: [], digest: undefined };
+    const limits = deriveLimits(1024 * 1024);
+    const [entry] = writes.take(
+      limits,
+      () => stamp,
+      (write) => write,
+    );
+    return entry && decodeEntry(entry.data).header.formatVersion;
+  };
+  expect(formatWith(1)).toBe(1);
+  expect(formatWith(4)).toBe(4);
+});

@@ -1,0 +1,30 @@
+// Goal: what a node hears of groups elsewhere makes it tell its watchers, once for each change.
+import { describe, expect, it } from '@jest/globals';
+import { GroupNotices } from '../../src/placement/group-heartbeats.js';
+import type { GroupNotice } from '../../src/ports.js';
+
+function notice(term: number, voters: readonly number[]): GroupNotice {
+  const configuration = { voters, votersOutgoing: [], learners: [], replicaIdMax: 9 };
+  const revisions = { accessRevision: 1, settingsRevision: 1 };
+  const about = { group: 1, leaderId: 1, configuration, caughtUp: [1], isWithinLimits: true };
+  const slots = { slots: 1024, isMovingSlots: false };
+  return { kind: 'groupNotice', from: 1, to: 2, term, about: { ...about, ...revisions, ...slots } };
+}
+
+describe('notices of groups (R43)', () => {
+  it('tell of a new leader and of new members, and of nothing twice', () => {
+    const told: string[] = [];
+    const notices = new GroupNotices({
+      ...{ nowMs: () => 0, self: 2, others: () => [], send: () => undefined },
+      onLeader: (group) => told.push(`leader of ${group}`),
+      onConfiguration: () => told.push('members'),
+    });
+    notices.hear(notice(1, [1, 2]));
+    notices.hear(notice(1, [1, 2]));
+    notices.hear(notice(1, [1, 3]));
+    notices.hear(notice(2, [1, 3]));
+    notices.hear(notice(1, [1, 2]));
+    expect(told).toEqual(['leader of 1', 'members', 'leader of 1']);
+    expect(notices.of(1)?.configuration.voters).toEqual([1, 3]);
+  });
+});

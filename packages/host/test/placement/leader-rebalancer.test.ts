@@ -1,0 +1,51 @@
+// Goal: leaders are not handed over where that would disturb a move, or be disturbed by it (R46).
+// Method: node a leads two groups whose other voter is on node b, and looks once.
+import { describe, expect, it } from '@jest/globals';
+import { LeaderSpreader } from '../../src/placement/leader-rebalancer.js';
+
+type Parts = ConstructorParameters<typeof LeaderSpreader>[0];
+type Meta = Parameters<LeaderSpreader['look']>[0];
+
+interface World {
+  readonly isCordoned?: boolean;
+  /** A replica of group 1 moves there from node c. */
+  readonly movesTo?: string;
+  readonly isSending?: boolean;
+}
+
+/** The groups that are handed over. */
+function handedOver({ isCordoned = false, isSending = false, movesTo }: World): number[] {
+  const handed: number[] = [];
+  const [a, b] = [{ nodeUid: 'a', cordoned: isCordoned }, { nodeUid: 'b' }];
+  const peers = {
+    byReplica: ({ replicaId }: { replicaId: number }) => (replicaId === 1 ? a : b),
+    others: () => [{ ...b, replicas: [1, 2].map((group) => ({ group, replicaId: 2 })) }],
+  };
+  const replicaOf = (group: number) => ({
+    isSettled: group > 0,
+    raft: {
+      status: () => ({ progress: [{ state: isSending ? 'snapshot' : 'replicate' }] }),
+      ablePeers: () => [{ replicaId: 2, learner: false }],
+      transferLeadership: () => handed.push(group),
+    },
+  });
+  const parts = { self: 1, peers, replicaOf, leaderOf: () => a };
+  const placement = [
+    { group: 1, replicaId: 2, nodeUid: 'b', leaving: false },
+    { group: 1, replicaId: 3, nodeUid: 'c', leaving: movesTo !== undefined },
+    ...(movesTo === undefined ? [] : [{ group: 1, replicaId: 9, nodeUid: movesTo }]),
+  ];
+  const meta = { groups: () => ({ count: 3, later: [] }), placement: () => placement };
+  new LeaderSpreader(parts as unknown as Parts).look(meta as unknown as Meta);
+  return handed;
+}
+
+describe('a node that leads more than others (R46)', () => {
+  it('hands a group over, also while a replica moves elsewhere', () => {
+    expect([handedOver({}), handedOver({ movesTo: 'd' })]).toEqual([[1], [1]]);
+  });
+
+  it.each([{ movesTo: 'b' }, { isSending: true }])('waits with %j, unless cordoned', (world) => {
+    expect([handedOver(world), handedOver({ ...world, isCordoned: true })]).toEqual([[], [1]]);
+  });
+});

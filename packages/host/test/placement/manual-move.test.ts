@@ -1,0 +1,135 @@
+// Goal: an operator moves a replica where the planner then leaves it, and is told why not elsewhere
+// (R46). Method: settled worlds for the decision, whole nodes on virtual time for the move.
+import { Code } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { originOf } from '../../../server/test/support/origins.js';
+import { decideMove, type ReplicaMove } from '../../src/placement/manual-move.js';
+import { Placement } from '../../src/placement/placement.js';
+import { planPlacement } from '../../src/placement/placement-plan.js';
+import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import { grouped, leaderOf } from '../support/groups.js';
+import { PlacementWorld } from '../support/placement-world.js';
+import type { SimNode } from '../support/sim-node.js';
+
+function settled(): PlacementWorld {
+  const world = new PlacementWorld({ nodes: 5, keyGroups: 6 });
+  world.settle(1_000);
+  return world;
+}
+
+function hosts(world: PlacementWorld, group: number): readonly string[] {
+  const uids = world.replicas.filter((one) => one.group === group).map(({ nodeUid }) => nodeUid);
+  return world.hosts.filter(({ nodeUid }) => uids.includes(nodeUid)).map(({ nodeId }) => nodeId);
+}
+
+/** All there are, from who has a replica to who has none. */
+function moves(world: PlacementWorld): ReplicaMove[] {
+  return [...world.groups.keys()].flatMap((group) => {
+    const there = hosts(world, group);
+    const others = world.hosts.filter(({ nodeId }) => !there.includes(nodeId));
+    return there.flatMap((from) => others.map(({ nodeId: to }) => ({ group, from, to })));
+  });
+}
+
+describe('a move by hand (R46)', () => {
+  it('goes to who has fewer replicas, and is refused where balancing would take it back', () => {
+    const world = settled();
+    const loads = new Map(world.hosts.map(({ nodeId }, at) => [nodeId, world.loads()[at]!]));
+    const seen = new Set<string>();
+    for (const move of moves(world)) {
+      const decided = decideMove(world.input, move);
+      const isLower = loads.get(move.to)! < loads.get(move.from)!;
+      expect([move, decided.kind]).toEqual([move, isLower ? 'step' : 'refused']);
+      seen.add(decided.kind);
+    }
+    expect(seen).toEqual(new Set(['step', 'refused']));
+  });
+
+  it.each<[string, Partial<ReplicaMove>, string]>([
+    ['group 0', { group: 0 }, 'group 0 cannot be moved; 1 to 6 are'],
+    ['a stranger', { to: 'nobody' }, 'no member has the id nobody'],
+    ['one that is not there', { from: 'TO' }, 'has no replica of group'],
+    ['one that is there', { to: 'OTHER' }, 'has a replica of group'],
+  ])('of %s is refused with the reason', (_, change, reason) => {
+    const world = settled();
+    const [move] = moves(world) as [ReplicaMove];
+    const other = hosts(world, move.group).find((nodeId) => nodeId !== move.from) as string;
+    const third = world.hosts.find(({ nodeId }) => {
+      return nodeId !== move.to && !hosts(world, move.group).includes(nodeId);
+    });
+    const names: Record<string, string> = { TO: third?.nodeId ?? '', OTHER: other };
+    const named = Object.entries(change).map(([key, value]) => [key, names[value] ?? value]);
+    const decided = decideMove(world.input, { ...move, ...Object.fromEntries(named) });
+    expect(decided).toMatchObject({ kind: 'refused', message: expect.stringContaining(reason) });
+  });
+
+  it('fills no node beyond what it gives, also from one that balancing leaves alone (R48)', () => {
+    const world = settled();
+    const loads = new Map(world.hosts.map(({ nodeId }, at) => [nodeId, world.loads()[at]!]));
+    const isFull = (nodeId: string): boolean => loads.get(nodeId) === world.limits.groupsPerNode;
+    const move = moves(world).find(({ from, to }) => isFull(from) && isFull(to)) as ReplicaMove;
+    // Nothing can be moved back to it, nor on to those that have less.
+    for (const host of world.hosts)
+      host.cordoned = host.nodeId === move.from || !isFull(host.nodeId);
+    expect(decideMove(world.input, move)).toMatchObject({
+      kind: 'refused',
+      message: expect.stringContaining(`${move.to} would hold more than it gives`),
+    });
+  });
+
+  it('is followed by lower limits where a node has a slot more than they leave room for', () => {
+    const world = new PlacementWorld({ nodes: 5, keyGroups: 6, slots: [171, 170, 171] });
+    world.settle(1_000);
+    const { groupsPerNode } = world.limits;
+    const { step } = planPlacement({ ...world.input, groupsPerNode: groupsPerNode - 1 });
+    expect(step).toEqual({ kind: 'share', groupsPerNode });
+  });
+
+  it('waits while others move', () => {
+    const world = settled();
+    const [move] = moves(world) as [ReplicaMove];
+    world.join();
+    const decided = decideMove(world.input, move);
+    expect(decided).toMatchObject({ kind: 'refused', code: Code.BUSY });
+  });
+
+  it('waits until the leader knows where replicas are (R42)', () => {
+    type Parts = ConstructorParameters<typeof Placement>;
+    const parts = { groupCount: 3 } as Parts[0];
+    const placement = new Placement(parts, { isSettled: false } as Parts[1]);
+    const check = placement.startMove({ group: 1, from: 'a', to: 'b' });
+    expect(check()).toMatchObject({ result: 'refused', code: Code.BUSY });
+  });
+
+  it('comes about and stays; asked for again it changes nothing', async () => {
+    const { sim } = await grouped({ nodes: 4 });
+    const groupsOf = (node: SimNode): readonly number[] =>
+      [...(node.cluster?.host.replicas.keys() ?? [])].filter((group) => group > 0);
+    const leader = await leaderOf(sim, 0);
+    const waits = (): number => leader.cluster?.condition().placementWaits ?? 1;
+    const isSettled = (): boolean => {
+      return waits() === 0 && sim.nodes.flatMap((node) => groupsOf(node)).length === 6;
+    };
+    await sim.time.until(isSettled, 30_000, 'balance');
+    const from = sim.nodes.find((node) => groupsOf(node).length === 2) as SimNode;
+    const to = sim.nodes.find((node) => groupsOf(node).length === 1) as SimNode;
+    const group = groupsOf(from).find((one) => !groupsOf(to).includes(one)) as number;
+    const call = { kind: 'moveReplica', group, from: from.nodeId, to: to.nodeId } as const;
+    const ask = async (asked: AdminCall): Promise<readonly AdminAnswer[]> => {
+      const answers: AdminAnswer[] = [];
+      sim.nodes[0]?.calls?.admin(asked, originOf('admin/a'), 5_000, (one) => answers.push(one));
+      await sim.time.until(() => answers.length > 0, 6_000, 'an answer');
+      return answers;
+    };
+    for (const _ of ['once', 'again']) {
+      expect(await ask(call)).toEqual([{ kind: 'admin', result: 'replicaMoving' }]);
+      await sim.time.until(() => groupsOf(from).length === 1 && isSettled(), 30_000, 'the move');
+      await sim.time.run(3_000);
+      expect([groupsOf(from).includes(group), groupsOf(to).includes(group)]).toEqual([false, true]);
+    }
+    const { nodeId } = from;
+    const message = `${nodeId} has no replica of group ${group}: cashe groups names who has`;
+    const [refused] = await ask({ kind: 'transferLeadership', group, nodeId });
+    expect(refused).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
+  });
+});

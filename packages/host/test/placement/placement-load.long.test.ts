@@ -1,0 +1,104 @@
+// Goal: a cluster that is full, evicts nothing and whose logs are at their bound grows and shrinks,
+// also when all lose power on the way (R46, R48); no node ever holds more than it offers.
+import { Code, groupOfKey } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { originOf } from '../../../server/test/support/origins.js';
+import { leaderOf } from '../support/groups.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import { groupsAt, leave, textThrough, untilSpread } from '../support/moves.js';
+import { SEGMENT_BYTES, type SimNode } from '../support/sim-node.js';
+
+const GROUPS = [1, 2, 3, 4];
+/** What one node gives. */
+const ENTRIES_MAX = 48;
+
+function entriesAt(node: SimNode): number {
+  const replicas = [...(node.cluster?.host.replicas.values() ?? [])];
+  return replicas.reduce((sum, { store }) => sum + store.stats().entries, 0);
+}
+
+class Load {
+  readonly sim: HostCluster;
+  readonly written: Map<string, HostClient> = new Map();
+  readonly #clients: Map<number, HostClient> = new Map();
+  #next = 0;
+
+  constructor(sim: HostCluster) {
+    this.sim = sim;
+  }
+
+  async open(): Promise<void> {
+    for (const group of GROUPS) {
+      const client = new HostClient(this.sim, originOf('admin/a'), group);
+      await client.open(await leaderOf(this.sim, group));
+      this.#clients.set(group, client);
+    }
+  }
+
+  /** Writes to each group until it refuses more. */
+  async fill(): Promise<void> {
+    const full = new Set<number>();
+    while (full.size < GROUPS.length) {
+      this.#next += 1;
+      const key = `key${this.#next}`;
+      const group = groupOfKey(key, GROUPS.length + 1);
+      const client = this.#clients.get(group) as HostClient;
+      const leader = await leaderOf(this.sim, group);
+      const { code, exceptions } = await client.write(leader, [set(key, key.repeat(400))]);
+      if (code !== Code.OK) continue;
+      if (exceptions.length === 0) this.written.set(key, client);
+      else full.add(group);
+    }
+  }
+}
+
+/** At every point of time no node holds more than it offers. */
+async function until(sim: HostCluster, done: () => boolean, what: string): Promise<void> {
+  const looking = (): boolean => {
+    const most = Math.max(...sim.nodes.map(entriesAt));
+    if (most > ENTRIES_MAX) throw new Error(`a node holds ${most} entries`);
+    return done();
+  };
+  await sim.time.until(looking, 60_000, what);
+}
+
+describe('a full cluster that evicts nothing (R48)', () => {
+  it('grows and shrinks through a loss of power, and keeps all it has', async () => {
+    const sim = await HostCluster.start({
+      ...{ groups: GROUPS.length, joiners: 2, walBytesMax: 8 * SEGMENT_BYTES },
+      settings: { eviction: 'noeviction', entriesMax: ENTRIES_MAX },
+    });
+    const load = new Load(sim);
+    await load.open();
+    await load.fill();
+    expect(load.written.size).toBe(ENTRIES_MAX);
+    const [fourth, fifth] = sim.nodes.slice(3) as [SimNode, SimNode];
+    await sim.join(fourth);
+    await until(sim, () => groupsAt(fourth).length > 0, 'the first replica');
+    const four = sim.nodes.slice(0, 4);
+    for (const node of four) node.crash();
+    for (const node of four) await node.start();
+    await untilSpread(sim, four, GROUPS.length);
+    const hasRoom = (): boolean => {
+      const replicas = four.flatMap((node) => [...(node.cluster?.host.replicas.values() ?? [])]);
+      return replicas.every(({ store }) => store.settings().groupsPerNode === 3);
+    };
+    await until(sim, hasRoom, 'the limits of three groups on each node');
+    await load.fill();
+    // A fourth node has room for a third more.
+    expect(load.written.size).toBe((ENTRIES_MAX * 4) / 3);
+
+    const leader = await leaderOf(sim, 0);
+    const leaving = four.find((node) => node !== leader) as SimNode;
+    const answers = leave(leader, leaving, 5_000);
+    await until(sim, () => answers.length > 0, 'an answer');
+    expect(answers).toMatchObject([{ message: expect.stringContaining('has yet to fit') }]);
+    // Three cannot hold what four did; another fourth one can.
+    await sim.join(fifth);
+    await until(sim, () => leaving.removed, 'its removal');
+    for (const [key, client] of load.written) {
+      expect(await textThrough(sim, leader, client, key)).toBe(key.repeat(400));
+    }
+  });
+});

@@ -1,0 +1,123 @@
+// R41: how long nobody serves slots that go from one group to another. Method: the mover alone, on
+// states of two groups that the test writes, and commands that are applied when the test says so.
+import { Code, type EntryCommand } from '@cashe/codec';
+import type { SlotState } from '@cashe/store';
+import { describe, expect, it } from '@jest/globals';
+import { SlotMover } from '../../src/placement/slot-migration.js';
+
+type Parts = ConstructorParameters<typeof SlotMover>[0];
+type Moving = NonNullable<ReturnType<Parts['replicaOf']>>;
+
+interface Sent {
+  readonly command: EntryCommand;
+  readonly done: Parameters<Moving['command']>[2];
+}
+
+const SLOTS = 64;
+const idle = { taking: undefined, giving: undefined, hasStrays: false, room: SLOTS };
+
+/** Group 1 gives all that it has to group 2. */
+class World {
+  nowMs = 0;
+  readonly keys: Uint8Array[] = [];
+  readonly told: unknown[] = [];
+  readonly mover: SlotMover;
+  readonly #sent: Map<number, Sent[]> = new Map();
+  readonly #states: Map<number, SlotState> = new Map();
+
+  constructor() {
+    for (const group of [1, 2]) this.become(group, {});
+    const replicas = [0, 1, 2].map((group) => this.#replica(group));
+    const ignore = (): void => undefined;
+    const log = { error: ignore, warn: ignore, debug: ignore };
+    this.mover = new SlotMover({
+      clock: { nowMs: () => this.nowMs, wallMs: () => 0 },
+      log: { ...log, info: (_message, fields) => this.told.push(fields) },
+      replicaOf: (group) => replicas[group],
+    });
+  }
+
+  become(group: number, change: Partial<SlotState>): void {
+    this.#states.set(group, { ...idle, map: new Uint16Array(SLOTS).fill(1), ...change });
+  }
+
+  /** What the group was asked to log since the last look. */
+  sent(group: number): Sent[] {
+    const sent = this.#sent.get(group) ?? [];
+    this.#sent.set(group, []);
+    return sent;
+  }
+
+  applied({ done }: Sent | undefined = missing, index = 0): void {
+    done({ code: Code.OK, outcome: 1, message: '', index });
+  }
+
+  #replica(group: number): Moving {
+    const world = this;
+    const walk = {
+      isBroken: false,
+      get isAtEnd(): boolean {
+        return world.keys.length === 0;
+      },
+      next: () => this.keys.shift() ?? 'end',
+      stop: () => undefined,
+    };
+    const parts = [{ group: 2, first: 0, end: SLOTS }];
+    const store = {
+      appliedIndex: 9,
+      slots: {
+        get state(): SlotState | undefined {
+          return world.#states.get(group);
+        },
+      },
+      groups: () => ({ split: { group: 1, parts } }),
+      walkKeys: () => walk,
+      accessRevision: () => 1,
+      settingsRevision: () => 1,
+      stats: () => ({ revision: 7 }),
+    };
+    const command: Moving['command'] = (wanted, _deadlineMs, done) => {
+      this.#sent.set(group, [...(this.#sent.get(group) ?? []), { command: wanted, done }]);
+      return true;
+    };
+    const clusterClock = { stamp: (nowMs: number) => nowMs };
+    const replica = { group, term: 1, isSettled: true, leads: true, store, command, clusterClock };
+    return replica as unknown as Moving;
+  }
+}
+
+const missing: Sent = {
+  command: { kind: 'endSplit', group: 0 },
+  done: () => {
+    throw new Error('no such command');
+  },
+};
+
+function steps(sent: readonly Sent[]): string[] {
+  return sent.map(({ command }) => (command.kind === 'moveSlots' ? command.step : command.kind));
+}
+
+describe('slots that move (R41)', () => {
+  it('are opened in the turn that sends what was left; so long nobody has them', () => {
+    const world = new World();
+    world.mover.step();
+    const [take] = world.sent(2);
+    world.applied(take, 5);
+    world.keys.push(new Uint8Array(1));
+    world.mover.step();
+    expect(steps(world.sent(2))).toEqual(['moveKeys']);
+    const [give] = world.sent(1);
+    expect(steps(give ? [give] : [])).toEqual(['give']);
+    // A key was set before that was applied: until then the old group has answered.
+    world.keys.push(new Uint8Array(1));
+    world.nowMs = 30;
+    world.become(1, { giving: { attempt: 5, group: 2, first: 0, end: SLOTS } });
+    world.applied(give);
+    world.mover.step();
+    const last = world.sent(2);
+    expect(steps(last)).toEqual(['moveKeys', 'open']);
+    world.nowMs = 50;
+    for (const one of last) world.applied(one);
+    expect(world.told).toEqual([{ from: 1, to: 2, first: 0, end: SLOTS, outOfServiceMs: 20 }]);
+  });
+});

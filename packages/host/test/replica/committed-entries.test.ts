@@ -1,0 +1,29 @@
+// Goal: entries that were applied are given up, also while others always wait (R6). Method: V8
+// counts the objects of a class that are still there.
+import { queryObjects } from 'node:v8';
+import type { Entry } from '@cashe/raft';
+import { expect, it } from '@jest/globals';
+import { CommittedEntries } from '../../src/replica/committed-entries.js';
+
+class Data extends Uint8Array {}
+
+it('entries that were applied are not kept for those that wait', () => {
+  const committed = new CommittedEntries();
+  const add = (index: number): void => {
+    const entry: Entry = { index, term: 1, kind: 'normal', data: new Data(10) };
+    committed.add([entry]);
+  };
+  const applied: number[] = [];
+  add(1);
+  for (let index = 2; index <= 100; index++) {
+    add(index);
+    committed.apply(
+      1,
+      () => true,
+      (entry) => applied.push(entry.index),
+    );
+  }
+  expect(applied).toEqual(Array.from({ length: 99 }, (_, at) => at + 1));
+  expect(committed.hasSome).toBe(true);
+  expect(queryObjects(Data)).toBeLessThan(10);
+});

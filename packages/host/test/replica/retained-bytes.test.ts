@@ -1,0 +1,105 @@
+// Goal: the log in memory holds what its bound counts (R6): an entry keeps no buffer that is mostly
+// other things. Method: small entries, as each of the three ways into the log makes them, beside
+// buffers of other things; then every buffer that is still referred to is counted once.
+import {
+  type EntryPayload,
+  encodeEntry,
+  FORMAT_VERSION,
+  initialSettings,
+  keySpanOf,
+  openPolicy,
+} from '@cashe/codec';
+import { ENTRY_OVERHEAD_BYTES, type Entry } from '@cashe/raft';
+import { configurationCodec, decodeFrame, encodeFrame } from '@cashe/server/simulation';
+import { createStore } from '@cashe/store';
+import { describe, expect, it } from '@jest/globals';
+import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import {
+  append,
+  hardState,
+  marker,
+  openTestWal,
+  records,
+  testEnvironment,
+} from '../../../server/test/support/wal.js';
+import { bootReplica } from '../../src/replica/boot.js';
+
+const COUNT = 300;
+
+function smallEntry(at: number): Uint8Array {
+  const header: EntryPayload['header'] = {
+    formatVersion: FORMAT_VERSION,
+    clusterTimeMs: at,
+    restartLeases: false,
+    envelopes: [],
+    recencyHints: [`key${at}`].map(keySpanOf),
+    digest: undefined,
+    command: undefined,
+  };
+  const data = encodeEntry({ header, batches: [] });
+  // Answers, frames and names take the rest of Node's slabs.
+  Buffer.from('x'.repeat(2000));
+  return data;
+}
+
+function entriesOfLeader(): Entry[] {
+  return Array.from({ length: COUNT }, (_, at) => {
+    return { index: at + 1, term: 1, kind: 'normal', data: smallEntry(at) };
+  });
+}
+
+/** One message each, in a buffer as gRPC hands it over. */
+function entriesOfFollower(): Entry[] {
+  return entriesOfLeader().flatMap((entry) => {
+    const frame = encodeFrame([
+      {
+        group: 0,
+        message: {
+          kind: 'appendEntriesRequest',
+          ...{ from: 1, to: 2, term: 1, prevLogIndex: entry.index - 1, prevLogTerm: 1 },
+          ...{ leaderCommit: 0, clusterTime: 0, entries: [entry] },
+        },
+      },
+    ]);
+    const { messages } = decodeFrame(Buffer.concat([frame]));
+    return messages.flatMap(({ message }) => ('entries' in message ? message.entries : []));
+  });
+}
+
+async function entriesOfBoot(): Promise<readonly Entry[]> {
+  const wal = await openTestWal(new MemoryDisk().root, { segmentBytes: 1 << 21 });
+  await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
+  for (const entry of entriesOfLeader()) await append(wal, records(0, { entries: [entry] }));
+  const log = wal.groupLog(0);
+  if (log === undefined) throw new Error('the log is empty');
+  const settings = initialSettings;
+  const { restored } = await bootReplica(log, {
+    wal,
+    snapshots: { open: () => undefined },
+    scheduler: testEnvironment().scheduler,
+    configurationCodec,
+    tailBytesMax: 1 << 20,
+    readBytesMax: 1 << 20,
+    newStore: (groupId) =>
+      createStore({ groupId, groupCount: 1, hashSeed: 1, settings, nodes: [], access: openPolicy }),
+    onApplied: undefined,
+  });
+  return restored.entries;
+}
+
+describe('small entries keep no more than the bound of the log counts', () => {
+  it.each([
+    ['proposed here', entriesOfLeader],
+    ['received from a leader', entriesOfFollower],
+    ['read back at boot', entriesOfBoot],
+  ])('%s', async (_way, make) => {
+    const entries = await make();
+    expect(entries).toHaveLength(COUNT);
+    const buffers = new Set(entries.map(({ data }) => data.buffer));
+    let retained = 0;
+    for (const { byteLength } of buffers) retained += byteLength;
+    let counted = 0;
+    for (const { data } of entries) counted += data.length + ENTRY_OVERHEAD_BYTES;
+    expect(retained).toBeLessThanOrEqual(counted);
+  });
+});

@@ -1,0 +1,135 @@
+// Callers that leave before they were answered, and answers that get lost: whole nodes on virtual
+// time (R29, R35).
+
+import { Code, Outcome } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { anonymous } from '../../../server/test/support/origins.js';
+import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+
+/** The most that an operator may wait. */
+const WAIT_MS = 600_000;
+
+interface Ready {
+  readonly sim: HostCluster;
+  readonly leader: SimNode;
+  readonly followers: readonly [SimNode, SimNode];
+}
+
+async function ready(): Promise<Ready> {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  await sim.converge();
+  const [first, second] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+  return { sim, leader, followers: [first, second] };
+}
+
+function ask(through: SimNode, call: AdminCall, ms = WAIT_MS, signal?: AbortSignal): AdminAnswer[] {
+  const answers: AdminAnswer[] = [];
+  through.calls?.admin(call, anonymous, ms, (answer) => answers.push(answer), signal);
+  return answers;
+}
+
+describe('a caller that leaves', () => {
+  it.each(['the leader', 'another node'])('gives back its place at %s (R35)', async (asked) => {
+    const { sim, leader, followers } = await ready();
+    const [down, staying] = followers;
+    down.crash();
+    await sim.time.run(500);
+    // With one node down the other cannot be spared: this waits for as long as the caller does.
+    const leave = { kind: 'removeMember', nodeId: staying.nodeId, replace: false } as const;
+    const through = asked === 'the leader' ? leader : staying;
+    const callers = Array.from({ length: 300 }, () => new AbortController());
+    const waits = callers.map(({ signal }) => ask(through, leave, WAIT_MS, signal));
+    await sim.time.run(1_000);
+    expect(waits[0]).toEqual([]);
+    expect(waits.at(-1)).toMatchObject([{ code: Code.RESOURCE_EXHAUSTED }]);
+    for (const caller of callers) caller.abort();
+    expect(waits[0]).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
+    await sim.time.run(50);
+    const next = ask(through, leave, 500);
+    await sim.time.until(() => next.length > 0, 1_000, 'the end of the next wait');
+    expect(next).toMatchObject([{ code: Code.DEADLINE_EXCEEDED }]);
+    await down.start();
+    await sim.time.until(() => staying.removed, 10_000, 'what was asked for');
+  });
+
+  it.each([
+    { kind: 'removeMember', nodeId: 'n2', replace: false },
+    { kind: 'listMembers' },
+  ] as const)('is answered at once, though a quorum is long in coming: $kind', async (call) => {
+    const { sim, leader, followers } = await ready();
+    for (const node of followers) sim.isolate(node, true);
+    const caller = new AbortController();
+    const answers: unknown[] = [];
+    const { signal } = caller;
+    const forwarded = { kind: 'admin', call, origin: anonymous, remainingMs: WAIT_MS } as const;
+    const from = { nodeId: followers[0].nodeId, nodeUid: followers[0].nodeUid };
+    leader.calls?.forwarded({ ...forwarded, signal }, from, (answer) => answers.push(answer));
+    await sim.time.run(20);
+    expect(answers).toEqual([]);
+    caller.abort();
+    expect(answers).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
+  });
+
+  it('changes no setting that a quorum had not been heard for (R29)', async () => {
+    const { sim, leader, followers } = await ready();
+    for (const node of followers) sim.isolate(node, true);
+    const caller = new AbortController();
+    const answers: unknown[] = [];
+    const call = { kind: 'changeSettings', changes: { entriesMax: 7 } } as const;
+    const { signal } = caller;
+    const forwarded = { kind: 'admin', call, origin: anonymous, remainingMs: WAIT_MS } as const;
+    const from = { nodeId: followers[0].nodeId, nodeUid: followers[0].nodeUid };
+    leader.calls?.forwarded({ ...forwarded, signal }, from, (answer) => answers.push(answer));
+    await sim.time.run(20);
+    caller.abort();
+    expect(answers).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
+    for (const node of followers) sim.isolate(node, false);
+    await sim.time.run(1_000);
+    expect(answers).toHaveLength(1);
+    expect(leader.replica.store.settings().entriesMax).not.toBe(7);
+  });
+
+  it('is not asked for again', async () => {
+    const { sim, leader, followers } = await ready();
+    const [first, second] = followers;
+    sim.isolate(first, true);
+    await sim.time.until(() => first.replica.leaderId === 0, 5_000, 'no leader');
+    const caller = new AbortController();
+    const transfer = { kind: 'transferLeadership', group: 0, nodeId: second.nodeId } as const;
+    const answers = ask(first, transfer, WAIT_MS, caller.signal);
+    await sim.time.run(500);
+    sim.isolate(first, false);
+    // The next attempt would reach it.
+    await sim.time.until(() => first.replica.leaderId !== 0, 1_000, 'the leader');
+    caller.abort();
+    expect(answers).toMatchObject([{ result: 'refused' }]);
+    const gone = ask(first, transfer, WAIT_MS, caller.signal);
+    expect(gone).toMatchObject([{ result: 'refused' }]);
+    await sim.time.run(2_000);
+    expect(sim.leader()).toBe(leader);
+  });
+});
+
+describe('leadership handed over without a name (R29)', () => {
+  it('moves once when the answer is lost, and the outcome is unknown', async () => {
+    const { sim, leader, followers } = await ready();
+    const [first, asked] = followers;
+    const { term } = leader.replica;
+    const answers = ask(asked, { kind: 'transferLeadership', group: 0, nodeId: '' });
+    await sim.time.until(() => leader.replica.raft.status().transferTarget !== 0, 100, 'the call');
+    sim.isolate(asked, true);
+    await sim.time.until(() => first.leads, 1_000, 'the new leader');
+    await sim.time.run(10);
+    sim.isolate(asked, false);
+    await sim.time.until(() => answers.length > 0, 10_000, 'the answer');
+    expect(answers).toMatchObject([{ code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN }]);
+    await sim.time.run(1_000);
+    expect(sim.leader()).toBe(first);
+    expect(first.replica.term).toBe(term + 1);
+  });
+});

@@ -1,0 +1,119 @@
+// Goal: calls for a group without a majority are told its voters, who is missing, and the way out.
+// Method: whole nodes on virtual time, of which some crash; and the words alone, over doubles.
+import { Code } from '@cashe/codec';
+import { describe, expect, it, jest } from '@jest/globals';
+import { anonymous, originOf } from '../../../server/test/support/origins.js';
+import type { MemberPart } from '../../src/ports.js';
+import { Leaderless } from '../../src/requests/leaderless.js';
+import { IN_1 } from '../support/groups.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import { groupsAt, untilSpread } from '../support/moves.js';
+
+const WAY_OUT =
+  'bring them back, or see `cashe recover` if a majority is lost for good; if their addresses ' +
+  'have changed, restart the nodes with --leaderaddr set to the new client address of one ' +
+  'member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
+const TOLD =
+  'no leader is known for group 0: its voters are n0, n1, n2, ' +
+  `and n0 cannot reach n1, n2; ${WAY_OUT}`;
+
+async function withFirstLeft(): Promise<HostCluster> {
+  const sim = await HostCluster.start();
+  await sim.waitForLeader();
+  for (const node of sim.nodes.slice(1)) node.crash();
+  await sim.time.run(3_000);
+  return sim;
+}
+
+describe('a group without a majority', () => {
+  it('is named to reads and writes, with its voters and those that are missing', async () => {
+    const sim = await withFirstLeft();
+    const client = new HostClient(sim);
+    const refusal = { code: Code.NOT_LEADER, message: TOLD };
+    expect(await client.read(sim.nodes[0]!, ['a'])).toMatchObject(refusal);
+    expect(await client.write(sim.nodes[0]!, [set('a', '1')])).toMatchObject(refusal);
+  });
+
+  it('is named by a node without a replica, which still knows who led last', async () => {
+    const sim = await HostCluster.start({ nodes: 5, groups: 2 });
+    await untilSpread(sim, sim.nodes);
+    await sim.time.run(3_000);
+    const hosts = sim.nodes.filter((node) => groupsAt(node).includes(1));
+    const other = sim.nodes.find((node) => !hosts.includes(node))!;
+    for (const node of hosts) node.crash();
+    other.reachesOthers = false;
+    const names = hosts.map(({ nodeId }) => nodeId).join(', ');
+    const { message } = await new HostClient(sim, anonymous, 1).read(other, [IN_1]);
+    expect(message).toBe(
+      `no leader is known for group 1: its voters are ${names}, ` +
+        `and ${other.nodeId} cannot reach ${names}; ${WAY_OUT}`,
+    );
+  });
+
+  it('names no node to a caller who may not see the cluster', async () => {
+    const sim = await withFirstLeft();
+    const guard = sim.nodes[0]!.replica.access;
+    // These nodes have no TLS, without which everybody sees it.
+    jest.spyOn(guard, 'mayView').mockImplementation(({ principal }) => principal !== 'anonymous');
+    const hidden = await new HostClient(sim).read(sim.nodes[0]!, ['a']);
+    expect(hidden.message).toBe('no leader is known for group 0');
+    const shown = await new HostClient(sim, originOf('client/a')).read(sim.nodes[0]!, ['a']);
+    expect(shown.message).toBe(TOLD);
+  });
+});
+
+describe('the words', () => {
+  function world(roles: readonly MemberPart[], away: readonly string[]) {
+    const state = { nowMs: 0, looks: 0, away, hasMoved: false, rolledBack: [] };
+    const leaderless = new Leaderless({
+      nodeId: 'n0',
+      nowMs: () => state.nowMs,
+      placesOf: (group) => {
+        state.looks += 1;
+        return roles.map((role, at) => {
+          return { group, nodeId: `n${at}`, replicaId: at, role, leaving: false, leader: false };
+        });
+      },
+      isConnected: ({ nodeId }) => !state.away.includes(nodeId),
+      hasMoved: () => state.hasMoved,
+      rolledBack: () => state.rolledBack,
+      mayView: () => true,
+    });
+    return { state, told: () => leaderless.message(1, anonymous) };
+  }
+
+  it('advise no recovery while a majority of the voters is there', () => {
+    expect(world(['voter', 'voter', 'voter', 'learner'], ['n2', 'n3']).told()).toBe(
+      'no leader is known for group 1: its voters are n0, n1, n2, and n0 cannot reach n2; ' +
+        'that leaves a majority, which should elect one soon',
+    );
+  });
+
+  it('advise only the lossless repair on a node whose address has changed', () => {
+    const { state, told } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
+    state.hasMoved = true;
+    expect(told()).toMatch(/--leaderaddr.*--peer-route/);
+    expect(told()).not.toContain('recover');
+  });
+
+  it('do not count a rolled-back voter towards the majority', () => {
+    const { state, told } = world(['voter', 'voter', 'voter'], ['n2']);
+    state.rolledBack = [1];
+    expect(told()).toContain('cannot reach n2; rolled back and not counted: n1; bring them back');
+  });
+
+  it('name the replicas where nobody has told who votes', () => {
+    expect(world(['none', 'none'], ['n1']).told()).toContain(
+      `its replicas are n0, n1, and n0 cannot reach n1; ${WAY_OUT}`,
+    );
+  });
+
+  it('are made once for many calls, and anew a moment later', () => {
+    const { state, told } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
+    for (let call = 0; call < 1_000; call += 1) told();
+    expect(state.looks).toBe(1);
+    Object.assign(state, { nowMs: 100, away: [] });
+    expect(told()).toContain('n0 reaches them all');
+  });
+});

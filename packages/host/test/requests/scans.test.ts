@@ -1,0 +1,76 @@
+// Goal: a scan is a linearizable read, and keeps a node from nothing else (R22, R52).
+// Method: whole nodes on virtual time.
+import { Code, decodeScanPage, opFor, type ReadResult } from '@cashe/codec';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+async function ready(): Promise<{ sim: HostCluster; leader: SimNode; client: HostClient }> {
+  const sim = await HostCluster.start();
+  const leader = await sim.waitForLeader();
+  const client = new HostClient(sim);
+  await client.open(leader);
+  return { sim, leader, client };
+}
+
+const scan = opFor.scan('', {});
+
+function keysIn(result: ReadResult | undefined): string[] {
+  if (result === undefined) throw new Error('no result');
+  return decodeScanPage(result.value).keys.map(({ key }) => Buffer.from(key).toString());
+}
+
+afterEach(() => {
+  jest.restoreAllMocks();
+});
+
+describe('a scan', () => {
+  it('waits until the keys are in order, and others do not wait for it', async () => {
+    const { client, leader } = await ready();
+    for (let batch = 0; batch < 4; batch += 1) {
+      const ops = Array.from({ length: 1000 }, (_, at) => set(`${batch}-${1000 + at}`, 'v'));
+      await client.write(leader, ops);
+    }
+    const order = jest.spyOn(leader.replica.store, 'order');
+    const answers: string[] = [];
+    client.sendRead(leader, [scan], () => answers.push('scan'));
+    client.sendRead(leader, ['0-1000'], () => answers.push('get'));
+    const { results } = await client.read(leader, [scan]);
+    expect(answers).toEqual(['get', 'scan']);
+    expect(order.mock.calls.length).toBeGreaterThan(4);
+    expect(keysIn(results[0])[0]).toBe('0-1000');
+  });
+
+  it('shows what is there at its time, also while something expires at every moment', async () => {
+    const { client, leader, sim } = await ready();
+    const ops = Array.from({ length: 1000 }, (_, at) => set(`${1000 + at}`, 'v', 101 + at));
+    await client.write(leader, ops);
+    const writtenMs = sim.time.nowMs;
+    await sim.time.run(300);
+    const { results } = await client.read(leader, [scan]);
+    const keys = keysIn(results[0]);
+    // Some were due before the call, and few became so while it waited for the log.
+    expect(keys[0]! >= '1200').toBe(true);
+    expect(sim.time.nowMs - writtenMs).toBeLessThan(400);
+    expect(keys).toEqual(ops.map(({ key }) => key).slice(-keys.length));
+  });
+
+  it('is one of a few in a batch: the rest is asked for again', async () => {
+    const { client, leader } = await ready();
+    await client.write(leader, [set('a', '1')]);
+    const { results } = await client.read(
+      leader,
+      Array.from({ length: 6 }, () => scan),
+    );
+    const codes = results.map(({ code }) => code);
+    expect(codes).toEqual([...Array<Code>(4).fill(Code.UNSPECIFIED), Code.RETRY, Code.RETRY]);
+  });
+
+  it('is refused alone when its range is no message', async () => {
+    const { client, leader } = await ready();
+    const broken = { ...scan, value: Uint8Array.of(0x0a, 9) };
+    const { results } = await client.read(leader, [broken, scan]);
+    expect(results.map(({ code }) => code)).toEqual([Code.INVALID_ARGUMENT, Code.UNSPECIFIED]);
+  });
+});

@@ -1,0 +1,200 @@
+// Goal: a new replica costs its cluster as little as can be (R27, R41), and its node serves
+// meanwhile (R24). Method: whole nodes on virtual time, for which a log of 300 keys is a long one.
+import { type AccessPolicy, Code, openPolicy, slotOfKey } from '@cashe/codec';
+import { describe, expect, it, jest } from '@jest/globals';
+import { anonymous, originOf } from '../../../server/test/support/origins.js';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import { groupsAt, leave, listed, textThrough, untilSpread } from '../support/moves.js';
+import type { SimNode } from '../support/sim-node.js';
+import { groupsOf, untilSplit } from '../support/splits.js';
+import { Watcher } from '../support/watcher.js';
+
+const KEYS = Array.from({ length: 300 }, (_, at) => `key${at}`);
+/** Of the first slots, which move first. */
+const EARLY_KEY = KEYS.find((key) => slotOfKey(key) < 64)!;
+
+interface Filled {
+  readonly sim: HostCluster;
+  readonly leader: SimNode;
+  readonly joiner: SimNode;
+  /** All keys once more. */
+  readonly write: () => Promise<void>;
+}
+
+async function filled(
+  config: Partial<HostCluster['config']>,
+  access = openPolicy,
+): Promise<Filled> {
+  const sim = await HostCluster.start({
+    access,
+    joiners: 1,
+    config: { applyLagBytesMax: 20_000, splitAfterMs: 1_000, ...config },
+  });
+  const leader = await sim.waitForLeader();
+  const client = new HostClient(sim);
+  await client.open(leader);
+  const write = async (): Promise<void> => {
+    for (const key of KEYS) await client.write(leader, [set(key, `of ${key}`)]);
+  };
+  await write();
+  return { sim, leader, joiner: sim.nodes[3]!, write };
+}
+
+describe('a new replica (R27)', () => {
+  const oneGroup = { splitAfterMs: Infinity };
+
+  it('is sent a log that is short', async () => {
+    const { joiner, sim } = await filled({ ...oneGroup, applyLagBytesMax: 1_000_000 });
+    await sim.join(joiner);
+    await sim.converge();
+    expect(joiner.replica.snapshotIndex).toBe(0);
+  });
+
+  it('begins with a fresh snapshot where the log is long, though there is an old one', async () => {
+    const { joiner, leader, sim, write } = await filled(oneGroup);
+    leader.replica.snapshots.whenCovers(1, () => undefined);
+    await write();
+    const { appliedIndex } = leader.replica.store;
+    expect(leader.replica.snapshotIndex).toBeGreaterThan(0);
+    await sim.join(joiner);
+    await sim.converge();
+    expect(joiner.replica.snapshotIndex).toBeGreaterThan(appliedIndex);
+    expect(joiner.replica.store.digest()).toEqual(leader.replica.store.digest());
+  });
+
+  it('is sent a snapshot again when it could not take the first', async () => {
+    const { joiner, sim } = await filled(oneGroup);
+    await sim.join(joiner);
+    jest.spyOn(joiner.replica, 'receiveSnapshot').mockReturnValueOnce(undefined);
+    await sim.converge();
+    expect(joiner.replica.snapshotIndex).toBeGreaterThan(0);
+  });
+
+  it('gets it at leisure, but not while the group misses a voter', async () => {
+    const lasts = async (isVoterMissing: boolean): Promise<number> => {
+      const { joiner, leader, sim } = await filled(oneGroup);
+      if (isVoterMissing) sim.nodes.find((node) => node !== leader)?.crash();
+      let beganMs: number | undefined;
+      leader.disk.fault = (_step, path) => {
+        if (!path.includes('snapshots/')) return undefined;
+        beganMs ??= sim.time.nowMs;
+        sim.time.nowMs += 10;
+        return undefined;
+      };
+      await sim.join(joiner);
+      await sim.time.until(() => joiner.replica.store.appliedIndex > 0, 5_000, 'its state');
+      return sim.time.nowMs - beganMs!;
+    };
+    expect(await lasts(false)).toBeGreaterThan((await lasts(true)) + 100);
+  });
+
+  it.each([0, 1])(
+    'gets what there is from a leader that can write none, and has %i',
+    async (had) => {
+      const { joiner, leader, sim, write } = await filled(oneGroup);
+      if (had > 0) {
+        leader.replica.snapshots.whenCovers(1, () => undefined);
+        await write();
+      }
+      const { snapshotIndex } = leader.replica;
+      expect(Math.sign(snapshotIndex)).toBe(had);
+      leader.disk.fault = (step, path) => {
+        return step !== 'read' && path.includes('snapshots/') ? 'ENOSPC' : undefined;
+      };
+      await sim.join(joiner);
+      await sim.converge();
+      expect([leader.leads, joiner.replica.snapshotIndex]).toEqual([true, snapshotIndex]);
+      expect(joiner.replica.store.stats().entries).toBe(KEYS.length);
+    },
+  );
+});
+
+describe('a node that joins a cluster of one group (R41)', () => {
+  /** It has joined, and the first slots have moved, slowly. */
+  async function amidSplit(): Promise<Filled> {
+    const cluster = await filled({});
+    const { joiner, leader, sim } = cluster;
+    for (const node of sim.nodes) node.syncMs = 30;
+    await sim.join(joiner);
+    await sim.time.until(() => leader.replica.store.slots.count < 960, 10_000, 'moved slots');
+    expect(joiner.replica.store.appliedIndex).toBe(0);
+    return cluster;
+  }
+
+  it('never copies the keys of group 0, and gets its share when they have gone', async () => {
+    const { joiner, leader, sim } = await amidSplit();
+    expect((await listed(sim, leader)).waitsFor).toContain(
+      'n3 gets its share once group 0 is split',
+    );
+    const hasBegun = (): boolean => joiner.replica.store.appliedIndex > 0;
+    await sim.time.until(hasBegun, 60_000, 'its replica of group 0');
+    expect([groupsOf(sim).count, joiner.replica.store.stats().entries]).toEqual([5, 0]);
+    await untilSpread(sim, sim.nodes, 4);
+    expect(groupsAt(joiner)).toHaveLength(3);
+  });
+
+  it('serves the groups that it has only heard of, also to who watches (R24)', async () => {
+    const { joiner, sim } = await amidSplit();
+    const watcher = new Watcher(sim, { prefix: EARLY_KEY, isKey: true });
+    await watcher.at(joiner);
+    const client = new HostClient(sim, undefined, 1);
+    await client.open(joiner);
+    expect((await client.write(joiner, [set(EARLY_KEY, 'new')])).code).toBe(Code.OK);
+    expect(await textThrough(sim, joiner, client, EARLY_KEY)).toBe('new');
+    await watcher.until(1);
+    expect(watcher.texts).toEqual([`set ${EARLY_KEY}=new`]);
+    expect(joiner.replica.store.appliedIndex).toBe(0);
+  });
+
+  it('gets group 0 at once when a voter is to leave', async () => {
+    const { joiner, leader, sim } = await amidSplit();
+    leave(leader, sim.nodes.find((node) => node !== leader)!);
+    await sim.time.until(() => joiner.replica.store.appliedIndex > 0, 2_000, 'its replica');
+    expect(joiner.replica.store.stats().entries).toBeGreaterThan(0);
+    await untilSplit(sim, 5);
+  });
+
+  it('waits for a minute at the most if nothing is split', async () => {
+    const { joiner, sim } = await filled({ splitAfterMs: 600_000 });
+    await sim.join(joiner);
+    await sim.time.run(55_000);
+    expect(joiner.replica.store.appliedIndex).toBe(0);
+    await sim.converge();
+    expect(joiner.replica.store.stats().entries).toBe(KEYS.length);
+  });
+});
+
+describe('a node that has joined, and has nothing of group 0 yet (R49)', () => {
+  const grants = (['read', 'write', 'admin'] as const).map((verb) => ({ verb, prefix: '' }));
+  const granting = (principal: string): AccessPolicy => {
+    return { roles: [{ name: 'all', grants }], bindings: [{ principal, role: 'all' }], tokens: [] };
+  };
+
+  it('goes by none of the permissions that the cluster was founded with', async () => {
+    const { joiner, sim } = await filled({}, granting('anonymous'));
+    await sim.join(joiner);
+    await sim.time.run(500);
+    const calls = joiner.calls!;
+    const asked = (): unknown[] => [
+      ...[calls.serving(), calls.access(), joiner.cluster?.condition().isNew],
+      ...[calls.checkView(anonymous, 'status'), calls.checkNodeAdmin(anonymous, 'configureNode')],
+    ];
+    const refused = { code: Code.UNAVAILABLE };
+    expect(asked()).toMatchObject([false, undefined, true, refused, refused]);
+    await sim.time.until(() => calls.serving(), 60_000, 'its service');
+    expect(asked()).toEqual([true, granting('anonymous'), false, undefined, undefined]);
+  });
+
+  it('does not wait for a split where the cluster was founded open, and closed since', async () => {
+    const { joiner, leader, sim } = await filled({ splitAfterMs: 30_000 });
+    const call = { kind: 'setAccess', policy: granting('admin/a'), expectedRevision: 1 } as const;
+    const answer = await new HostClient(sim).wait((done) => {
+      leader.calls?.admin(call, originOf('admin/a'), 5_000, done);
+    });
+    expect(answer).toMatchObject({ result: 'accessSet' });
+    await sim.join(joiner);
+    await sim.time.run(2_000);
+    expect(joiner.calls?.access()).toEqual(call.policy);
+  });
+});

@@ -1,0 +1,106 @@
+// Snapshots that go wrong on their way to the disk or to a follower. Whole nodes on virtual time.
+import { Code } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { HostClient, set } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import type { SimNode } from '../support/sim-node.js';
+
+/** The first snapshot comes when the log has several segments, and covers all but the last. */
+const config = { snapshotTriggerBytes: 60_000, tailBytesMax: 8_000, followerLogBytesMax: 0 };
+
+async function writeMany(client: HostClient, node: SimNode): Promise<void> {
+  for (let i = 0; i < 400; i += 1) {
+    const answer = await client.write(node, [set(`k${i}`, 'v'.repeat(200))]);
+    expect(answer.code).toBe(Code.OK);
+  }
+}
+
+describe('a snapshot file that does not read back (R38)', () => {
+  it('stops its node before anything goes that the file was to cover', async () => {
+    const sim = await HostCluster.start({ nodes: 1, config });
+    const node = await sim.waitForLeader();
+    const client = new HostClient(sim);
+    await client.open(node);
+    const writing = expect(writeMany(client, node)).rejects.toThrow();
+    await sim.time.until(() => node.replica.snapshotIndex > 0, 5_000, 'a snapshot');
+    const [file] = node.disk.names('snapshots');
+    const bytes = node.disk.bytesOf(`snapshots/${file}`);
+    bytes.fill(0, bytes.length - 64);
+    const log = node.disk.names('wal');
+    expect(log.length).toBeGreaterThan(2);
+    await sim.time.run(1_000);
+    expect(node.failure?.message).toContain(file);
+    expect(node.disk.names('wal')).toEqual(expect.arrayContaining(log));
+    await writing;
+  });
+});
+
+describe('a snapshot that did not arrive (B32)', () => {
+  it('is sent again, and told of with what is here of it until it is in', async () => {
+    const sim = await HostCluster.start({ config });
+    const leader = await sim.waitForLeader();
+    const away = sim.nodes.find((node) => node !== leader) as SimNode;
+    const client = new HostClient(sim);
+    await client.open(leader);
+    away.crash();
+    await writeMany(client, leader);
+    await away.start();
+    const { replica } = away;
+    const receive = replica.receiveSnapshot.bind(replica);
+    const told: unknown[] = [];
+    const tell = (): void => void told.push(away.cluster?.groups()[0]?.arriving);
+    const sizes: number[] = [];
+    replica.receiveSnapshot = (message, sizeBytes) => {
+      const sink = sizes.push(sizeBytes) === 1 ? undefined : receive(message, sizeBytes);
+      const write = sink?.write.bind(sink);
+      tell();
+      if (sink === undefined || write === undefined) return undefined;
+      sink.write = (chunk, done) => {
+        write(chunk, done);
+        tell();
+      };
+      return sink;
+    };
+    await sim.converge();
+    tell();
+    expect(sizes).toHaveLength(2);
+    const sizeBytes = sizes[1];
+    expect(told.slice(0, 2)).toEqual([undefined, { receivedBytes: 0, sizeBytes }]);
+    expect(told.slice(-2)).toEqual([{ receivedBytes: sizeBytes, sizeBytes }, undefined]);
+  });
+});
+
+describe('a snapshot that a peer offers (R38)', () => {
+  const chunks = [
+    ['what is none', Buffer.from('value')],
+    ['nothing', undefined],
+  ] as const;
+
+  it.each(chunks)('changes nothing when it holds %s', async (_what, chunk) => {
+    const sim = await HostCluster.start();
+    const leader = await sim.waitForLeader();
+    const follower = sim.nodes.find((node) => node !== leader) as SimNode;
+    const client = new HostClient(sim);
+    await client.open(leader);
+    await client.write(leader, [set('k', 'kept')]);
+    await sim.converge();
+    const { configuration, currentTerm: term } = leader.replica.raft.status();
+    const snapshot = { lastIncludedIndex: 1000, lastIncludedTerm: term, configuration };
+    const head = { from: leader.replicaId, to: follower.replicaId, term, clusterTime: 0 };
+    const message = { kind: 'installSnapshotRequest', ...head, snapshot } as const;
+    const sink = follower.cluster?.host.receiveSnapshot(0, message, 5);
+    const finished: (Error | undefined)[] = [];
+    const finish = (): void => sink?.finish((error) => finished.push(error));
+    if (chunk === undefined) finish();
+    else sink?.write(chunk, finish);
+    await sim.time.run(2_000);
+    expect(finished).toEqual([expect.any(Error)]);
+    expect(follower.failure).toBeUndefined();
+    expect(follower.disk.names('snapshots')).toEqual([]);
+    follower.crash();
+    await follower.start();
+    await client.write(leader, [set('k', 'new')]);
+    await sim.converge();
+    expect(follower.replica.store.digest()).toEqual(leader.replica.store.digest());
+  });
+});

@@ -1,0 +1,80 @@
+// Goal: the snapshot of a new replica leaves its nodes time for callers, within a bound (R27).
+// Method: files whose chunks take as long as the test says, on virtual time.
+import { describe, expect, it } from '@jest/globals';
+import { paced, type SnapshotFiles } from '../../src/snapshot/throttle.js';
+import { verifySnapshot, writePieces } from '../../src/snapshot/write.js';
+import { VirtualTime } from '../support/virtual-time.js';
+
+const CHUNKS = 100;
+const CHUNK_BYTES = 10;
+const bytes = CHUNKS * CHUNK_BYTES;
+const configuration = { voters: [1], votersOutgoing: [], learners: [], replicaIdMax: 1 };
+const meta = { lastIncludedIndex: 1, lastIncludedTerm: 1, configuration };
+
+interface Case {
+  readonly chunkMs: number;
+  readonly pacedUntilMs?: number;
+}
+
+function slowFiles(time: VirtualTime, { chunkMs, pacedUntilMs = Infinity }: Case): SnapshotFiles {
+  const after = (ms: number, run: () => void) => time.at(time.nowMs + ms, run);
+  let left = CHUNKS;
+  const files: SnapshotFiles = {
+    chunkBytesMax: CHUNK_BYTES,
+    begin: (_group, _meta, done) =>
+      done(undefined, {
+        bytes: 0,
+        write: (_chunk, written) => after(chunkMs, () => written(undefined)),
+        commit: () => undefined,
+        abort: () => undefined,
+      }),
+    open: (_file, done) =>
+      done(undefined, {
+        ...{ bytes, meta, group: 0 },
+        read: (read) => {
+          if (left-- === 0) read(undefined, undefined);
+          else after(chunkMs, () => read(undefined, new Uint8Array(CHUNK_BYTES)));
+        },
+        close: (closed) => closed(undefined),
+      }),
+  };
+  const pace = {
+    clock: { nowMs: () => time.nowMs, wallMs: () => 0 },
+    scheduler: { after },
+    config: { snapshotRestMsMax: 5_000 },
+    isPaced: () => time.nowMs < pacedUntilMs,
+  };
+  return paced(files, pace, bytes);
+}
+
+const passes = {
+  read: (files: SnapshotFiles, done: () => void) => verifySnapshot(files, 'file', done),
+  written: (files: SnapshotFiles, done: () => void) =>
+    files.begin(0, meta, (_error, writer) => {
+      writePieces(writer!, new Uint8Array(bytes), CHUNK_BYTES, done);
+    }),
+};
+
+describe.each(['read', 'written'] as const)('a snapshot that is %s at leisure (R27)', (pass) => {
+  async function lasts(given: Case): Promise<number> {
+    const time = new VirtualTime();
+    const startMs = time.nowMs;
+    const pacedUntilMs = startMs + (given.pacedUntilMs ?? Infinity);
+    const ends: number[] = [];
+    passes[pass](slowFiles(time, { ...given, pacedUntilMs }), () => ends.push(time.nowMs));
+    await time.until(() => ends.length > 0, 100_000, 'its end');
+    return ends[0]! - startMs;
+  }
+
+  it('rests for seven times as long as its chunks take', async () => {
+    expect([await lasts({ chunkMs: 0.5 }), await lasts({ chunkMs: 2 })]).toEqual([400, 1_600]);
+  });
+
+  it('rests no longer than the bound, however slow they are', async () => {
+    expect(await lasts({ chunkMs: 30 })).toBe(3_000 + 5_000);
+  });
+
+  it('goes on without rest once somebody waits for it', async () => {
+    expect(await lasts({ chunkMs: 2, pacedUntilMs: 800 })).toBe(900);
+  });
+});

@@ -1,0 +1,49 @@
+import { describe, expect, it } from '@jest/globals';
+import { ChangeHistory, RECALLED_CHANGES_MAX } from '../../src/watch/change-history.js';
+
+const head = { revision: 1, ordinal: 0 };
+const key = Uint8Array.of(97);
+const watcher = { principal: 'watcher', address: '' };
+
+function recalling(): ChangeHistory {
+  const history = new ChangeHistory(2 ** 30);
+  history.recall(head);
+  return history;
+}
+
+function change(history: ChangeHistory, times: number): void {
+  const set = { kind: 'set', key, value: key, version: 1, ttlMs: undefined, ordinal: 0 } as const;
+  for (let revision = 1; revision <= times; revision++) {
+    if (history.wants({ bytes: key, keyStart: 0, keyEnd: 1 }) === 'nothing') continue;
+    history.changed({ revision, previousRevision: 0, previousValue: undefined, ...set });
+  }
+}
+
+const lengths = ({ feeds }: ChangeHistory): number[] => Array.from(feeds, ({ length }) => length);
+
+describe('what a replica recalls when it starts (R23)', () => {
+  it('is the end of its log, however much that changed', () => {
+    const history = recalling();
+    change(history, RECALLED_CHANGES_MAX + 100);
+    expect(lengths(history)).toEqual([RECALLED_CHANGES_MAX]);
+  });
+
+  it('is given up when many new changes come', () => {
+    const history = recalling();
+    history.recalled(0);
+    change(history, RECALLED_CHANGES_MAX);
+    expect(history.isEmpty).toBe(false);
+    change(history, 1);
+    expect([history.isEmpty, history.bytes]).toEqual([true, 0]);
+  });
+
+  it.each(['', 'a'])('stays with who has asked for the prefix "%s" by then', (prefix) => {
+    const history = recalling();
+    change(history, 5);
+    history.recalled(0);
+    const range = { prefix, isKey: false, start: '', end: '', previousValues: true };
+    history.feedOf(range, watcher, head);
+    change(history, RECALLED_CHANGES_MAX + 1);
+    expect(lengths(history)).toEqual([RECALLED_CHANGES_MAX + 6]);
+  });
+});

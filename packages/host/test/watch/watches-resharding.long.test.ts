@@ -1,0 +1,151 @@
+import { Code, INTEGER_MAX, opFor, slotOfKey } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { originOf } from '../../../server/test/support/origins.js';
+import { CountingClient } from '../support/counting-client.js';
+import { leaderOf } from '../support/groups.js';
+import { HostClient } from '../support/host-client.js';
+import { HostCluster } from '../support/host-cluster.js';
+import { leave, listed } from '../support/moves.js';
+import { groupsOf, split, untilSplit } from '../support/splits.js';
+import { Watcher } from '../support/watcher.js';
+
+const keys = Array.from({ length: 12 }, (_, at) => `key${at}`);
+/** The key in the highest slot moves in every split of its shard. */
+const [mover] = keys.toSorted((a, b) => slotOfKey(b) - slotOfKey(a));
+
+/** Each key is a counter, so its changes must be exactly 1, 2, 3 and so on. */
+async function expectEveryChange(sim, client, watcher, watched) {
+  const counts = watched.map((key) => client.acknowledged.get(key));
+  const total = counts.reduce((sum, count) => sum + count);
+  const isDone = () => watcher.changes.length >= total || watcher.gaps.length > 0;
+  await sim.time.until(isDone, 20_000, 'all changes');
+  expect(watcher.gaps).toEqual([]);
+  const { texts } = watcher;
+  watched.forEach((key, at) => {
+    const expected = Array.from({ length: counts[at] }, (_, count) => `set ${key}=${count + 1}`);
+    expect(texts.filter((text) => text.startsWith(`set ${key}=`))).toEqual(expected);
+  });
+}
+
+async function watched(options) {
+  const sim = await HostCluster.start(options);
+  await sim.waitForLeader();
+  const all = new Watcher(sim, { prefix: 'key' });
+  const one = new Watcher(sim, { prefix: mover, isKey: true });
+  for (const watcher of [all, one]) await watcher.at(sim.nodes[0]);
+  const client = new CountingClient(sim, keys);
+  const stop = async () => {
+    client.stop();
+    await sim.time.until(() => client.isIdle, 10_000, 'the last write');
+  };
+  const check = async () => {
+    await stop();
+    expect(client.redirected).toBeGreaterThan(0);
+    await expectEveryChange(sim, client, all, keys);
+    await expectEveryChange(sim, client, one, [mover]);
+  };
+  return { sim, all, one, stop, check };
+}
+
+async function untilBalanced(sim) {
+  let waitsFor = ['not asked yet'];
+  for (let attempt = 0; attempt < 60 && waitsFor.length > 0; attempt++) {
+    await sim.time.run(300);
+    ({ waitsFor } = await listed(sim, sim.nodes[0]));
+  }
+  expect(waitsFor).toEqual([]);
+}
+
+async function splitTwice(sim) {
+  await split(sim, sim.nodes[0], 0, 2);
+  await untilSplit(sim, 3);
+  await sim.time.run(300);
+  await split(sim, sim.nodes[0], 2, 3);
+  await untilSplit(sim, 5);
+  await sim.time.run(300);
+}
+
+describe('a watch during resharding', () => {
+  it.each([3, 1])('has no gap while %i nodes grow to 6 and shrink', async (factor) => {
+    const { sim, all, one, check } = await watched({
+      nodes: factor,
+      joiners: 6 - factor,
+      settings: { replicationFactor: factor },
+      config: { splitAfterMs: 1_000 },
+    });
+    for (const joiner of sim.nodes.slice(factor)) await sim.join(joiner);
+    await sim.time.until(() => groupsOf(sim).count > 1, 10_000, 'the split');
+    await untilBalanced(sim);
+    for (const node of sim.nodes.slice(1, 4)) {
+      const answers = leave(sim.nodes[0], node);
+      await sim.time.until(() => answers.length > 0, 60_000, 'the removal');
+      expect(answers[0].result).toBe('removed');
+    }
+    await check();
+    expect([...all.ends, ...one.ends]).toEqual([]);
+  });
+
+  it('keeps each key in order for a watcher that is slow during two splits', async () => {
+    const { sim, all, one, check } = await watched();
+    for (const watcher of [all, one]) watcher.isHeld = true;
+    await splitTwice(sim);
+    for (const watcher of [all, one]) watcher.release();
+    await check();
+  });
+
+  it('resumes from before two splits, and again after the old shards are drained', async () => {
+    const { sim, all, one, stop, check } = await watched();
+    for (const watcher of [all, one]) watcher.stop();
+    await splitTwice(sim);
+    for (const watcher of [all, one]) await watcher.at(sim.nodes[1]);
+    await stop();
+    await sim.time.run(1_000);
+    for (const watcher of [all, one]) expect(watcher.positions[0].revision).toBe(INTEGER_MAX);
+    for (const watcher of [all, one]) await watcher.at(sim.nodes[2]);
+    await sim.time.run(500);
+    await check();
+  });
+
+  it('outlasts the initial access policy of a new shard', async () => {
+    const admin = { name: 'admin', grants: [{ verb: 'admin', prefix: '' }] };
+    const reader = { name: 'reader', grants: [{ verb: 'read', prefix: '' }] };
+    const access = {
+      roles: [admin, reader],
+      bindings: [{ principal: 'admin/a', role: 'admin' }],
+      tokens: [],
+    };
+    const sim = await HostCluster.start({ access });
+    const leader = await sim.waitForLeader();
+    const bindings = [...access.bindings, { principal: 'client/app', role: 'reader' }];
+    const call = { kind: 'setAccess', policy: { ...access, bindings }, expectedRevision: 1 };
+    await new HostClient(sim).wait((done) => {
+      leader.calls.admin(call, originOf('admin/a'), 5_000, done);
+    });
+    const watcher = new Watcher(sim, {}, originOf('client/app'));
+    await watcher.at(leader);
+    await split(sim, leader, 0, 3);
+    await untilSplit(sim, 4);
+    await sim.time.run(500);
+    expect(watcher.ends).toEqual([]);
+    expect(watcher.positions).toHaveLength(4);
+  });
+
+  it('never loses an expiry silently while slots move', async () => {
+    const sim = await HostCluster.start();
+    const leader = await leaderOf(sim, 0);
+    const many = Array.from({ length: 150 }, (_, at) => `ttl${at}`);
+    const watchers = many.map((prefix) => new Watcher(sim, { prefix, isKey: true }));
+    for (const watcher of watchers) watcher.start(leader);
+    await sim.time.until(() => watchers.every(({ parts }) => parts > 0), 5_000, 'the watches');
+    const client = new HostClient(sim);
+    await client.open(leader);
+    const ops = many.map((key, at) => opFor.set(key, new Uint8Array(1), 1 + 4 * at));
+    expect((await client.write(leader, ops)).code).toBe(Code.OK);
+    await split(sim, leader, 0, 2);
+    await untilSplit(sim, 3);
+    await sim.time.run(3_000);
+    expect(groupsOf(sim).count).toBe(3);
+    const silent = watchers.filter(({ changes, gaps }) => changes.length < 2 && gaps.length === 0);
+    expect(silent.map(({ texts }) => texts)).toEqual([]);
+  });
+});

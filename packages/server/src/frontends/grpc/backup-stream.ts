@@ -1,0 +1,117 @@
+/** Streams the entries of a group: read from the disk as fast as the caller takes them. */
+import { Code, type Origin, Outcome } from '@cashe/codec';
+import type { Backup } from '@cashe/host';
+import type { BackupEntry, BackupRequest, BackupResponse } from '@cashe/proto';
+import type { SavedEntry } from '@cashe/store';
+import type { ServerWritableStream } from '@grpc/grpc-js';
+import type { Relay, RelaySink } from '../../wire/relay.js';
+import type { Front } from '../shared/dispatcher.js';
+import { hostFailure, notInCluster } from '../shared/failure.js';
+import type { PrincipalOf } from './principal.js';
+import type { Received } from './received.js';
+import { toStatus } from './status.js';
+import type { StreamGuard } from './stream-guard.js';
+
+export type BackupCall = ServerWritableStream<Received<BackupRequest>, BackupResponse>;
+
+interface BackupOptions {
+  readonly front: Front;
+  readonly backups: StreamGuard;
+  readonly principalOf: PrincipalOf;
+  readonly relay: Relay | undefined;
+}
+
+/** Until the snapshot begins to be read: it may have to be written first. */
+const OPEN_MS = 600_000;
+
+export function streamBackup(call: BackupCall, options: BackupOptions): void {
+  const { front, backups, principalOf, relay } = options;
+  const sink: RelaySink = {
+    write: (response, written) => {
+      if (response.$case === 'backup') call.write(response.value, written);
+    },
+    end: (failure) => (failure === undefined ? call.end() : call.emit('error', failure)),
+    onClosed: (listener) => (call.cancelled ? listener() : call.once('cancelled', listener)),
+  };
+  const caller = principalOf(call);
+  if (!caller.ok) sink.end(toStatus(caller.failure));
+  else if (!call.request.ok) sink.end(toStatus(call.request.failure));
+  else if (backups.take(call))
+    serveBackup(front, call.request.value.group, caller.origin, sink, relay);
+}
+
+/** Streams the backup if this node leads the group, and otherwise relays the leader's. */
+export function serveBackup(
+  { calls }: Front,
+  group: number,
+  origin: Origin,
+  sink: RelaySink,
+  relay: Relay | undefined,
+): void {
+  const hello = calls.hello();
+  if (hello === undefined) {
+    sink.end(toStatus(notInCluster(calls)));
+    return;
+  }
+  const giveUp = calls.backup(group, origin, OPEN_MS, (answer) => {
+    if (answer.kind === 'backup') {
+      send(sink, answer.backup, hello.clusterId);
+      return;
+    }
+    const leader = calls.leaders().find((one) => one.group === group)?.nodeId;
+    if (answer.code === Code.NOT_LEADER && relay && leader && leader !== hello.nodeId) {
+      relay(leader, { $case: 'backup', value: { group } }, origin, sink);
+    } else {
+      sink.end(toStatus(hostFailure(answer.code, Outcome.NOT_COMMITTED, answer.message)));
+    }
+  });
+  sink.onClosed(giveUp);
+}
+
+/** The return type makes a new field of SavedEntry a compile error here until backups hold it. */
+function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry, unknown> {
+  const { key, value, ttlMs, tags, lock } = entry;
+  return {
+    key: Buffer.from(key).toString(),
+    value,
+    ttlMs,
+    tags: tags.length === 0 ? undefined : { names: [...tags] },
+    lock: lock || undefined,
+  };
+}
+
+function send(sink: RelaySink, backup: Backup, clusterId: string): void {
+  const write = (part: BackupResponse['part'], written: () => void): void => {
+    sink.write({ $case: 'backup', value: { part } }, written);
+  };
+  const { group, state, timeMs } = backup;
+  const { revision, entries: held } = state;
+  const value = { clusterId, group, revision, held, timeMs };
+  let sent = 0;
+  let isOver = false;
+  const end = (): void => {
+    if (!isOver) backup.close();
+    isOver = true;
+  };
+  sink.onClosed(end);
+  const next = (): void => {
+    if (isOver) return;
+    backup.read((error, saved) => {
+      if (isOver) return;
+      if (error !== undefined) {
+        end();
+        const message = `the snapshot cannot be read: ${error.message}`;
+        sink.end(toStatus({ code: 'UNAVAILABLE', outcome: 'notCommitted', message }));
+      } else if (saved === undefined) {
+        end();
+        write({ $case: 'end', value: { entries: sent } }, () => sink.end());
+      } else {
+        sent += saved.length;
+        const entries = saved.map(backupEntryOf);
+        // The callback comes when the connection has taken it: one piece waits at most.
+        write({ $case: 'entries', value: { entries } }, next);
+      }
+    });
+  };
+  if (!isOver) write({ $case: 'start', value }, next);
+}

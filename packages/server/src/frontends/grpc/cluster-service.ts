@@ -1,0 +1,296 @@
+/** Status, members, access, settings and topology of the cluster, as the host tells them. */
+import { CodecError } from '@cashe/codec';
+import {
+  type AddMemberRequest,
+  type AddMemberResponse,
+  type ChangeSettingsRequest,
+  type ChangeSettingsResponse,
+  type ConfigureNodeRequest,
+  type ConfigureNodeResponse,
+  type CordonMemberRequest,
+  type CordonMemberResponse,
+  ClusterService as clusterDefinition,
+  type GetAccessRequest,
+  type GetAccessResponse,
+  type GetSettingsRequest,
+  type GetSettingsResponse,
+  type ListMembersRequest,
+  type ListMembersResponse,
+  type MoveReplicaRequest,
+  type MoveReplicaResponse,
+  type ReadmitMemberRequest,
+  type ReadmitMemberResponse,
+  type RemoveMemberRequest,
+  type RemoveMemberResponse,
+  type SetAccessRequest,
+  type SetAccessResponse,
+  type SplitGroupRequest,
+  type SplitGroupResponse,
+  type StatusRequest,
+  type StatusResponse,
+  type TransferLeadershipRequest,
+  type TransferLeadershipResponse,
+  type UncordonMemberRequest,
+  type UncordonMemberResponse,
+  type WatchTopologyRequest,
+  type WatchTopologyResponse,
+} from '@cashe/proto';
+import type { Server, ServerWritableStream } from '@grpc/grpc-js';
+import { policyMessage, policyOf } from '../../wire/access-policy.js';
+import { changesOf, settingsMessage } from '../../wire/cluster-settings.js';
+import { memberMessage, membersMessage } from '../../wire/members.js';
+import type { Relay } from '../../wire/relay.js';
+import {
+  addMemberCall,
+  cordonCall,
+  moveReplicaCall,
+  readmitMemberCall,
+  removeMemberCall,
+  setAccessCall,
+  splitGroupCall,
+  throwRefusal,
+  transferCall,
+} from '../shared/admin-calls.js';
+import type { Front } from '../shared/dispatcher.js';
+import { invalidArgument, shown } from '../shared/failure.js';
+import { watchProblem, watchTopology } from '../shared/topology-watch.js';
+import { type BackupCall, streamBackup } from './backup-stream.js';
+import { leaderMessage, statusResponse, topologyResponse } from './cluster-views.js';
+import type { NodeConfiguration } from './node-configuration.js';
+import type { PrincipalOf } from './principal.js';
+import { type Received, receiving } from './received.js';
+import { relayedStatus } from './relayed-calls.js';
+import type { ServedMethods, UnaryHandler } from './served-methods.js';
+import { toStatus } from './status.js';
+import type { StreamGuard } from './stream-guard.js';
+
+interface ClusterServiceOptions {
+  readonly front: Front;
+  readonly unary: ServedMethods;
+  readonly watches: StreamGuard;
+  readonly backups: StreamGuard;
+  readonly configuration: NodeConfiguration;
+  readonly principalOf: PrincipalOf;
+  readonly relay: Relay | undefined;
+  /** Version of the software, for Status. */
+  readonly version: string;
+}
+
+type WatchCall = ServerWritableStream<Received<WatchTopologyRequest>, WatchTopologyResponse>;
+
+export class ClusterService {
+  readonly #options: ClusterServiceOptions;
+
+  constructor(options: ClusterServiceOptions) {
+    this.#options = options;
+  }
+
+  addToServer(server: Server): void {
+    const { unary } = this.#options;
+    const definition = {
+      status: receiving(clusterDefinition.status),
+      listMembers: receiving(clusterDefinition.listMembers),
+      addMember: receiving(clusterDefinition.addMember),
+      removeMember: receiving(clusterDefinition.removeMember),
+      readmitMember: receiving(clusterDefinition.readmitMember),
+      cordonMember: receiving(clusterDefinition.cordonMember),
+      uncordonMember: receiving(clusterDefinition.uncordonMember),
+      moveReplica: receiving(clusterDefinition.moveReplica),
+      splitGroup: receiving(clusterDefinition.splitGroup),
+      transferLeadership: receiving(clusterDefinition.transferLeadership),
+      getAccess: receiving(clusterDefinition.getAccess),
+      setAccess: receiving(clusterDefinition.setAccess),
+      getSettings: receiving(clusterDefinition.getSettings),
+      changeSettings: receiving(clusterDefinition.changeSettings),
+      configureNode: receiving(clusterDefinition.configureNode),
+      backup: receiving(clusterDefinition.backup),
+      watchTopology: receiving(clusterDefinition.watchTopology),
+    };
+    server.addService(definition, {
+      status: unary.handle('status', this.#status),
+      listMembers: unary.handle('listMembers', this.#listMembers),
+      addMember: unary.handle('addMember', this.#addMember),
+      removeMember: unary.handle('removeMember', this.#removeMember),
+      readmitMember: unary.handle('readmitMember', this.#readmitMember),
+      cordonMember: unary.handle('cordonMember', this.#cordonMember),
+      uncordonMember: unary.handle('uncordonMember', this.#uncordonMember),
+      moveReplica: unary.handle('moveReplica', this.#moveReplica),
+      splitGroup: unary.handle('splitGroup', this.#splitGroup),
+      transferLeadership: unary.handle('transferLeadership', this.#transferLeadership),
+      getAccess: unary.handle('getAccess', this.#getAccess),
+      setAccess: unary.handle('setAccess', this.#setAccess),
+      getSettings: unary.handle('getSettings', this.#getSettings),
+      changeSettings: unary.handle('changeSettings', this.#changeSettings),
+      configureNode: unary.handle('configureNode', this.#configureNode),
+      backup: (call: BackupCall) => streamBackup(call, this.#options),
+      watchTopology: (call: WatchCall) => this.#watchTopology(call),
+    });
+  }
+
+  readonly #status: UnaryHandler<StatusRequest, StatusResponse> = async ({ nodeId }, call) => {
+    const { front, relay, version } = this.#options;
+    const node = call.status();
+    if (nodeId && nodeId !== node.nodeId && relay !== undefined) {
+      if (!node.members.some((member) => member.nodeId === nodeId)) {
+        throw invalidArgument(`${shown(nodeId)} is not a member`);
+      }
+      return relayedStatus(relay, nodeId, call.origin);
+    }
+    return statusResponse({ node, limits: front.calls.hello()?.limits, version });
+  };
+
+  readonly #listMembers: UnaryHandler<ListMembersRequest, ListMembersResponse> = async (
+    _request,
+    call,
+  ) => {
+    return membersMessage(await call.ask({ kind: 'listMembers' }, 'members'));
+  };
+
+  readonly #addMember: UnaryHandler<AddMemberRequest, AddMemberResponse> = async (
+    request,
+    call,
+  ) => {
+    const answer = await call.ask(addMemberCall(request), 'added');
+    const { clusterId, replicaId, genesisRecord } = answer;
+    const members = answer.members.map(memberMessage);
+    return { clusterId, replicaId, genesisRecord: Uint8Array.from(genesisRecord), members };
+  };
+
+  readonly #removeMember: UnaryHandler<RemoveMemberRequest, RemoveMemberResponse> = async (
+    request,
+    call,
+  ) => {
+    await call.ask(removeMemberCall(request), 'removed');
+    return {};
+  };
+
+  readonly #readmitMember: UnaryHandler<ReadmitMemberRequest, ReadmitMemberResponse> = async (
+    request,
+    call,
+  ) => {
+    await call.ask(readmitMemberCall(request), 'readmitted');
+    return {};
+  };
+
+  readonly #cordonMember: UnaryHandler<CordonMemberRequest, CordonMemberResponse> = async (
+    request,
+    call,
+  ) => {
+    await call.ask(cordonCall('cordonMember', request), 'cordonSet');
+    return {};
+  };
+
+  readonly #uncordonMember: UnaryHandler<UncordonMemberRequest, UncordonMemberResponse> = async (
+    request,
+    call,
+  ) => {
+    await call.ask(cordonCall('uncordonMember', request), 'cordonSet');
+    return {};
+  };
+
+  readonly #moveReplica: UnaryHandler<MoveReplicaRequest, MoveReplicaResponse> = async (
+    request,
+    call,
+  ) => {
+    await call.ask(moveReplicaCall(request), 'replicaMoving');
+    return {};
+  };
+
+  readonly #splitGroup: UnaryHandler<SplitGroupRequest, SplitGroupResponse> = async (
+    request,
+    call,
+  ) => {
+    const { groups } = await call.ask(splitGroupCall(request), 'splitting');
+    return { groups: [...groups] };
+  };
+
+  readonly #transferLeadership: UnaryHandler<
+    TransferLeadershipRequest,
+    TransferLeadershipResponse
+  > = async (request, call) => {
+    const leader = await call.ask(transferCall(request, this.#options.front.calls), 'transferred');
+    return { leader: leaderMessage(leader) };
+  };
+
+  readonly #getAccess: UnaryHandler<GetAccessRequest, GetAccessResponse> = async (
+    _request,
+    call,
+  ) => {
+    const { revision, policy } = await call.ask({ kind: 'getAccess' }, 'access');
+    return { revision, policy: policyMessage(policy) };
+  };
+
+  readonly #setAccess: UnaryHandler<SetAccessRequest, SetAccessResponse> = async (
+    request,
+    call,
+  ) => {
+    const policy = stated('policy', request.policy, policyOf);
+    const { expectedRevision } = request;
+    const { revision } = await call.ask(setAccessCall({ policy, expectedRevision }), 'accessSet');
+    return { revision };
+  };
+
+  readonly #getSettings: UnaryHandler<GetSettingsRequest, GetSettingsResponse> = async (
+    _request,
+    call,
+  ) => {
+    const { revision, settings } = await call.ask({ kind: 'getSettings' }, 'settings');
+    return { revision, settings: settingsMessage(settings) };
+  };
+
+  readonly #changeSettings: UnaryHandler<ChangeSettingsRequest, ChangeSettingsResponse> = async (
+    request,
+    call,
+  ) => {
+    const changes = stated('changes', request.changes, changesOf);
+    const answer = await call.ask({ kind: 'changeSettings', changes }, 'settings');
+    return { revision: answer.revision, settings: settingsMessage(answer.settings) };
+  };
+
+  readonly #configureNode: UnaryHandler<ConfigureNodeRequest, ConfigureNodeResponse> = async (
+    request,
+    { origin },
+  ) => {
+    const { configuration, front } = this.#options;
+    const { calls } = front;
+    throwRefusal(calls.checkNodeAdmin(origin, 'configureNode', configuration.changes(request)));
+    configuration.change(request);
+    return configuration.view(calls.status().nodeId);
+  };
+
+  #watchTopology(call: WatchCall): void {
+    const { front, watches, principalOf } = this.#options;
+    const caller = principalOf(call);
+    if (!caller.ok) {
+      call.emit('error', toStatus(caller.failure));
+      return;
+    }
+    const problem = call.request.ok ? watchProblem(front, caller) : call.request.failure;
+    if (problem !== undefined) {
+      call.emit('error', toStatus(problem));
+      return;
+    }
+    if (!watches.take(call)) return;
+    const stop = watchTopology(front, caller, {
+      send: (topology, taken) => {
+        if (!call.writableEnded) call.write(topologyResponse(topology), taken);
+      },
+      end: (failure) => call.emit('error', toStatus(failure)),
+    });
+    call.once('cancelled', stop);
+  }
+}
+
+/** A message of the request, which has to be there, as the host takes it. */
+function stated<Message, Value>(
+  field: string,
+  message: Message | undefined,
+  translate: (message: Message) => Value,
+): Value {
+  if (message === undefined) throw invalidArgument(`${field} is missing`);
+  try {
+    return translate(message);
+  } catch (error) {
+    throw error instanceof CodecError ? invalidArgument(error.message) : error;
+  }
+}

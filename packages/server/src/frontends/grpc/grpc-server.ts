@@ -1,0 +1,284 @@
+/** The client port of a node: KV, Cluster, health and reflection over gRPC. */
+import { deriveLimits, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import type { Logger } from '@cashe/host';
+import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
+import { Server, type ServerOptions } from '@grpc/grpc-js';
+import type { HostPort } from '../../net/address.js';
+import { connectionOrigins } from '../../net/connection-origins.js';
+import { type ListeningPort, listen } from '../../net/listener.js';
+import { quietly } from '../../net/quietly.js';
+import { RejectionLog } from '../../net/rejections.js';
+import type { PortTls } from '../../net/tls-acceptor.js';
+import { TrafficGuard, type TrafficRefusal } from '../../net/traffic-guard.js';
+import { realScheduler } from '../../real-time.js';
+import { packageVersion } from '../../version.js';
+import type { Relay, RelayHandler } from '../../wire/relay.js';
+import type { Front } from '../shared/dispatcher.js';
+import type { CallFailure } from '../shared/failure.js';
+import { ClusterService } from './cluster-service.js';
+import { Health } from './health.js';
+import { KvService } from './kv-service.js';
+import type { GrpcLimits } from './limits.js';
+import type { NodeConfiguration } from './node-configuration.js';
+import { callOrigins, callPrincipals } from './principal.js';
+import { addReflection, reflectionPaths } from './reflection.js';
+import { relayHandler } from './relayed-calls.js';
+import { ServedMethods } from './served-methods.js';
+import { SessionService, sessionMethod } from './session-service.js';
+import { StreamGuard } from './stream-guard.js';
+import { UnaryStreams } from './unary-streams.js';
+import { WatchService, watchMethod } from './watch-service.js';
+
+interface GrpcServerOptions {
+  readonly front: Front;
+  /** Its limits are those of the front, too. */
+  readonly configuration: NodeConfiguration;
+  readonly log: Logger;
+  /** Version of the software, for Status; that of this package if not given. */
+  readonly version?: string;
+  /** Without it the port speaks plain text. */
+  readonly tls?: PortTls | undefined;
+  /** Reaches other members; without it the node serves only its own status and backups. */
+  readonly relay?: Relay | undefined;
+}
+
+/** What the client port carries now. */
+interface GrpcLoad {
+  readonly connections: number;
+  readonly unaryCalls: number;
+  /** Bytes of ops in flight over all streams. */
+  readonly opsBytes: number;
+  readonly streams: readonly { readonly kind: string; readonly count: number }[];
+}
+
+/** Each reads the disk as fast as it can. */
+const backupStreamsMax = 4;
+
+export class GrpcServer {
+  /** Serves the calls that other members relay to this node. */
+  readonly serveRelayed: RelayHandler;
+  readonly #front: Front;
+  readonly #limits: GrpcLimits;
+  readonly #log: Logger;
+  readonly #tls: PortTls | undefined;
+  readonly #server: Server;
+  readonly #sessions: SessionService;
+  readonly #health: Health;
+  readonly #unaryStreams: UnaryStreams;
+  readonly #guards: readonly StreamGuard[];
+  readonly #unsubscribe: () => void;
+  readonly #originOf = connectionOrigins();
+  #listener: ListeningPort | undefined;
+  #drained: Promise<void> | undefined;
+
+  constructor(options: GrpcServerOptions) {
+    const { front, configuration, log, version = packageVersion() } = options;
+    const { calls, authenticator, reporters } = front;
+    const { limits } = configuration;
+    this.#front = front;
+    this.#limits = limits;
+    this.#log = log;
+    this.#tls = options.tls;
+    const originOf = callOrigins(this.#originOf);
+    const principalOf = callPrincipals(authenticator, originOf);
+    this.#server = new Server(serverOptions(limits));
+    const unary = new ServedMethods({ front, principalOf, log });
+    const scheduler = realScheduler;
+    this.#sessions = new SessionService({ front, limits, scheduler, principalOf });
+    this.#health = new Health(calls);
+    const guard = (name: string): StreamGuard =>
+      new StreamGuard(name, () => limits.watchStreamsMax, originOf, reporters);
+    const [watches, topology, backups, health, reflection] = [
+      guard('watch'),
+      guard('topology'),
+      new StreamGuard('backup', () => backupStreamsMax, originOf, reporters),
+      guard('health'),
+      guard('reflection'),
+    ];
+    this.#guards = [watches, topology, backups, health, reflection];
+    const kv = new KvService({
+      ...{ limits, unary, sessions: this.#sessions },
+      watches: new WatchService({ front, watches, principalOf }),
+    });
+    kv.addToServer(this.#server);
+    this.#unaryStreams = new UnaryStreams({
+      server: this.#server,
+      methods: kv.bytesByPath(),
+      authenticator,
+      originOf: this.#originOf,
+      messageBytesMax,
+      log,
+    });
+    const streams = { watches: topology, backups };
+    const cluster = { front, unary, ...streams, configuration, version, principalOf };
+    new ClusterService({ ...cluster, relay: options.relay }).addToServer(this.#server);
+    this.serveRelayed = relayHandler(front, version, backupStreamsMax);
+    this.#health.addToServer(this.#server, health);
+    addReflection(this.#server, reflection);
+    // A changed policy is told as a changed topology is.
+    this.#unsubscribe = calls.onTopology(() => this.#sessions.endRevoked(authenticator));
+  }
+
+  /**
+   * Listens on all addresses, with one port; returns it. Rejects with AddressInUseError or
+   * BindError, and then listens nowhere. Call it once.
+   */
+  async bind(addresses: readonly HostPort[]): Promise<number> {
+    const limits = this.#limits;
+    const { connectionsMax, windowBytes } = limits;
+    const rejections = new RejectionLog(this.#log, 'client', this.#front.reporters);
+    this.#listener = await listen({
+      server: this.#server,
+      tls: this.#tls,
+      limits,
+      addresses,
+      windowBytes,
+      onRejected: (rejection) => rejections.note(rejection),
+      onAged: (connection) => this.#retire(connection),
+      onRefused: (address) => {
+        this.#front.reporters?.refused('connections');
+        this.#log.warn('a connection was refused', { address, connectionsMax });
+      },
+    });
+    this.#guardTraffic();
+    if (!this.#listener.hasLargeWindow) {
+      this.#log.warn('the HTTP/2 receive window could not be raised: uploads will be slow');
+    }
+    return this.#listener.port;
+  }
+
+  #retire(connection: object): void {
+    this.#sessions.retire(connection);
+    for (const guard of this.#guards) guard.endOn(connection, aged);
+  }
+
+  #guardTraffic(): void {
+    const tell = quietly((reason: TrafficRefusal) => {
+      this.#log.warn('a stream was ended', { reason });
+    });
+    const guard = new TrafficGuard({
+      limits: this.#limits.traffic,
+      originOf: this.#originOf,
+      streamingPaths: new Set([sessionMethod.path, ...reflectionPaths]),
+      watchPaths: [
+        watchMethod.path,
+        clusterDefinition.watchTopology.path,
+        HealthService.watch.path,
+      ],
+      onRefused: (reason) => {
+        this.#front.reporters?.refused(reason);
+        tell(reason);
+      },
+      serve: (stream, headers) => this.#unaryStreams.serve(stream, headers),
+    });
+    if (!guard.watch(this.#server)) {
+      this.#log.warn(
+        'what clients may make this node hold is not bounded: grpc-js is not as known',
+      );
+    }
+  }
+
+  load(): GrpcLoad {
+    const guarded = this.#guards.map(({ name, count }) => ({ kind: name, count }));
+    return {
+      connections: this.#listener?.connectionCount ?? 0,
+      unaryCalls: this.#front.openCount,
+      opsBytes: this.#front.load.total,
+      streams: [{ kind: 'session', count: this.#sessions.count }, ...guarded],
+    };
+  }
+
+  /** Answers NOT_SERVING from now on and keeps serving: the node is about to stop. */
+  announceStop(): void {
+    this.#health.stop();
+  }
+
+  /**
+   * NOT_SERVING, no new connections or calls; what is in flight on any surface is answered, then
+   * everything is closed, the front too, at the latest after `deadlineMs`.
+   */
+  drain(deadlineMs: number): Promise<void> {
+    this.#drained ??= this.#drain(deadlineMs);
+    return this.#drained;
+  }
+
+  /** Closes everything now; calls in flight end without an answer. */
+  forceClose(): void {
+    this.#health.stop();
+    this.#unsubscribe();
+    this.#listener?.close();
+    this.#server.forceShutdown();
+    this.#listener?.destroy();
+    // What the node's own sessions still have to say is bounded by their cores' own time limit.
+    this.#front.close().catch((error: unknown) => this.#log.error('closing failed', { error }));
+  }
+
+  async #drain(deadlineMs: number): Promise<void> {
+    this.#health.stop();
+    this.#listener?.close();
+    for (const guard of this.#guards) guard.endAll(stopping);
+    this.#sessions.drain();
+    const { promise: deadline, cancel } = timeout(deadlineMs);
+    const connections = new Promise<'closed'>((resolve) => {
+      // Tells clients to connect elsewhere; ends when the calls they have here are over.
+      this.#server.tryShutdown(() => resolve('closed'));
+    });
+    const calls = new Promise<void>((resolve) => this.#front.onIdle(resolve));
+    const session = calls.then(() => this.#front.close());
+    const end = await Promise.race([Promise.all([connections, session]), deadline]);
+    cancel();
+    if (end !== 'deadline') return;
+    this.#log.warn('calls were still in flight at the end of the drain time', { deadlineMs });
+    this.#front.endAll(stopped);
+    // The answers leave the process with this turn's writes.
+    await new Promise((resolve) => setImmediate(resolve));
+    this.forceClose();
+  }
+}
+
+const stopping: CallFailure = {
+  code: 'UNAVAILABLE',
+  outcome: 'notCommitted',
+  message: 'this node is stopping; use another one',
+};
+
+const aged: CallFailure = {
+  code: 'UNAVAILABLE',
+  outcome: 'notCommitted',
+  message: 'this connection has reached its maximum age: connect again',
+};
+
+const stopped: CallFailure = {
+  code: 'UNAVAILABLE',
+  outcome: 'unknown',
+  message: 'this node stopped before the answer was there',
+};
+
+/** The largest that any setting allows: the settings may not be known yet. */
+const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
+
+function serverOptions(limits: GrpcLimits): ServerOptions {
+  return {
+    'grpc.max_receive_message_length': messageBytesMax,
+    'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
+    'grpc.keepalive_time_ms': limits.keepaliveMs,
+    'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+    'grpc.max_connection_idle_ms': limits.connectionIdleMs,
+    // Costs memory per connection that was seen to leak, and nobody here reads it.
+    'grpc.enable_channelz': 0,
+  };
+}
+
+interface Timeout {
+  readonly promise: Promise<'deadline'>;
+  cancel(): void;
+}
+
+function timeout(ms: number): Timeout {
+  let cancel = (): void => undefined;
+  const promise = new Promise<'deadline'>((resolve) => {
+    const timer = setTimeout(() => resolve('deadline'), ms);
+    cancel = () => clearTimeout(timer);
+  });
+  return { promise, cancel };
+}

@@ -1,0 +1,62 @@
+/** Status of another member, and the node's side of the calls that other members relay to it. */
+import type { Origin } from '@cashe/codec';
+import type { StatusResponse } from '@cashe/proto';
+import type { Relay, RelayHandler } from '../../wire/relay.js';
+import { throwRefusal } from '../shared/admin-calls.js';
+import type { Front } from '../shared/dispatcher.js';
+import { CallError, failureOf } from '../shared/failure.js';
+import { serveBackup } from './backup-stream.js';
+import { statusResponse } from './cluster-views.js';
+import { toInternalStatus, toStatus } from './status.js';
+
+export function relayedStatus(
+  relay: Relay,
+  nodeId: string,
+  origin: Origin,
+): Promise<StatusResponse> {
+  return new Promise((resolve, reject) => {
+    relay(nodeId, { $case: 'status', value: {} }, origin, {
+      write: (response, written) => {
+        if (response.$case === 'status') resolve(response.value);
+        written();
+      },
+      end: (failure) => {
+        const message = failure?.details ?? `${nodeId} sent no status`;
+        reject(new CallError({ code: 'UNAVAILABLE', outcome: 'notCommitted', message }));
+      },
+      // The relayed call has a short deadline of its own.
+      onClosed: () => undefined,
+    });
+  });
+}
+
+/** Checks the caller's permissions again, against the policy that this node has applied. */
+export function relayHandler(front: Front, version: string, backupsMax: number): RelayHandler {
+  const { calls } = front;
+  let backups = 0;
+  return (call, origin, sink) => {
+    try {
+      if (call.$case === 'status') {
+        throwRefusal(calls.checkView(origin, 'status'));
+        const value = statusResponse({
+          node: calls.status(),
+          limits: calls.hello()?.limits,
+          version,
+        });
+        sink.write({ $case: 'status', value }, () => sink.end());
+      } else if (backups === backupsMax) {
+        const message = `the leader already serves ${backupsMax} relayed backups`;
+        sink.end(toStatus({ code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message }));
+      } else {
+        backups += 1;
+        sink.onClosed(() => {
+          backups -= 1;
+        });
+        serveBackup(front, call.value.group, origin, sink, undefined);
+      }
+    } catch (error) {
+      const failure = failureOf(error);
+      sink.end(failure === undefined ? toInternalStatus(error) : toStatus(failure));
+    }
+  };
+}

@@ -1,0 +1,164 @@
+/**
+ * The Session method over grpc-js. Frames use the hot codec: the op bytes of a batch are a view
+ * on the received message and are never encoded again.
+ */
+import type { Buffer } from 'node:buffer';
+import type { Scheduler } from '@cashe/client/core';
+import {
+  decodeSessionRequest,
+  deriveLimits,
+  type SessionRequest,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
+import { type Calls, Shares } from '@cashe/host';
+import { KVService } from '@cashe/proto';
+import type { MethodDefinition, ServerDuplexStream } from '@grpc/grpc-js';
+import { connectionOf } from '../../net/grpc-js/call-stream.js';
+import type { Authenticated, Authenticator } from '../shared/authenticate.js';
+import { BatchObserver } from '../shared/batch-observer.js';
+import type { Front } from '../shared/dispatcher.js';
+import { mayBeOldClient } from '../shared/old-clients.js';
+import { SessionStream } from '../shared/session-stream.js';
+import type { GrpcLimits } from './limits.js';
+import type { PrincipalOf } from './principal.js';
+import { type Received, receive } from './received.js';
+import { GrpcSessionSink } from './session-sink.js';
+import { toStatus } from './status.js';
+
+export type SessionCall = ServerDuplexStream<Received<SessionRequest>, Buffer>;
+
+/** Received as a tagged frame, sent as bytes: the stream encodes, to count what it sends. */
+export const sessionMethod: MethodDefinition<Received<SessionRequest>, Buffer> = {
+  path: KVService.session.path,
+  requestStream: true,
+  responseStream: true,
+  requestSerialize: servesOnly,
+  requestDeserialize: (bytes) => receive(bytes, decodeSessionRequest),
+  responseSerialize: (bytes) => bytes,
+  responseDeserialize: servesOnly,
+};
+
+function servesOnly(): never {
+  throw new Error('this definition serves; it is not for calling');
+}
+
+interface SessionServiceOptions {
+  readonly front: Front;
+  readonly limits: GrpcLimits;
+  readonly scheduler: Scheduler;
+  readonly principalOf: PrincipalOf;
+}
+
+/** Where a stream comes from: on what connection, and who opened it. */
+interface Opened {
+  readonly connection: object | undefined;
+  readonly caller: Authenticated;
+}
+
+export class SessionService {
+  readonly #options: SessionServiceOptions;
+  readonly #streams = new Map<SessionStream, Opened>();
+  readonly #observer: BatchObserver | undefined;
+  readonly #shares: Shares;
+  #isDraining = false;
+
+  constructor(options: SessionServiceOptions) {
+    this.#options = options;
+    this.#shares = new Shares('sessionStreams', () => options.limits.sessionStreamsMax);
+    const { reporters, tracing } = options.front;
+    const reporter = reporters?.calls('session');
+    const observed = reporter !== undefined || tracing !== undefined;
+    this.#observer = observed ? new BatchObserver(reporter, tracing) : undefined;
+  }
+
+  /** Open streams. */
+  get count(): number {
+    return this.#streams.size;
+  }
+
+  handle(call: SessionCall): void {
+    const { front, limits, scheduler, principalOf } = this.#options;
+    const { calls, load, reporters } = front;
+    const caller = principalOf(call);
+    if (!caller.ok) {
+      reporters?.refused('unauthenticated');
+      call.emit('error', toStatus(caller.failure));
+      return;
+    }
+    const { origin } = caller;
+    if (!this.#shares.take(origin, 1)) {
+      reporters?.refused('streams');
+      const message = this.#shares.refusal;
+      const failure = { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message } as const;
+      call.emit('error', toStatus(failure));
+      return;
+    }
+    const sink = new GrpcSessionSink({
+      call,
+      scheduler,
+      pauseBytes: limits.outputPauseBytes,
+      stallMs: limits.outputStallMs,
+      messageBytesMax: () => messageBytesMax(calls),
+      onDrained: () => stream.drained(),
+      onStalled: () => {
+        reporters?.refused('slowReader');
+        stream.closed();
+      },
+    });
+    const stream: SessionStream = new SessionStream({
+      calls,
+      origin,
+      limits,
+      load,
+      scheduler,
+      sink,
+      observer: this.#observer,
+      refusals: reporters,
+      isOldClient: mayBeOldClient(call.metadata.get('user-agent').join(' ')),
+      onClosed: () => {
+        this.#streams.delete(stream);
+        this.#shares.give(origin, 1);
+      },
+    });
+    this.#streams.set(stream, { connection: connectionOf(call), caller });
+    call.on('data', (frame: Received<SessionRequest>) => {
+      if (frame.ok) stream.receive(frame.value);
+      else {
+        reporters?.refused('malformed');
+        stream.fail(frame.failure.code, frame.failure.message);
+      }
+    });
+    call.on('end', () => stream.halfClosed());
+    call.on('cancelled', () => {
+      stream.closed();
+      sink.closed();
+    });
+    if (this.#isDraining) stream.drain();
+  }
+
+  /** Ends the streams of a connection that has become too old, once they are answered. */
+  retire(connection: object): void {
+    for (const [stream, opened] of [...this.#streams]) {
+      if (opened.connection === connection) stream.retire();
+    }
+  }
+
+  /** The policy changed: ends the streams whose credentials count no longer. */
+  endRevoked(authenticator: Authenticator): void {
+    for (const [stream, { caller }] of [...this.#streams]) {
+      const failure = authenticator.revocation(caller);
+      if (failure !== undefined) stream.revoke(failure.message);
+    }
+  }
+
+  /** Streams refuse new batches and end once what they carry is answered. */
+  drain(): void {
+    this.#isDraining = true;
+    for (const stream of [...this.#streams.keys()]) stream.drain();
+  }
+}
+
+function messageBytesMax(calls: Calls): number {
+  const valueBytesMax = calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
+  return deriveLimits(valueBytesMax).messageBytesMax;
+}

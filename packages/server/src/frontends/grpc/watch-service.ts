@@ -1,0 +1,66 @@
+/** KV.Watch: a watch of keys as a stream of gRPC. */
+import { decodeWatchQuery, type WatchQuery } from '@cashe/codec';
+import { KVService } from '@cashe/proto';
+import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
+import type { Front } from '../shared/dispatcher.js';
+import type { CallFailure } from '../shared/failure.js';
+import { watchKeys } from '../shared/key-watch.js';
+import type { PrincipalOf } from './principal.js';
+import { type Received, receive } from './received.js';
+import { toStatus } from './status.js';
+import type { StreamGuard } from './stream-guard.js';
+
+export type WatchCall = ServerWritableStream<Received<WatchQuery>, Uint8Array>;
+
+/** Its answers are encoded where the changes are remembered. */
+export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {
+  path: KVService.watch.path,
+  requestStream: false,
+  responseStream: true,
+  requestSerialize: unused,
+  requestDeserialize: (bytes) => receive(bytes, decodeWatchQuery),
+  responseSerialize: ({ buffer, byteLength, byteOffset }) => {
+    return Buffer.from(buffer, byteOffset, byteLength);
+  },
+  responseDeserialize: unused,
+};
+
+interface WatchServiceOptions {
+  readonly front: Front;
+  readonly watches: StreamGuard;
+  readonly principalOf: PrincipalOf;
+}
+
+export class WatchService {
+  readonly #options: WatchServiceOptions;
+
+  constructor(options: WatchServiceOptions) {
+    this.#options = options;
+  }
+
+  handle(call: WatchCall): void {
+    const { front, principalOf, watches } = this.#options;
+    const end = (failure: CallFailure): void => {
+      call.emit('error', toStatus(failure));
+    };
+    const caller = principalOf(call);
+    if (!caller.ok) end(caller.failure);
+    else if (!call.request.ok) end(call.request.failure);
+    else if (watches.take(call)) {
+      const stop = watchKeys(front, caller, call.request.value, {
+        send: (part, taken) => {
+          // The callback comes when the connection has taken it.
+          if (call.writableEnded) taken();
+          else call.write(part, taken);
+        },
+        end,
+      });
+      call.once('cancelled', stop);
+    }
+  }
+}
+
+/** Definitions made here serve; they are never used to call. */
+function unused(): never {
+  throw new Error('a server neither sends requests nor receives answers');
+}

@@ -1,0 +1,175 @@
+/** `/v1/cluster`: this node's status, the members, leadership. */
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import {
+  cordonCall,
+  expectAnswer,
+  moveReplicaCall,
+  readmitMemberCall,
+  removeMemberCall,
+  requireAddress,
+  splitGroupCall,
+  transferCall,
+} from '../shared/admin-calls.js';
+import type { ServedCall } from '../shared/dispatcher.js';
+import { takeJsonBodies } from './body.js';
+import { memberJson, placeJson, progressJson, statusJson } from './cluster-json.js';
+import { clusterSchemas } from './cluster-schemas.js';
+import type { RestNode, RouteParts } from './parts.js';
+
+export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): void {
+  const { node, served, limits, budget } = options;
+  takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  const routes = new ClusterRoutes(node);
+  const { status, list, add, remove, readmit, cordon, uncordon, move, split, transfer } =
+    clusterSchemas;
+  scope.get('/cluster', { schema: status }, served.handle('status', routes.status));
+  const members = '/cluster/members';
+  scope.get(members, { schema: list }, served.handle('listMembers', routes.list));
+  scope.post(members, { schema: add }, served.handle('addMember', routes.add));
+  const member = `${members}/:id`;
+  scope.delete(member, { schema: remove }, served.handle('removeMember', routes.remove));
+  const readmitted = served.handle('readmitMember', routes.readmit);
+  scope.post(`${member}/readmit`, { schema: readmit, preValidation: bodyOptional }, readmitted);
+  const cordoned = served.handle('cordonMember', routes.cordon('cordonMember'));
+  scope.post(`${member}/cordon`, { schema: cordon, preValidation: bodyOptional }, cordoned);
+  const uncordoned = served.handle('uncordonMember', routes.cordon('uncordonMember'));
+  scope.post(`${member}/uncordon`, { schema: uncordon, preValidation: bodyOptional }, uncordoned);
+  scope.post('/cluster/move', { schema: move }, served.handle('moveReplica', routes.move));
+  scope.post('/cluster/split', { schema: split }, served.handle('splitGroup', routes.split));
+  const moved = served.handle('transferLeadership', routes.transfer);
+  scope.post('/cluster/transfer', { schema: transfer, preValidation: bodyOptional }, moved);
+}
+
+/** Every field has a default, so the whole has one. */
+function bodyOptional(request: FastifyRequest, _reply: FastifyReply, done: () => void): void {
+  request.body ??= {};
+  done();
+}
+
+class ClusterRoutes {
+  readonly #node: RestNode;
+
+  constructor(node: RestNode) {
+    this.#node = node;
+  }
+
+  readonly status = async (
+    _request: FastifyRequest,
+    _reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => statusJson(call.status(), this.#node.version);
+
+  readonly list = async (
+    _request: FastifyRequest,
+    _reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const answer = await call.ask({ kind: 'listMembers' }, 'members');
+    return {
+      members: answer.members.map(memberJson),
+      replicas: answer.replicas.map(placeJson),
+      waits_for: answer.waitsFor,
+      progress: answer.progress && progressJson(answer.progress),
+    };
+  };
+
+  readonly add = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const { node_id: nodeId, raft_address: raftAddress } = request.body as AddBody;
+    requireAddress('raft_address', raftAddress);
+    const answer = await this.#node.addByAddress({ nodeId, raftAddress }, call.asker());
+    const { clusterId, replicaId, members } = expectAnswer(answer, 'added');
+    reply.header('cashe-outcome', 'committed');
+    return { cluster_id: clusterId, replica_id: replicaId, members: members.map(memberJson) };
+  };
+
+  readonly remove = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const { id: nodeId } = request.params as { readonly id: string };
+    const { replace = false } = request.query as { readonly replace?: boolean };
+    await call.ask(removeMemberCall({ nodeId, replace }), 'removed');
+    reply.header('cashe-outcome', 'committed');
+    return { node_id: nodeId };
+  };
+
+  readonly readmit = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const { id: nodeId } = request.params as { readonly id: string };
+    await call.ask(readmitMemberCall({ nodeId }), 'readmitted');
+    reply.header('cashe-outcome', 'committed');
+    return { node_id: nodeId };
+  };
+
+  readonly cordon =
+    (kind: 'cordonMember' | 'uncordonMember') =>
+    async (request: FastifyRequest, reply: FastifyReply, call: ServedCall): Promise<unknown> => {
+      const { id: nodeId } = request.params as { readonly id: string };
+      await call.ask(cordonCall(kind, { nodeId }), 'cordonSet');
+      reply.header('cashe-outcome', 'committed');
+      return { node_id: nodeId };
+    };
+
+  readonly move = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const { group, from, to } = request.body as MoveBody;
+    await call.ask(moveReplicaCall({ group, from, to }), 'replicaMoving');
+    reply.header('cashe-outcome', 'committed');
+    return { group, from, to };
+  };
+
+  readonly split = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const { group, into = 0 } = request.body as SplitBody;
+    const { groups } = await call.ask(splitGroupCall({ group, into }), 'splitting');
+    reply.header('cashe-outcome', 'committed');
+    return { group, groups };
+  };
+
+  readonly transfer = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+    call: ServedCall,
+  ): Promise<unknown> => {
+    const { group = 0, node_id = '' } = request.body as TransferBody;
+    const order = transferCall({ group, nodeId: node_id }, this.#node.front.calls);
+    const { term, nodeId, clientAddress } = await call.ask(order, 'transferred');
+    reply.header('cashe-outcome', 'committed');
+    return { group, term, node_id: nodeId, client_address: clientAddress };
+  };
+}
+
+interface AddBody {
+  readonly node_id: string;
+  readonly raft_address: string;
+}
+
+interface SplitBody {
+  readonly group: number;
+  readonly into?: number;
+}
+
+interface MoveBody {
+  readonly group: number;
+  readonly from: string;
+  readonly to: string;
+}
+
+interface TransferBody {
+  readonly group?: number;
+  readonly node_id?: string;
+}

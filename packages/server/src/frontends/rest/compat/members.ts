@@ -1,0 +1,40 @@
+/** Adding and removing nodes the way the replaced systems do: by id and raft address. */
+import type { FastifyReply } from 'fastify';
+import { isNodeId, nodeIdAllowed } from '../../../wire/ids.js';
+import { expectAnswer, requireAddress } from '../../shared/admin-calls.js';
+import type { ServedCall } from '../../shared/dispatcher.js';
+import { invalidArgument } from '../../shared/failure.js';
+import type { RestNode } from '../parts.js';
+
+interface AddRequest {
+  readonly nodeId: string;
+  readonly idField: string;
+  readonly address: string;
+}
+
+export async function addNode(
+  node: RestNode,
+  call: ServedCall,
+  { nodeId, idField, address: raftAddress }: AddRequest,
+  reply: FastifyReply,
+): Promise<void> {
+  requireNodeId(idField, nodeId);
+  requireAddress('addr', raftAddress);
+  expectAnswer(await node.addByAddress({ nodeId, raftAddress }, call.asker()), 'added');
+  reply.header('cashe-outcome', 'committed');
+}
+
+export async function removeNode(
+  call: ServedCall,
+  nodeId: string,
+  reply: FastifyReply,
+): Promise<void> {
+  requireNodeId('id', nodeId);
+  // The replaced systems let whoever was removed join again.
+  await call.ask({ kind: 'removeMember', nodeId, replace: true }, 'removed');
+  reply.header('cashe-outcome', 'committed');
+}
+
+function requireNodeId(field: string, nodeId: string): void {
+  if (!isNodeId(nodeId)) throw invalidArgument(`${field} has to be ${nodeIdAllowed}`);
+}

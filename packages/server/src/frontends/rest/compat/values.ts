@@ -1,0 +1,81 @@
+/** What the replaced systems have in common: keys and values are text. */
+import { opFor } from '@cashe/codec';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { ServedCall } from '../../shared/dispatcher.js';
+import { invalidArgument } from '../../shared/failure.js';
+import { readOf, writtenOf } from '../../shared/ops.js';
+import { parseJson } from '../body.js';
+import { refusedByHttp } from '../status.js';
+
+/** The body, which has to be a JSON object. */
+export function bodyOf(request: FastifyRequest): Readonly<Record<string, unknown>> {
+  const body = parseJson(request.body as Buffer);
+  if (typeof body === 'object' && body !== null && !Array.isArray(body)) {
+    return body as Readonly<Record<string, unknown>>;
+  }
+  throw invalidArgument('the body has to be a JSON object');
+}
+
+/** A field that has to be there and not empty. */
+export function textField(body: Readonly<Record<string, unknown>>, name: string): string {
+  const value = textOrEmpty(body, name);
+  if (value === '') throw invalidArgument(`${name} is required`);
+  return value;
+}
+
+/** A field that has to be there and may be empty. */
+export function textOrEmpty(body: Readonly<Record<string, unknown>>, name: string): string {
+  const value = body[name];
+  if (value === undefined) throw invalidArgument(`${name} is required`);
+  if (typeof value !== 'string') throw invalidArgument(`${name} has to be a string`);
+  return value;
+}
+
+export function pathField(request: FastifyRequest, name: string): string {
+  return textField(request.params as Readonly<Record<string, unknown>>, name);
+}
+
+/** The value of the key, or undefined. */
+export async function readText(call: ServedCall, key: string): Promise<string | undefined> {
+  const [settled] = await call.run([opFor.get(key)]);
+  const { found, value } = readOf(settled).result;
+  if (!found) return undefined;
+  try {
+    // A byte order mark is part of the value.
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(value);
+  } catch {
+    throw refusedByHttp('NOT_ACCEPTABLE', 'the value is not text: read it at /v1/keys/{key}');
+  }
+}
+
+export async function has(call: ServedCall, key: string): Promise<boolean> {
+  const [settled] = await call.run([opFor.has(key)]);
+  return readOf(settled).result.found;
+}
+
+interface TextWrite {
+  readonly key: string;
+  readonly value: string;
+}
+
+export async function writeText(
+  call: ServedCall,
+  { key, value }: TextWrite,
+  reply: FastifyReply,
+): Promise<void> {
+  const bytes = Buffer.from(value);
+  // UTF-8 has no form for a lone surrogate: it would be read as something else.
+  if (bytes.toString() !== value) {
+    throw invalidArgument('value has a lone surrogate, which is not text');
+  }
+  const op = opFor.set(key, bytes);
+  const [settled] = await call.run([op]);
+  writtenOf(settled);
+  reply.header('cashe-outcome', 'committed');
+}
+
+export async function removeKey(call: ServedCall, key: string, reply: FastifyReply): Promise<void> {
+  const [settled] = await call.run([opFor.delete(key)]);
+  writtenOf(settled);
+  reply.header('cashe-outcome', 'committed');
+}

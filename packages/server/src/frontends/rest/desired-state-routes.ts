@@ -1,0 +1,89 @@
+/** `/v1/cluster/settings` and `/v1/cluster/access`: what the cluster was told to be like. */
+import type { AccessPolicy, AccessVerb } from '@cashe/codec';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { setAccessCall } from '../shared/admin-calls.js';
+import type { ServedCall } from '../shared/dispatcher.js';
+import { takeJsonBodies } from './body.js';
+import { intendedSchemas } from './desired-state-schemas.js';
+import type { RouteParts } from './parts.js';
+import { changesOf, settingsJson } from './settings-json.js';
+
+interface PolicyJson {
+  readonly roles: readonly {
+    readonly name: string;
+    readonly grants: readonly { readonly verb: AccessVerb; readonly prefix: string }[];
+  }[];
+  readonly bindings: readonly { readonly principal: string; readonly role: string }[];
+  readonly tokens: readonly { readonly name: string; readonly sha256?: string }[];
+}
+
+export function addIntendedRoutes(scope: FastifyInstance, options: RouteParts): void {
+  const { served, limits, budget } = options;
+  takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  const schemaOf = (verb: keyof typeof intendedSchemas) => ({ schema: intendedSchemas[verb] });
+  const settings = '/cluster/settings';
+  scope.get(settings, schemaOf('getSettings'), served.handle('getSettings', getSettings));
+  scope.patch(
+    settings,
+    schemaOf('changeSettings'),
+    served.handle('changeSettings', changeSettings),
+  );
+  const access = '/cluster/access';
+  scope.get(access, schemaOf('getAccess'), served.handle('getAccess', getAccess));
+  scope.put(access, schemaOf('setAccess'), served.handle('setAccess', setAccess));
+}
+
+async function getSettings(
+  _request: FastifyRequest,
+  _reply: FastifyReply,
+  call: ServedCall,
+): Promise<unknown> {
+  const answer = await call.ask({ kind: 'getSettings' }, 'settings');
+  return { settings: settingsJson(answer.settings), revision: answer.revision };
+}
+
+async function changeSettings(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  call: ServedCall,
+): Promise<unknown> {
+  const changes = changesOf(request.body as Readonly<Record<string, unknown>>);
+  const { settings, revision } = await call.ask({ kind: 'changeSettings', changes }, 'settings');
+  reply.header('cashe-outcome', 'committed');
+  return { settings: settingsJson(settings), revision };
+}
+
+async function getAccess(
+  _request: FastifyRequest,
+  _reply: FastifyReply,
+  call: ServedCall,
+): Promise<unknown> {
+  const answer = await call.ask({ kind: 'getAccess' }, 'access');
+  const { roles, bindings, tokens } = answer.policy;
+  // The hashes never leave, not even empty: the shape is the one that PUT takes.
+  const names = tokens.map(({ name }) => ({ name }));
+  return { policy: { roles, bindings, tokens: names }, revision: answer.revision };
+}
+
+async function setAccess(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  call: ServedCall,
+): Promise<unknown> {
+  const { policy, expected_revision: expectedRevision } = request.body as AccessBody;
+  const order = setAccessCall({ policy: policyOf(policy), expectedRevision });
+  const { revision } = await call.ask(order, 'accessSet');
+  reply.header('cashe-outcome', 'committed');
+  return { revision };
+}
+
+interface AccessBody {
+  readonly policy: PolicyJson;
+  readonly expected_revision: number;
+}
+
+/** A token without a hash keeps the one it has. */
+function policyOf({ roles, bindings, tokens }: PolicyJson): AccessPolicy {
+  const hashed = tokens.map(({ name, sha256 = '' }) => ({ name, sha256 }));
+  return { roles, bindings, tokens: hashed };
+}

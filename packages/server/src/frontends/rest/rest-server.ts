@@ -1,0 +1,85 @@
+/** The REST surface of a node: what its port serves, and how it begins and ends. */
+import { Shares } from '@cashe/host';
+import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
+import { connectionOrigins } from '../../net/connection-origins.js';
+import { addBatchRoute } from './batch-route.js';
+import type { BrowserPolicy } from './browser-guard.js';
+import { addClusterRoutes } from './cluster-routes.js';
+import { addCompatRoutes, compatHint } from './compat/routes.js';
+import { addIntendedRoutes } from './desired-state-routes.js';
+import { HttpPort, type HttpTls } from './http-port.js';
+import { addKeyRoutes } from './key-routes.js';
+import type { HttpLimits, RestLimits } from './limits.js';
+import { addOpenApi, addOpenApiRoute } from './openapi.js';
+import type { RestNode } from './parts.js';
+import { rejectUnsupportedPreconditions } from './preconditions.js';
+import { addScanRoute } from './scan-route.js';
+import { ServedRoutes } from './served-routes.js';
+import { addTransactionRoutes } from './transaction-route.js';
+import { addWatchRoute } from './watch-route.js';
+
+interface RestServerOptions {
+  readonly node: RestNode;
+  readonly httpLimits: HttpLimits;
+  readonly limits: RestLimits;
+  readonly tls: HttpTls | undefined;
+  readonly browsers?: BrowserPolicy;
+  /** The routes of the systems that Cashe replaces, too. */
+  readonly compat: boolean;
+  /** Routes of others on this port, such as health and metrics. */
+  readonly register?: ((app: FastifyInstance) => void) | undefined;
+}
+
+/** Bind it, then `stopAccepting` and `close` it. */
+export function createRestServer(options: RestServerOptions): Promise<HttpPort> {
+  const { node, httpLimits, tls, register } = options;
+  return HttpPort.create({
+    log: node.log,
+    reporters: node.front.reporters,
+    limits: httpLimits,
+    tls,
+    browsers: options.browsers,
+    notFoundHint: options.compat ? undefined : compatHint,
+    register: (app) => {
+      register?.(app);
+      addRest(app, options);
+    },
+  });
+}
+
+function addRest(app: FastifyInstance, options: RestServerOptions): void {
+  const { node, limits, httpLimits, compat } = options;
+  const originOf = connectionOrigins();
+  const served = new ServedRoutes(node.front, originOf);
+  const shares = new Shares('uploadBytes', () => httpLimits.uploadBytesMax);
+  const budget = { shares, originOf };
+  const parts = { node, served, limits, budget };
+  const v1 = scope((app) => {
+    addOpenApi(app);
+    served.authenticate(app);
+    rejectUnsupportedPreconditions(app);
+    // Each in a scope of its own: they take different bodies.
+    app.register(scope((keys) => addKeyRoutes(keys, parts)));
+    app.register(scope((keys) => addScanRoute(keys, parts)));
+    app.register(scope((watches) => addWatchRoute(watches, parts)));
+    app.register(scope((batch) => addBatchRoute(batch, parts)));
+    app.register(scope((atomic) => addTransactionRoutes(atomic, parts)));
+    app.register(scope((cluster) => addClusterRoutes(cluster, parts)));
+    app.register(scope((intended) => addIntendedRoutes(intended, parts)));
+    app.register(scope(addOpenApiRoute));
+  });
+  app.register(v1, { prefix: '/v1' });
+  if (!compat) return;
+  const replaced = scope((app) => {
+    served.authenticate(app);
+    addCompatRoutes(app, parts);
+  });
+  app.register(replaced);
+}
+
+function scope(add: (app: FastifyInstance) => void): FastifyPluginCallback {
+  return (app, _options, done) => {
+    add(app);
+    done();
+  };
+}

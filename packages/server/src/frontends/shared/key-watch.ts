@@ -1,0 +1,71 @@
+/** A watch of keys, whatever carries it: who may have it, and for how long (R23). */
+import { type Code, type GapReason, Outcome, validateKey, type WatchQuery } from '@cashe/codec';
+import { Watch } from '@cashe/host';
+import { realClock, realScheduler } from '../../real-time.js';
+import type { Authenticated } from './authenticate.js';
+import type { Front } from './dispatcher.js';
+import { type CallFailure, hostFailure, notInCluster } from './failure.js';
+
+interface KeyWatchSink {
+  /** An encoded WatchResponse; calls back once the watcher took it. */
+  send(part: Uint8Array, taken: () => void): void;
+  /** Nothing is sent after that; whoever watches can go on at another node. */
+  end(failure: CallFailure): void;
+}
+
+/** Returns how to stop it, once the watcher is gone. */
+export function watchKeys(
+  front: Front,
+  caller: Authenticated,
+  query: WatchQuery,
+  sink: KeyWatchSink,
+): () => void {
+  const { authenticator, calls, reporters, untaken } = front;
+  const hello = calls.hello();
+  if (hello === undefined) {
+    sink.end(notInCluster(calls));
+    return () => undefined;
+  }
+  const problem = problemOf(query, hello.clusterId);
+  if (problem !== undefined) {
+    sink.end(problem);
+    return () => undefined;
+  }
+  const ports = {
+    clock: realClock,
+    scheduler: realScheduler,
+    groupsWith: calls.groupsWith.bind(calls),
+    lineageOf: calls.lineageOf.bind(calls),
+    onTopology: calls.onTopology.bind(calls),
+    untaken,
+    read: calls.read.bind(calls),
+    onGap: (reason: GapReason) => reporters?.missed(reason),
+  };
+  const watch: Watch = new Watch(ports, query, caller.origin, {
+    send: (part, taken) => {
+      const revoked = authenticator.revocation(caller);
+      if (revoked === undefined) {
+        sink.send(part, taken);
+        return;
+      }
+      taken();
+      watch.stop();
+      sink.end(revoked);
+    },
+    end: (code: Code, message) => sink.end(hostFailure(code, Outcome.NOT_COMMITTED, message)),
+  });
+  watch.start();
+  return () => watch.stop();
+}
+
+function problemOf(query: WatchQuery, ownClusterId: string): CallFailure | undefined {
+  const { clusterId = '', end = '', prefix, start = '' } = query;
+  if (clusterId !== '' && clusterId !== ownClusterId) {
+    const message = `CLUSTER_MISMATCH: this node belongs to cluster ${ownClusterId}`;
+    return { code: 'CLUSTER_MISMATCH', outcome: 'notCommitted', message };
+  }
+  // What is empty was not stated.
+  const stated = [prefix, start, end].filter((text) => text !== '');
+  const refusal = stated.map(validateKey).find((problem) => problem !== undefined);
+  return refusal && hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message);
+}

@@ -1,0 +1,175 @@
+/** A member's client port over gRPC, as a joiner uses it. */
+import { ClusterClient, type StatusResponse, type WatchTopologyResponse } from '@cashe/proto';
+import type { NodeRecord } from '@cashe/store';
+import { type CallOptions, Metadata, type ServiceError, status } from '@grpc/grpc-js';
+import { plainReason } from '../../net/plain-reason.js';
+import { dialCredentials, dialOptions, type PeerMaterial } from '../../rpc/index.js';
+import { type MemberClient, MemberRefusal } from './join.js';
+import { recordsOf } from './records.js';
+import { clientAddressBehind } from './rest-member.js';
+
+const CALL_MS = 10_000;
+const PLACES_MS = 3_000;
+
+/** These do not get better by asking again; what an admin may permit meanwhile does. */
+const FINAL: ReadonlySet<status> = new Set([
+  status.INVALID_ARGUMENT,
+  status.FAILED_PRECONDITION,
+  status.ALREADY_EXISTS,
+  status.UNIMPLEMENTED,
+]);
+
+interface AskedMember extends MemberClient {
+  view(): Promise<MemberView>;
+  places(): Promise<PlacesView>;
+  contact(): Promise<Contact>;
+}
+
+type Addresses = Pick<NodeRecord, 'nodeUid' | 'clientAddress' | 'raftAddress'>;
+
+/** A node's cluster, its addresses, and the newest addresses that it knows of the others. */
+export interface Contact {
+  /** Empty if it belongs to no cluster yet. */
+  readonly clusterId: string;
+  readonly self: Addresses;
+  readonly members: readonly Addresses[];
+}
+
+/** Resolves with undefined if the node does not respond, or when `signal` aborts. */
+export async function contactAt(
+  address: string,
+  material: PeerMaterial,
+  signal: AbortSignal,
+): Promise<Contact | undefined> {
+  let client: AskedMember | undefined;
+  const close = (): void => client?.close();
+  signal.addEventListener('abort', close);
+  try {
+    client = memberAt(address, material);
+    // This call also resolves a REST address to the client port behind it.
+    await client.nodeUid();
+    return await client.contact();
+  } catch {
+    return undefined;
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
+
+/** What a node knows. */
+export interface MemberView {
+  /** Those that it has a replica of. */
+  readonly groups: readonly number[];
+  readonly members: readonly NodeRecord[];
+}
+
+export interface PlacesView {
+  /** All replicas of all groups, as of this index of group 0. */
+  readonly replicas: readonly { readonly group: number; readonly replicaId: number }[];
+  readonly appliedIndex: number;
+}
+
+/** The member at its client address or, without TLS, at its REST address. */
+export function memberAt(address: string, material: PeerMaterial): AskedMember {
+  const closed = new AbortController();
+  let client = memberClient(address, material);
+  return {
+    nodeUid: async () => {
+      try {
+        return await client.nodeUid();
+      } catch (error) {
+        if (!(error instanceof NoGrpc)) throw error;
+        const clientAddress = await clientAddressBehind(address, closed.signal);
+        if (clientAddress === undefined || closed.signal.aborted) throw error;
+        client.close();
+        client = memberClient(clientAddress, material);
+        return await client.nodeUid();
+      }
+    },
+    view: () => client.view(),
+    places: () => client.places(),
+    contact: () => client.contact(),
+    addMember: (call) => client.addMember(call),
+    close: () => {
+      closed.abort();
+      client.close();
+    },
+  };
+}
+
+/** What answers there does not speak HTTP/2. */
+class NoGrpc extends MemberRefusal {}
+
+/** With TLS the joiner shows its own certificate, and takes that of any node. */
+function memberClient(address: string, material: PeerMaterial): AskedMember {
+  const client = new ClusterClient(address, dialCredentials(material, undefined), {
+    ...dialOptions(material),
+    'grpc.enable_channelz': 0,
+    'grpc.enable_retries': 0,
+    'grpc.enable_http_proxy': 0,
+    'grpc.service_config_disable_resolution': 1,
+  });
+  const status = (): Promise<StatusResponse> => {
+    return asked((options, done) => client.status({}, new Metadata(), options, done));
+  };
+  return {
+    nodeUid: async () => (await status()).nodeUid,
+    view: async () => {
+      const { groups, members } = await status();
+      return { groups: groups.map(({ group }) => group), members: recordsOf(members) };
+    },
+    places: () => topologyOf(client),
+    contact: async () => {
+      const self = await status();
+      return { clusterId: self.clusterId, self, members: self.members };
+    },
+    addMember: async (call) => {
+      const answer = await asked<Parameters<AddMemberDone>[1]>((options, done) => {
+        client.addMember(call, new Metadata(), options, done);
+      });
+      const { replicaId, genesisRecord, members } = answer;
+      return { replicaId, genesisRecord, members: recordsOf(members) };
+    },
+    close: () => client.close(),
+  };
+}
+
+type AddMemberDone = Extract<
+  Parameters<ClusterClient['addMember']>[3],
+  (error: ServiceError | null, response: never) => void
+>;
+
+/** The first of its answers; rejects with a MemberRefusal. */
+function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
+  return new Promise((resolve, reject) => {
+    const stream = client.watchTopology({}, new Metadata(), { deadline: Date.now() + PLACES_MS });
+    stream.on('error', (error: ServiceError) => reject(refusalOf(error)));
+    stream.once('data', (first: WatchTopologyResponse) => {
+      resolve(first);
+      stream.cancel();
+    });
+  });
+}
+
+/** Rejects with a MemberRefusal. */
+function asked<Answer>(
+  call: (
+    options: Partial<CallOptions>,
+    done: (error: ServiceError | null, answer: Answer) => void,
+  ) => void,
+): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    call({ deadline: Date.now() + CALL_MS }, (error, answer) => {
+      if (error === null) resolve(answer);
+      else reject(refusalOf(error));
+    });
+  });
+}
+
+function refusalOf({ details, code }: ServiceError): MemberRefusal {
+  if (!/Protocol error/.test(details)) {
+    return new MemberRefusal(plainReason(details), FINAL.has(code));
+  }
+  return new NoGrpc('no client port of a member: it does not speak gRPC', false);
+}

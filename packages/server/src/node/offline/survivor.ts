@@ -1,0 +1,151 @@
+/**
+ * What a stopped node has of its groups, read for `cashe recover` (R47) without changing anything:
+ * its log to the very end, since nobody can tell any more whether the lost majority had committed
+ * that too, and acknowledged it.
+ */
+import { bootReplica, type GroupLog } from '@cashe/host';
+import type { Configuration, LogIndex, Term } from '@cashe/raft';
+import { createStore, type NodeRecord, type PlacedReplica, type StateMachine } from '@cashe/store';
+import { realScheduler } from '../../real-time.js';
+import { configurationCodec } from '../../rpc/configuration-codec.js';
+import { type InspectedStorage, inspectStorage, requireUnlocked } from '../../wal/index.js';
+import type { Admission } from '../bootstrap/admission.js';
+import { decodeIdentity, readGenesis } from '../bootstrap/records.js';
+
+/** Entries read from the log at a time. */
+const READ_BYTES_MAX = 1 << 20;
+
+/** Why a group cannot go on from this node, or need not; nothing was changed. */
+export class RecoveryRefusal extends Error {
+  override readonly name = 'RecoveryRefusal';
+}
+
+export interface SurvivingGroup {
+  readonly log: GroupLog;
+  /** With every entry of the log applied. */
+  readonly store: StateMachine;
+  readonly lastIndex: LogIndex;
+  readonly lastTerm: Term;
+  /** The latest in the log, committed or not. */
+  readonly configuration: Configuration;
+}
+
+export interface Survivor extends Admission {
+  readonly path: string;
+  readonly groups: readonly SurvivingGroup[];
+}
+
+/** A directory that is read, on whatever disk. */
+type ReadableStorage = Pick<
+  InspectedStorage,
+  'path' | 'problems' | 'records' | 'groupLogs' | 'readEntries' | 'open'
+>;
+
+/** Throws a `StorageError` when the directory cannot be read, or is in use. */
+export async function readSurvivor(path: string): Promise<Survivor> {
+  const storage = await inspectStorage(path, realScheduler);
+  try {
+    const survivor = await survivorIn(storage);
+    await requireUnlocked(storage.path);
+    return survivor;
+  } finally {
+    await storage.close();
+  }
+}
+
+export async function survivorIn(storage: ReadableStorage): Promise<Survivor> {
+  const admission = admissionOf(storage);
+  const { nodeId, replicaId } = admission.identity;
+  const groups: SurvivingGroup[] = [];
+  for (const log of storage.groupLogs.filter(isLive)) {
+    if (log.group === 0 && log.replicaId !== replicaId) continue;
+    const group = await readGroup(storage, log, admission);
+    // One that was placed here, but has nothing yet or was let go again, is none to go on from.
+    if (isMember(group)) groups.push(group);
+  }
+  if (groups[0]?.log.group !== 0) {
+    const why = `${nodeId} is no member of group 0 as far as its log says`;
+    throw new RecoveryRefusal(`${why}: take another node that survived`);
+  }
+  return { path: storage.path, ...admission, groups };
+}
+
+/** Of groups of keys each replica has an id of its own (R44). */
+export function isLive({ replicaId, tombstonedReplicaId }: GroupLog): boolean {
+  return replicaId > tombstonedReplicaId;
+}
+
+function isMember({ log, configuration }: SurvivingGroup): boolean {
+  const { voters, votersOutgoing, learners } = configuration;
+  return [...voters, ...votersOutgoing, ...learners].includes(log.replicaId);
+}
+
+/** The nodes as this one knows them. */
+export function nodesOf({ groups }: Pick<Survivor, 'groups'>): readonly NodeRecord[] {
+  return groups.find(({ log }) => log.group === 0)?.store.nodes() ?? [];
+}
+
+/** How many groups the cluster has, as this node knows it: splits made some of them. */
+export function groupCountOf({ genesis, groups }: Pick<Survivor, 'genesis' | 'groups'>): number {
+  return groups.find(({ log }) => log.group === 0)?.store.groups().count ?? genesis.groupCount;
+}
+
+/** Where the replicas of groups of keys are, as this node knows it. */
+export function placementOf({ groups }: Pick<Survivor, 'groups'>): readonly PlacedReplica[] {
+  return groups.find(({ log }) => log.group === 0)?.store.placement() ?? [];
+}
+
+export function ownNode(survivor: Survivor): NodeRecord {
+  const { nodeId, replicaId } = survivor.identity;
+  const own = nodesOf(survivor).find((node) => node.replicaId === replicaId);
+  if (own !== undefined) return own;
+  throw new RecoveryRefusal(`${nodeId} has no record of itself: take another node that survived`);
+}
+
+function admissionOf({ path, problems, records }: ReadableStorage): Admission {
+  const [problem] = problems;
+  if (problem !== undefined) {
+    const wayOut = `cashe verify ${path} lists what is wrong; take another node that survived`;
+    throw new RecoveryRefusal(`${problem.message}: ${wayOut}`);
+  }
+  const [genesis, identity, tombstone] = (['genesis', 'identity', 'tombstone'] as const).map(
+    (name) => records.get(name),
+  );
+  if (genesis === undefined || identity === undefined) {
+    throw new RecoveryRefusal(`${path} belongs to no cluster: there is nothing to recover`);
+  }
+  const admission = { genesis: readGenesis(genesis), identity: decodeIdentity(identity) };
+  const { nodeId, replicaId } = admission.identity;
+  if (tombstone !== undefined && decodeIdentity(tombstone).replicaId === replicaId) {
+    const wayOut = 'take one that still was a member';
+    throw new RecoveryRefusal(`${nodeId} was removed from its cluster: ${wayOut}`);
+  }
+  return admission;
+}
+
+async function readGroup(
+  storage: ReadableStorage,
+  log: GroupLog,
+  { genesis }: Admission,
+): Promise<SurvivingGroup> {
+  const { lastIndex, hardState } = log;
+  const { restored, store } = await bootReplica(
+    { ...log, hardState: { ...hardState, commitIndex: lastIndex } },
+    {
+      wal: storage,
+      snapshots: storage,
+      scheduler: realScheduler,
+      configurationCodec,
+      tailBytesMax: 0,
+      readBytesMax: READ_BYTES_MAX,
+      newStore: (group) => createStore(genesis.group(group)),
+      onApplied: undefined,
+    },
+  );
+  const { base, entries } = restored;
+  const changed = entries.findLast(({ kind }) => kind === 'configuration');
+  const configuration =
+    changed === undefined ? base.configuration : configurationCodec.decode(changed.data);
+  const lastTerm = entries.at(-1)?.term ?? base.lastIncludedTerm;
+  return { log, store, lastIndex, lastTerm, configuration };
+}

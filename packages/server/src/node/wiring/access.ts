@@ -1,0 +1,32 @@
+/** What decides who may do what on a node, put together. */
+
+import type { AccessPorts, Calls, Logger } from '@cashe/host';
+import type { NodeOptions } from '../../config/options.js';
+import { Authenticator } from '../../frontends/shared/authenticate.js';
+import { realClock, realScheduler } from '../../real-time.js';
+import { AuditLog } from '../../telemetry/audit-log.js';
+import { auditSinkOf } from '../../telemetry/log.js';
+import type { RefusalReporter } from '../../telemetry/metrics/reporters.js';
+
+export interface NodeAccess {
+  /** Shared by every surface. */
+  readonly authenticator: Authenticator;
+  readonly ports: AccessPorts;
+  /** Logs what the audit log still has to tell. */
+  close(): void;
+}
+
+export function createAccess(
+  { tls, audit: level }: Pick<NodeOptions, 'tls' | 'audit'>,
+  calls: Pick<Calls, 'access'>,
+  log: Logger,
+  refusals: RefusalReporter | undefined,
+): NodeAccess {
+  const ports = { sink: auditSinkOf(log), clock: realClock, scheduler: realScheduler };
+  const audit = new AuditLog({ level, ...ports, refusals });
+  return {
+    authenticator: new Authenticator({ policy: () => calls.access(), audit }),
+    ports: { tlsOn: tls !== undefined, audit },
+    close: () => audit.close(),
+  };
+}

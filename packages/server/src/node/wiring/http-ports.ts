@@ -1,0 +1,116 @@
+/** The HTTP ports of a node: REST, and health and metrics where they have a port of their own. */
+
+import type { Logger } from '@cashe/host';
+import type { NodeOptions } from '../../config/options.js';
+import type { Front } from '../../frontends/shared/dispatcher.js';
+import type { TlsMaterial } from '../../net/tls-material.js';
+import { realClock, realScheduler } from '../../real-time.js';
+import type { PeerTransport } from '../../rpc/index.js';
+import { packageVersion } from '../../version.js';
+import { addByAddress } from '../bootstrap/add-by-address.js';
+import type { MetricsPort } from './metrics.js';
+import type { RestPort } from './rest.js';
+import type { Observation } from './telemetry.js';
+
+interface HttpPortsOptions {
+  readonly options: Pick<NodeOptions, 'http' | 'insecure' | 'limits' | 'peerRoutes'>;
+  readonly log: Logger;
+  readonly front: Front;
+  readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt'>;
+  readonly observation: Observation;
+  /** undefined: no TLS. */
+  readonly material: TlsMaterial | undefined;
+  /** Encoded GenesisRecord; undefined until the node belongs to a cluster. */
+  readonly genesisRecord: () => Uint8Array | undefined;
+  /** The node is being stopped. */
+  readonly signal: AbortSignal;
+}
+
+export class HttpPorts {
+  readonly #rest: RestPort | undefined;
+  readonly #metrics: MetricsPort | undefined;
+
+  private constructor(rest: RestPort | undefined, metrics: MetricsPort | undefined) {
+    this.#rest = rest;
+    this.#metrics = metrics;
+  }
+
+  /** Binds what the options ask for; when one cannot be bound, none is. */
+  static async open(options: HttpPortsOptions): Promise<HttpPorts> {
+    const metrics = await openMetrics(options);
+    try {
+      return new HttpPorts(await openRest(options), metrics);
+    } catch (error) {
+      await metrics?.close();
+      throw error;
+    }
+  }
+
+  get restAddress(): string | undefined {
+    return this.#rest?.address;
+  }
+
+  get metricsAddress(): string | undefined {
+    return this.#metrics?.address;
+  }
+
+  /** Of the ports there are. */
+  connections(): readonly { readonly port: string; readonly count: number }[] {
+    const ports = [
+      { port: 'rest', count: this.#rest?.connectionCount() },
+      { port: 'metrics', count: this.#metrics?.connectionCount() },
+    ];
+    return ports.flatMap(({ port, count }) => (count === undefined ? [] : [{ port, count }]));
+  }
+
+  /** REST takes no new calls; health goes on telling that the node drains. */
+  stopAccepting(): void {
+    this.#rest?.stopAccepting();
+  }
+
+  /** Once no call is in flight any more. */
+  async close(): Promise<void> {
+    await Promise.all([this.#rest?.close(), this.#metrics?.close()]);
+  }
+}
+
+async function openMetrics(ports: HttpPortsOptions): Promise<MetricsPort | undefined> {
+  const { options, log, material } = ports;
+  const { metrics } = ports.observation;
+  const listen = options.http.metrics;
+  if (listen === undefined || metrics === undefined) return undefined;
+  const { openMetricsPort } = await import('./metrics.js');
+  const open = options.insecure || material !== undefined;
+  const { browsers } = options.http;
+  return await openMetricsPort({ listen, open, browsers, log, metrics, material });
+}
+
+async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> {
+  const { options, material, transport, genesisRecord, signal } = ports;
+  const { http, insecure, peerRoutes } = options;
+  const { log, front, observation } = ports;
+  if (http.rest === undefined) return undefined;
+  const { openRestPort } = await import('./rest.js');
+  const adding = {
+    calls: front.calls,
+    genesisRecord,
+    signal,
+    scheduler: realScheduler,
+    random: Math.random,
+    nowMs: () => realClock.nowMs(),
+    introduce: transport.introduce.bind(transport),
+    admit: transport.admitAt.bind(transport),
+  };
+  return await openRestPort({
+    ...{ http, log, front, observation },
+    listen: http.rest,
+    open: insecure || material !== undefined,
+    heldBytesMax: options.limits.traffic.totalBytesMax,
+    tls: material && { material, clientAuth: http.clientAuth },
+    version: packageVersion(),
+    addByAddress: ({ nodeId, raftAddress }, asker) => {
+      const address = peerRoutes.get(nodeId) ?? raftAddress;
+      return addByAddress(adding, { nodeId, raftAddress: address }, asker);
+    },
+  });
+}

@@ -1,0 +1,42 @@
+import { Code, Outcome } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { mayBeOldClient, withUpgradeAdvice } from '../../../src/frontends/shared/old-clients.js';
+import { ApiFixture } from '../../support/api-fixture.js';
+import { SessionClient } from '../../support/session-client.js';
+
+describe('a client that may be unable to follow a split', () => {
+  it('is recognized by its user agent', () => {
+    expect(['grpc-node-js/1.14.0', '', 'cashe-client'].map(mayBeOldClient)).toEqual([
+      true,
+      true,
+      false,
+    ]);
+  });
+
+  it('holds splits, and is told to upgrade when it writes to the wrong shard', async () => {
+    const fixture = await ApiFixture.start({});
+    try {
+      const client = new SessionClient(fixture);
+      await client.greet();
+      expect(fixture.calls.oldClients).toBe(1);
+      const outcome = Outcome.NOT_COMMITTED;
+      fixture.calls.writeRefusal = { code: Code.WRONG_GROUP, outcome, message: '' };
+      client.write(1);
+      expect((await client.messages.next()).message).toContain('upgrade @cashe/client');
+    } finally {
+      await fixture.close();
+    }
+  });
+
+  it('gets the advice only for the ops that were misrouted', () => {
+    const ops = [
+      { code: Code.NOT_FOUND, message: '' },
+      { code: Code.WRONG_GROUP, message: '', revision: 2 },
+    ];
+    const advised = [ops[0], { ...ops[1], message: expect.stringContaining('upgrade') }];
+    const batch = { code: Code.OK, message: '' };
+    expect(withUpgradeAdvice({ kind: 'read', ...batch, results: ops }).results).toEqual(advised);
+    const write = withUpgradeAdvice({ kind: 'write', ...batch, exceptions: ops });
+    expect(write.exceptions).toEqual(advised);
+  });
+});

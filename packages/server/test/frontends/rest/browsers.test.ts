@@ -1,0 +1,181 @@
+// What browsers and HTTP caches need from the REST and metrics ports.
+import { request } from 'node:http';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { BrowserGuard } from '../../../src/frontends/rest/browser-guard.js';
+import type { RunningNode } from '../../../src/index.js';
+import { RestFixture } from './support/rest-fixture.js';
+import { ask, askUrl, RestNodes } from './support/rest-nodes.js';
+
+/** fetch does not let a caller set Host. */
+function statusOf(address, method, path, headers) {
+  return new Promise((resolve, reject) => {
+    request(`http://${address}${path}`, { method, headers, agent: false }, (response) => {
+      resolve(response.resume().statusCode);
+    })
+      .on('error', reject)
+      .end();
+  });
+}
+
+const crossSite = { origin: 'https://other.example', 'sec-fetch-site': 'cross-site' };
+
+describe('a node on loopback', () => {
+  const nodes = new RestNodes();
+  let node: RunningNode;
+  beforeAll(async () => {
+    node = await nodes.one({
+      compat: true,
+      metrics: '127.0.0.1:0',
+      allowedHosts: ['Cache.Example'],
+      trustedOrigins: ['https://App.example:443/'],
+    });
+    await ask(node, 'PUT', '/v1/keys/k', { body: '1' });
+  });
+  afterAll(() => nodes.stopAll());
+
+  it('rejects a cross-site request to every route that changes state', async () => {
+    const { paths } = (await ask(node, 'GET', '/v1/openapi.json')).json;
+    const documented = Object.entries(paths).flatMap(([path, methods]) =>
+      Object.keys(methods).map((method) => [method.toUpperCase(), path.replace(/{\w+}/g, 'k')]),
+    );
+    const compat = [
+      '/api/v1/key/k/2',
+      '/api/v1/node',
+      '/store',
+      '/join',
+      '/leave',
+      '/stepdown',
+      '/put',
+    ];
+    const routes = [...documented, ...compat.map((path) => ['POST', path])];
+    expect(routes.length).toBeGreaterThan(30);
+    for (const [method, path] of routes) {
+      const status = await statusOf(node.restAddress, method, path, crossSite);
+      expect([method, path, status]).toEqual([method, path, 403]);
+    }
+    expect((await ask(node, 'GET', '/v1/keys/k')).text).toBe('1');
+  });
+
+  it('checks the Host header on the REST and metrics ports', async () => {
+    for (const [address, path] of [
+      [node.restAddress, '/v1/keys/k'],
+      [node.metricsAddress, '/metrics'],
+    ]) {
+      expect(await statusOf(address, 'GET', path, { host: 'other.example' })).toBe(403);
+      expect(await statusOf(address, 'GET', path, { host: 'cache.example:443' })).toBe(200);
+    }
+  });
+
+  it('serves a trusted origin', async () => {
+    const headers = { ...crossSite, origin: 'https://app.example' };
+    expect(await statusOf(node.restAddress, 'POST', '/v1/keys/n/increment', headers)).toBe(200);
+  });
+
+  it.each([
+    '/v1/keys',
+    '/v1/count',
+    '/v1/keys/k/ttl',
+    '/v1/keys/missing',
+    '/v1/cluster',
+    '/v1/cluster/members',
+    '/v1/cluster/settings',
+    '/v1/cluster/access',
+    '/api/v1/key/k',
+    '/store/k',
+    '/get/k',
+    '/health',
+  ])('forbids caching the response of %s', async (path) => {
+    expect((await ask(node, 'GET', path)).headers.get('cache-control')).toBe('no-store');
+  });
+});
+
+describe('BrowserGuard', () => {
+  const serves = (isLocalOnly, method, headers, allowedHosts = []) => {
+    const guard = new BrowserGuard({ isLocalOnly, allowedHosts, trustedOrigins: [] });
+    return (
+      guard.rejection({ method, headers: { host: 'localhost:8080', ...headers } }) === undefined
+    );
+  };
+  const link = { 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'navigate' };
+
+  // Served on a loopback-only node, and on one with TLS or --insecure.
+  it.each([
+    ['POST', {}, true, true],
+    ['POST', { host: '[::1]:8080' }, true, true],
+    ['POST', { host: 'app.LOCALHOST' }, true, true],
+    ['POST', { host: 'upstream' }, true, true],
+    ['GET', { host: 'host.docker.internal:8080' }, true, true],
+    ['GET', { host: 'localhost.other.example' }, false, true],
+    ['GET', { host: '127.0.0.1.other.example:8080' }, false, true],
+    ['POST', { origin: 'http://localhost:8080' }, true, true],
+    ['POST', { origin: 'http://localhost:5173' }, false, false],
+    ['POST', { origin: 'http://localhost:5173', 'sec-fetch-site': 'same-site' }, false, false],
+    ['POST', { origin: 'null' }, false, false],
+    ['POST', { origin: 'file:///' }, false, false],
+    ['POST', { origin: 'https://app.example', 'sec-fetch-site': 'same-origin' }, true, true],
+    ['POST', { origin: 'http://app.example', 'x-forwarded-host': 'app.example' }, true, true],
+    ['POST', { ...crossSite, authorization: 'Bearer t' }, true, true],
+    ['POST', { ...crossSite, authorization: 'Basic dA==' }, false, false],
+    ['POST', link, false, false],
+    ['GET', link, true, true],
+    ['GET', { ...link, 'sec-fetch-dest': 'object' }, false, false],
+    ['GET', { ...link, 'sec-fetch-mode': 'no-cors' }, false, false],
+    ['GET', { ...crossSite, 'sec-fetch-mode': 'cors' }, false, true],
+  ])('%s with %j: %s, %s', (method, headers, local, open) => {
+    expect([serves(true, method, headers), serves(false, method, headers)]).toEqual([local, open]);
+  });
+
+  it('checks Host on an open node once allowed hosts are set', () => {
+    expect(serves(false, 'GET', { host: 'other.example' }, ['cache.example'])).toBe(false);
+    expect(serves(false, 'GET', { host: 'cache.example' }, ['cache.example'])).toBe(true);
+  });
+});
+
+describe('an EventSource', () => {
+  let rest: RestFixture;
+  afterEach(() => rest.stop());
+  const headers = { accept: 'text/event-stream', 'last-event-id': '0.42.1' };
+
+  it.each(['UNAVAILABLE', 'RESOURCE_EXHAUSTED'])('is told to reconnect after %s', async (code) => {
+    rest = new RestFixture();
+    await rest.start();
+    rest.principal = { code, outcome: 'notCommitted', message: 'no leader\ndata: forged' };
+    const reply = await askUrl(rest.url('/v1/watch'), 'GET', { headers });
+    expect([reply.status, reply.headers.get('content-type')]).toEqual([200, 'text/event-stream']);
+    expect(reply.text).toMatch(new RegExp(`^: .*${code}.*\nretry: 1000\nid: 0.42.1\n\n$`));
+    // Other clients get the status.
+    expect([429, 503]).toContain((await askUrl(rest.url('/v1/watch'), 'GET')).status);
+  });
+
+  it('is told to reconnect when the watch itself cannot start', async () => {
+    rest = new RestFixture();
+    await rest.start();
+    rest.calls.hello = () => undefined;
+    const reply = await askUrl(rest.url('/v1/watch'), 'GET', {
+      headers: { accept: headers.accept },
+    });
+    expect([reply.status, reply.text]).toEqual([200, expect.stringMatching(/\nretry: 1000\n\n$/)]);
+  });
+
+  it('gets the status of a permanent error', async () => {
+    rest = new RestFixture();
+    await rest.start();
+    const reply = await askUrl(rest.url('/v1/watch?key=a&prefix=b'), 'GET', { headers });
+    expect([reply.status, reply.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
+  });
+});
+
+describe('a node without --compat', () => {
+  it('names the flag in the 404 for a route of a replaced system', async () => {
+    const rest = new RestFixture();
+    await rest.start();
+    try {
+      for (const path of ['/api/v1/key/k', '/store/k', '/health', '/get/k', '/put', '/getter']) {
+        const { status, text } = await askUrl(rest.url(path), 'GET');
+        expect([path, status, text.includes('--compat')]).toEqual([path, 404, path !== '/getter']);
+      }
+    } finally {
+      await rest.stop();
+    }
+  });
+});

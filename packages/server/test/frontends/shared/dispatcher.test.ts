@@ -1,0 +1,130 @@
+// What every surface gets from the front, seen by the smallest one there can be: a line in, a line
+// out. Whatever it does not do itself is no surface's own work.
+import { noAudit } from '@cashe/host';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
+import { removeMemberCall } from '../../../src/frontends/shared/admin-calls.js';
+import { Authenticator } from '../../../src/frontends/shared/authenticate.js';
+import {
+  createFront,
+  type Front,
+  type ServedCall,
+  type Verb,
+} from '../../../src/frontends/shared/dispatcher.js';
+import { failureOf, outcomeTexts } from '../../../src/frontends/shared/failure.js';
+import { opOf, readOf, writtenOf } from '../../../src/frontends/shared/ops.js';
+import { FakeCalls } from '../../support/fake-calls.js';
+import { originOf } from '../../support/origins.js';
+
+let calls: FakeCalls;
+let front: Front;
+/** Of the next call. */
+let leftMs: number | undefined;
+let leave: () => void;
+
+function start(unaryCallsMax: number): void {
+  calls = new FakeCalls();
+  const authenticator = new Authenticator({ policy: () => calls.access(), audit: noAudit });
+  front = createFront({ calls, limits: { ...defaultGrpcLimits, unaryCallsMax }, authenticator });
+  leftMs = undefined;
+}
+
+beforeEach(() => start(100));
+afterEach(() => {
+  calls.release();
+  return front.close();
+});
+
+/** The surface: `get KEY`, `set KEY VALUE`, `removeMember ID`. */
+async function ask(line: string): Promise<string> {
+  const [verb = '', key = '', value = ''] = line.split(' ');
+  const verbs: Readonly<Record<string, (call: ServedCall) => Promise<string>>> = {
+    get: async (call) => {
+      const { result } = readOf((await call.run([opOf({ kind: 'get', key })]))[0]);
+      return result.found ? Buffer.from(result.value).toString() : 'nothing';
+    },
+    set: async (call) => {
+      const op = opOf({ kind: 'set', key, value: Buffer.from(value) });
+      return `revision ${writtenOf((await call.run([op]))[0]).revision}`;
+    },
+    removeMember: async (call) => {
+      await call.ask(removeMemberCall({ nodeId: key, replace: false }), 'removed');
+      return 'removed';
+    },
+  };
+  const received = {
+    verb: verb as Verb,
+    origin: originOf('client/lines'),
+    leftMs,
+    traceparent: undefined,
+    onCancelled: (listener: () => void) => {
+      leave = listener;
+    },
+  };
+  try {
+    return await front.serve('unary', received, (call) => verbs[verb]?.(call) as Promise<string>);
+  } catch (error) {
+    const failure = failureOf(error);
+    if (failure === undefined) throw error;
+    return `${failure.code} ${outcomeTexts[failure.outcome]}: ${failure.message}`;
+  }
+}
+
+describe('a surface that only reads and writes lines', () => {
+  it('serves keys, in one session with whoever else calls for this principal (R30)', async () => {
+    expect(await ask('get a')).toBe('nothing');
+    expect(await ask('set a 1')).toBe('revision 1');
+    expect(await ask('get a')).toBe('1');
+    expect([...calls.principals]).toEqual(['client/lines']);
+  });
+
+  it('names what is wrong with a request', async () => {
+    expect(await ask('get')).toBe('INVALID_ARGUMENT not_committed: the key is empty');
+    const refused = await ask('removeMember a/b');
+    expect(refused).toMatch(/^INVALID_ARGUMENT not_committed: node_id is "a\/b"; 1 to 64 of/);
+    expect(calls.adminCalls).toEqual([]);
+  });
+
+  it.each([
+    ['get', undefined, 5_000],
+    ['get', 100_000, 60_000],
+    ['removeMember', undefined, 30_000],
+    ['removeMember', 1_000, 980],
+    ['removeMember', 10, 5],
+  ])('gives %s, of whose time %s ms are left, %d ms', async (verb, left, expected) => {
+    leftMs = left;
+    let remainingMs: number | undefined;
+    const received = { verb: verb as Verb, origin: originOf('client/lines'), leftMs };
+    const rest = { traceparent: undefined, onCancelled: () => undefined };
+    await front.serve('unary', { ...received, ...rest }, async (call) => {
+      ({ remainingMs } = call.asker());
+    });
+    expect(remainingMs).toBe(expected);
+  });
+
+  it('is told when there are too many calls, and when the node ends them', async () => {
+    await front.close();
+    start(1);
+    calls.hold();
+    const held = ask('get a');
+    await calls.held();
+    expect(await ask('get b')).toMatch(/^RESOURCE_EXHAUSTED not_committed: at most 1 /);
+    expect(front.openCount).toBe(1);
+    const idle = new Promise<void>((resolve) => front.onIdle(resolve));
+    front.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message: 'over' });
+    expect(await held).toBe('UNAVAILABLE unknown: over');
+    await idle;
+  });
+
+  it('has only to say that its caller left', async () => {
+    calls.hold();
+    const held = ask('removeMember raft1');
+    await calls.held();
+    expect(calls.adminSignals[0]?.aborted).toBe(false);
+    leave();
+    expect(calls.adminSignals[0]?.aborted).toBe(true);
+    calls.adminAnswer = { kind: 'admin', result: 'removed' };
+    calls.release();
+    expect(await held).toBe('removed');
+  });
+});

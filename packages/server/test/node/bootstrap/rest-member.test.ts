@@ -1,0 +1,37 @@
+// Goal: a node gets in at a member's REST address, where minicacher's files send it, and whoever is
+// sent where no member listens is told so. Method: real nodes on loopback.
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { ask, RestNodes } from '../../frontends/rest/support/rest-nodes.js';
+
+const nodes = new RestNodes();
+
+afterEach(() => nodes.stopAll());
+
+describe('a node that is to join at an address for HTTP', () => {
+  it("gets in where a member's REST is", async () => {
+    const first = await nodes.one({ id: 'a' });
+    const joiner = await nodes.start({ id: 'b', join: first.restAddress ?? '' });
+    await joiner.ready;
+    const { json } = await ask(first, 'GET', '/v1/cluster/members');
+    expect(json).toMatchObject({ members: [{ node_id: 'a' }, { node_id: 'b' }] });
+  });
+
+  it('says what is wrong with any other, and goes on asking', async () => {
+    const stranger = createServer((_, response) => response.end('{"client_address":"x y"}'));
+    await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));
+    try {
+      const { port } = stranger.address() as AddressInfo;
+      const joiner = await nodes.start({ id: 'b', join: `127.0.0.1:${port}` });
+      let reason = '';
+      while (!reason.endsWith('(no client port of a member: it does not speak gRPC)')) {
+        const { json } = await ask(joiner, 'GET', '/v1/cluster');
+        reason = (json as { waiting_for: string }).waiting_for;
+      }
+    } finally {
+      stranger.closeAllConnections();
+      stranger.close();
+    }
+  });
+});

@@ -1,0 +1,272 @@
+/**
+ * Goal: a group that lost its majority goes on from one replica with everything that this one has,
+ * and with numbers that no lost replica ever gave out (R47). Method: the real log and snapshots on
+ * a disk in memory, which also stops for ever before each of its steps.
+ */
+import { type EntryCommand, encodeEntry, FORMAT_VERSION, openPolicy } from '@cashe/codec';
+import type { Configuration, Entry } from '@cashe/raft';
+import { beginHistory, checkInvariants } from '@cashe/store';
+import { beforeAll, describe, expect, it } from '@jest/globals';
+import {
+  genesisTerms,
+  newGenesisRecord,
+  readGenesis,
+} from '../../../src/node/bootstrap/records.js';
+import { emptyGroup, makeOnlyVoter } from '../../../src/node/offline/single-voter.js';
+import { nodesOf, type Survivor, survivorIn } from '../../../src/node/offline/survivor.js';
+import { Storage } from '../../../src/node/wiring/storage.js';
+import { configurationCodec } from '../../../src/rpc/configuration-codec.js';
+import { openDataDirectory } from '../../../src/wal/data-directory.js';
+import type { FileWal } from '../../../src/wal/file-wal.js';
+import { openSnapshotStore } from '../../../src/wal/snapshot-store.js';
+import type { OpenedStorage } from '../../../src/wal/storage.js';
+import { MemoryDisk } from '../../support/memory-disk.js';
+import {
+  append,
+  BLOCK_BYTES_MAX,
+  closeWal,
+  hardState,
+  openTestWal,
+  randomBytes,
+  randomNumbers,
+  records,
+  SEGMENT_BYTES,
+} from '../../support/wal.js';
+
+const GROUPS = [0, 1, 2];
+const LAST_INDEX = 10;
+const COMMIT_INDEX = 7;
+/** Index of the entry that admitted the fourth node, and so its replica id. */
+const FOURTH = 4;
+const LOST_TERM = 5;
+const SIZES = { segmentBytes: SEGMENT_BYTES, walBytesMax: 64 * SEGMENT_BYTES };
+
+interface Opened {
+  readonly storage: Storage;
+  readonly opened: OpenedStorage;
+  readonly log: () => FileWal;
+}
+
+async function open(disk: MemoryDisk): Promise<Opened> {
+  const random = randomBytes(randomNumbers(disk.steps + 1));
+  let wal: FileWal | undefined;
+  const log = (): FileWal => {
+    if (wal === undefined) throw new Error('the log is not open');
+    return wal;
+  };
+  const opened: OpenedStorage = {
+    data: await openDataDirectory(disk.root, random),
+    snapshots: await openSnapshotStore(disk.root, random),
+    openLog: async ({ mustExist }) => {
+      wal = await openTestWal(disk.root, { mustExist });
+      return wal;
+    },
+    close: () => closeWal(log()),
+  };
+  const storage = new Storage(opened, { ...SIZES, blockBytesMax: BLOCK_BYTES_MAX });
+  return { storage, opened, log };
+}
+
+const founders = ['n1', 'n2', 'n3'].map((nodeId) => ({
+  ...{ nodeId, nodeUid: nodeId.repeat(16) },
+  ...{ clientAddress: `${nodeId}:1`, raftAddress: `${nodeId}:2`, zone: '' },
+}));
+
+/** While the third voter was being replaced by the fourth node. */
+const JOINT: Configuration = {
+  voters: [1, 2, FOURTH],
+  votersOutgoing: [1, 2, 3],
+  learners: [],
+  replicaIdMax: FOURTH,
+};
+
+function entryAt(group: number, index: number): Entry {
+  const term = index <= COMMIT_INDEX ? 3 : 4;
+  if (group === 0 && index === LAST_INDEX) {
+    return { index, term, kind: 'configuration', data: configurationCodec.encode(JOINT) };
+  }
+  const addresses = { clientAddress: '', raftAddress: '', zone: '' };
+  const added = { nodeId: 'n4', nodeUid: 'n4'.repeat(16), ...addresses };
+  const ofCluster: Record<number, EntryCommand> = {
+    [FOURTH]: { kind: 'addNode', ...added, formatVersionMax: FORMAT_VERSION },
+    // As many as a node has of the two.
+    [FOURTH + 1]: { kind: 'changeSettings', changes: { groupsPerNode: 1 }, revision: 0 },
+  };
+  const command: EntryCommand = (group === 0 ? ofCluster[index] : undefined) ?? {
+    kind: 'openSession',
+    owner: `owner-${index}`,
+  };
+  const header = {
+    ...{ formatVersion: FORMAT_VERSION, clusterTimeMs: index, restartLeases: false },
+    ...{ envelopes: [], recencyHints: [], digest: undefined, command },
+  };
+  return { index, term, kind: 'normal', data: encodeEntry({ header, batches: [] }) };
+}
+
+async function survivorOf({ storage, opened }: Opened): Promise<Survivor> {
+  const names = ['genesis', 'identity'] as const;
+  const found = names.map((name) => [name, opened.data.read(name) ?? new Uint8Array()] as const);
+  const [genesis, identity] = [storage.genesis(), storage.identity()];
+  if (genesis === undefined || identity === undefined) throw new Error('the node is no member');
+  const { wal } = await storage.log({ genesis, identity });
+  return survivorIn({
+    ...{ path: '/data', problems: [], records: new Map(found), groupLogs: wal.groupLogs() },
+    readEntries: (...reading) => wal.readEntries(...reading),
+    open: (file, done) => opened.snapshots.open(file, done),
+  });
+}
+
+async function recover(disk: MemoryDisk, groups: readonly number[] = GROUPS): Promise<void> {
+  const node = await open(disk);
+  const survivor = await survivorOf(node);
+  const chosen = survivor.groups.filter(({ log }) => groups.includes(log.group));
+  const { snapshots } = node.opened;
+  await makeOnlyVoter(survivor, chosen, { wal: node.log(), snapshots });
+  await node.storage.close();
+}
+
+async function read(disk: MemoryDisk): Promise<Survivor> {
+  const node = await open(disk);
+  const survivor = await survivorOf(node);
+  await node.storage.close();
+  return survivor;
+}
+
+/** All files of a node that was killed, with two voters of three lost. */
+let killed: ReadonlyMap<string, Uint8Array>;
+
+beforeAll(async () => {
+  const disk = new MemoryDisk();
+  const { storage, log } = await open(disk);
+  const terms = genesisTerms({ settings: {}, access: openPolicy, keyGroups: 2 }, 2 ** 30);
+  const genesis = readGenesis(newGenesisRecord(founders, terms));
+  const identity = { nodeId: 'n1', replicaId: 1, members: genesis.founders };
+  await storage.admit({ genesis, identity });
+  for (const group of GROUPS) {
+    const entries = Array.from({ length: LAST_INDEX }, (_, i) => entryAt(group, i + 1));
+    const state = hardState(LOST_TERM, 2, COMMIT_INDEX);
+    await append(log(), records(group, { hardState: state, entries }));
+  }
+  killed = disk.image();
+  await storage.close();
+});
+
+describe('the only replica that is left (R47)', () => {
+  it('keeps its whole log, also what was not known to be committed', async () => {
+    const disk = MemoryDisk.of(killed);
+    await recover(disk);
+    const { groups } = await read(disk);
+    expect(groups.map(({ store }) => store.stats().sessions)).toEqual([7, 10, 10]);
+    for (const { store } of groups) checkInvariants(store);
+  });
+
+  it('alone votes, whatever change of members was under way', async () => {
+    const disk = MemoryDisk.of(killed);
+    expect((await read(disk)).groups[0]?.configuration).toEqual(JOINT);
+    await recover(disk);
+    const survivor = await read(disk);
+    for (const { configuration } of survivor.groups) {
+      expect(configuration).toMatchObject({ voters: [1], votersOutgoing: [], learners: [] });
+    }
+    expect(nodesOf(survivor)).toEqual([expect.objectContaining({ nodeId: 'n1', leaving: false })]);
+  });
+
+  it('goes on far above every term, index, revision and id that the lost ones had', async () => {
+    const disk = MemoryDisk.of(killed);
+    await recover(disk);
+    const { groups } = await read(disk);
+    const [meta] = groups;
+    for (const { log, store, lastIndex, lastTerm, configuration } of groups) {
+      expect(lastTerm).toBeGreaterThan(LOST_TERM + 1_000_000);
+      expect(log.hardState).toMatchObject({ currentTerm: lastTerm, votedFor: 1 });
+      expect(lastIndex).toBeGreaterThan(1e12);
+      expect(store.appliedIndex).toBe(lastIndex);
+      expect(store.stats().revision).toBeGreaterThanOrEqual(1e12);
+      // Who comes back under an id that only the lost ones gave out is told that it is gone.
+      expect(configuration.replicaIdMax).toBe(meta?.lastIndex);
+    }
+  });
+
+  it('leaves groups alone that were not chosen, and ids that others may still have', async () => {
+    const disk = MemoryDisk.of(killed);
+    await recover(disk, [2]);
+    const { groups } = await read(disk);
+    expect(groups.map(({ lastIndex }) => lastIndex > 1e12)).toEqual([false, false, true]);
+    expect(groups[2]?.configuration.replicaIdMax).toBe(3);
+  });
+
+  it('says in group 0 where all groups are: here, under the ids that they have (R44)', async () => {
+    const disk = MemoryDisk.of(killed);
+    await recover(disk);
+    const [meta, ...others] = (await read(disk)).groups;
+    const nodeUid = 'n1'.repeat(16);
+    expect(meta?.store.placement()).toEqual([
+      { group: 1, nodeUid, replicaId: 1, leaving: false },
+      { group: 2, nodeUid, replicaId: 1, leaving: false },
+    ]);
+    // Whatever a group was told last, it takes what group 0 has now.
+    const revisions = others.map(({ store }) => [store.accessRevision(), store.settingsRevision()]);
+    expect(revisions).toEqual([
+      [1, 1],
+      [1, 1],
+    ]);
+    expect([meta?.store.accessRevision(), meta?.store.settingsRevision()]).toEqual([2, 3]);
+    // They share what the node offers (R48).
+    expect(meta?.store.settings().groupsPerNode).toBe(0);
+  });
+
+  it('lets a group that is nowhere begin anew, under an id that nobody had', async () => {
+    const disk = MemoryDisk.of(killed);
+    const node = await open(disk);
+    await survivorOf(node);
+    await append(node.log(), records(2, { tombstone: true }));
+    const survivor = await survivorOf(node);
+    expect(survivor.groups.map(({ log }) => log.group)).toEqual([0, 1]);
+    const all = [...survivor.groups, emptyGroup(survivor, 2)];
+    await makeOnlyVoter(survivor, all, { wal: node.log(), snapshots: node.opened.snapshots });
+    await node.storage.close();
+    const { groups } = await read(disk);
+    const [meta, , begun] = groups;
+    expect(begun?.store.stats()).toMatchObject({ entries: 0, sessions: 0 });
+    expect(begun?.log.replicaId).toBe(meta?.lastIndex);
+    expect(begun?.configuration.voters).toEqual([begun?.log.replicaId]);
+    expect(meta?.store.placement()).toContainEqual(
+      expect.objectContaining({ group: 2, replicaId: begun?.log.replicaId }),
+    );
+    // The lost one may have been recovered alone before.
+    expect(begun?.lastIndex).toBeGreaterThan(2e12);
+  });
+
+  it('is refused before numbers run out', async () => {
+    const disk = MemoryDisk.of(killed);
+    const node = await open(disk);
+    const survivor = await survivorOf(node);
+    for (const { store, lastIndex: index } of survivor.groups) {
+      beginHistory(store, { index, revision: 2 ** 48 - 1e12 });
+    }
+    const ports = { wal: node.log(), snapshots: node.opened.snapshots };
+    const again = makeOnlyVoter(survivor, survivor.groups, ports);
+    await expect(again).rejects.toThrow(/recovered too often/);
+  });
+});
+
+it('a crash at any moment changes every group or none, and it can be repeated (R47)', async () => {
+  const whole = MemoryDisk.of(killed);
+  await recover(whole);
+  const seen = new Set<string>();
+  for (let step = 0; step <= whole.steps; step += 1) {
+    const disk = MemoryDisk.of(killed);
+    disk.stopAtStep = step;
+    await Promise.race([recover(disk), disk.stopped]);
+    const next = randomNumbers(step);
+    const rebooted = disk.crash(() => next() < 0.5);
+    const { groups } = await read(rebooted);
+    const found = groups.map(({ lastIndex }) => (lastIndex === LAST_INDEX ? 'old' : 'new')).join();
+    seen.add(found);
+    if (found === 'old,old,old') await recover(rebooted);
+    const after = await read(rebooted);
+    expect(after.groups.map(({ store }) => store.stats().sessions)).toEqual([7, 10, 10]);
+    expect(after.groups.map(({ configuration }) => configuration.voters)).toEqual([[1], [1], [1]]);
+  }
+  expect([...seen].sort()).toEqual(['new,new,new', 'old,old,old']);
+});

@@ -1,0 +1,41 @@
+/**
+ * What operators ask of the cluster. Some grant it all the time in the world and leave before it
+ * answers, as whoever presses Ctrl-C does.
+ */
+import type { AdminAnswer, AdminCall } from '@cashe/host';
+import type { SeededRandom } from '../environment/random.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import type { World } from '../run/world.js';
+import { OPERATOR } from './principals.js';
+
+const LEFT_DEADLINE_MS = 600_000;
+/** Most answers come soon: many have to leave sooner. */
+const SOON_MS: readonly number[] = [5, 200];
+
+interface OperatorCall {
+  readonly world: World;
+  readonly through: SimulatedNode;
+  readonly call: AdminCall;
+  /** So long the operator waits. */
+  readonly waitMs: number;
+  readonly random: SeededRandom;
+}
+
+export function askAsOperator(
+  { world, through, call, waitMs, random }: OperatorCall,
+  done: (answer: AdminAnswer) => void,
+): void {
+  const { calls } = through;
+  if (!random.chance(world.swarm.leaving)) {
+    calls?.admin(call, OPERATOR, waitMs, done);
+    return;
+  }
+  const caller = new AbortController();
+  const isAsked = through.alive();
+  const leave = (): void => {
+    if (isAsked()) caller.abort();
+  };
+  const leavesMs = random.between(0, random.pick([...SOON_MS, waitMs]));
+  world.time.after(leavesMs, () => through.enter(leave));
+  calls?.admin(call, OPERATOR, LEFT_DEADLINE_MS, done, caller.signal);
+}

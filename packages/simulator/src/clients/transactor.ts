@@ -1,0 +1,150 @@
+/**
+ * A client that does transactions over keys of its own, and lets them go by their tag. The log is
+ * held against a reference that does each transaction as one step; what the caller is told must be
+ * what that step answered, between the call and its return.
+ */
+import type { Caller, CasheError } from '@cashe/client/core';
+import {
+  decodeTransactionResult,
+  encodeTransaction,
+  type KeyCondition,
+  type Op,
+  opFor,
+  type Told,
+  tagged,
+} from '@cashe/codec';
+import type { SeededRandom } from '../environment/random.js';
+import type { Ledger } from '../reference/ledger.js';
+import { TRANSACTION_PREFIX } from '../reference/ledger.js';
+import { SimulationFailure } from '../run/failure.js';
+import type { World } from '../run/world.js';
+import type { SimClient } from './client.js';
+
+const KEYS = 4;
+const TAG = 'of-transactions';
+
+interface Asked {
+  readonly op: Op;
+  readonly values: readonly string[];
+}
+
+export class Transactor {
+  readonly #world: World;
+  readonly #name: string;
+  readonly #client: SimClient;
+  readonly #random: SeededRandom;
+  /** As this client saw the keys last; 0: there was none. */
+  readonly #revisions: Map<string, number> = new Map();
+  #calls = 0;
+  #isStopped = false;
+
+  constructor(world: World, name: string, client: SimClient) {
+    this.#world = world;
+    this.#name = name;
+    this.#client = client;
+    this.#random = world.random.fork();
+  }
+
+  start(): void {
+    const { time, swarm } = this.#world;
+    time.after(this.#random.between(0, 2 * swarm.thinkMs), () => {
+      if (!this.#isStopped) this.#call();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #call(): void {
+    const { groups, swarm, time } = this.#world;
+    this.#calls += 1;
+    const isInvalidation = this.#random.chance(0.1);
+    const { op, values } = isInvalidation
+      ? { op: opFor.invalidateTag(TAG), values: [] }
+      : this.#transaction();
+    // Any of them may have the keys by the time it is done (R41).
+    const ledgers = groups.all.map(({ ledger }) => ledger);
+    const from = new Map(ledgers.map((ledger) => [ledger, ledger.index]));
+    for (const ledger of ledgers) {
+      for (const value of values) ledger.leases.called(value, time.nowMs);
+    }
+    const caller: Caller = {
+      deadlineMs: time.nowMs + this.#random.between(swarm.deadlineMinMs, swarm.deadlineMaxMs),
+      isStale: false,
+      onWritten: (_index, revision, _found, _isApplied, told) => {
+        if (!isInvalidation) this.#check(revision, told, from);
+        this.start();
+      },
+      onRead: () => this.#fail('it was answered as a read'),
+      onFailed: (_index, { outcome }: CasheError) => {
+        if (outcome === 'notCommitted') for (const ledger of ledgers) ledger.neverSet(values);
+        this.start();
+      },
+    };
+    this.#client.core.submit(caller, op, 0);
+  }
+
+  #transaction(): Asked {
+    const keys = Array.from({ length: KEYS }, (_, at) => `${TRANSACTION_PREFIX}${at}`);
+    const values: string[] = [];
+    const conditions: KeyCondition[] = keys
+      .filter(() => this.#random.chance(0.3))
+      .map((key) => ({ key, revision: this.#revisions.get(key) ?? 0 }));
+    const ops = keys.flatMap((key) => {
+      const get = opFor.get(key);
+      if (this.#random.chance(0.4)) return [get];
+      if (this.#random.chance(0.2)) return [get, opFor.delete(key)];
+      const value = `${this.#name}.${this.#calls}.${key}`;
+      values.push(value);
+      const set = opFor.set(key, new TextEncoder().encode(value), this.#ttlMs());
+      return [this.#random.chance(0.5) ? tagged(set, [TAG]) : set];
+    });
+    const elseOps = keys.map((key) => opFor.get(key));
+    const bytes = encodeTransaction({ conditions, ops, elseOps });
+    return { op: opFor.transaction(keys[0] ?? '', bytes), values };
+  }
+
+  #ttlMs(): number {
+    const { ttls, ttlsMs } = this.#world.swarm;
+    return this.#random.chance(ttls) ? this.#random.pick(ttlsMs) : 0;
+  }
+
+  /** `from`: how far the groups were when it was called. */
+  #check(revision: number, told: Told | undefined, from: ReadonlyMap<Ledger, number>): void {
+    const ledgers = this.#world.groups.all.map(({ ledger }) => ledger);
+    const found = ledgers.flatMap((ledger) => {
+      const done = ledger.transactionAt(revision);
+      return done === undefined ? [] : [{ done, ledger }];
+    });
+    const result = told?.result ?? new Uint8Array(0);
+    const same = found.find(({ done }) => Buffer.compare(done.result, result) === 0);
+    if (same !== undefined) {
+      const [fromIndex, { index }] = [from.get(same.ledger) ?? 0, same.ledger];
+      const isWithin = same.done.index > fromIndex && same.done.index <= index;
+      if (isWithin) this.#learn(result, revision);
+      else this.#fail(`it took effect at ${same.done.index}, outside (${fromIndex}, ${index}]`);
+      return;
+    }
+    const done = found[0]?.done;
+    if (done === undefined || result.length === 0) {
+      this.#fail(`the transaction of revision ${revision} never took effect`);
+    } else {
+      const [is, should] = [result, done.result].map(decodeTransactionResult);
+      this.#fail(`it was told ${JSON.stringify(is)}, not ${JSON.stringify(should)}`);
+    }
+  }
+
+  /** Where a condition did not hold the answer has all keys as they are. */
+  #learn(result: Uint8Array, revision: number): void {
+    const { results, succeeded } = decodeTransactionResult(result);
+    for (let at = 0; at < KEYS; at += 1) {
+      const seen = succeeded ? revision : (results[at]?.revision ?? 0);
+      this.#revisions.set(`${TRANSACTION_PREFIX}${at}`, seen);
+    }
+  }
+
+  #fail(what: string): void {
+    this.#world.fail(new SimulationFailure('safety', `${this.#name}: ${what}`));
+  }
+}

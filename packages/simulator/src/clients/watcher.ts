@@ -1,0 +1,151 @@
+/**
+ * A client that watches all keys as the SDK does: at one node, and at another one from where it
+ * stood when that ends, is cut off or falls silent. What it hears is checked against the log.
+ */
+import { decodeWatchPart } from '@cashe/codec';
+import { Watch } from '@cashe/host';
+import type { SeededRandom } from '../environment/random.js';
+import { WatchCheck } from '../invariants/watch-check.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import { SimulationFailure } from '../run/failure.js';
+import type { World } from '../run/world.js';
+import { OPERATOR } from './principals.js';
+
+/** A node says something at least every 5 s. */
+const SILENCE_MS = 6_000;
+const RECONNECT_MS_MAX = 500;
+
+export class Watcher {
+  readonly #world: World;
+  readonly #name: string;
+  readonly #random: SeededRandom;
+  readonly #checks: ReadonlyMap<number, WatchCheck>;
+  /** Counts connections: what an earlier one brings late is not heard. */
+  #connection = 0;
+  #heardAtMs = 0;
+  #isOver = false;
+
+  constructor(world: World, name: string) {
+    this.#world = world;
+    this.#name = name;
+    this.#random = world.random.fork();
+    this.#checks = new Map(
+      world.groups.withKeys.map(({ group, ledger }) => {
+        const between = (from: number, to: number) => ledger.changesBetween(from, to);
+        return [group, new WatchCheck(`${name}, in group ${group},`, between)];
+      }),
+    );
+  }
+
+  start(): void {
+    this.#connect();
+  }
+
+  stop(): void {
+    this.#isOver = true;
+    this.#connection += 1;
+  }
+
+  /** Whether it has heard all that the logs have done by now. */
+  isPast(revisions: ReadonlyMap<number, number>): boolean {
+    return this.#world.groups.withKeys.every(({ group }) => {
+      const [check, revision] = [this.#checks.get(group), revisions.get(group)];
+      // Of a group that gives its keys away watches may hear no more: they are told a gap instead.
+      if (check === undefined || revision === undefined) return true;
+      return (check.position?.revision ?? 0) > revision;
+    });
+  }
+
+  #connect(): void {
+    if (this.#isOver) return;
+    const { network, nodes, time } = this.#world;
+    this.#connection += 1;
+    const connection = this.#connection;
+    const node = this.#random.pick(nodes);
+    const isHeard = (): boolean => connection === this.#connection;
+    if (!node.isUp || network.isCut(this.#name, node.nodeId)) {
+      this.#reconnect(connection);
+      return;
+    }
+    this.#heardAtMs = time.nowMs;
+    this.#lookForSilence(connection);
+    node.onceEnded(() => isHeard() && this.#reconnect(connection));
+    node.enter(() => this.#watch(node, connection));
+  }
+
+  #reconnect(connection: number): void {
+    this.#world.time.after(this.#random.between(1, RECONNECT_MS_MAX), () => {
+      if (connection === this.#connection) this.#connect();
+    });
+  }
+
+  #lookForSilence(connection: number): void {
+    const { time } = this.#world;
+    time.after(SILENCE_MS / 2, () => {
+      if (connection !== this.#connection) return;
+      if (time.nowMs - this.#heardAtMs > SILENCE_MS) this.#connect();
+      else this.#lookForSilence(connection);
+    });
+  }
+
+  #watch(node: SimulatedNode, connection: number): void {
+    const { calls } = node;
+    const hello = calls?.hello();
+    if (calls === undefined || hello === undefined) {
+      this.#reconnect(connection);
+      return;
+    }
+    const { network, time } = this.#world;
+    const alive = node.alive();
+    const after = (ms: number, run: () => void) => {
+      return time.after(ms, () => node.enter(() => alive() && run()));
+    };
+    const toClient = (run: () => void): void => {
+      if (network.isCut(node.nodeId, this.#name)) return;
+      time.after(0, () => connection === this.#connection && run());
+    };
+    const positions = [...this.#checks.values()].flatMap(({ position }) => position ?? []);
+    const watch = new Watch(
+      {
+        clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
+        scheduler: { after, defer: (run) => void after(0, run), every: unused },
+        groupsWith: (key) => calls.groupsWith(key),
+        lineageOf: (group) => calls.lineageOf(group),
+        onTopology: (listener) => calls.onTopology(listener),
+        untaken: node.load,
+        read: (batch, origin, done) => calls.read(batch, origin, done),
+      },
+      { prefix: '', previousValues: false, positions },
+      OPERATOR,
+      {
+        send: (part, taken) => {
+          toClient(() => this.#hear(part));
+          if (connection === this.#connection) after(0, taken);
+          else watch.stop();
+        },
+        end: () => toClient(() => this.#reconnect(connection)),
+      },
+    );
+    watch.start();
+  }
+
+  #hear(bytes: Uint8Array): void {
+    this.#heardAtMs = this.#world.time.nowMs;
+    const part = decodeWatchPart(bytes);
+    const { changes, gap } = part;
+    if (gap !== undefined) this.#world.trace(() => `${this.#name} hears: ${JSON.stringify(gap)}`);
+    if (changes.length > 0) this.#world.trace(() => `${this.#name} hears: ${changes.length}`);
+    try {
+      for (const position of part.positions) {
+        this.#checks.get(position.group)?.take(part, position);
+      }
+    } catch (error) {
+      if (!(error instanceof SimulationFailure)) throw error;
+      this.#world.fail(error);
+    }
+  }
+}
+
+function unused(): never {
+  throw new Error('a watch needs no ticks');
+}

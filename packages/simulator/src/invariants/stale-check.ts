@@ -1,0 +1,80 @@
+/**
+ * STALE reads where they are answered (R24): all of a batch from one state, that which the node has
+ * applied; never what is due there, and nothing is hidden before its TTL can have ended.
+ */
+import {
+  Code,
+  Consistency,
+  decodeOps,
+  deriveLimits,
+  type Op,
+  type ReadResult,
+  type SessionRequest,
+  type SessionResponse,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import { SimulationFailure } from '../run/failure.js';
+import type { World } from '../run/world.js';
+
+const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+
+interface Asked {
+  readonly group: number;
+  readonly ops: readonly (Op | undefined)[];
+}
+
+export class StaleCheck {
+  readonly #world: World;
+  readonly #node: SimulatedNode | undefined;
+  /** Ops of the STALE batches that are not answered, by transmission. */
+  readonly #asked: Map<number, Asked> = new Map();
+
+  constructor(world: World, node: SimulatedNode | undefined) {
+    this.#world = world;
+    this.#node = node;
+  }
+
+  asked(request: SessionRequest): void {
+    if (request.kind !== 'read' || request.consistency !== Consistency.STALE) return;
+    const decoded = decodeOps(request.ops, { kind: 'read', limits });
+    // Who has no replica of the group, or one that has yet to catch up, asks its leader.
+    const isHere = this.#node?.replicaOf(request.group)?.ageMs() !== undefined;
+    if (decoded.kind !== 'ops' || !isHere) return;
+    this.#asked.set(request.transmission, { group: request.group, ops: decoded.ops });
+  }
+
+  answered(response: SessionResponse): void {
+    if (response.kind !== 'read') return;
+    const asked = this.#asked.get(response.transmission);
+    this.#asked.delete(response.transmission);
+    if (asked === undefined) return;
+    const store = this.#node?.replicaOf(asked.group)?.store;
+    if (store === undefined) return;
+    for (const [at, result] of response.results.entries()) {
+      const op = asked.ops[at];
+      if (op !== undefined && isAnswered(result)) this.#check(op, result, store.appliedIndex);
+    }
+  }
+
+  #check({ kind, key }: Op, { found, revision, version }: ReadResult, index: number): void {
+    const { groups, time } = this.#world;
+    if (groups.isSplit) return;
+    const ledger = groups.ledgerOf(key);
+    const state = ledger.at(key, index);
+    const isSame = kind !== 'get' || (revision === state?.revision && version === state.version);
+    if (found ? state !== undefined && isSame : state === undefined) return;
+    if (!found && state !== undefined && state.expireAtMs !== 0) {
+      if (index === ledger.index) ledger.leases.hidden(key, time.nowMs);
+      return;
+    }
+    const told = `${kind} ${key} @${revision} ${found ? 'found' : 'none'}`;
+    const was = state === undefined ? 'nothing' : `revision ${state.revision}`;
+    const where = `${this.#node?.nodeId} at entry ${index}`;
+    this.#world.fail(new SimulationFailure('safety', `stale ${told}, but ${where} holds ${was}`));
+  }
+}
+
+function isAnswered({ code }: ReadResult): boolean {
+  return code === Code.UNSPECIFIED || code === Code.OK;
+}

@@ -1,0 +1,83 @@
+/**
+ * What a watcher is told, against what the log did (I9): each change of every revision it is past,
+ * once and in order, unless it was told a gap. Which of several changes of one revision comes first
+ * is the replicas' own, and the same on all of them: only their places are looked at.
+ */
+import type { Change, GroupPosition, WatchPart } from '@cashe/codec';
+import type { Effect } from '../reference/reference-cache.js';
+import { SimulationFailure } from '../run/failure.js';
+
+/** Of the group's log: what it changed in revisions from one on and before another. */
+type ChangesBetween = (from: number, to: number) => readonly Effect[];
+
+export class WatchCheck {
+  readonly #name: string;
+  readonly #changesBetween: ChangesBetween;
+  /** Everything before it was compared. */
+  #revision = 0;
+  #pending: Change[] = [];
+  #position: GroupPosition | undefined;
+
+  constructor(name: string, changesBetween: ChangesBetween) {
+    this.#name = name;
+    this.#changesBetween = changesBetween;
+  }
+
+  get position(): GroupPosition | undefined {
+    return this.#position;
+  }
+
+  take({ changes, gap }: WatchPart, position: GroupPosition): void {
+    if (gap !== undefined || this.#position === undefined) {
+      this.#pending = [];
+      this.#revision = position.revision;
+    } else if (isBefore(position, this.#position)) {
+      this.#refute(`went back from ${textOf(this.#position)} to ${textOf(position)}`);
+    }
+    for (const change of changes) this.#takeChange(change);
+    this.#position = position;
+    this.#compare(position.revision);
+  }
+
+  #takeChange(change: Change): void {
+    const last = this.#pending.at(-1) ?? this.#position;
+    const isNew = last === undefined || !isBefore(change, last);
+    const isTwice = this.#pending.some((one) => !isBefore(one, change) && !isBefore(change, one));
+    if (!isNew || isTwice) this.#refute(`heard of ${textOf(change)} out of order`);
+    this.#pending.push(change);
+  }
+
+  #compare(to: number): void {
+    const told = this.#pending.filter(({ revision }) => revision < to).map(wordOf);
+    const done = this.#changesBetween(this.#revision, to).map(({ key, kind, record, revision }) => {
+      return `${revision} ${kind} ${key} ${record?.value ?? ''}`;
+    });
+    const [is, should] = [told.sort(), [...done].sort()];
+    const at = should.findIndex((word, index) => word !== is[index]);
+    if (at >= 0 || is.length !== should.length) {
+      this.#refute(`heard ${is[at] ?? is.at(-1)} where the log has ${should[at]}`);
+    }
+    this.#pending = this.#pending.filter(({ revision }) => revision >= to);
+    this.#revision = to;
+  }
+
+  #refute(what: string): never {
+    throw new SimulationFailure('safety', `${this.#name} ${what}`);
+  }
+}
+
+type Place = Pick<GroupPosition, 'revision' | 'ordinal'>;
+
+function isBefore(one: Place, other: Place): boolean {
+  if (one.revision !== other.revision) return one.revision < other.revision;
+  return one.ordinal < other.ordinal;
+}
+
+function textOf({ ordinal, revision }: Place): string {
+  return `${revision}.${ordinal}`;
+}
+
+function wordOf({ key, kind, revision, value }: Change): string {
+  const decoder = new TextDecoder();
+  return `${revision} ${kind} ${decoder.decode(key)} ${decoder.decode(value)}`;
+}

@@ -1,0 +1,191 @@
+/**
+ * An operator who acts at the worst moment: hands leadership to who lags most, or to a node that
+ * has just gone, with all the time in the world, and does so, stops the leader or lets a member
+ * leave in the very moment when new members begin to vote.
+ */
+
+import { askAsOperator } from '../clients/operator-call.js';
+import { SeededRandom } from '../environment/random.js';
+import { currentLeader, replicaIdIn, replicaName } from '../node/members.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import type { HandoverFault } from '../run/swarm-timing.js';
+import type { World } from '../run/world.js';
+
+const JOINERS_MAX = 4;
+const AWAY_MS_MAX = 4_000;
+/** A look for new voters; a joiner that is none after so many looks is not waited for. */
+const LOOK_MS = 5;
+const LOOKS_MAX = 2_000;
+/** What callers of a transfer grant it, in ms: the answer must not need it. */
+const DEADLINES_MS: readonly number[] = [500, 10_000, 600_000];
+const LEAVE_MS = 4_000;
+
+/** Whose leader an operator turns to. */
+interface Moment {
+  readonly group: number;
+  readonly leader: SimulatedNode;
+  readonly random: SeededRandom;
+}
+
+export class HandoverNemesis {
+  readonly counts: Map<HandoverFault, number> = new Map();
+  readonly #world: World;
+  /** One generator per fault, so that leaving one out changes no other's. */
+  readonly #generators: SeededRandom;
+  /** Transfers without an answer, by what tells whether the node that was asked still runs. */
+  readonly #open: Set<() => boolean> = new Set();
+  #joiners = 0;
+  #isOver = false;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#generators = new SeededRandom(world.swarm.handoverSeed);
+  }
+
+  start(): void {
+    const { handoverFaults, handoverGapMs } = this.#world.swarm;
+    if (handoverFaults.length === 0) return;
+    this.#world.time.after(this.#generators.between(0, 2 * handoverGapMs), () => {
+      if (this.#isOver) return;
+      const random = this.#generators.fork();
+      const kind = random.pick(handoverFaults);
+      const number = this.#world.nextFault();
+      const { group } = this.#world.groups.pick(random);
+      const leader = currentLeader(this.#world.nodes, group);
+      if (number !== undefined && leader !== undefined) {
+        this.#inject(kind, { group, leader, random }, number);
+      }
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  /** Whether a transfer may still take the leader out of office. */
+  isUnderWay(): boolean {
+    if ([...this.#open].some((isAsked) => isAsked())) return true;
+    return this.#world.nodes.some(({ cluster }) => {
+      const replicas = [...(cluster?.host.replicas.values() ?? [])];
+      return replicas.some(({ leads, raft }) => leads && raft.status().transferTarget !== 0);
+    });
+  }
+
+  #inject(kind: HandoverFault, moment: Moment, number: number): void {
+    const { group, leader } = moment;
+    const laggard = this.#laggard(moment);
+    this.#world.trace(() => {
+      const who = replicaName(leader.nodeId, group);
+      return `fault ${number}: ${kind}, leader ${who}, laggard ${laggard?.nodeId}`;
+    });
+    this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
+    switch (kind) {
+      case 'transferToLaggard':
+        if (laggard !== undefined) this.#transfer(moment, laggard);
+        break;
+      case 'transferToCrashed':
+      case 'transferToPaused':
+      case 'transferToIsolated':
+        if (laggard !== undefined) this.#transferToAbsent(kind, moment, laggard);
+        break;
+      default:
+        this.#growAnd(kind, moment);
+    }
+  }
+
+  /** The voter, beside the leader, that has applied least. */
+  #laggard({ group, leader }: Moment): SimulatedNode | undefined {
+    const voters = leader.replicaOf(group)?.raft.status().configuration.voters ?? [];
+    const applied = (node: SimulatedNode): number => {
+      return node.replicaOf(group)?.store.appliedIndex ?? 0;
+    };
+    return this.#world.nodes
+      .filter((node) => node !== leader && node.isUp && voters.includes(replicaIdIn(node, group)))
+      .sort((one, other) => applied(one) - applied(other))[0];
+  }
+
+  #transfer({ group, leader, random }: Moment, { nodeId }: SimulatedNode): void {
+    const call = { kind: 'transferLeadership', group, nodeId } as const;
+    const isAsked = leader.alive();
+    this.#open.add(isAsked);
+    const waitMs = random.pick(DEADLINES_MS);
+    askAsOperator({ world: this.#world, through: leader, call, waitMs, random }, (answer) => {
+      this.#open.delete(isAsked);
+      this.#world.trace(() => `transfer to ${nodeId}: ${JSON.stringify(answer)}`);
+    });
+  }
+
+  #transferToAbsent(kind: HandoverFault, moment: Moment, node: SimulatedNode): void {
+    const { network, nodes } = this.#world;
+    const awayMs = moment.random.between(10, AWAY_MS_MAX);
+    if (kind === 'transferToCrashed') {
+      node.crash(() => true);
+      this.#after(awayMs, () => node.start());
+    } else if (kind === 'transferToPaused') {
+      node.pause();
+      this.#after(awayMs, () => node.resume());
+    } else {
+      for (const { nodeId } of nodes) {
+        network.cut(nodeId, node.nodeId);
+        network.cut(node.nodeId, nodeId);
+      }
+      this.#after(awayMs, () => network.heal());
+    }
+    this.#transfer(moment, node);
+  }
+
+  /** Two nodes join; the moment one of them votes in the group is the worst. */
+  #growAnd(kind: HandoverFault, { group, leader, random }: Moment): void {
+    if (this.#joiners >= JOINERS_MAX) return;
+    const joiners = [this.#world.addNode(), this.#world.addNode()];
+    this.#joiners += joiners.length;
+    for (const node of joiners) {
+      node.joinThrough = leader.clientAddress;
+      node.start();
+    }
+    this.#oncePromoted(group, joiners, LOOKS_MAX, (current, promoted) => {
+      this.#world.trace(() => `${kind}: ${promoted.nodeId} votes, ${current.nodeId} leads`);
+      if (kind === 'stopAtPromotion') {
+        current.crash(() => true);
+        this.#after(random.between(10, AWAY_MS_MAX), () => current.start());
+        return;
+      }
+      const moment = { group, leader: current, random };
+      this.#transfer(moment, this.#laggard(moment) ?? promoted);
+      if (kind === 'leaveAtPromotion') this.#leave(current, random.pick(joiners), random);
+    });
+  }
+
+  #oncePromoted(
+    group: number,
+    joiners: readonly SimulatedNode[],
+    looks: number,
+    strike: (leader: SimulatedNode, promoted: SimulatedNode) => void,
+  ): void {
+    if (looks === 0) return;
+    this.#after(LOOK_MS, () => {
+      const leader = currentLeader(this.#world.nodes, group);
+      const status = leader?.replicaOf(group)?.raft.status();
+      const { voters = [], votersOutgoing = [] } = status?.configurationCommitted ?? {};
+      const decide = votersOutgoing.length > 0 ? votersOutgoing : voters;
+      const promoted = joiners.find((node) => decide.includes(replicaIdIn(node, group)));
+      if (leader !== undefined && promoted !== undefined) strike(leader, promoted);
+      else this.#oncePromoted(group, joiners, looks - 1, strike);
+    });
+  }
+
+  #leave(through: SimulatedNode, { nodeId }: SimulatedNode, random: SeededRandom): void {
+    const call = { kind: 'removeMember', nodeId, replace: true } as const;
+    const world = this.#world;
+    askAsOperator({ world, through, call, waitMs: LEAVE_MS, random }, (answer) => {
+      world.trace(() => `${nodeId} asked to go: ${JSON.stringify(answer)}`);
+    });
+  }
+
+  #after(ms: number, run: () => void): void {
+    this.#world.time.after(ms, () => {
+      if (!this.#isOver) run();
+    });
+  }
+}

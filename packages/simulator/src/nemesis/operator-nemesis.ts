@@ -1,0 +1,161 @@
+/**
+ * Operators who change what they may while the cluster serves and breaks: settings (R11, R18, R26)
+ * and the access policy (R40). Two at a time, through any node, some with a revision that is old.
+ */
+import {
+  type AccessGrant,
+  type AccessPolicy,
+  type ChangeableSetting,
+  initialSettings,
+  openPolicy,
+  type SettingsChanges,
+} from '@cashe/codec';
+import type { AdminAnswer, AdminCall } from '@cashe/host';
+import { recordBytes } from '@cashe/store';
+import { askAsOperator } from '../clients/operator-call.js';
+import { UNARY } from '../clients/principals.js';
+import type { SeededRandom } from '../environment/random.js';
+import { SimulationFailure } from '../run/failure.js';
+import type { World } from '../run/world.js';
+
+type Change = 'settings' | 'access' | 'split';
+
+const CALL_MS = 3_000;
+const KEY_BYTES = 4;
+/** Each takes as long to simulate. */
+const SPLIT_GROUPS_MAX = 4;
+
+export class OperatorNemesis {
+  readonly counts: Map<Change, number> = new Map();
+  readonly #world: World;
+  readonly #generators: SeededRandom;
+  #isOver = false;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#generators = world.random.fork();
+  }
+
+  start(): void {
+    const { settingsGapMs, accessGapMs, splitGapMs } = this.#world.swarm;
+    if (settingsGapMs > 0) this.#repeat('settings', settingsGapMs);
+    if (accessGapMs > 0) this.#repeat('access', accessGapMs);
+    if (splitGapMs > 0) this.#repeat('split', splitGapMs);
+  }
+
+  stop(): void {
+    this.#isOver = true;
+  }
+
+  #repeat(change: Change, gapMs: number): void {
+    this.#world.time.after(this.#generators.between(0, 2 * gapMs), () => {
+      if (this.#isOver) return;
+      const random = this.#generators.fork();
+      const number = this.#world.nextFault();
+      if (number !== undefined) this.#make(change, random, number);
+      this.#repeat(change, gapMs);
+    });
+  }
+
+  #make(change: Change, random: SeededRandom, number: number): void {
+    const members = this.#world.nodes.filter(({ isUp }) => isUp);
+    if (members.length === 0) return;
+    const through = random.pick(members);
+    const { nodeId } = through;
+    this.counts.set(change, (this.counts.get(change) ?? 0) + 1);
+    const call = this.#callFor(change, random);
+    if (call === undefined) return;
+    const text = JSON.stringify(call);
+    this.#world.trace(() => `fault ${number}: ${nodeId} is asked for ${text}`);
+    const world = this.#world;
+    askAsOperator({ world, through, call, waitMs: CALL_MS, random }, (answer) => {
+      world.trace(() => `operator, ${number}: ${JSON.stringify(answer)}`);
+      this.#checkTold(answer);
+    });
+  }
+
+  #callFor(change: Change, random: SeededRandom): AdminCall | undefined {
+    if (change === 'settings') return this.#settings(random);
+    if (change === 'access') return this.#access(random);
+    const { count } = this.#world.groups;
+    if (count > SPLIT_GROUPS_MAX) return undefined;
+    return { kind: 'splitGroup', group: random.below(count), into: random.pick([0, 2, 3]) };
+  }
+
+  /**
+   * R49: what was changed holds in every group once the operator is answered. One that a split
+   * founds while the answer is on its way gets no slot before it has heard.
+   */
+  #checkTold(answer: AdminAnswer): void {
+    for (const { group, ledger } of this.#world.groups.all) {
+      const [told, known] =
+        answer.result === 'accessSet'
+          ? [answer.revision, ledger.access.revision]
+          : [answer.result === 'settings' ? answer.revision : 0, ledger.settingsRevision];
+      if (known >= told || !(group === 0 || ledger.hasSlots)) continue;
+      const text = `${answer.result} at revision ${told}: group ${group} is at ${known}`;
+      this.#world.fail(new SimulationFailure('safety', text));
+    }
+  }
+
+  #settings(random: SeededRandom): { kind: 'changeSettings'; changes: SettingsChanges } {
+    const { keyCount, valueBytes, membershipFaults, reads } = this.#world.swarm;
+    const room = 1 + Math.ceil(keyCount * random.pick([0.1, 0.3, 0.7, 1.2]));
+    const roomBytes =
+      room * recordBytes(initialSettings, KEY_BYTES + Math.max(valueBytes, KEY_BYTES * 4), false);
+    const some = <T>(value: T): T | undefined => (random.chance(0.4) ? value : undefined);
+    const changes: { readonly [Name in ChangeableSetting]: SettingsChanges[Name] } = {
+      entriesMax: some(random.pick([0, room])),
+      bytesMax: some(random.pick([256 * 1024 * 1024, roomBytes])),
+      defaultTtlMs: random.chance(0.2) ? random.pick([0, 50, 2000]) : undefined,
+      eviction: some(random.pick(['lru', 'lru', 'noeviction'] as const)),
+      reads: reads.length > 1 ? some(random.pick(reads)) : undefined,
+      // Members change only in runs that are made for it.
+      replicationFactor: membershipFaults.length > 0 ? some(random.pick([1, 3, 5])) : undefined,
+      sessionsMax: random.chance(0.2) ? random.pick([2, 5, 16_384]) : undefined,
+      sessionWindow: random.chance(0.2) ? random.pick([1, 4, 64]) : undefined,
+      sessionBytesMax: undefined,
+      sessionIdleMs: random.chance(0.2) ? random.pick([20, 300, 600_000]) : undefined,
+      entryBytes: random.chance(0.2) ? random.pick([0, 72, 200]) : undefined,
+      groupsPerNode: undefined,
+      repairAfterMs: undefined,
+      slotsPerNode: undefined,
+      autoSplit: undefined,
+      splitHolds: undefined,
+      ttlAfterRestart: undefined,
+    };
+    const isEmpty = Object.values(changes).every((value) => value === undefined);
+    return { kind: 'changeSettings', changes: isEmpty ? { entriesMax: room } : changes };
+  }
+
+  #access(random: SeededRandom): {
+    kind: 'setAccess';
+    policy: AccessPolicy;
+    expectedRevision: number;
+  } {
+    const { revision } = this.#world.groups.meta.ledger.access;
+    const isOld = revision > 1 && random.chance(0.1);
+    const policy = random.chance(0.2) ? openPolicy : somePolicy(random);
+    return { kind: 'setAccess', policy, expectedRevision: isOld ? revision - 1 : revision };
+  }
+}
+
+/** Probes, whose names begin with p, may do everything: they come when all has to be in order. */
+function somePolicy(random: SeededRandom): AccessPolicy {
+  const grants = (prefix: string): AccessGrant[] => [
+    { verb: 'read', prefix },
+    { verb: 'write', prefix },
+  ];
+  const roles = [
+    { name: 'all', grants: grants('') },
+    { name: 'some', grants: [...grants('k0'), ...grants('k2'), { verb: 'read', prefix: 'k1' }] },
+    { name: 'reader', grants: [{ verb: 'read', prefix: '' }] },
+  ] as const;
+  const names = ['c0', 'c1', 'c2', 'c3', 'r0', 'r1'].map((name) => `client/${name}`);
+  const bindings = [{ principal: 'client/p*', role: 'all' }];
+  for (const principal of [UNARY, ...names]) {
+    const role = random.pick(['all', 'all', 'some', 'reader', '']);
+    if (role !== '') bindings.push({ principal, role });
+  }
+  return { roles, bindings, tokens: [] };
+}

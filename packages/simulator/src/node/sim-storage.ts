@@ -1,0 +1,63 @@
+/** A node's data directory on a doubled disk: the real identity, log and snapshot files. */
+import type { Clock, Scheduler, SnapshotReader, SnapshotStore } from '@cashe/host';
+import {
+  completed,
+  type Directory,
+  type OpenedStorage,
+  openDataDirectory,
+  openSnapshotStore,
+  openWal,
+} from '@cashe/server/simulation';
+import type { Pace } from '../run/swarm-timing.js';
+
+interface StorageEnvironment {
+  readonly pace: () => Pace;
+  readonly clock: Clock;
+  readonly scheduler: Scheduler;
+  readonly random: (bytes: number) => Uint8Array;
+}
+
+type OpenLog = OpenedStorage['openLog'];
+
+export async function openSimStorage(
+  parent: Directory,
+  environment: StorageEnvironment,
+): Promise<OpenedStorage> {
+  const { random } = environment;
+  const data = await openDataDirectory(parent, random);
+  const snapshots = paced(await openSnapshotStore(parent, random), environment);
+  let log: Awaited<ReturnType<OpenLog>> | undefined;
+  return {
+    data,
+    snapshots,
+    openLog: async (sizes) => {
+      log = await openWal({ ...sizes, parent, environment });
+      return log;
+    },
+    close: async () => {
+      const open = log;
+      log = undefined;
+      if (open !== undefined) await completed((done) => open.close(done));
+    },
+  };
+}
+
+/** Snapshots in small chunks, each of which takes its time to be read: restores last seconds. */
+function paced(store: SnapshotStore, { pace, scheduler }: StorageEnvironment): SnapshotStore {
+  const { chunkMs, chunkBytes } = pace();
+  if (chunkMs === 0) return store;
+  const slowed = (reader: SnapshotReader): SnapshotReader => ({
+    ...{ meta: reader.meta, group: reader.group, bytes: reader.bytes },
+    read: (done) =>
+      reader.read((error, chunk) => scheduler.after(pace().chunkMs, () => done(error, chunk))),
+    close: (done) => reader.close(done),
+  });
+  return {
+    chunkBytesMax: Math.min(store.chunkBytesMax, chunkBytes),
+    begin: (group, meta, done) => store.begin(group, meta, done),
+    open: (file, done) =>
+      store.open(file, (error, reader) => done(error, reader && slowed(reader))),
+    list: (group, done) => store.list(group, done),
+    retain: (group, files, done) => store.retain(group, files, done),
+  };
+}

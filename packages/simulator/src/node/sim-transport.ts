@@ -1,0 +1,338 @@
+/** The doubled transport between nodes: messages, snapshots and forwarded calls. */
+import type {
+  ForwardedAnswer,
+  PeerIdentity,
+  PeerMessage,
+  ReplicaAddress,
+  SnapshotSink,
+  SnapshotSource,
+  Transport,
+} from '@cashe/host';
+import { ReplicaMap } from '@cashe/host';
+import { classOf } from '../environment/message-class.js';
+import type { TrapEvent } from '../nemesis/traps.js';
+import type { World } from '../run/world.js';
+import { replicaIdIn } from './members.js';
+import type { SimulatedNode } from './simulated-node.js';
+
+type ForwardedCall = Parameters<Transport['forward']>[1];
+type InstallSnapshotRequest = Parameters<Transport['sendSnapshot']>[1];
+
+const FORWARD_LOST_MS = 2_000;
+/** A question of a watch waits there for so long, on a connection that is in order. */
+const FORWARD_QUIET_MS = 4_000;
+/** A snapshot that does not get on for this long is given up; not one that is being read. */
+const TRANSFER_STALL_MS = 1_000;
+const NOTICE_MS_MAX = 50;
+
+interface Sent {
+  readonly group: number;
+  readonly message: PeerMessage;
+}
+
+export class SimTransport implements Transport {
+  readonly #node: SimulatedNode;
+  readonly #clusterId: string;
+  readonly #world: World;
+  readonly #alive: () => boolean;
+  readonly #peers = new ReplicaMap<PeerIdentity>();
+  #queue: Sent[] = [];
+
+  constructor(node: SimulatedNode, world: World, clusterId: string, alive: () => boolean) {
+    this.#node = node;
+    this.#clusterId = clusterId;
+    this.#world = world;
+    this.#alive = alive;
+  }
+
+  setPeers(peers: readonly PeerIdentity[]): void {
+    this.#peers.clear();
+    for (const peer of peers) {
+      for (const replica of peer.replicas) this.#peers.set(replica, peer);
+    }
+  }
+
+  isConnected(replica: ReplicaAddress): boolean {
+    const peer = this.#peers.get(replica);
+    const target = peer && this.#nodeAt(peer);
+    if (target === undefined || !this.#isAdmittedBy(target, peer)) return false;
+    return !this.#world.network.isCut(this.#node.nodeId, target.nodeId);
+  }
+
+  send(group: number, message: PeerMessage): void {
+    this.#world.groups.watch(group).canon.sent(this.#node, message);
+    this.#queue.push({ group, message });
+  }
+
+  flush(): void {
+    const queue = this.#queue;
+    this.#queue = [];
+    for (const { group, message } of queue) {
+      const to = { group, replicaId: message.to };
+      const peer = this.#peers.get(to);
+      const target = (peer && this.#nodeAt(peer)) ?? this.#asker(group, message);
+      if (target === undefined) continue;
+      const lost = (): void => this.#lost(target, to);
+      const arrive = (): void => {
+        if (this.#isAdmittedBy(target, peer)) {
+          target.enter(() => this.#receive(group, message, target));
+        } else {
+          lost();
+        }
+      };
+      this.#notice('sent', { group, message }, target);
+      const kind = classOf(message);
+      this.#world.network.send(this.#node.nodeId, target.nodeId, arrive, lost, kind);
+    }
+  }
+
+  #receive(group: number, message: PeerMessage, target: SimulatedNode): void {
+    const asked = group === 0 ? this.#asAsked(message, target) : message;
+    target.cluster?.host.receive(group, asked);
+    this.#notice('delivered', { group, message }, target);
+  }
+
+  #notice(kind: TrapEvent['kind'], sent: Sent, to: SimulatedNode): void {
+    this.#world.traps.notice({ kind, ...sent, from: this.#node, to });
+  }
+
+  sendSnapshot(
+    group: number,
+    message: InstallSnapshotRequest,
+    source: SnapshotSource,
+    done: (delivered: boolean) => void,
+  ): void {
+    const peer = this.#peers.get({ group, replicaId: message.to });
+    const target = peer && this.#nodeAt(peer);
+    const world = this.#world;
+    world.time.after(world.network.latencyMs(), () => {
+      const isCut = target === undefined || world.network.isCut(this.#node.nodeId, target.nodeId);
+      const isThere = !isCut && this.#isAdmittedBy(target, peer);
+      const host = isThere ? target.cluster?.host : undefined;
+      const sink = host?.receiveSnapshot(group, message, source.sizeBytes);
+      if (sink === undefined || target === undefined) {
+        source.close();
+        this.#node.enter(() => this.#alive() && done(false));
+      } else {
+        world.trace(() => `${this.#node.nodeId} sends ${target.nodeId} a snapshot`);
+        const parts = { world, group, from: this.#node, to: target, message, source, sink, done };
+        new Transfer(parts).next();
+      }
+    });
+  }
+
+  forward(
+    to: ReplicaAddress,
+    call: ForwardedCall,
+    done: (answer: ForwardedAnswer | undefined) => void,
+  ): void {
+    const peer = this.#peers.get(to);
+    const target = peer && this.#nodeAt(peer);
+    const world = this.#world;
+    const { nodeId } = this.#node;
+    const signal = call.kind === 'admin' ? call.signal : undefined;
+    let isAnswered = false;
+    let leave = (): void => undefined;
+    const settle = (answer: ForwardedAnswer | undefined): void => {
+      this.#node.enter(() => {
+        if (isAnswered || !this.#alive()) return;
+        isAnswered = true;
+        signal?.removeEventListener('abort', leave);
+        done(answer);
+      });
+    };
+    if (target === undefined) {
+      world.time.after(FORWARD_LOST_MS, () => settle(undefined));
+      return;
+    }
+    const lost = (): void => undefined;
+    const caller = new AbortController();
+    const sent = call.kind === 'admin' ? { ...call, signal: caller.signal } : call;
+    let stillThere = (): boolean => false;
+    let hasReplied = false;
+    const arrive = (): void => {
+      target.enter(() => {
+        stillThere = target.alive();
+        if (target.clusterId !== this.#clusterId) return;
+        target.calls?.forwarded(sent, this.#node, (answer) => {
+          if (!stillThere()) return;
+          hasReplied = true;
+          const back = (): void => settle(answer);
+          world.network.send(target.nodeId, nodeId, back, lost, 'forwards');
+        });
+      });
+    };
+    const left = (): void => target.enter(() => stillThere() && caller.abort());
+    leave = (): void => world.network.send(nodeId, target.nodeId, left, lost, 'forwards');
+    signal?.addEventListener('abort', leave);
+    // The connection is gone, which either side notices.
+    const giveUp = (): void => {
+      settle(undefined);
+      left();
+    };
+    world.time.after(FORWARD_LOST_MS, () => {
+      if (call.kind !== 'read' || hasReplied || !stillThere()) giveUp();
+      else world.time.after(FORWARD_QUIET_MS, giveUp);
+    });
+    // A stream delivers a call at most once.
+    let hasArrived = false;
+    const once = (): void => {
+      if (!hasArrived) arrive();
+      hasArrived = true;
+    };
+    world.network.send(nodeId, target.nodeId, once, lost, 'forwards');
+  }
+
+  close(): void {}
+
+  #nodeAt({ raftAddress }: PeerIdentity): SimulatedNode | undefined {
+    return this.#world.nodes.find((node) => node.raftAddress === raftAddress);
+  }
+
+  /** Who asks a node under the id it had before it rejoined hears the answer from that id. */
+  #asAsked(message: PeerMessage, target: SimulatedNode): PeerMessage {
+    if (message.kind !== 'goneNotice') return message;
+    const { raftAddress } = this.#node;
+    const asked = target.cluster?.members().find((node) => node.raftAddress === raftAddress);
+    return asked === undefined ? message : { ...message, from: asked.replicaId };
+  }
+
+  /** Hellos name cluster and data directory; which replica is meant is the receiver's to check. */
+  #isAdmittedBy(target: SimulatedNode, peer: PeerIdentity | undefined): boolean {
+    if (peer !== undefined && peer.nodeUid !== target.nodeUid) return false;
+    return target.isUp && target.clusterId === this.#clusterId;
+  }
+
+  /** Answers go back the way the request came, also to a node that is no member (any more). */
+  #asker(group: number, { kind, to }: PeerMessage): SimulatedNode | undefined {
+    if (kind !== 'goneNotice' && !kind.endsWith('Response')) return undefined;
+    return this.#world.nodes.find((node) => replicaIdIn(node, group) === to);
+  }
+
+  #lost(target: SimulatedNode, replica: ReplicaAddress): void {
+    const world = this.#world;
+    const { random } = this.#node;
+    const { lossReported, refusedNoticed } = world.swarm;
+    if (!random.chance(lossReported)) return;
+    world.time.after(random.between(0, NOTICE_MS_MAX), () => {
+      this.#node.enter(() => {
+        if (!this.#alive()) return;
+        const host = this.#node.cluster?.host;
+        host?.unreachable(replica);
+        const isGone = !target.isUp && !world.network.isCut(this.#node.nodeId, target.nodeId);
+        if (isGone && refusedNoticed) host?.refused(replica);
+      });
+    });
+  }
+}
+
+interface TransferParts {
+  readonly world: World;
+  readonly group: number;
+  readonly from: SimulatedNode;
+  readonly to: SimulatedNode;
+  readonly message: InstallSnapshotRequest;
+  readonly source: SnapshotSource;
+  readonly sink: SnapshotSink;
+  readonly done: (delivered: boolean) => void;
+}
+
+/** One snapshot on its way, a chunk at a time. */
+class Transfer {
+  readonly #world: World;
+  readonly #from: SimulatedNode;
+  readonly #to: SimulatedNode;
+  readonly #group: number;
+  readonly #message: InstallSnapshotRequest;
+  readonly #source: SnapshotSource;
+  readonly #sink: SnapshotSink;
+  readonly #fromAlive: () => boolean;
+  readonly #toAlive: () => boolean;
+  readonly #done: (delivered: boolean) => void;
+  #isOver = false;
+  #progress = 0;
+  /** A call of the sink has not returned: it is aborted after that. */
+  #isSinkBusy = false;
+  /** `finish` ends the sink, whatever comes of it. */
+  #isFinishing = false;
+
+  constructor({ world, group, from, to, message, source, sink, done }: TransferParts) {
+    this.#world = world;
+    this.#group = group;
+    this.#from = from;
+    this.#to = to;
+    this.#message = message;
+    this.#source = source;
+    this.#sink = sink;
+    this.#fromAlive = from.alive();
+    this.#toAlive = to.alive();
+    this.#done = done;
+    from.onceEnded(() => this.#end(false));
+    to.onceEnded(() => this.#end(false));
+    this.#watch();
+  }
+
+  next(): void {
+    if (this.#isOver) return;
+    this.#progress += 1;
+    this.#source.read((error, chunk) => {
+      if (error !== undefined) {
+        this.#end(false);
+        return;
+      }
+      const bytes = chunk?.slice();
+      this.#world.time.after(this.#world.network.latencyMs(), () => {
+        this.#to.enter(() => this.#arrive(bytes));
+      });
+    });
+  }
+
+  #arrive(chunk: Uint8Array | undefined): void {
+    if (this.#isOver || !this.#toAlive()) return;
+    if (this.#world.network.isCut(this.#from.nodeId, this.#to.nodeId)) return;
+    const sent = { group: this.#group, message: this.#message };
+    this.#world.traps.notice({ kind: 'delivered', ...sent, from: this.#from, to: this.#to });
+    if (chunk === undefined) {
+      this.#isFinishing = true;
+      this.#sink.finish((error) => this.#end(error === undefined));
+    } else {
+      this.#isSinkBusy = true;
+      this.#sink.write(chunk, (error) => {
+        this.#isSinkBusy = false;
+        if (this.#isOver) this.#sink.abort();
+        else if (error !== undefined) this.#end(false);
+        else this.#acknowledge();
+      });
+    }
+  }
+
+  #acknowledge(): void {
+    this.#world.time.after(this.#world.network.latencyMs(), () => {
+      this.#from.enter(() => this.next());
+    });
+  }
+
+  #watch(): void {
+    const seen = this.#progress;
+    this.#world.time.after(TRANSFER_STALL_MS, () => {
+      if (this.#isOver) return;
+      if (seen === this.#progress && !this.#isFinishing) this.#end(false);
+      else this.#watch();
+    });
+  }
+
+  #end(delivered: boolean): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    if (!delivered) {
+      this.#to.enter(() => {
+        if (this.#toAlive() && !this.#isSinkBusy && !this.#isFinishing) this.#sink.abort();
+      });
+    }
+    this.#from.enter(() => {
+      if (!this.#fromAlive()) return;
+      this.#source.close();
+      this.#done(delivered);
+    });
+  }
+}

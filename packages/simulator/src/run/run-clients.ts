@@ -1,0 +1,149 @@
+/** All clients of a run: what they are, how they start and end, and the probes after the faults. */
+import { groupOfKey } from '@cashe/codec';
+import type { CallRecord, CallSpec } from '../clients/call-record.js';
+import { type RunClient, SimClient } from '../clients/client.js';
+import { Counter } from '../clients/counter.js';
+import { RANGES } from '../clients/principals.js';
+import { RangeClient } from '../clients/range-client.js';
+import { RogueClient } from '../clients/rogue-client.js';
+import { Transactor } from '../clients/transactor.js';
+import { UnaryClient, UnaryFronts } from '../clients/unary-client.js';
+import { Watcher } from '../clients/watcher.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import type { World } from './world.js';
+
+const plain = { ttlMs: 0, keepTtl: false, isStale: false } as const;
+/** What a full cache under `noeviction` answers for good. */
+const FULL = 'RESOURCE_EXHAUSTED';
+
+export class RunClients {
+  readonly #world: World;
+  readonly #clients: readonly RunClient[];
+  readonly #probes: SimClient[] = [];
+  readonly #watchers: readonly Watcher[];
+  readonly #transactors: readonly (Transactor | Counter)[];
+
+  constructor(world: World) {
+    this.#world = world;
+    const { clientCount, unaryCount } = world.swarm;
+    const endpoints = world.nodes.map(({ nodeId }) => `${nodeId}:3000`);
+    const fronts = new UnaryFronts(world);
+    const random = world.random.fork();
+    this.#clients = namesOf(world).map((name, index) => {
+      if (name === RANGES) return new RangeClient(world, name, endpoints);
+      if (index < clientCount) return new SimClient(world, name, endpoints, endpoints.length);
+      if (index >= clientCount + unaryCount) return new RogueClient(world, name);
+      return new UnaryClient(world, name, fronts, () => random.pick(world.nodes));
+    });
+    const watchers = Array.from({ length: world.swarm.watcherCount }, (_, index) => `w${index}`);
+    this.#watchers = watchers.map((name) => new Watcher(world, name));
+    const transactors = Array.from({ length: world.swarm.transactorCount }, (_, index) => {
+      const client = new SimClient(world, `t${index}`, endpoints, endpoints.length);
+      return [new Transactor(world, `t${index}`, client), new Counter(world, index, client)];
+    });
+    this.#transactors = transactors.flat();
+  }
+
+  get records(): readonly CallRecord[] {
+    return [...this.#clients, ...this.#probes].flatMap(({ records }) => records);
+  }
+
+  get openCalls(): number {
+    return this.#clients.reduce((sum, { openCalls }) => sum + openCalls, 0);
+  }
+
+  start(): void {
+    for (const client of this.#clients) client.startWorkload();
+    for (const watcher of this.#watchers) watcher.start();
+    for (const transactor of this.#transactors) transactor.start();
+  }
+
+  stop(): void {
+    for (const client of this.#clients) client.stopWorkload();
+    for (const transactor of this.#transactors) transactor.stop();
+  }
+
+  /** What tells whether all watchers have heard what the logs have done by now. */
+  haveHeardAll(): () => boolean {
+    const revisions = new Map(
+      this.#world.groups.withKeys.map(({ group, ledger }) => [group, ledger.counts().revision]),
+    );
+    return () => this.#watchers.every((watcher) => watcher.isPast(revisions));
+  }
+
+  stopWatching(): void {
+    for (const watcher of this.#watchers) watcher.stop();
+  }
+
+  /**
+   * A new client of each node alone sets and gets a key of every group that has keys: its calls are
+   * forwarded where they must be (R30). One node after the other: where sessions are few, a probe
+   * must not cost another its own.
+   * Returns what tells whether all are answered, and the first that was not served.
+   */
+  probe(
+    nodes: readonly SimulatedNode[],
+    waitMs: number,
+  ): { isDone(): boolean; refused(): CallRecord | undefined } {
+    const { groups } = this.#world;
+    const probed = groups.withKeys.map(({ group }) => group);
+    const answered: Probed[] = [];
+    const probeFrom = (index: number): void => {
+      const node = nodes[index];
+      if (node === undefined) return;
+      const { nodeId, replicaId } = node;
+      const probe = new SimClient(this.#world, `p${nodeId}`, [`${nodeId}:3000`], 1);
+      this.#probes.push(probe);
+      const keys = probed.map((group) =>
+        groups.isSplit ? `probe-${nodeId}-${group}` : keyIn(group, groups.count, `probe-${nodeId}`),
+      );
+      const call = (kind: CallSpec['kind'], then: () => void): void => {
+        const specs = keys.map((key) => ({ kind, key, ...plain }));
+        probe.call(specs, waitMs, (records) => {
+          for (const record of records) answered.push({ node, replicaId, record });
+          then();
+        });
+      };
+      call('set', () => call('get', () => probeFrom(index + 1)));
+    };
+    probeFrom(0);
+    return {
+      isDone: () => answered.length === 2 * nodes.length * probed.length,
+      refused: () => answered.find(wasRefused)?.record,
+    };
+  }
+}
+
+/** The first of these keys that belongs to the group. */
+function keyIn(group: number, groupCount: number, prefix: string): string {
+  let key = prefix;
+  for (let number = 1; groupOfKey(key, groupCount) !== group; number += 1) {
+    key = `${prefix}-${number}`;
+  }
+  return key;
+}
+
+interface Probed {
+  readonly node: SimulatedNode;
+  /** What the node was when it was asked. */
+  readonly replicaId: number;
+  readonly record: CallRecord;
+}
+
+/** Who was asked to leave before the probe may have left during it: that is no refusal. */
+function wasRefused({ node, replicaId, record }: Probed): boolean {
+  const isStill = node.isUp && node.replicaId === replicaId;
+  return isStill && record.outcome !== 'committed' && record.code !== FULL;
+}
+
+/** Of the places that the network may cut off, beside the nodes. */
+export function namesOf({ swarm }: Pick<World, 'swarm'>): readonly string[] {
+  const names = (letter: string, count: number): string[] =>
+    Array.from({ length: count }, (_, index) => `${letter}${index}`);
+  return [
+    ...names('c', swarm.clientCount),
+    ...names('u', swarm.unaryCount),
+    ...names('r', swarm.rogueCount),
+    ...(swarm.ranges ? [RANGES] : []),
+  ];
+}

@@ -1,0 +1,336 @@
+/**
+ * One run: the safety phase, in which everything may break, then the liveness phase, in which all
+ * is healed and the cluster must elect, answer and converge within stated bounds.
+ */
+import { type AccessPolicy, openPolicy, type Settings } from '@cashe/codec';
+import type { Founder } from '@cashe/server/simulation';
+import { checkExactlyOnce } from '../checker/exactly-once.js';
+import { History } from '../checker/history.js';
+import { checkLinearizability, linearizabilityLimits } from '../checker/linearizability.js';
+import { type CallRecord, describe } from '../clients/call-record.js';
+import { Operator } from '../clients/operator.js';
+import { Network } from '../environment/network.js';
+import { SeededRandom } from '../environment/random.js';
+import { VirtualTime } from '../environment/virtual-time.js';
+import { checkNotCommitted } from '../invariants/call-check.js';
+import { Groups } from '../invariants/groups.js';
+import {
+  checkSteadiness,
+  haveAcknowledged,
+  missingEntries,
+} from '../invariants/leader-stability.js';
+import { watchService } from '../invariants/service-check.js';
+import { HandoverNemesis } from '../nemesis/leader-transfer-nemesis.js';
+import { MembershipNemesis } from '../nemesis/membership-nemesis.js';
+import { Nemesis } from '../nemesis/nemesis.js';
+import { OperatorNemesis } from '../nemesis/operator-nemesis.js';
+import { Traps } from '../nemesis/traps.js';
+import { currentLeader, replicaName, runningMembers } from '../node/members.js';
+import { SimNode } from '../node/sim-node.js';
+import type { SimulatedNode } from '../node/simulated-node.js';
+import { SimulationFailure } from './failure.js';
+import { namesOf, RunClients } from './run-clients.js';
+import { plannedSwarm, type RunPlan } from './run-plan.js';
+import type { RunStats } from './run-stats.js';
+import { type Swarm, swarmOf } from './swarm.js';
+import { type Pace, UNPACED } from './swarm-timing.js';
+import { settingsOf } from './swarm-workload.js';
+import type { World } from './world.js';
+
+/** After everything is healed: a leader that has committed an entry of its own term (I15). */
+const LEADER_WITHIN_MS = 5_000;
+/** So much later while founders still ask each other: they give a lost question up after that. */
+const FOUNDERS_ASK_MS = 5_000;
+/**
+ * A write and a read through every single node: a pipeline of two appends of 1 KiB takes that long
+ * to bring up a follower that was away.
+ */
+const ANSWERS_WITHIN_MS = 15_000;
+const CONVERGENCE_WITHIN_MS = 20_000;
+/** In that time, while a follower is still behind. */
+const CAUGHT_UP_ENTRIES_MIN = 500;
+/** Lost members removed, learners promoted, whoever was on the way in or out has arrived (R26). */
+const MEMBERS_WITHIN_MS = 30_000;
+/** A transfer is one attempt, whatever time its caller grants it. */
+const HAND_OVERS_WITHIN_MS = 5_000;
+/** Longer than a node may be silent before its watchers leave it. */
+const WATCHERS_WITHIN_MS = 20_000;
+/** Every call settles by its deadline, so this ends. */
+const SETTLE_WITHIN_MS = 15_000;
+/** A key that needs more is undecided here; the ledger has decided it all the same. */
+const SEARCH_LIMITS = { ...linearizabilityLimits, configsMax: 20_000 };
+/** Events between two looks at all replicas, and between two scans of their state machines. */
+const LOOK_EVENTS = 64;
+const LOOK_INSIDE_EVENTS = 20_000;
+
+export type Tracer = (atMs: number, line: string) => void;
+
+export interface SimulationResult {
+  readonly stats: RunStats;
+  readonly digest: string;
+}
+
+export class Simulation implements World {
+  readonly time: VirtualTime = new VirtualTime();
+  readonly random: SeededRandom;
+  readonly swarm: Swarm;
+  pace: Pace;
+  readonly network: Network;
+  readonly traps: Traps = new Traps();
+  readonly history: History = new History();
+  readonly nodes: SimNode[] = [];
+  readonly founders: readonly Founder[];
+  readonly settings: Settings;
+  readonly access: AccessPolicy = openPolicy;
+  readonly #skipFaults: ReadonlySet<number>;
+  #faultCount = 0;
+  readonly #nemesis: Nemesis;
+  readonly #membership: MembershipNemesis;
+  readonly #operators: OperatorNemesis;
+  readonly #handovers: HandoverNemesis;
+  readonly groups: Groups;
+  #clients: RunClients | undefined;
+  #undecided = 0;
+  readonly #tracer: Tracer | undefined;
+  #failure: SimulationFailure | undefined;
+  #stepped: SimulatedNode | undefined;
+
+  constructor(plan: RunPlan, tracer: Tracer | undefined) {
+    this.#tracer = tracer;
+    this.random = new SeededRandom(plan.seed);
+    this.#skipFaults = plan.skipFaults;
+    this.swarm = plannedSwarm(swarmOf(this.random.fork()), plan);
+    this.pace = this.swarm.pace;
+    this.network = new Network(this.time, this.random.fork(), this.swarm.network);
+    const { nodeCount } = this.swarm;
+    for (let index = 0; index < nodeCount; index += 1) this.addNode();
+    this.founders = this.nodes.map(({ nodeId, clientAddress, raftAddress }) => {
+      return { id: nodeId, client: clientAddress, raft: raftAddress };
+    });
+    this.settings = settingsOf(this.swarm, this.swarm.replicationFactor);
+    const { settings, access } = this;
+    const { keyGroups } = this.swarm;
+    const genesis = { groupCount: keyGroups === 1 ? 1 : keyGroups + 1, settings, access };
+    this.groups = new Groups(genesis, nodeCount, this.history);
+    this.groups.clockErrorMs = () => {
+      return this.nodes.reduce((sum, { clock }) => sum + clock.errorMs(), 0);
+    };
+    this.groups.wallErrorMs = () => {
+      if (settings.ttlAfterRestart === 'reset') return 0;
+      return this.nodes.reduce((sum, { clock }) => sum + clock.wallErrorMs, 0);
+    };
+    // Before the clients: fewer of them must not change the faults.
+    this.#nemesis = new Nemesis(this, namesOf(this));
+    this.#membership = new MembershipNemesis(this);
+    this.#operators = new OperatorNemesis(this);
+    this.#handovers = new HandoverNemesis(this);
+    this.trace(() => `swarm ${JSON.stringify(this.swarm)}`);
+  }
+
+  async run(): Promise<SimulationResult> {
+    for (const node of this.nodes) node.start();
+    const nemesis = this.#nemesis;
+    const clients = new RunClients(this);
+    this.#clients = clients;
+    clients.start();
+    nemesis.start();
+    this.#membership.start();
+    this.#operators.start();
+    this.#handovers.start();
+    if (this.swarm.isServiceChecked) watchService(this);
+    await this.pass(this.swarm.safetyMs);
+    this.trace(() => 'everything is healed');
+    this.#membership.stop();
+    this.#operators.stop();
+    this.#handovers.stop();
+    nemesis.heal();
+    this.pace = UNPACED.pace;
+    const operator = new Operator(this);
+    operator.start();
+    clients.stop();
+    const leaderMs = LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : FOUNDERS_ASK_MS);
+    await this.until(() => this.#hasLeaders(), leaderMs, 'a leader');
+    await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'the answers to all calls');
+    await this.#untilInOrder(operator);
+    const haveEnded = (): boolean => !this.#handovers.isUnderWay();
+    await this.until(haveEnded, HAND_OVERS_WITHIN_MS, 'the end of all transfers');
+    const haveWritten = (): boolean => {
+      return this.groups.all.every(({ group }) => haveAcknowledged(this.nodes, group));
+    };
+    const what = 'the acknowledgements of all voters';
+    await this.#whileCloser(haveWritten, CONVERGENCE_WITHIN_MS, () => what);
+    await checkSteadiness(this, (ms) => this.pass(ms));
+    await this.#probe(clients);
+    await this.until(clients.haveHeardAll(), WATCHERS_WITHIN_MS, 'what watchers have yet to hear');
+    clients.stopWatching();
+    await this.verify(clients.records);
+    return { stats: this.stats(), digest: this.#digest() };
+  }
+
+  /**
+   * A cluster that splits by itself does so one group after the other, and moves replicas between:
+   * each split has the whole time. They end, since it makes no more groups than it has nodes (R41).
+   */
+  async #untilInOrder(operator: Operator): Promise<void> {
+    const inOrder = (): boolean => operator.unfinished() === undefined;
+    const what = (): string => `members in order: ${operator.unfinished()}`;
+    while (!inOrder()) {
+      const { count } = this.groups;
+      const hasSplit = (): boolean => count <= this.nodes.length && this.groups.count > count;
+      await this.#whileCloser(() => inOrder() || hasSplit(), MEMBERS_WITHIN_MS, what);
+    }
+  }
+
+  /**
+   * As `until`, as often as followers that are behind come closer: of messages that hold an entry
+   * each, and overtake each other, one that was away needs many.
+   */
+  async #whileCloser(done: () => boolean, withinMs: number, what: () => string): Promise<void> {
+    const missing = (): number => {
+      return this.groups.all.reduce((sum, { group }) => sum + missingEntries(this.nodes, group), 0);
+    };
+    while (!done()) {
+      const enough = missing() - CAUGHT_UP_ENTRIES_MIN;
+      await this.until(() => done() || missing() < enough, withinMs, what);
+    }
+  }
+
+  /** After the last call: all replicas agree, and the whole history holds. */
+  async verify(records: readonly CallRecord[]): Promise<void> {
+    await this.until(() => this.#hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
+    this.groups.look(this.nodes);
+    this.groups.lookInside(this.nodes);
+    this.groups.checkDeleted();
+    checkNotCommitted(records, this.groups);
+    this.#checkHistory();
+  }
+
+  /** Of the run so far. */
+  stats(): RunStats {
+    const records = this.#clients?.records ?? [];
+    return {
+      virtualMs: this.time.nowMs,
+      events: this.time.events,
+      calls: records.length,
+      unknown: records.filter(({ outcome }) => outcome === 'unknown').length,
+      elections: this.groups.elections,
+      faultCount: this.#faultCount,
+      faults: new Map<string, number>([
+        ...this.#nemesis.counts,
+        ...this.#membership.counts,
+        ...this.#operators.counts,
+        ...this.#handovers.counts,
+      ]),
+      undecided: this.#undecided,
+    };
+  }
+
+  addNode(): SimNode {
+    const node = new SimNode(this, this.nodes.length);
+    this.nodes.push(node);
+    return node;
+  }
+
+  stepped(node: SimulatedNode): void {
+    this.#stepped = node;
+  }
+
+  nextFault(): number | undefined {
+    this.#faultCount += 1;
+    return this.#skipFaults.has(this.#faultCount) ? undefined : this.#faultCount;
+  }
+
+  fail(failure: SimulationFailure): void {
+    this.#failure ??= failure;
+  }
+
+  trace(line: () => string): void {
+    this.#tracer?.(this.time.nowMs, line());
+  }
+
+  /** Runs for so long. */
+  async pass(ms: number): Promise<void> {
+    let isOver = false;
+    this.time.after(ms, () => {
+      isOver = true;
+    });
+    await this.until(() => isOver, ms + 1, 'the time itself');
+  }
+
+  /** Runs until `done`; the run has failed when that takes longer. */
+  async until(done: () => boolean, withinMs: number, what: string | (() => string)): Promise<void> {
+    const endMs = this.time.nowMs + withinMs;
+    while (!done()) {
+      if (!this.time.step() || this.time.nowMs > endMs) {
+        this.#traceReplicas();
+        const missing = typeof what === 'string' ? what : what();
+        throw new SimulationFailure('liveness', `not within ${withinMs} ms: ${missing}`);
+      }
+      // Only opening a node waits by promises; all of them settle before the next event.
+      if (this.nodes.some(({ isBooting }) => isBooting)) {
+        await new Promise<void>((resolve) => setImmediate(resolve));
+      }
+      if (this.#stepped !== undefined) this.groups.stepped(this.#stepped);
+      this.#stepped = undefined;
+      if (this.time.events % LOOK_EVENTS === 0) this.groups.look(this.nodes);
+      if (this.time.events % LOOK_INSIDE_EVENTS === 0) this.groups.lookInside(this.nodes);
+      if (this.#failure !== undefined) throw this.#failure;
+    }
+  }
+
+  #traceReplicas(): void {
+    for (const node of this.nodes) {
+      const { stalled } = node.cluster?.host ?? {};
+      for (const { group } of this.groups.all) {
+        const view = { stalled, ...node.replicaOf(group)?.raft.status() };
+        this.trace(() => `${replicaName(node.nodeId, group)} ${JSON.stringify(view)}`);
+      }
+    }
+  }
+
+  #hasLeaders(): boolean {
+    return this.groups.all.every(({ group }) => currentLeader(this.nodes, group) !== undefined);
+  }
+
+  async #probe(clients: RunClients): Promise<void> {
+    const members = runningMembers(this.nodes);
+    const probe = clients.probe(members, ANSWERS_WITHIN_MS);
+    const withinMs = 3 * members.length * ANSWERS_WITHIN_MS;
+    await this.until(() => probe.isDone(), withinMs, 'answers through every node');
+    const refused = probe.refused();
+    if (refused !== undefined) throw new SimulationFailure('liveness', describe(refused));
+  }
+
+  #hasConverged(): boolean {
+    const members = runningMembers(this.nodes);
+    return this.groups.all.every(({ group }) => {
+      const last = currentLeader(members, group)?.replicaOf(group)?.raft.status().lastIndex;
+      return members.every((node) => {
+        const replica = node.replicaOf(group);
+        if (replica === undefined) return group > 0;
+        return replica.store.appliedIndex === last && replica.raft.status().lastIndex === last;
+      });
+    });
+  }
+
+  #checkHistory(): void {
+    // What the log never held took no effect: nothing is left of it for the search to consider.
+    const ops = this.history.ops.filter(({ key, kind, outcome, value }) => {
+      if (kind !== 'set' || outcome !== 'unknown') return true;
+      return this.groups.ledgerOf(key).setOf(value ?? '') !== undefined;
+    });
+    for (const result of [checkLinearizability(ops, SEARCH_LIMITS), checkExactlyOnce(ops)]) {
+      if (result.kind === 'violation') throw new SimulationFailure('safety', result.text);
+      if (result.kind === 'inconclusive') this.#undecided += result.keys.length;
+    }
+  }
+
+  #digest(): string {
+    for (const { group } of this.groups.all) {
+      const digest = currentLeader(this.nodes, group)?.replicaOf(group)?.store.digest();
+      this.time.note(digest?.high ?? 0);
+      this.time.note(digest?.low ?? 0);
+    }
+    return this.time.hash.toString(16).padStart(8, '0');
+  }
+}

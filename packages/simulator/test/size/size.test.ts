@@ -1,0 +1,11 @@
+// Goal: the planner is as good over a hundred nodes as over the few of other tests (R46).
+import { expect, it } from '@jest/globals';
+import { PlannedCluster } from '../../src/size/planned-cluster.js';
+
+it('balances 1,000 groups over 100 nodes with the fewest moves there are (R46)', () => {
+  const cluster = new PlannedCluster(99, 1_000);
+  cluster.join(1);
+  expect(cluster.settle()).toMatchObject({ moves: 30, movesMin: 30, spread: 0 });
+  cluster.leave(1);
+  expect(cluster.settle()).toMatchObject({ moves: 30, movesMin: 30, spread: 1 });
+});

@@ -1,0 +1,96 @@
+/**
+ * The groups of a cluster as group 0 records them: those it was founded with, and those that came
+ * by splits, with the slots of each (R41). What is under way with a slot only the groups' own logs
+ * say; this table changes once all of a split has come about. Its state is replaced, never changed.
+ */
+import { Code, type EntryCommand, foundedSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
+import { type CommandAnswer, commandDone } from '../command-answer.js';
+import type { Hash64 } from '../digest/hash.js';
+import { GROUPS_MAX } from '../limits.js';
+import type { GroupsState, SlotPart } from '../slots/types.js';
+import type { NodeRecord, PlacedReplica } from '../types.js';
+
+type SplitGroup = Extract<EntryCommand, { kind: 'splitGroup' }>;
+
+export class GroupTable {
+  state: GroupsState;
+  readonly #foundedCount: number;
+
+  constructor(groupCount: number) {
+    this.#foundedCount = groupCount;
+    const slots = foundedSlots(groupCount);
+    this.state = { count: groupCount, slots, later: [], split: undefined };
+  }
+
+  get isAsFounded(): boolean {
+    return this.state.count === this.#foundedCount;
+  }
+
+  /** Answers with the replicas of the groups that begin; `index` is the entry's. */
+  split(
+    { group, into, nodeUids }: SplitGroup,
+    index: number,
+    nodes: readonly NodeRecord[],
+  ): readonly PlacedReplica[] | CommandAnswer {
+    const { count, later, slots, split } = this.state;
+    if (split !== undefined) return refused(`group ${split.group} is still being split`);
+    const first = slots.indexOf(group);
+    const end = slots.lastIndexOf(group) + 1;
+    if (into < 2 || end - first < into) {
+      return refused(`group ${group} has ${end - first} slots, not enough for ${into} groups`);
+    }
+    const isThere = (uid: string): boolean =>
+      nodes.some(({ leaving, nodeUid }) => nodeUid === uid && !leaving);
+    if (nodeUids.length === 0 || !nodeUids.every(isThere)) {
+      return refused('a node that is to have a new group is no member, or leaves');
+    }
+    // Group 0 keeps no slots: beside others it has the members alone.
+    const kept = group === 0 ? 0 : 1;
+    if (count + into - kept > GROUPS_MAX) {
+      return refused(`there would be more than ${GROUPS_MAX} groups`);
+    }
+    const edge = (part: number): number => first + Math.floor(((end - first) * part) / into);
+    const parts = Array.from({ length: into - kept }, (_, at): SlotPart => {
+      const part = at + kept;
+      return { group: count + at, first: edge(part), end: edge(part + 1) };
+    });
+    const voters = nodeUids.map((_, place) => index + place);
+    this.state = {
+      ...{ count: count + parts.length, slots, split: { group, parts } },
+      later: [...later, ...parts.map((part) => ({ group: part.group, voters }))],
+    };
+    return parts.flatMap((part) =>
+      nodeUids.map((nodeUid, place) => {
+        return { group: part.group, nodeUid, replicaId: index + place, leaving: false };
+      }),
+    );
+  }
+
+  end(group: number): CommandAnswer {
+    const { slots, split } = this.state;
+    if (split?.group !== group) return refused(`group ${group} is not being split`);
+    const map = slots.slice();
+    for (const part of split.parts) map.fill(part.group, part.first, part.end);
+    this.state = { ...this.state, slots: map, split: undefined };
+    return commandDone;
+  }
+
+  addTo(hash: Hash64): void {
+    if (this.isAsFounded) return;
+    const { count, later, slots, split } = this.state;
+    hash.word(count);
+    for (const number of packSlots(slots)) hash.word(number);
+    for (const { group, voters } of later) {
+      hash.word(group);
+      for (const voter of voters) hash.integer(voter);
+    }
+    hash.word(split === undefined ? SLOT_COUNT : split.group);
+    for (const { end, first, group } of split?.parts ?? []) {
+      for (const number of [group, first, end]) hash.word(number);
+    }
+  }
+}
+
+function refused(message: string): CommandAnswer {
+  return { code: Code.INVALID_ARGUMENT, message };
+}

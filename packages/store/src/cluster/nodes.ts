@@ -1,0 +1,207 @@
+/**
+ * The nodes as group 0 records them (R8, R25). The list is replaced, never changed, so whoever
+ * holds it (a seal) keeps what it was. Messages are part of answers: deterministic.
+ */
+import { Code, type EntryCommand } from '@cashe/codec';
+import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { Hash64 } from '../digest/hash.js';
+import { BARRED_MAX, NODES_MAX } from '../limits.js';
+import type { NodeRecord, StoreGenesis } from '../types.js';
+import { GroupTable } from './group-table.js';
+import { PlacementTable } from './placement.js';
+
+type NodeCommand = Extract<
+  EntryCommand,
+  {
+    kind:
+      | ('addNode' | 'updateNode' | 'removeNode' | 'barNode')
+      | ('placeReplica' | 'dropReplica' | 'splitGroup' | 'endSplit');
+  }
+>;
+type AddNode = Extract<EntryCommand, { kind: 'addNode' }>;
+type UpdateNode = Extract<EntryCommand, { kind: 'updateNode' }>;
+
+export class NodeTable {
+  records: readonly NodeRecord[];
+  /** Ids under which no new directory may join, in the order in which they were barred. */
+  barred: readonly string[] = [];
+  readonly placement: PlacementTable;
+  readonly groups: GroupTable;
+
+  constructor(genesis: StoreGenesis) {
+    this.records = genesis.nodes;
+    this.groups = new GroupTable(genesis.groupCount);
+    this.placement = new PlacementTable(genesis);
+  }
+
+  /** `index` and `formatVersion` are those of the entry. */
+  apply(command: NodeCommand, index: number, formatVersion: number): CommandAnswer {
+    switch (command.kind) {
+      case 'addNode':
+        return this.add(command, index, formatVersion);
+      case 'updateNode':
+        return this.update(command);
+      case 'removeNode':
+        return this.remove(command.nodeUid);
+      case 'barNode':
+        return this.bar(command.nodeId, command.barred);
+      case 'placeReplica':
+      case 'dropReplica':
+        return this.placement.apply(command, index, this);
+      case 'splitGroup': {
+        const begun = this.groups.split(command, index, this.records);
+        if ('code' in begun) return begun;
+        this.placement.replicas = [...this.placement.replicas, ...begun];
+        return commandDone;
+      }
+      case 'endSplit':
+        return this.groups.end(command.group);
+      default:
+        return unreachable(command);
+    }
+  }
+
+  hash(): Hash64 {
+    const hash = new Hash64();
+    hash.start(3);
+    for (const node of this.records) {
+      hash.text(node.nodeId);
+      hash.text(node.nodeUid);
+      hash.text(node.clientAddress);
+      hash.text(node.raftAddress);
+      hash.integer(node.replicaId);
+      hash.integer(node.formatVersionMax);
+      // Nothing while there are none: logs of before they existed keep their digests.
+      const { cordoned, leaving, zone } = node;
+      hash.word((leaving ? 1 : 0) + (cordoned ? 2 : 0) + (zone === '' ? 0 : 4));
+      if (zone !== '') hash.text(zone);
+    }
+    // Nothing while there are none: logs of before they existed keep their digests.
+    for (const nodeId of this.barred) hash.text(nodeId);
+    this.placement.addTo(hash);
+    this.groups.addTo(hash);
+    hash.finish();
+    return hash;
+  }
+
+  /** A nodeUid that is known already is a retry, or a node that moved. */
+  private add(command: AddNode, index: number, formatVersion: number): CommandAnswer {
+    const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = command;
+    if (formatVersionMax < formatVersion) return tooOld(nodeId, formatVersionMax, formatVersion);
+    const known = this.find(nodeUid);
+    if (known !== undefined) {
+      if (known.nodeId !== nodeId) return otherId(known, nodeId);
+      this.replace({ ...known, clientAddress, raftAddress, formatVersionMax, zone });
+      return commandDone;
+    }
+    if (this.records.some((node) => node.replicaId >= index)) return indexTaken(index);
+    const namesake = this.records.find((node) => node.nodeId === nodeId);
+    if (namesake !== undefined) return otherUid(namesake, nodeUid);
+    if (this.barred.includes(nodeId)) return barredId(nodeId);
+    if (this.records.length >= NODES_MAX) {
+      const message = `the cluster has ${NODES_MAX} nodes, the most there can be`;
+      return { code: Code.RESOURCE_EXHAUSTED, message };
+    }
+    const addresses = { clientAddress, raftAddress };
+    const record = { nodeId, nodeUid, ...addresses, replicaId: index, formatVersionMax, zone };
+    this.records = [...this.records, { ...record, leaving: false, cordoned: false }];
+    return commandDone;
+  }
+
+  /** What is absent, empty strings and 0 keep what is there; leaving cannot be taken back. */
+  private update(command: UpdateNode): CommandAnswer {
+    const known = this.find(command.nodeUid);
+    if (known === undefined) return unknownNode(command.nodeUid);
+    if (command.leaving && !this.records.some((node) => node !== known && !node.leaving)) {
+      return lastMember(known.nodeId);
+    }
+    this.replace({
+      ...known,
+      clientAddress: command.clientAddress || known.clientAddress,
+      raftAddress: command.raftAddress || known.raftAddress,
+      formatVersionMax: command.formatVersionMax || known.formatVersionMax,
+      leaving: known.leaving || command.leaving,
+      cordoned: command.cordoned ?? known.cordoned,
+      zone: command.zone ?? known.zone,
+    });
+    return commandDone;
+  }
+
+  private remove(nodeUid: string): CommandAnswer {
+    const known = this.find(nodeUid);
+    if (known === undefined) return unknownNode(nodeUid);
+    if (this.placement.replicas.some((replica) => replica.nodeUid === nodeUid)) {
+      const message = `node ${known.nodeId} still has replicas of groups of keys`;
+      return { code: Code.INVALID_ARGUMENT, message };
+    }
+    this.records = this.records.filter((node) => node.nodeUid !== nodeUid);
+    return commandDone;
+  }
+
+  /** To bar a member changes nothing for it: only who is new is refused. */
+  private bar(nodeId: string, barred: boolean): CommandAnswer {
+    if (this.barred.includes(nodeId) === barred) return commandDone;
+    if (barred && this.barred.length >= BARRED_MAX) return tooManyBarred();
+    const others = this.barred.filter((id) => id !== nodeId);
+    this.barred = barred ? [...others, nodeId] : others;
+    return commandDone;
+  }
+
+  private find(nodeUid: string): NodeRecord | undefined {
+    return this.records.find((node) => node.nodeUid === nodeUid);
+  }
+
+  private replace(record: NodeRecord): void {
+    this.records = this.records.map((node) => (node.nodeUid === record.nodeUid ? record : node));
+  }
+}
+
+/** Ids of nodes are indices of this log, and founders have 1 to n (R8): the leader sees to it. */
+function indexTaken(index: number): CommandAnswer {
+  return { code: Code.BUSY, message: `${index} is already a replica id: ask again` };
+}
+
+function lastMember(nodeId: string): CommandAnswer {
+  const message = `${nodeId} is the last member that stays: it cannot leave, only stop`;
+  return { code: Code.INVALID_ARGUMENT, message };
+}
+
+function unknownNode(nodeUid: string): CommandAnswer {
+  return { code: Code.NOT_FOUND, message: `no node has the uid ${nodeUid}` };
+}
+
+function barredId(nodeId: string): CommandAnswer {
+  const message = `node ${nodeId} was removed: an admin has to readmit it`;
+  return { code: Code.PERMISSION_DENIED, message };
+}
+
+function tooManyBarred(): CommandAnswer {
+  const message = `${BARRED_MAX} ids of removed nodes are kept out, the most there can be`;
+  return { code: Code.RESOURCE_EXHAUSTED, message };
+}
+
+function otherUid(namesake: NodeRecord, nodeUid: string): CommandAnswer {
+  const { nodeId, nodeUid: knownUid } = namesake;
+  const message =
+    `node ${nodeId} is a member with the uid ${knownUid}, not ${nodeUid}: ` +
+    `remove node ${nodeId} first, or start the new node under another id`;
+  return { code: Code.INVALID_ARGUMENT, message };
+}
+
+function otherId(known: NodeRecord, nodeId: string): CommandAnswer {
+  const message =
+    `the node with the uid ${known.nodeUid} is a member as ${known.nodeId}, not ${nodeId}: ` +
+    `start it as ${known.nodeId}, or remove ${known.nodeId} first`;
+  return { code: Code.INVALID_ARGUMENT, message };
+}
+
+function tooOld(nodeId: string, formatVersionMax: number, formatVersion: number): CommandAnswer {
+  const message =
+    `node ${nodeId} applies log formats up to ${formatVersionMax}, the cluster writes ` +
+    `${formatVersion}: upgrade the node first`;
+  return { code: Code.INVALID_ARGUMENT, message };
+}
+
+function unreachable(command: never): never {
+  throw new TypeError(`unexpected command ${JSON.stringify(command)}`);
+}

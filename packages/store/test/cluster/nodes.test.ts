@@ -1,0 +1,247 @@
+/** R8, R25: nodes as group 0 records them. */
+import { Code, type EntryCommand, encodeEntry, openPolicy } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { BARRED_MAX, createStore, NODES_MAX } from '../../src/index.js';
+import { Driver, defaultSettings, payloadOf, restore, scanAll, sealed } from '../support/driver.js';
+
+function add(nodeId: string, nodeUid: string, fields = {}): EntryCommand {
+  return {
+    kind: 'addNode',
+    nodeId,
+    nodeUid,
+    clientAddress: `${nodeId}:1`,
+    raftAddress: `${nodeId}:2`,
+    formatVersionMax: 1,
+    zone: '',
+    ...fields,
+  };
+}
+
+function update(nodeUid: string, fields = {}): EntryCommand {
+  return {
+    kind: 'updateNode',
+    nodeUid,
+    clientAddress: '',
+    raftAddress: '',
+    formatVersionMax: 0,
+    leaving: false,
+    ...fields,
+  };
+}
+
+const bar = (nodeId: string, barred = true): EntryCommand => ({ kind: 'barNode', nodeId, barred });
+
+describe('ids of removed nodes (R25)', () => {
+  it('are refused to new directories until they are readmitted', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1'));
+    expect(driver.entry({ command: bar('n1') })).toMatchObject({ metaChanged: true });
+    // Whoever is a member stays one, and may move.
+    expect(driver.command(add('n1', 'u1', { raftAddress: 'x:2' })).code).toBe(Code.OK);
+    driver.command({ kind: 'removeNode', nodeUid: 'u1' });
+    expect(driver.command(add('n1', 'u1'))).toEqual({
+      code: Code.PERMISSION_DENIED,
+      message: 'node n1 was removed: an admin has to readmit it',
+    });
+    driver.command(bar('n1', false));
+    expect(driver.command(add('n1', 'u2')).code).toBe(Code.OK);
+    expect(driver.machine.barred()).toEqual([]);
+  });
+
+  it('are part of the digest and of snapshots, which keep the old format without them', () => {
+    const driver = new Driver({ entryBytes: 0 });
+    expect(formatOf(sealed(driver.machine))).toBe(1);
+    driver.command(bar('n1'));
+    driver.command(bar('n2'));
+    driver.command(bar('n2'));
+    const bytes = sealed(driver.machine);
+    expect(formatOf(bytes)).toBe(2);
+    const copy = restore([bytes], 3);
+    expect(copy.barred()).toEqual(['n1', 'n2']);
+    expect(copy.digest()).toEqual(driver.machine.digest());
+    const other = new Driver({ entryBytes: 0 });
+    other.command(bar('n1'));
+    other.command(bar('n3'));
+    other.command(bar('n3'));
+    expect(other.machine.digest()).not.toEqual(driver.machine.digest());
+  });
+
+  it('are bounded in number', () => {
+    const driver = new Driver();
+    for (let at = 0; at < BARRED_MAX; at++) driver.command(bar(`n${at}`));
+    expect(driver.command(bar('more'))).toMatchObject({ code: Code.RESOURCE_EXHAUSTED });
+    expect(driver.command(bar('n0')).code).toBe(Code.OK);
+    driver.command(bar('n0', false));
+    expect(driver.command(bar('more')).code).toBe(Code.OK);
+  });
+});
+
+/** Of a snapshot: its header is the first message, and its format the first field. */
+function formatOf(bytes: Buffer): number | undefined {
+  const start = 1 + (bytes[1]! >= 0x80 ? 2 : 1);
+  return bytes[start] === 0x08 ? bytes[start + 1] : undefined;
+}
+
+describe('where a node stands, and whether it is cordoned (R46)', () => {
+  const hasZone = add('n1', 'u1', { zone: 'west', formatVersionMax: 10 });
+
+  it('is changed by what is stated alone, and can be taken back', () => {
+    const driver = new Driver();
+    driver.command(hasZone);
+    const found = (command: EntryCommand): unknown => {
+      expect(driver.command(command).code).toBe(Code.OK);
+      const [node] = driver.machine.nodes();
+      return [node?.zone, node?.cordoned];
+    };
+    expect(found(update('u1', { clientAddress: 'x:1' }))).toEqual(['west', false]);
+    expect(found(update('u1', { cordoned: true }))).toEqual(['west', true]);
+    expect(found(update('u1', { zone: 'east' }))).toEqual(['east', true]);
+    expect(found(update('u1', { zone: '' }))).toEqual(['', true]);
+    expect(found(hasZone)).toEqual(['west', true]);
+    expect(found(update('u1', { cordoned: false }))).toEqual(['west', false]);
+  });
+
+  it('is part of the digest and of snapshots, which are as before without it', () => {
+    const digests = [update('u1'), update('u1', { cordoned: true }), update('u1', { zone: 'a' })];
+    const found = digests.map((command) => {
+      const driver = new Driver({ entryBytes: 0 });
+      driver.command(add('n1', 'u1', { formatVersionMax: 10 }));
+      driver.command(command);
+      const bytes = sealed(driver.machine);
+      const copy = restore([bytes], 2);
+      expect(copy.nodes()).toEqual(driver.machine.nodes());
+      expect(copy.digest()).toEqual(driver.machine.digest());
+      const { high, low } = copy.digest();
+      return [formatOf(bytes), high, low];
+    });
+    expect(found.map(([format]) => format)).toEqual([1, 10, 10]);
+    expect(new Set(found.map(String)).size).toBe(3);
+    // What releases before format 10 computed for the same node.
+    expect(found[0]).toEqual([1, 649070942, 2471956083]);
+  });
+});
+
+describe('nodes', () => {
+  it('are admitted with the index of the entry as replica id', () => {
+    const driver = new Driver();
+    driver.machine.skip(1);
+    const { metaChanged } = driver.entry({ command: add('n1', 'u1') });
+    expect(metaChanged).toBe(true);
+    expect(driver.machine.nodes()).toEqual([
+      {
+        nodeId: 'n1',
+        nodeUid: 'u1',
+        clientAddress: 'n1:1',
+        raftAddress: 'n1:2',
+        replicaId: 2,
+        formatVersionMax: 1,
+        leaving: false,
+        cordoned: false,
+        zone: '',
+      },
+    ]);
+  });
+
+  it('that ask again keep their replica id and may have moved', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1'));
+    expect(driver.command(add('n1', 'u1', { clientAddress: 'moved:1' })).code).toBe(Code.OK);
+    expect(driver.machine.nodes()).toMatchObject([{ clientAddress: 'moved:1', replicaId: 1 }]);
+  });
+
+  it('under a known id with another uid are refused with the way out', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1'));
+    const { command, metaChanged } = driver.entry({ command: add('n1', 'u2') });
+    expect(command).toEqual({
+      code: Code.INVALID_ARGUMENT,
+      message:
+        'node n1 is a member with the uid u1, not u2: ' +
+        'remove node n1 first, or start the new node under another id',
+    });
+    expect(metaChanged).toBe(false);
+    driver.command({ kind: 'removeNode', nodeUid: 'u1' });
+    expect(driver.command(add('n1', 'u2')).code).toBe(Code.OK);
+    expect(driver.machine.nodes()).toMatchObject([{ nodeUid: 'u2', replicaId: 4 }]);
+  });
+
+  it('of a known uid under another id are refused', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1'));
+    expect(driver.command(add('n2', 'u1'))).toMatchObject({
+      code: Code.INVALID_ARGUMENT,
+      message: expect.stringContaining('is a member as n1'),
+    });
+  });
+
+  it('of an older binary cannot join (R12)', () => {
+    const answer = new Driver().command(add('n1', 'u1', { formatVersionMax: 0 }));
+    expect(answer).toMatchObject({ code: Code.INVALID_ARGUMENT });
+  });
+
+  it('are updated by what is given; leaving stays', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1'));
+    driver.command(add('n2', 'u2'));
+    expect(driver.command(update('u1', { raftAddress: 'x:9', leaving: true })).code).toBe(Code.OK);
+    expect(driver.command(update('u1', { formatVersionMax: 3 })).code).toBe(Code.OK);
+    const record = { clientAddress: 'n1:1', raftAddress: 'x:9', formatVersionMax: 3 };
+    expect(driver.machine.nodes()[0]).toMatchObject({ ...record, leaving: true });
+  });
+
+  it('cannot all leave: the last one that stays is refused', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1'));
+    driver.command(add('n2', 'u2'));
+    expect(driver.command(update('u1', { leaving: true })).code).toBe(Code.OK);
+    expect(driver.command(update('u2', { leaving: true })).code).toBe(Code.INVALID_ARGUMENT);
+    expect(driver.machine.nodes().map((node) => node.leaving)).toEqual([true, false]);
+  });
+
+  it('get no id that a founder has', () => {
+    const founder = { nodeId: 'f', nodeUid: 'uf', clientAddress: 'f:1', raftAddress: 'f:2' };
+    const state = { leaving: false, cordoned: false, zone: '' };
+    const nodes = [{ ...founder, replicaId: 2, formatVersionMax: 1, ...state }];
+    const machine = createStore({
+      groupId: 0,
+      groupCount: 1,
+      hashSeed: 1,
+      settings: defaultSettings,
+      nodes,
+      access: openPolicy,
+    });
+    const entry = encodeEntry(payloadOf({ command: add('n1', 'u1') }));
+    const codes = [1, 2, 3].map((index) => machine.apply(index, entry, undefined).command?.code);
+    expect(codes).toEqual([Code.BUSY, Code.BUSY, Code.OK]);
+    expect(machine.nodes().map((node) => node.replicaId)).toEqual([2, 3]);
+  });
+
+  it('that are unknown are not found', () => {
+    const driver = new Driver();
+    expect(driver.command(update('u1')).code).toBe(Code.NOT_FOUND);
+    expect(driver.command({ kind: 'removeNode', nodeUid: 'u1' }).code).toBe(Code.NOT_FOUND);
+  });
+
+  it('are bounded in number', () => {
+    const driver = new Driver();
+    for (let at = 0; at < NODES_MAX; at++) driver.command(add(`n${at}`, `u${at}`));
+    expect(driver.command(add('one', 'more')).code).toBe(Code.RESOURCE_EXHAUSTED);
+  });
+
+  it('are recorded in group 0 only', () => {
+    const driver = new Driver({}, { groupId: 1 });
+    expect(driver.command(add('n1', 'u1')).code).toBe(Code.INVALID_ARGUMENT);
+    expect(driver.machine.nodes()).toEqual([]);
+  });
+
+  it('are sealed as they were', () => {
+    const driver = new Driver();
+    driver.command(add('n1', 'u1', { nodeId: 'n1' }));
+    const { machine } = driver;
+    machine.seal();
+    driver.command(update('u1', { leaving: true }));
+    const copy = restore(scanAll(machine), 1);
+    expect(copy.nodes()).toMatchObject([{ nodeId: 'n1', leaving: false }]);
+    expect(copy.digest()).toEqual(machine.digestAt(1));
+  });
+});

@@ -1,0 +1,106 @@
+/** R43, R44: where replicas of groups of keys are, as group 0 records it. */
+import { Code, type EntryCommand, formatOfGroups } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { Driver, restore, sealed } from '../support/driver.js';
+
+const node = (nodeId: string, replicaId: number) => ({
+  ...{ nodeId, nodeUid: `u${nodeId}`, clientAddress: '', raftAddress: '', replicaId },
+  ...{ formatVersionMax: 10, leaving: false, cordoned: false, zone: '' },
+});
+
+/** Two founders of a cluster with two groups of keys. */
+function founded(): Driver {
+  return new Driver({}, { groupCount: 3, nodes: [node('a', 1), node('b', 2)] });
+}
+
+const place = (group: number, nodeUid: string, leaves = 0): EntryCommand => {
+  return { kind: 'placeReplica', group, nodeUid, leaves };
+};
+const drop = (group: number, replicaId: number): EntryCommand => {
+  return { kind: 'dropReplica', group, replicaId };
+};
+
+function join(driver: Driver, nodeId: string): void {
+  const addresses = { clientAddress: '', raftAddress: '', formatVersionMax: 10 };
+  driver.command({ kind: 'addNode', nodeId, nodeUid: `u${nodeId}`, zone: '', ...addresses });
+}
+
+describe('the places of replicas', () => {
+  it('begin with every group on every founder', () => {
+    const placed = founded().machine.placement();
+    const places = placed.map((one) => `${one.group} ${one.nodeUid} ${one.replicaId}`);
+    expect(places).toEqual(['1 ua 1', '1 ub 2', '2 ua 1', '2 ub 2']);
+  });
+
+  it('are not taken for none where a snapshot of an older release does not tell them', () => {
+    const { machine } = founded();
+    const bytes = sealed(machine);
+    const format = formatOfGroups(3);
+    bytes[bytes.indexOf(Buffer.from([0x08, format])) + 1] = format - 1;
+    expect(() => restore([bytes], machine.appliedIndex)).toThrow('every group on every node');
+  });
+
+  it('change by one entry, whose index is the id of the new replica', () => {
+    const driver = founded();
+    for (let entries = 0; entries < 3; entries += 1) driver.entry({});
+    join(driver, 'c');
+    expect(driver.command(place(1, 'uc', 2)).code).toBe(Code.OK);
+    const replicaId = driver.machine.appliedIndex;
+    const inOne = driver.machine.placement().filter(({ group }) => group === 1);
+    expect(inOne).toEqual([
+      { group: 1, nodeUid: 'ua', replicaId: 1, leaving: false },
+      { group: 1, nodeUid: 'ub', replicaId: 2, leaving: true },
+      { group: 1, nodeUid: 'uc', replicaId, leaving: false },
+    ]);
+  });
+
+  it('end only for a replica that was asked to leave', () => {
+    const driver = founded();
+    expect(driver.command(drop(1, 2))).toMatchObject({
+      code: Code.INVALID_ARGUMENT,
+      message: 'replica 2 of group 1 is not leaving',
+    });
+    driver.command(place(1, '', 2));
+    expect(driver.command(drop(1, 2)).code).toBe(Code.OK);
+    expect(driver.command(drop(1, 2)).code).toBe(Code.NOT_FOUND);
+  });
+
+  it('keep the record of their node', () => {
+    const driver = founded();
+    const remove = { kind: 'removeNode', nodeUid: 'ub' } as const;
+    const message = 'node b still has replicas of groups of keys';
+    expect(driver.command(remove)).toEqual({ code: Code.INVALID_ARGUMENT, message });
+    for (const group of [1, 2]) {
+      driver.command(place(group, '', 2));
+      driver.command(drop(group, 2));
+    }
+    expect(driver.command(remove).code).toBe(Code.OK);
+  });
+
+  it.each([
+    [place(3, 'ua'), 'there is no group 3 of keys'],
+    [place(0, 'ua'), 'there is no group 0 of keys'],
+    [place(1, ''), 'nothing is to be placed or to leave'],
+    [place(1, 'ua'), 'node a has a replica of group 1'],
+    [place(1, 'ux'), 'no node has the uid ux'],
+    [place(1, '', 9), 'group 1 has no replica 9'],
+  ])('are refused: %j', (command, message) => {
+    const driver = founded();
+    const before = driver.machine.placement();
+    expect(driver.command(command).message).toBe(message);
+    expect(driver.machine.placement()).toEqual(before);
+  });
+
+  it('are part of the digest and of snapshots', () => {
+    const driver = founded();
+    const { high, low } = driver.machine.digest();
+    driver.command(place(1, '', 2));
+    const other = founded();
+    other.entry({});
+    expect(other.machine.digest()).not.toEqual(driver.machine.digest());
+    expect([high, low]).not.toEqual([driver.machine.digest().high, driver.machine.digest().low]);
+    const copy = restore([sealed(driver.machine)], driver.machine.appliedIndex);
+    expect(copy.placement()).toEqual(driver.machine.placement());
+    expect(copy.digest()).toEqual(driver.machine.digest());
+  });
+});

@@ -1,0 +1,59 @@
+// Goal: a write with a condition changes nothing when it does not hold, says what is there, and
+// says the same when it is asked again (R13, R14).
+import { CONDITIONS_FORMAT, Code, formatOf, opFor, provided } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { Driver, restore, sealed, setOp } from '../support/driver.js';
+
+const unmet = (index: number, revision: number) => {
+  return { index, code: Code.CONDITION_FAILED, message: '', revision };
+};
+
+describe('a set', () => {
+  it('if absent is done once', () => {
+    const driver = new Driver();
+    const op = provided(setOp('a', 'one'), { ifAbsent: true });
+    expect(driver.write([op]).exceptions).toEqual([]);
+    const revision = driver.read('a').revision;
+    expect(driver.write([provided(setOp('a', 'two'), { ifAbsent: true })]).exceptions).toEqual([
+      unmet(0, revision),
+    ]);
+    expect(driver.read('a')).toMatchObject({ revision, version: 1 });
+  });
+
+  it('if present is done when there is a value, and not once it expired', () => {
+    const driver = new Driver();
+    const op = provided(setOp('a', 'two'), { ifPresent: true });
+    expect(driver.write([op]).exceptions).toEqual([unmet(0, 0)]);
+    driver.set('a', 'one', 10);
+    expect(driver.write([op]).exceptions).toEqual([]);
+    driver.set('a', 'one', 10);
+    driver.clusterTimeMs += 11;
+    expect(driver.write([op]).exceptions).toEqual([unmet(0, 0)]);
+  });
+
+  it('if at a revision is done over that value alone, also within a batch', () => {
+    const driver = new Driver();
+    driver.set('a', 'one');
+    const { revision } = driver.read('a');
+    const swap = (value: string) => provided(setOp('a', value), { ifRevision: revision });
+    expect(driver.write([swap('two'), swap('three')]).exceptions).toEqual([unmet(1, revision + 1)]);
+    expect(
+      driver.write([provided(opFor.delete('a'), { ifRevision: revision })]).exceptions,
+    ).toEqual([unmet(0, revision + 1)]);
+  });
+
+  it('is refused by members of an older release, which would write all the same (R12)', () => {
+    expect(formatOf(provided(setOp('a', 'x'), { ifAbsent: true }))).toBe(CONDITIONS_FORMAT);
+    expect(formatOf(setOp('a', 'x'))).toBe(1);
+  });
+});
+
+describe('what a session remembers of a condition', () => {
+  it('is in snapshots, which then are of the format that has it', () => {
+    const driver = new Driver();
+    driver.write([provided(setOp('a', 'two'), { ifPresent: true })]);
+    const { appliedIndex } = driver.machine;
+    const restored = restore([sealed(driver.machine)], appliedIndex);
+    expect(restored.digest()).toEqual(driver.machine.digest());
+  });
+});

@@ -1,0 +1,198 @@
+/** R18: capacity and recency. */
+import { Code, DecodedOp, keySpanOf, keyText, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import * as fc from 'fast-check';
+import { checkInvariants, EXPIRE_PER_ENTRY_MAX, RecencyHints } from '../../src/index.js';
+import { counted, Driver, setOp } from '../support/driver.js';
+import { holds } from '../support/holds.js';
+
+const getOp = (key: string): DecodedOp => DecodedOp.of(opFor.get(key));
+
+describe('lru (R18)', () => {
+  it('evicts the coldest key after each op that goes over the limit of entries', () => {
+    const driver = new Driver({ entriesMax: 2 });
+    const answer = driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
+    expect(answer).toEqual({ code: Code.OK, firstRevision: 1, exceptions: [] });
+    expect([driver.get('a'), driver.get('b'), driver.get('c')]).toEqual([undefined, '1', '1']);
+    expect(driver.machine.stats()).toMatchObject({ evictions: 1, entries: 2, revision: 3 });
+  });
+
+  it('evicts as many keys as the bytes of one op need', () => {
+    const one = counted(1, 1);
+    const driver = new Driver({ bytesMax: 3 * one });
+    for (const key of ['a', 'b', 'c']) driver.set(key, '1');
+    driver.set('d', 'x'.repeat(1 + one));
+    expect([driver.get('a'), driver.get('b'), driver.get('c')]).toEqual([
+      undefined,
+      undefined,
+      '1',
+    ]);
+    expect(driver.machine.stats().bytes).toBe(3 * one);
+  });
+
+  it('never evicts what the op wrote', () => {
+    const driver = new Driver({ entriesMax: 1 });
+    for (const key of ['a', 'b', 'b', 'a']) {
+      driver.set(key, key);
+      expect(driver.get(key)).toBe(key);
+    }
+  });
+
+  it('counts a touch as a use', () => {
+    const driver = new Driver({ entriesMax: 2 });
+    driver.write([setOp('a', '1'), setOp('b', '1'), opFor.touch('a', 0), setOp('c', '1')]);
+    expect(['a', 'b', 'c'].map((key) => driver.get(key))).toEqual(['1', undefined, '1']);
+  });
+
+  it('never evicts what a touch renewed: there must be room for its time to live', () => {
+    const driver = new Driver({ bytesMax: counted(1, 100) + counted(1, 1) });
+    driver.set('a', 'x'.repeat(100));
+    driver.set('b', '1');
+    expect(driver.write([opFor.touch('a', 1000)]).exceptions).toEqual([]);
+    expect([driver.get('a')?.length, driver.get('b')]).toEqual([100, undefined]);
+
+    const full = new Driver({ bytesMax: counted(1, 100) });
+    full.set('a', 'x'.repeat(100));
+    expect(full.write([opFor.touch('a', 1000)]).exceptions).toMatchObject([
+      { index: 0, code: Code.RESOURCE_EXHAUSTED },
+    ]);
+    expect(full.write([opFor.touch('a', 0)]).exceptions).toEqual([]);
+    expect(full.read('a')).toMatchObject({ found: true, ttlMs: undefined });
+    expect(full.machine.stats()).toMatchObject({ evictions: 0, revision: 2 });
+  });
+
+  it('takes keys that are due before the coldest', () => {
+    const due = 2 * EXPIRE_PER_ENTRY_MAX;
+    const bytesMax = counted(4, 1) + due * counted(5, 1, true);
+    const driver = new Driver({ bytesMax });
+    driver.set('cold', '1');
+    for (let at = 0; at < due; at += 1000) {
+      driver.write(Array.from({ length: 1000 }, (_, k) => setOp(`k${1000 + at + k}`, 'v', 10)));
+    }
+    driver.clusterTimeMs = 10;
+    // One portion goes first; this needs the room of ten more records.
+    driver.set('large', 'x'.repeat((EXPIRE_PER_ENTRY_MAX + 10) * counted(5, 1, true)));
+    expect(driver.get('cold')).toBe('1');
+    expect(driver.machine.stats()).toMatchObject({
+      evictions: 0,
+      expiries: EXPIRE_PER_ENTRY_MAX + 11,
+    });
+    checkInvariants(driver.machine);
+  });
+
+  it('refuses a record that could never fit, without any effect', () => {
+    const driver = new Driver({ bytesMax: counted(1, 10) });
+    driver.set('a', 'old');
+    const before = driver.machine.stats();
+    const { exceptions } = driver.set('a', 'x'.repeat(11));
+    expect(exceptions).toMatchObject([{ index: 0, code: Code.RESOURCE_EXHAUSTED }]);
+    expect(driver.machine.stats()).toEqual({ ...before, sessionBytes: expect.any(Number) });
+    expect(driver.get('a')).toBe('old');
+  });
+});
+
+describe('noeviction (R18)', () => {
+  const limits = { eviction: 'noeviction', bytesMax: 3 * counted(1, 1) } as const;
+
+  function full(): Driver {
+    const driver = new Driver(limits);
+    driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
+    return driver;
+  }
+
+  it('refuses each op that would exceed, and only it', () => {
+    const driver = full();
+    const answer = driver.write([
+      setOp('d', '1'),
+      setOp('a', '22'),
+      setOp('a', ''),
+      setOp('b', '2'),
+      opFor.delete('c'),
+      setOp('d', '1'),
+    ]);
+    expect(answer.exceptions).toMatchObject([
+      { index: 0, code: Code.RESOURCE_EXHAUSTED },
+      { index: 1, code: Code.RESOURCE_EXHAUSTED },
+    ]);
+    expect(answer.firstRevision).toBe(4);
+    expect(driver.get('d')).toBe('1');
+    expect(driver.machine.stats().evictions).toBe(0);
+    checkInvariants(driver.machine);
+  });
+});
+
+describe('recency (R18)', () => {
+  it('moves by hints, in their order, before the ops of the entry', () => {
+    const driver = new Driver({ entriesMax: 3 });
+    driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
+    driver.write([setOp('d', '1')], { recencyHints: ['none', 'b', 'a'].map(keySpanOf) });
+    expect(driver.get('c')).toBeUndefined();
+    driver.set('e', '1');
+    expect(driver.get('b')).toBeUndefined();
+    expect(driver.get('a')).toBe('1');
+  });
+
+  it('with one caller whose hits are reported is exact LRU', () => {
+    const driver = new Driver({ entriesMax: 50 });
+    const hints = new RecencyHints();
+    const model = new Map<string, string>();
+    let hits = 0;
+    let modelHits = 0;
+    let random = 12345;
+    for (let at = 0; at < 20_000; at++) {
+      random = (Math.imul(random, 1103515245) + 12345) >>> 0;
+      // Zipf with exponent 1 over 1..400, by inversion.
+      const key = `k${Math.floor(400 ** (random / 2 ** 32))}`;
+      const value = model.get(key);
+      if (value !== undefined) {
+        modelHits++;
+        model.delete(key);
+        model.set(key, value);
+      }
+      if (driver.machine.read(getOp(key), 0, hints).found) {
+        hits++;
+      } else {
+        driver.write([setOp(key, 'v')], { recencyHints: driver.machine.keysRead(hints) });
+        model.set(key, 'v');
+        if (model.size > 50) model.delete(model.keys().next().value!);
+      }
+    }
+    expect(hits).toBe(modelHits);
+    expect(hits).toBeGreaterThan(5000);
+    expect([...model.keys()].every((key) => driver.get(key) === 'v')).toBe(true);
+  });
+});
+
+describe('recency hints of the leader (R18)', () => {
+  it('are the most recent distinct keys in order of last read', () => {
+    const driver = new Driver({ entriesMax: 10_000 });
+    const all = Array.from({ length: 3000 }, (_, at) => String(at));
+    for (let at = 0; at < all.length; at += 1000) {
+      driver.write(all.slice(at, at + 1000).map((key) => setOp(key, 'v')));
+    }
+    const keys = fc.array(fc.nat(2999).map(String), { maxLength: 9000, size: 'max' });
+    holds(
+      fc.property(keys, keys, (first, second) => {
+        const hints = new RecencyHints();
+        for (const reads of [first, second]) {
+          for (const key of reads) driver.machine.read(getOp(key), 0, hints);
+          const distinct = [...new Set(reads.toReversed())].slice(0, RECENCY_HINTS_MAX);
+          expect(driver.machine.keysRead(hints).map(keyText)).toEqual(distinct.toReversed());
+          expect(driver.machine.keysRead(hints).map(keyText)).toEqual([]);
+        }
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('leave out what was written, removed or evicted since', () => {
+    const driver = new Driver({ entriesMax: 4 });
+    driver.write(['a', 'b', 'c', 'd'].map((key) => setOp(key, '1')));
+    const hints = new RecencyHints();
+    for (const key of ['a', 'b', 'c', 'd', 'none']) driver.machine.read(getOp(key), 0, hints);
+    driver.write([opFor.delete('b'), setOp('c', '2')]);
+    // The records of b and of a, which is evicted, are those of others now.
+    driver.write([setOp('e', '1'), setOp('f', '1')]);
+    expect(driver.machine.keysRead(hints).map(keyText)).toEqual(['d']);
+  });
+});

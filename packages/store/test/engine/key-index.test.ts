@@ -1,0 +1,43 @@
+/** The index beside a Map, with hashes that collide in table, home and mark as no real ones do. */
+import { expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { Hash64 } from '../../src/digest/hash.js';
+import { KeyIndex } from '../../src/engine/key-index.js';
+import { Pages } from '../../src/engine/pages.js';
+import { NONE, Records } from '../../src/engine/records.js';
+
+const KEYS = 60;
+const hash = fc
+  .tuple(fc.constantFrom(0, 1, 2, 7, 0xffff), fc.constantFrom(0, 1, 0x7f))
+  .map(([home, mark]) => (511 << 23) | (home << 7) | mark);
+const hashes = fc.array(hash, { minLength: KEYS, maxLength: KEYS });
+const toggled = fc.array(fc.nat(KEYS - 1), { maxLength: 300, size: 'max' });
+
+it('finds the keys that it has and no others, however they collide', () => {
+  const records = new Records();
+  const pages = new Pages(records);
+  const bytes = Uint8Array.from({ length: KEYS }, (_, key) => key);
+  const numbers = Array.from(bytes, (key) => {
+    const record = records.create();
+    const item = { bytes, keyStart: key, keyEnd: key + 1, valueStart: 0, valueEnd: 0 };
+    pages.place(record, item, new Hash64());
+    return record;
+  });
+  const property = fc.property(hashes, toggled, (hashOf, keys) => {
+    const index = new KeyIndex(pages);
+    const held = new Map<number, number>();
+    for (const key of keys) {
+      const [own = 0, record = NONE] = [hashOf[key], numbers[key]];
+      if (held.delete(key)) index.remove(own, record);
+      else {
+        index.insert(own, record);
+        held.set(key, record);
+      }
+      const wrong = hashOf.findIndex((one, at) => {
+        return index.find(one, bytes, at, at + 1) !== (held.get(at) ?? NONE);
+      });
+      expect([wrong, index.size]).toEqual([-1, held.size]);
+    }
+  });
+  fc.assert(property, { numRuns: 30 });
+});

@@ -1,0 +1,72 @@
+/**
+ * R18, R51: what `bytesMax` counts is the memory that keys take, within a tenth. Array buffers hold
+ * nearly all of it, and what the platform tells of them is exact.
+ */
+import { initialSettings, type Settings } from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { Engine } from '../../src/engine/engine.js';
+
+const KEY_BYTES = 10;
+const settings: Settings = { ...initialSettings, bytesMax: Number.MAX_SAFE_INTEGER };
+
+class Filled {
+  readonly engine = new Engine(settings, 1);
+  private readonly bytes: Uint8Array;
+  private readonly ttlMs: number;
+
+  constructor(valueBytes: number, ttlMs: number) {
+    this.bytes = new Uint8Array(KEY_BYTES + valueBytes);
+    this.ttlMs = ttlMs;
+  }
+
+  set(from: number, to: number): void {
+    for (let number = from; number < to; number++) {
+      this.bytes.set(Buffer.from(String(number).padStart(KEY_BYTES, '0')));
+      const [keyStart, keyEnd, valueEnd] = [0, KEY_BYTES, this.bytes.length];
+      const write = { bytes: this.bytes, keyStart, keyEnd, valueStart: keyEnd, valueEnd };
+      this.engine.set({ ...write, ttlMs: this.ttlMs, keepTtl: false, noTtl: false, tags: [] });
+    }
+  }
+
+  /** Bytes of the arrays in which all of it lies, each buffer once. */
+  get taken(): number {
+    const buffers = new Set<ArrayBufferLike>();
+    const visited = new Set<object>();
+    const waiting: unknown[] = [this.engine];
+    while (waiting.length > 0) {
+      const next = waiting.pop();
+      if (typeof next !== 'object' || next === null || visited.has(next)) continue;
+      visited.add(next);
+      if (ArrayBuffer.isView(next)) buffers.add(next.buffer);
+      else waiting.push(...(next instanceof Map ? next.values() : Object.values(next)));
+    }
+    return [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
+  }
+}
+
+describe('the bytes that are counted', () => {
+  it.each([
+    ['tiny values', 1, 0],
+    ['small values that expire', 64, 60_000],
+  ])('are what is taken: %s', (_name, valueBytes, ttlMs) => {
+    const filled = new Filled(valueBytes, ttlMs);
+    const parts: number[] = [];
+    let set = 0;
+    // The tables of the index are nearly full at 410,000 and have just grown at 430,000.
+    for (const count of [260_000, 410_000, 430_000]) {
+      filled.set(set, count);
+      set = count;
+      parts.push(filled.engine.capacity.bytes / filled.taken);
+    }
+    expect(Math.min(...parts)).toBeGreaterThan(0.9);
+    expect(Math.max(...parts)).toBeLessThan(1.1);
+  });
+
+  it('leave out the order of keys, which scans make: up to 13 bytes for each (R52)', () => {
+    const filled = new Filled(1, 0);
+    filled.set(0, 300_000);
+    const before = filled.taken;
+    while (filled.engine.order.complete() === undefined);
+    expect((filled.taken - before) / 300_000).toBeLessThan(13);
+  });
+});

@@ -1,0 +1,109 @@
+// Goal: a write tells what it found, once and for all, and what sessions remember of that stays
+// within a bound that other writes do not suffer from (R13, R14, R19). Method: the real state
+// machine, with values as large as they may be.
+import {
+  BATCH_OPS_MAX,
+  Code,
+  decodeOps,
+  deriveLimits,
+  formatOf,
+  opFor,
+  PREVIOUS_FORMAT,
+  PREVIOUS_OPS_MAX,
+  provided,
+  returningPrevious,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { checkInvariants } from '../../src/index.js';
+import { batchOf, Driver, restore, sealed, setOp, text } from '../support/driver.js';
+
+const MIB = 1024 * 1024;
+const take = (key: string) => returningPrevious(opFor.delete(key));
+
+function told(value: string, revision: number): object {
+  return { previous: { value: text(value), revision } };
+}
+
+describe('a write that returns what was there', () => {
+  it('tells the value and its revision, and nothing where there was none', () => {
+    const driver = new Driver();
+    const set = (value: string) => returningPrevious(setOp('a', value));
+    const { exceptions, firstRevision } = driver.write([set('one'), set('two'), take('a')]);
+    expect(exceptions).toMatchObject([told('one', firstRevision), told('two', firstRevision + 1)]);
+    expect(driver.write([take('a')]).exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
+  });
+
+  it('tells what is there when its condition does not hold', () => {
+    const driver = new Driver();
+    const revision = driver.set('a', 'one').firstRevision;
+    const op = returningPrevious(provided(setOp('a', 'two'), { ifAbsent: true }));
+    expect(driver.write([op]).exceptions).toMatchObject([
+      { code: Code.CONDITION_FAILED, revision, ...told('one', revision) },
+    ]);
+    expect(driver.get('a')).toBe('one');
+  });
+
+  it('gives a value to one of two who take it, and to that one again when it asks again', () => {
+    const driver = new Driver();
+    driver.set('a', 'job');
+    const taken = driver.write([take('a')]);
+    const envelope = driver.envelope({});
+    const again = driver.entry({ envelopes: [envelope] }, [batchOf([take('a')])]);
+    expect(again.answers).toEqual([taken]);
+    expect(driver.write([take('a')]).exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
+  });
+
+  it('does not keep the memory that the value was in', () => {
+    const driver = new Driver();
+    driver.set('a', 'x'.repeat(40_000));
+    const [exception] = driver.write([take('a')]).exceptions;
+    expect(exception?.previous?.value.buffer.byteLength).toBe(40_000);
+  });
+
+  it('is refused by members of an older release (R12)', () => {
+    expect(formatOf(take('a'))).toBe(PREVIOUS_FORMAT);
+    expect(formatOf(opFor.delete('a'))).toBe(1);
+  });
+
+  it('is in snapshots with what it told', () => {
+    const driver = new Driver();
+    driver.set('a', 'one');
+    driver.write([take('a')]);
+    const { appliedIndex } = driver.machine;
+    const restored = restore([sealed(driver.machine)], appliedIndex);
+    expect(restored.digest()).toEqual(driver.machine.digest());
+    checkInvariants(restored);
+  });
+});
+
+describe('the bound of what is told', () => {
+  it('is that of a message: a batch asks for no more values than fit, however large', () => {
+    const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
+    const decode = (count: number) =>
+      decodeOps(batchOf(Array(count).fill(take('a'))), { kind: 'write', limits });
+    expect(decode(PREVIOUS_OPS_MAX)).toMatchObject({ kind: 'ops', verdicts: [] });
+    expect(decode(PREVIOUS_OPS_MAX + 1)).toMatchObject({ kind: 'refused', code: Code.TOO_LARGE });
+    const answered = PREVIOUS_OPS_MAX * VALUE_BYTES_MAX_DEFAULT + BATCH_OPS_MAX * 80;
+    expect(answered).toBeLessThan(limits.messageBytesMax);
+  });
+
+  it('is reached before other writes have no room, and passes once answers are settled', () => {
+    const driver = new Driver({ sessionBytesMax: 4 * MIB });
+    const session = driver.open();
+    const write = (sequence: number, op: ReturnType<typeof take>, firstOutstanding = 1) => {
+      const numbers = { session, sequence, firstOutstanding, crc: sequence };
+      const envelopes = [driver.envelope(numbers)];
+      const [answer] = driver.entry({ envelopes }, [batchOf([op])]).answers;
+      return answer?.code === Code.OK ? (answer.exceptions[0]?.code ?? Code.OK) : answer?.code;
+    };
+    for (const key of ['a', 'b', 'c', 'd']) driver.set(key, 'x'.repeat(MIB));
+    for (const [at, key] of ['a', 'b', 'c'].entries())
+      expect(write(at + 1, take(key))).toBe(Code.OK);
+    expect(write(4, take('d'))).toBe(Code.RESOURCE_EXHAUSTED);
+    expect(write(5, setOp('e', 'other'))).toBe(Code.OK);
+    expect(driver.get('d')).toHaveLength(MIB);
+    expect(write(6, take('d'), 6)).toBe(Code.OK);
+    checkInvariants(driver.machine);
+  });
+});

@@ -1,0 +1,111 @@
+// Goal: one write lets all keys with a tag go at once, however many; what they took comes back in
+// portions, the same on all replicas (R17, R18, R34).
+import {
+  Code,
+  DecodedOp,
+  decodeTransactionResult,
+  encodeTransaction,
+  keySpanOf,
+  opFor,
+  tagged,
+} from '@cashe/codec';
+import { describe, expect, it } from '@jest/globals';
+import { checkInvariants, SavedEntries } from '../../src/index.js';
+import { Driver, restore, sealed, setOp, text } from '../support/driver.js';
+
+const set = (driver: Driver, key: string, ...tags: string[]): void => {
+  driver.write([tagged(setOp(key, key), tags)]);
+};
+const invalidate = (driver: Driver, tag: string) => driver.write([opFor.invalidateTag(tag)]);
+const found = (driver: Driver, ...keys: string[]): string[] =>
+  keys.filter((key) => driver.read(key).found);
+
+describe('a tag that is invalidated (R60)', () => {
+  it('lets the keys go that have it then, for every verb', () => {
+    const driver = new Driver();
+    set(driver, '{t}a', 'x', 'y');
+    set(driver, '{t}b', 'y');
+    set(driver, '{t}c');
+    expect(invalidate(driver, 'x')).toMatchObject({ firstRevision: 4, exceptions: [] });
+    expect(found(driver, '{t}a', '{t}b', '{t}c')).toEqual(['{t}b', '{t}c']);
+    const { machine } = driver;
+    expect(machine.read(DecodedOp.of(opFor.has('{t}a')), 0).found).toBe(false);
+    while (!machine.order());
+    const query = { prefix: text(''), start: text(''), end: text(''), delimiter: text('') };
+    const page = machine.scan({ ...query, keysOnly: true, limit: 9, bytesMax: 99 }, 0);
+    expect(page?.keys.map(({ key }) => Buffer.from(key).toString())).toEqual(['{t}b', '{t}c']);
+    const conditions = [{ key: '{t}a', exists: false }];
+    const asked = encodeTransaction({ conditions, ops: [opFor.get('{t}a')], elseOps: [] });
+    const answers = driver.write([
+      opFor.touch('{t}a', 5),
+      opFor.delete('{t}a'),
+      opFor.transaction('{t}a', asked),
+      opFor.increment('{t}a', {}),
+    ]).exceptions;
+    expect(answers.map(({ code }) => code)).toEqual([
+      ...[Code.NOT_FOUND, Code.NOT_FOUND, Code.OK, Code.OK],
+    ]);
+    expect(decodeTransactionResult(answers[2]?.result ?? text(''))).toMatchObject({
+      ...{ succeeded: true, results: [{ found: false }] },
+    });
+    expect(driver.read('{t}a')).toMatchObject({ version: 1, value: text('1') });
+  });
+
+  it('means nothing to keys that get it later, nor to those that had it before', () => {
+    const driver = new Driver();
+    set(driver, 'a', 'x');
+    set(driver, 'b', 'x');
+    driver.set('b', 'without');
+    invalidate(driver, 'x');
+    set(driver, 'a', 'x');
+    expect(found(driver, 'a', 'b')).toEqual(['a', 'b']);
+    driver.clock(1);
+    expect(found(driver, 'a', 'b')).toEqual(['a', 'b']);
+    invalidate(driver, 'none');
+    expect(driver.machine.nextExpiryMs()).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('stays with a key that is counted, touched or read', () => {
+    const driver = new Driver();
+    for (const key of ['a', 'b', 'c']) driver.write([tagged(setOp(key, '1'), ['x'])]);
+    driver.write([opFor.increment('a', {}), opFor.touch('b', 50)]);
+    driver.entry({ recencyHints: ['c'].map(keySpanOf) });
+    invalidate(driver, 'x');
+    expect(found(driver, 'a', 'b', 'c')).toEqual([]);
+  });
+
+  it('gives memory back in portions, and what is gone first where room is needed', () => {
+    const driver = new Driver({ entriesMax: 5000 });
+    for (let at = 0; at < 5; at++) {
+      const names = Array.from({ length: 1000 }, (_, key) => `${at}.${key}`);
+      driver.write(names.map((name) => tagged(setOp(name, ''), at === 0 ? [] : ['x', `x${at}`])));
+    }
+    const { machine } = driver;
+    invalidate(driver, 'x');
+    expect(machine.stats()).toMatchObject({ entries: 5000, evictions: 0 });
+    expect(machine.nextExpiryMs()).toBe(0);
+    driver.set('new', '');
+    expect(machine.stats()).toMatchObject({ entries: 3001, evictions: 0 });
+    const { appliedIndex } = machine;
+    const restored = restore([sealed(machine)], appliedIndex);
+    checkInvariants(restored);
+    driver.entry({});
+    restored.apply(appliedIndex + 1, driver.log.at(-1)!, undefined);
+    expect(restored.digest()).toEqual(machine.digest());
+    driver.entry({});
+    expect(machine.stats()).toMatchObject({ entries: 1001, evictions: 0 });
+    expect(machine.nextExpiryMs()).toBe(Number.POSITIVE_INFINITY);
+    checkInvariants(machine);
+  });
+
+  it('leaves its keys out of what is taken from a snapshot', () => {
+    const driver = new Driver();
+    set(driver, 'a', 'x');
+    set(driver, 'b', 'y');
+    invalidate(driver, 'x');
+    const saved = new SavedEntries().push(sealed(driver.machine));
+    expect(saved.map(({ key, tags }) => [Buffer.from(key).toString(), tags])).toEqual([
+      ['b', ['y']],
+    ]);
+  });
+});
