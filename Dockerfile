@@ -9,16 +9,17 @@ ARG NODE_IMAGE=node:24-bookworm-slim
 FROM ${NODE_IMAGE} AS manifests
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
-COPY packages/bench/package.json packages/bench/
-COPY packages/chaos/package.json packages/chaos/
+COPY tools/bench/package.json tools/bench/
+COPY tools/chaos/package.json tools/chaos/
 COPY packages/cli/package.json packages/cli/
 COPY packages/client/package.json packages/client/
 COPY packages/codec/package.json packages/codec/
 COPY packages/host/package.json packages/host/
+COPY packages/keyv/package.json packages/keyv/
 COPY packages/proto/package.json packages/proto/
 COPY packages/raft/package.json packages/raft/
 COPY packages/server/package.json packages/server/
-COPY packages/simulator/package.json packages/simulator/
+COPY tools/simulator/package.json tools/simulator/
 COPY packages/store/package.json packages/store/
 COPY packages/testing/package.json packages/testing/
 
@@ -31,7 +32,7 @@ RUN node_modules/.bin/tsc -b packages/cli
 # What a node loads at run time: the server's dependencies, without tools or install scripts.
 FROM manifests AS dependencies
 RUN npm ci --no-progress --omit=dev --workspace=@cashe/cli \
-  && rm -rf packages/bench packages/chaos packages/simulator packages/testing \
+  && rm -rf tools packages/keyv packages/testing \
     package.json package-lock.json .npmrc
 
 FROM ${NODE_IMAGE} AS final

@@ -9,17 +9,18 @@ const swcOptions = {
 module.exports = {
   testEnvironment: '<rootDir>/test/jest/environment.cjs',
   runtime: '<rootDir>/test/jest/runtime.cjs',
-  roots: ['<rootDir>/packages', '<rootDir>/test'],
+  roots: ['<rootDir>/packages', '<rootDir>/tools', '<rootDir>/test'],
   testMatch: ['**/test/**/*.test.ts'],
   // System tests need programs beyond Node: `npm run test:system`.
   testPathIgnorePatterns: ['/node_modules/', '/dist/', '/system/'],
-  modulePathIgnorePatterns: ['<rootDir>/packages/[^/]+/dist'],
+  modulePathIgnorePatterns: ['<rootDir>/(packages|tools)/[^/]+/dist'],
   transform: { '^.+\\.ts$': ['@swc/jest', swcOptions] },
   moduleNameMapper: {
     '^(\\.{1,2}/.*)\\.js$': '$1',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',
     '^@cashe/server/([^/]+)$': '<rootDir>/packages/server/src/$1.ts',
+    '^@cashe/(bench|chaos|simulator)$': '<rootDir>/tools/$1/src/index.ts',
     '^@cashe/([^/]+)$': '<rootDir>/packages/$1/src/index.ts',
   },
   // One more than the smallest machine has cores: tests also wait, for disks and elections.

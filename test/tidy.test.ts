@@ -1,7 +1,7 @@
 // The rules of this code base that a machine can check. A failure lists what breaks the rule as
 // file:line; test/tidy/rules.test.ts shows that each rule finds what it looks for. Generated code
 // (packages/proto) is exempt.
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   deepImports,
@@ -11,7 +11,7 @@ import {
   unreachableFiles,
   unusedExports,
 } from './tidy/graph.js';
-import { readRepository } from './tidy/repository.js';
+import { folderOf, readRepository } from './tidy/repository.js';
 import type { Source } from './tidy/source.js';
 import {
   bannedConstructs,
@@ -102,10 +102,9 @@ describe('comments', () => {
 
 describe('builds', () => {
   it('keep what the compiler remembers in dist, so that a deleted one is made again', () => {
-    const packages = join(__dirname, '..', 'packages');
-    const configs = readdirSync(packages, { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => join(packages, name, 'tsconfig.json'));
+    const configs = [...repository.manifests.keys()].map((name) =>
+      join(__dirname, '..', folderOf(name), 'tsconfig.json'),
+    );
     const elsewhere = configs.filter(
       (config) => !readFileSync(config, 'utf8').includes('"tsBuildInfoFile": "dist/.tsbuildinfo"'),
     );

@@ -7,7 +7,8 @@
 // their support modules are still loaded per file.
 const { default: Runtime } = require('jest-runtime');
 
-const isShared = (path) => /\/node_modules\/(?!jest-circus\/)|\/packages\/[^/]+\/src\//.test(path);
+const isShared = (path) =>
+  /\/node_modules\/(?!jest-circus\/)|\/(packages|tools)\/[^/]+\/src\//.test(path);
 /** By path, what test files of this worker have loaded: for themselves, and for Jest. */
 const shared = { moduleRegistry: new Map(), internalModuleRegistry: new Map() };
 const sourceMaps = new Map();

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 
-const bench = join(__dirname, '../../packages/bench/dist/main.js');
+const bench = join(__dirname, '../../tools/bench/dist/main.js');
 
 it('Cashe beside Redis', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'cashe-comparison-'));

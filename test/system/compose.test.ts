@@ -73,16 +73,16 @@ describe('docker-compose.yml', () => {
 
 describe('the image', () => {
   it('is built with the manifest of every workspace, as npm ci needs them', () => {
-    const names = readdirSync(join(repository, 'packages'), { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => name)
+    const names = ['packages', 'tools']
+      .flatMap((top) => readdirSync(join(repository, top)).map((name) => `${top}/${name}`))
+      .filter((folder) => existsSync(join(repository, folder, 'package.json')))
       .sort();
     const copied = linesOf('Dockerfile').flatMap(
-      (line) => /^COPY packages\/(\w+)\/package\.json packages\/\1\/$/.exec(line)?.[1] ?? [],
+      (line) => /^COPY (\w+\/\w+)\/package\.json \1\/$/.exec(line)?.[1] ?? [],
     );
     expect(copied.sort()).toEqual(names);
     const kept = linesOf('.dockerignore').flatMap(
-      (line) => /^!packages\/(\w+)\/package\.json$/.exec(line)?.[1] ?? [],
+      (line) => /^!(\w+\/\w+)\/package\.json$/.exec(line)?.[1] ?? [],
     );
     expect(kept.sort()).toEqual(names);
   });

@@ -1,6 +1,6 @@
 // Rules about who imports whom.
 import { posix } from 'node:path';
-import { type Repository, sourceOf } from './repository.js';
+import { folderOf, type Repository, sourceOf } from './repository.js';
 import type { Import, Source } from './source.js';
 
 interface Edge {
@@ -27,7 +27,7 @@ function resolve(repository: Repository, source: Source, specifier: string): str
   const match = /^@cashe\/([^/]+)(\/.+)?$/.exec(specifier);
   if (match?.[1] === undefined) return undefined;
   const target = repository.manifests.get(match[1])?.exports.get(`.${match[2] ?? ''}`);
-  return target && `packages/${match[1]}/${target}`;
+  return target && `${folderOf(match[1])}/${target}`;
 }
 
 function describeEdge(edge: Edge): string {
@@ -71,7 +71,8 @@ export function forbiddenImports(repository: Repository): string[] {
     if (source.area !== 'src') return false;
     const allowed = allowedImports.get(source.pkg);
     if (!specifier.startsWith('.') && allowed?.test(specifier) === false) return true;
-    const folder = /^packages\/server\/src\/(frontends\/[^/]+|[^/]+)\//.exec(source.file)?.[1] ?? '';
+    const folder =
+      /^packages\/server\/src\/(frontends\/[^/]+|[^/]+)\//.exec(source.file)?.[1] ?? '';
     const inside = specifier.startsWith('.')
       ? (target ?? '').replace('packages/server/src/', '')
       : specifier;
@@ -88,9 +89,10 @@ export function deepImports(repository: Repository): string[] {
   const isDeep = ({ source, import: { specifier }, target }: Edge): boolean => {
     if (!specifier.startsWith('.')) return specifier.startsWith('@cashe/') && target === undefined;
     const isShared =
-      source.area === 'test' && /^packages\/[^/]+\/test\/(.*\/)?support\//.test(target ?? '');
+      source.area === 'test' &&
+      /^(packages|tools)\/[^/]+\/test\/(.*\/)?support\//.test(target ?? '');
     if (source.pkg === '') return target?.startsWith('test/') !== true && !isShared;
-    const home = `packages/${source.pkg}/${source.area === 'src' ? 'src/' : ''}`;
+    const home = `${folderOf(source.pkg)}/${source.area === 'src' ? 'src/' : ''}`;
     return target?.startsWith(home) !== true && !isShared;
   };
   return edgesOf(repository).filter(isDeep).map(describeEdge);
@@ -121,7 +123,7 @@ export function undeclaredDependencies(repository: Repository): string[] {
     const idle = [...dependencies].filter(
       (name) => used.get(pkg)?.has(name) !== true && !pinnedForNode20.has(name),
     );
-    offenders.push(...idle.map((name) => `packages/${pkg}/package.json: ${name} is not imported`));
+    offenders.push(...idle.map((name) => `${folderOf(pkg)}/package.json: ${name} is not imported`));
   }
   return offenders;
 }

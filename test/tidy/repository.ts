@@ -20,16 +20,23 @@ export interface Repository {
 
 const generated = /^packages\/proto\/src\//;
 
+/** The folder of the workspace with this name. */
+export function folderOf(name: string): string {
+  return `${/^(bench|chaos|simulator)$/.test(name) ? 'tools' : 'packages'}/${name}`;
+}
+
 function packagesOf(root: string): readonly string[] {
-  return readdirSync(join(root, 'packages')).filter((name) =>
-    existsSync(join(root, 'packages', name, 'package.json')),
+  return ['packages', 'tools'].flatMap((top) =>
+    readdirSync(join(root, top)).filter((name) =>
+      existsSync(join(root, top, name, 'package.json')),
+    ),
   );
 }
 
 /** The hand-written files whose path matches. */
 export function readSources(root: string, wanted: RegExp): readonly Source[] {
   const folders = packagesOf(root).flatMap((name) =>
-    ['src', 'test', 'bin'].map((area) => `packages/${name}/${area}`),
+    ['src', 'test', 'bin'].map((area) => `${folderOf(name)}/${area}`),
   );
   const scratch = new Set(scratchFiles(root));
   return [...folders, 'test']
@@ -45,7 +52,7 @@ export function readRepository(root: string): Repository {
   const rootPackage = readJson(join(root, 'package.json'));
   const entries = new Set(scriptEntries(rootPackage['scripts']));
   for (const [name, manifest] of manifests) {
-    for (const target of manifest.exports.values()) entries.add(`packages/${name}/${target}`);
+    for (const target of manifest.exports.values()) entries.add(`${folderOf(name)}/${target}`);
   }
   const rootDependencies = new Set(
     Object.keys({ ...rootPackage['dependencies'], ...rootPackage['devDependencies'] }),
@@ -66,7 +73,7 @@ function readJson(file: string): Record<string, object | undefined> {
 }
 
 function readManifest(root: string, name: string): Manifest {
-  const json = readJson(join(root, 'packages', name, 'package.json'));
+  const json = readJson(join(root, folderOf(name), 'package.json'));
   const exports = new Map<string, string>();
   for (const [subpath, target] of Object.entries(json['exports'] ?? {})) {
     const path: unknown = target?.default;
@@ -88,7 +95,7 @@ export function sourceOf(path: string): string {
 
 function scriptEntries(scripts: object | undefined): string[] {
   const paths = Object.values(scripts ?? {}).flatMap(
-    (script) => String(script).match(/packages\/\S+\.m?js/g) ?? [],
+    (script) => String(script).match(/(packages|tools)\/\S+\.m?js/g) ?? [],
   );
   return paths.map(sourceOf);
 }

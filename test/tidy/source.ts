@@ -24,7 +24,7 @@ export interface Export {
 export interface Source {
   /** Path from the repository root. */
   readonly file: string;
-  /** Folder below packages/, or '' for the root's own tests. */
+  /** Folder below packages/ or tools/, or '' for the root's own tests. */
   readonly pkg: string;
   readonly area: 'src' | 'test' | 'bin';
   readonly lines: readonly string[];
@@ -88,7 +88,7 @@ export function parseSource(file: string, text: string): Source {
   const nodes: Node[] = [];
   walk(items, (node) => nodes.push(node));
   const lineOf = (node: Node): number => lineAt(node.span.start);
-  const match = /^(?:packages\/([^/]+)\/)?(src|test|bin)\//.exec(file);
+  const match = /^(?:(?:packages|tools)\/([^/]+)\/)?(src|test|bin)\//.exec(file);
   return {
     file,
     pkg: match?.[1] ?? '',

@@ -35,7 +35,7 @@ interface Run {
 }
 
 // Found from src/ (tests) as from dist/.
-const ownCommand = fileURLToPath(new URL('../../cli/bin/cashe.mjs', import.meta.url));
+const ownCommand = fileURLToPath(new URL('../../../packages/cli/bin/cashe.mjs', import.meta.url));
 const probeUrl = new URL('../dist/node-probe.js', import.meta.url).href;
 /** The process may first collect its garbage, on a machine that has little time for it. */
 const usageTimeoutMs = 60_000;

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { packagesOf, type SourceFile } from './place.js';
+import { type SourceFile, workspacesOf } from './place.js';
 
 /** What tests need beside the packages. */
-const SHARED = ['test', 'certs', 'jest.config.cjs', 'package.json'];
+const SHARED = ['test', 'certs', 'scripts', 'jest.config.cjs', 'package.json'];
 
 /**
  * Copies the packages below `root` with what `npm run build` wrote. Nothing in `to` leads back to
@@ -20,14 +20,14 @@ export function copyTree(root: string, to: string): void {
     symlinkSync(join(root, 'node_modules', name), join(to, 'node_modules', name));
   }
   const filter = (file: string): boolean => !/node_modules$|\.(map|d\.ts)$/.test(file);
-  for (const name of [...SHARED, 'packages']) {
+  for (const name of [...SHARED, 'packages', 'tools']) {
     cpSync(join(root, name), join(to, name), { recursive: true, filter });
   }
-  for (const name of packagesOf(root)) {
-    const [from, copy] = [join(root, 'packages', name), join(to, 'packages', name)];
+  for (const folder of workspacesOf(root)) {
+    const [from, copy] = [join(root, folder), join(to, folder)];
     const own = join(from, 'node_modules');
     if (existsSync(own)) symlinkSync(own, join(copy, 'node_modules'));
-    symlinkSync(copy, join(scope, name));
+    symlinkSync(copy, join(scope, basename(folder)));
   }
 }
 
@@ -42,7 +42,7 @@ export async function compileInto(copy: string, { path, text }: SourceFile): Pro
   const source = join(copy, path);
   mkdirSync(dirname(source), { recursive: true });
   writeFileSync(source, text);
-  const out = join(copy, dirname(path).replace(/^(packages.[^/\\]+.)src/, '$1dist'));
+  const out = join(copy, dirname(path).replace(/^(\w+.[^/\\]+.)src/, '$1dist'));
   const compiler = join(copy, 'node_modules', 'typescript', 'bin', 'tsc');
   const options = [...COMPILER_OPTIONS, '--outDir', out, source];
   try {

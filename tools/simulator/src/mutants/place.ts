@@ -1,6 +1,6 @@
 /** Finds the place of a mutant by the code's own text: files are moved, split and formatted. */
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import type { Exchange, Mutant } from './mutant.js';
 
 export interface SourceFile {
@@ -14,21 +14,21 @@ export class PlaceError extends Error {
   override readonly name = 'PlaceError';
 }
 
-/** The folders in `packages`, which also holds a script. */
-export function packagesOf(root: string): string[] {
-  return readdirSync(join(root, 'packages'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map(({ name }) => name);
+/** The folders of all workspaces, relative to `root`. */
+export function workspacesOf(root: string): string[] {
+  return ['packages', 'tools']
+    .flatMap((top) => readdirSync(join(root, top)).map((name) => join(top, name)))
+    .filter((folder) => existsSync(join(root, folder, 'package.json')));
 }
 
-/** All sources but the simulator's own, which are what the mutants test. */
+/** All sources except the simulator's, which contain the text of every mutant. */
 export function readSources(root: string): SourceFile[] {
-  const packages = packagesOf(root).filter((name) => name !== 'simulator');
-  return packages.flatMap((name) => filesIn(root, join('packages', name, 'src'), '.ts'));
+  const folders = workspacesOf(root).filter((folder) => basename(folder) !== 'simulator');
+  return folders.flatMap((folder) => filesIn(root, join(folder, 'src'), '.ts'));
 }
 
 export function readTests(root: string): SourceFile[] {
-  const folders = packagesOf(root).map((name) => join('packages', name, 'test'));
+  const folders = workspacesOf(root).map((folder) => join(folder, 'test'));
   return [...folders, 'test'].flatMap((folder) => filesIn(root, folder, '.test.ts'));
 }
 
