@@ -1,13 +1,13 @@
 export {
   AccessChecks,
-  type AccessRight,
+  type AccessPermission,
   allows,
   bindingMatches,
   isOpenPolicy,
-  missingRight,
+  missingPermission,
   openPolicy,
-  type Rights,
-  rightsOf,
+  type Permissions,
+  permissionsOf,
 } from './access/access.js';
 export type {
   AccessBinding,
@@ -28,7 +28,7 @@ export {
 } from './access/access-rules.js';
 export { decodeAccessPolicy, encodeAccessPolicy } from './access/access-wire.js';
 export {
-  askedProblem,
+  askedError,
   type ChangeableSetting,
   type ChoiceRule,
   changeableSettings,
@@ -61,7 +61,7 @@ export {
   slotOfKey,
   slotOfKeyAt,
 } from './cluster/slot.js';
-export { foundedSlots, packSlots, type SlotMap, unpackSlots } from './cluster/slot-map.js';
+export { initialSlots, packSlots, type SlotMap, unpackSlots } from './cluster/slot-map.js';
 export {
   AUTO_SPLIT_FORMAT,
   allowsAutoSplit,
@@ -139,13 +139,13 @@ export {
   countOf,
   decodeStep,
   encodeStep,
+  type IncrementInput,
   isWide,
   readStep,
-  type StatedStep,
   type Step,
-  stepProblem,
+  stepError,
 } from './ops/increment.js';
-export { keyBytesOf, type Refusal, tagsProblem, validateKey } from './ops/key.js';
+export { keyBytesOf, type Refusal, tagsError, validateKey } from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {
@@ -169,10 +169,10 @@ export {
   opRule,
   opWith,
   PREVIOUS_FORMAT,
+  type ProvidedFields,
   provided,
   type ReadKind,
   returningPrevious,
-  type StatedFields,
   TAGS_FORMAT,
   TRANSACTION_FORMAT,
   tagged,
@@ -184,7 +184,7 @@ export {
   type DecodeOpsOptions,
   decodeOps,
   decodeOpsForApply,
-  type RefusedOp,
+  type RejectedOp,
 } from './ops/ops-decoder.js';
 export { encodedOpBytes, OpsEncoder } from './ops/ops-encoder.js';
 export {
@@ -194,10 +194,10 @@ export {
   decodeScanRange,
   encodeCountPage,
   encodeScanPage,
+  type RangeInput,
   type ScannedKey,
   type ScanPage,
   type ScanRange,
-  type StatedRange,
 } from './ops/scan.js';
 export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
 export {
@@ -209,7 +209,7 @@ export {
   type StepResult,
   type Transaction,
   type TransactionResult,
-  transactionProblem,
+  transactionError,
 } from './ops/transaction.js';
 export { stepName } from './ops/transaction-reader.js';
 export {
@@ -244,7 +244,7 @@ export {
   type ForwardResponse,
   type Origin,
 } from './session/forward.js';
-export { telling, toldCount, writeException } from './session/response-bodies.js';
+export { payloadOfCount, telling, writeException } from './session/response-bodies.js';
 export {
   decodeSessionRequest,
   decodeSessionResponse,
@@ -262,7 +262,7 @@ export { didYouMean } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
-export { checkJson, checkYamlDepth, yamlProblem } from './text/text-syntax.js';
+export { checkJson, checkYamlDepth, yamlError } from './text/text-syntax.js';
 export type {
   BatchEnvelope,
   ClientHello,
@@ -275,6 +275,7 @@ export type {
   Limits,
   OpException,
   OpenSession,
+  OpPayload,
   Previous,
   ReadAnswer,
   ReadBatch,
@@ -285,7 +286,6 @@ export type {
   SessionResponse,
   SlotStep,
   StateDigest,
-  Told,
   Verdict,
   WriteAnswer,
   WriteBatch,

@@ -151,7 +151,7 @@ export interface Previous {
 }
 
 /** What a write answers with beside its revision. */
-export interface Told {
+export interface OpPayload {
   /** Of an increment that succeeded or left its bounds. */
   readonly counted?: Counted;
   /** Of an op that asked for it, where there was a value; also when its condition did not hold. */
@@ -161,7 +161,7 @@ export interface Told {
 }
 
 /** Status of one op of a write batch that did not simply succeed, or has more to say. */
-export interface OpException extends Told {
+export interface OpException extends OpPayload {
   readonly index: number;
   readonly code: Code;
   readonly message: string;

@@ -2,14 +2,14 @@
 export {
   type AccessAudit,
   type AccessPorts,
-  type AccessRefusal,
+  type AccessRejection,
   type AuditEvent,
   noAudit,
 } from './access/access-guard.js';
 export { type Changes, differences } from './access/audited-changes.js';
-export { ANONYMOUS, callerName, originAt, Shares } from './access/quotas.js';
-export { type SharedBound, sharedBounds } from './access/shared-limits.js';
-export { type Room, roomProblem } from './admin/memory-budget.js';
+export { ANONYMOUS, callerName, originAt, Quotas } from './access/quotas.js';
+export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
+export { memoryBudgetError, type Room } from './admin/memory-budget.js';
 export { type HostConfig, hostConfig } from './loop/host-config.js';
 export { DecodedEntries, type ReceivedEntry, takeDecoded } from './loop/received-entries.js';
 export { Cluster } from './node/cluster.js';
@@ -20,16 +20,15 @@ export { type PlacementStep, planPlacement } from './placement/placement-plan.js
 export type { PlacementInput } from './placement/placement-view.js';
 export { hostsOf } from './placement/replica-hosts.js';
 export type {
-  AdminAnswer,
   AdminCall,
-  Asker,
+  AdminResponse,
   Clock,
   Digest,
   DigestReport,
   DigestVerdict,
   EntryTrace,
-  ForwardedAnswer,
   ForwardedCall,
+  ForwardedResponse,
   ForwardingNode,
   GroupNotice,
   GroupState,
@@ -43,6 +42,7 @@ export type {
   PeerMessage,
   ReplicaAddress,
   ReplicaPlace,
+  Requester,
   Scheduler,
   SnapshotSink,
   SnapshotSource,
@@ -63,7 +63,7 @@ export {
 } from './requests/calls.js';
 export { notServed, transmissionOf } from './requests/forward-rejections.js';
 export { NodeCalls } from './requests/node-calls.js';
-export type { Backup, BackupAnswer } from './snapshot/backup.js';
+export type { Backup, BackupResult } from './snapshot/backup.js';
 export { restoreSnapshot } from './snapshot/restore.js';
 export { verifySnapshot, writeSnapshot } from './snapshot/write.js';
 export type {

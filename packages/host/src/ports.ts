@@ -182,7 +182,7 @@ export interface Transport {
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
-    done: (answer: ForwardedAnswer | undefined) => void,
+    done: (answer: ForwardedResponse | undefined) => void,
   ): void;
   close(): void;
 }
@@ -205,7 +205,7 @@ export interface TransportHandler {
   onForwarded(
     call: ForwardedCall,
     from: ForwardingNode,
-    answer: (answer: ForwardedAnswer) => void,
+    answer: (answer: ForwardedResponse) => void,
   ): void;
   /** A peer introduced itself; its addresses may be newer than what is known. */
   onPeerHello(peer: PeerIntroduction): void;
@@ -230,7 +230,7 @@ export type ForwardedCall =
   | { readonly kind: 'read'; readonly batch: ReadBatch; readonly origin: Origin }
   | { readonly kind: 'open'; readonly open: OpenSession; readonly origin: Origin }
   | { readonly kind: 'close'; readonly close: CloseSession; readonly origin: Origin }
-  | (Asker & { readonly kind: 'admin'; readonly call: AdminCall });
+  | (Requester & { readonly kind: 'admin'; readonly call: AdminCall });
 
 /** Tells when a caller has left. The platform's AbortSignal is one. */
 export interface LeaveSignal {
@@ -240,14 +240,14 @@ export interface LeaveSignal {
 }
 
 /** Who asks for something about the cluster, and how long they wait. */
-export interface Asker {
+export interface Requester {
   readonly origin: Origin;
   readonly remainingMs: number;
   /** Aborted when the caller leaves: nobody waits for the answer any more. */
   readonly signal?: LeaveSignal | undefined;
 }
 
-export type ForwardedAnswer = WriteAnswer | ReadAnswer | SessionAnswer | AdminAnswer;
+export type ForwardedResponse = WriteAnswer | ReadAnswer | SessionAnswer | AdminResponse;
 
 /** What operators and nodes ask of the leader: members, leadership, access and settings. */
 export type AdminCall =
@@ -335,7 +335,7 @@ export interface MoveProgress {
   readonly slotsToMove: number;
 }
 
-export type AdminAnswer = { readonly kind: 'admin' } & (
+export type AdminResponse = { readonly kind: 'admin' } & (
   | {
       readonly result: 'refused';
       readonly code: Code;

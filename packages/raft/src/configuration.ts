@@ -1,10 +1,10 @@
 import type { Configuration, MembershipChange, MembershipResult, ReplicaId } from './types.js';
 
-export type RefusedReason = Extract<MembershipResult, { kind: 'refused' }>['reason'];
+export type RejectedReason = Extract<MembershipResult, { kind: 'refused' }>['reason'];
 
 type ChangeOutcome =
   | { readonly kind: 'changed'; readonly configuration: Configuration }
-  | { readonly kind: 'refused'; readonly reason: RefusedReason };
+  | { readonly kind: 'refused'; readonly reason: RejectedReason };
 
 export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
@@ -97,7 +97,7 @@ function changed(configuration: Configuration): ChangeOutcome {
   return { kind: 'changed', configuration };
 }
 
-function refused(reason: RefusedReason): ChangeOutcome {
+function refused(reason: RejectedReason): ChangeOutcome {
   return { kind: 'refused', reason };
 }
 

@@ -8,7 +8,7 @@
  */
 import { appendConfiguration } from './append.js';
 import { maybeCommit } from './commit.js';
-import { changeConfiguration, isJoint, type RefusedReason } from './configuration.js';
+import { changeConfiguration, isJoint, type RejectedReason } from './configuration.js';
 import { quorumReached } from './quorum.js';
 import { broadcastHeartbeats, confirmReads } from './read-index.js';
 import { mayVote } from './serving.js';
@@ -96,9 +96,9 @@ function isAnswered(state: RaftState, configuration: Configuration, round: numbe
   return answered >= round;
 }
 
-function refused(reason: RefusedReason): {
+function refused(reason: RejectedReason): {
   readonly kind: 'refused';
-  readonly reason: RefusedReason;
+  readonly reason: RejectedReason;
 } {
   return { kind: 'refused', reason };
 }

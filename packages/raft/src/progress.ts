@@ -135,8 +135,8 @@ export class Progress {
 
   /** A learner is sent less at a time, while it has not taken too long to catch up (R46). */
   boundInflights({ inflightBytesMax, learnerBytesMax, learnerTicksMax }: RaftConfig): void {
-    const isPaced = !this.hasVote && this.ticks < learnerTicksMax;
-    this.inflights.bytesMax = isPaced ? learnerBytesMax : inflightBytesMax;
+    const isThrottled = !this.hasVote && this.ticks < learnerTicksMax;
+    this.inflights.bytesMax = isThrottled ? learnerBytesMax : inflightBytesMax;
   }
 
   /** Of one message: several fit into what may be under way, so a learner's are small, too. */

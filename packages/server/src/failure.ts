@@ -12,10 +12,10 @@ interface Failure {
 export function describeFailure(error: unknown): Failure {
   if (error instanceof ConfigError) return { line: error.message, exitCode: 2, trace: undefined };
   if (error instanceof AddressInUseError || error instanceof BindError) {
-    return { line: bindProblem(error), exitCode: 1, trace: undefined };
+    return { line: bindError(error), exitCode: 1, trace: undefined };
   }
   if (!isErrorLike(error)) return { line: String(error), exitCode: 1, trace: undefined };
-  const system = systemProblem(error);
+  const system = systemError(error);
   if (system !== undefined) return { line: system, exitCode: 1, trace: undefined };
   // Our typed errors have a name of their own and a message for people; the language's do not.
   const isForeseen = !unforeseenErrors.has(error.name);
@@ -49,7 +49,7 @@ function isErrorLike(error: unknown): error is ErrorLike {
   return typeof error === 'object' && error !== null && 'message' in error && 'name' in error;
 }
 
-const systemProblems: ReadonlyMap<string, string> = new Map([
+const systemErrors: ReadonlyMap<string, string> = new Map([
   ['EACCES', 'permission denied'],
   ['EPERM', 'permission denied'],
   ['EADDRINUSE', 'the port is in use'],
@@ -61,14 +61,14 @@ const systemProblems: ReadonlyMap<string, string> = new Map([
   ['ENOTFOUND', 'the host name is not known'],
 ]);
 
-function bindProblem(error: AddressInUseError | BindError): string {
-  const problem = systemProblems.get(errorCode(error.cause) ?? '');
+function bindError(error: AddressInUseError | BindError): string {
+  const problem = systemErrors.get(errorCode(error.cause) ?? '');
   if (error instanceof AddressInUseError || problem === undefined) return error.message;
   return `cannot listen on ${error.address}: ${problem}`;
 }
 
-function systemProblem(error: ErrorLike): string | undefined {
+function systemError(error: ErrorLike): string | undefined {
   if (typeof error.code !== 'string') return undefined;
-  const problem = systemProblems.get(error.code);
+  const problem = systemErrors.get(error.code);
   return problem === undefined ? undefined : `${problem} (${error.message})`;
 }

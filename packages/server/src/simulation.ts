@@ -15,7 +15,7 @@ export {
   type Pausing,
 } from './node/bootstrap/admission.js';
 export { type AdmissionPorts, admit, existingAdmission } from './node/bootstrap/admit.js';
-export { FoundedAnswers, foundersHash } from './node/bootstrap/bootstrap.js';
+export { BootstrapResponder, foundersHash } from './node/bootstrap/bootstrap.js';
 export { type MemberClient, MemberRefusal } from './node/bootstrap/join.js';
 export { type Genesis, newGenesisRecord, readGenesis } from './node/bootstrap/records.js';
 export { keepRecordCurrent } from './node/membership.js';

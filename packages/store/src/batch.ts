@@ -15,13 +15,13 @@ import {
 import type { Engine } from './engine/engine.js';
 import { countedBy, executeWrite, revisionOf } from './engine/ops.js';
 import { Counter, NONE } from './engine/records.js';
-import { executeTransaction, type OpAnswer } from './engine/transaction.js';
+import { executeTransaction, type OpResponse } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
 import { exceptionOf, noExceptions, noRoomForPrevious, notACount } from './sessions/results.js';
 import type { SessionTable } from './sessions/session-table.js';
-import { slotsTold } from './slots/results.js';
+import { slotsPayload } from './slots/results.js';
 import type { SlotTable } from './slots/slot-table.js';
-import type { BatchAnswer } from './types.js';
+import type { BatchResponse } from './types.js';
 
 interface BatchState {
   readonly engine: Engine;
@@ -33,7 +33,7 @@ export function executeBatch(
   state: BatchState,
   envelope: BatchEnvelope,
   ops: readonly (DecodedOp | undefined)[],
-): BatchAnswer {
+): BatchResponse {
   const { engine, sessions, slots } = state;
   const { verdicts } = envelope;
   engine.session = envelope.session;
@@ -78,9 +78,14 @@ export function executeBatch(
 }
 
 /** Where slots moved: of an op whose slot others have, and of one that all groups do (R41). */
-function answerInPart({ engine, slots }: BatchState, op: DecodedOp): OpAnswer | undefined {
+function answerInPart({ engine, slots }: BatchState, op: DecodedOp): OpResponse | undefined {
   if (opRule(op.kind).isForAll === true) {
-    return { code: executeWrite(engine, op), message: '', revision: 0, result: slotsTold(slots) };
+    return {
+      code: executeWrite(engine, op),
+      message: '',
+      revision: 0,
+      result: slotsPayload(slots),
+    };
   }
   if (slots.has(op)) return undefined;
   return { code: Code.WRONG_GROUP, message: '', revision: slots.groupOf(op) };
@@ -106,8 +111,8 @@ function untold(index: number): OpException {
 function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code): OpException {
   const revision = code === Code.CONDITION_FAILED ? revisionOf(engine, op) : 0;
   const exception = exceptionOf(index, code, revision);
-  const lockProblem = code === Code.RESOURCE_EXHAUSTED && op.lock && engine.lockProblem(op);
-  if (lockProblem) return { ...exception, message: lockProblem };
+  const lockError = code === Code.RESOURCE_EXHAUSTED && op.lock && engine.lockError(op);
+  if (lockError) return { ...exception, message: lockError };
   const isNoCount = code === Code.INVALID_ARGUMENT && op.kind === 'increment';
   return isNoCount ? { ...exception, message: notACount } : exception;
 }

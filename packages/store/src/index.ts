@@ -4,7 +4,7 @@ export { decodeForApply } from './decoded-entry.js';
 export { StateMachineError } from './error.js';
 export { checkInvariants } from './invariants.js';
 export {
-  BARRED_MAX,
+  BANNED_MAX,
   DIGESTS_KEPT_MAX,
   EVICTIONS_PER_ENTRY_MAX,
   EXPIRE_PER_ENTRY_MAX,
@@ -17,7 +17,7 @@ export {
   SESSIONS_EVICTED_PER_STEP_MAX,
 } from './limits.js';
 export { RecencyHints } from './recency-hints.js';
-export { recordBytes, TTL_BYTES, UNSTATED_ENTRY_BYTES } from './record-bytes.js';
+export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';
 export type { GroupsState, KeyWalk, SlotPart, SlotState, Split } from './slots/types.js';
 export { createRestorer } from './snapshot/restorer.js';
@@ -25,7 +25,7 @@ export { SavedEntries, type SavedEntry, type SavedState } from './snapshot/saved
 export { createStore } from './store.js';
 export type {
   AppliedEntry,
-  BatchAnswer,
+  BatchResponse,
   ChangeObserver,
   DecodedEntry,
   KeyRange,

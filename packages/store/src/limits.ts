@@ -11,7 +11,7 @@ export const LEASES_PER_ENTRY_MAX = 8192;
 /** Locks of one shard. One entry restarts the TTLs of all of them after a full restart. */
 export const LOCKS_MAX = 65_536;
 /** List nodes that one entry visits to drop the ghosts of a seal that was given up. */
-export const GHOSTS_PER_ENTRY_MAX = 8192;
+export const PRE_IMAGES_PER_ENTRY_MAX = 8192;
 /** Values that one entry moves out of sparse pages beside four for each one given up (R51). */
 export const VALUES_MOVED_PER_ENTRY_MAX = 1024;
 /** Keys that one step puts in order for scans (R52), */
@@ -29,8 +29,8 @@ export const SCANNED_BYTES_MAX: number = 256 * 1024;
 /** Keys that one step looks at to find those of slots that move (R41), */
 export const VISITS_PER_STEP_MAX = 1024;
 /** and what one entry has of them: it is full with either. */
-export const KEYS_PER_PORTION_MAX = 512;
-export const PORTION_BYTES: number = 128 * 1024;
+export const KEYS_PER_CHUNK_MAX = 512;
+export const MIGRATION_CHUNK_BYTES: number = 128 * 1024;
 /** Keys that go while their slots are copied, between two portions; with more it begins anew. */
 export const GONE_KEYS_MAX = 32_768;
 /** Snapshot records that one step of a restore inserts: the first ones take 20 us each. */
@@ -48,4 +48,4 @@ export const NODES_MAX = 256;
 /** Group 0 included. */
 export const GROUPS_MAX = 129;
 /** Ids of removed nodes that are kept out; no further node can be removed for good then. */
-export const BARRED_MAX = 1024;
+export const BANNED_MAX = 1024;

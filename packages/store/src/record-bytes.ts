@@ -5,7 +5,7 @@
 import type { Settings } from '@cashe/codec';
 
 /** Of an entry beside key and value in clusters that do not say `entryBytes`: older ones. */
-export const UNSTATED_ENTRY_BYTES = 64;
+export const LEGACY_ENTRY_BYTES = 64;
 /** What a time to live takes beside that; measured, and fixed by the format of `entryBytes`. */
 export const TTL_BYTES = 28;
 
@@ -23,6 +23,6 @@ export function countedBytes(
   entries: number,
   ttls: number,
 ): number {
-  if (entryBytes === 0) return dataBytes + UNSTATED_ENTRY_BYTES * entries;
+  if (entryBytes === 0) return dataBytes + LEGACY_ENTRY_BYTES * entries;
   return dataBytes + entryBytes * entries + TTL_BYTES * ttls;
 }

@@ -23,16 +23,16 @@ import {
 import { decodeCommitted, isMeta } from './applied.js';
 import { executeBatch } from './batch.js';
 import { AccessTable } from './cluster/access-table.js';
-import { groupShare, slotShare } from './cluster/group-budget.js';
+import { groupBudget, slotBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
 import { SettingsTable } from './cluster/settings-table.js';
-import { type CommandAnswer, commandDone } from './command-answer.js';
+import { type CommandResponse, commandDone } from './command-answer.js';
 import { DigestRing } from './digest/digest-ring.js';
 import { DigestSum } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
 import { Engine } from './engine/engine.js';
-import { answerRead, useAll } from './engine/ops.js';
+import { serveRead, useAll } from './engine/ops.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
@@ -48,7 +48,7 @@ import type { GroupsState, KeyWalk, KeyWalkOptions, SlotState } from './slots/ty
 import { SealedScan } from './snapshot/sealed-scan.js';
 import type {
   AppliedEntry,
-  BatchAnswer,
+  BatchResponse,
   ChangeObserver,
   DecodedEntry,
   IdleSession,
@@ -66,7 +66,7 @@ import type {
 
 type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 
-const noAnswers: readonly BatchAnswer[] = Object.freeze([]);
+const noResponses: readonly BatchResponse[] = Object.freeze([]);
 
 /** A group at genesis; throws a StateMachineError when the settings are not valid. */
 export function createStore(genesis: StoreGenesis): StateMachine {
@@ -133,7 +133,7 @@ export class Store implements StateMachine {
     const { slots } = this;
     const isRange = opRule(op.kind).isRange === true;
     if (slots.isPartial && !isRange && !slots.has(op)) return elsewhere(slots.groupOf(op));
-    const result = answerRead(this.engine, op, atMs, hints);
+    const result = serveRead(this.engine, op, atMs, hints);
     return slots.isPartial && isRange ? withSlots(op.kind, result, slots) : result;
   }
 
@@ -176,7 +176,7 @@ export class Store implements StateMachine {
     return this.sessions.position(id);
   }
 
-  settled(batch: NumberedBatch): BatchAnswer | undefined {
+  settled(batch: NumberedBatch): BatchResponse | undefined {
     return this.sessions.settled(batch);
   }
 
@@ -337,7 +337,7 @@ export class Store implements StateMachine {
     this.appliedIndex = index;
   }
 
-  private execute(command: EntryCommand, index: number, payload: EntryPayload): CommandAnswer {
+  private execute(command: EntryCommand, index: number, payload: EntryPayload): CommandResponse {
     const { nowMs } = this.engine;
     if (command.kind === 'openSession') {
       const code = this.sessions.open(index, command.owner, nowMs);
@@ -367,7 +367,7 @@ export class Store implements StateMachine {
     return answer;
   }
 
-  changeSettings(command: Extract<EntryCommand, { kind: 'changeSettings' }>): CommandAnswer {
+  changeSettings(command: Extract<EntryCommand, { kind: 'changeSettings' }>): CommandResponse {
     const answer = this.settingsTable.apply(command, this.genesis.groupId);
     this.share();
     return answer;
@@ -382,10 +382,10 @@ export class Store implements StateMachine {
 
   private shareOf(settings: Settings): Settings {
     const { groupCount } = this.genesis;
-    const isFounded = !this.slots.isPartial && settings.slotsPerNode === 0;
-    return isFounded
-      ? groupShare(settings, groupCount)
-      : slotShare(settings, groupCount, this.slots.state.room);
+    const isBootstrapped = !this.slots.isPartial && settings.slotsPerNode === 0;
+    return isBootstrapped
+      ? groupBudget(settings, groupCount)
+      : slotBudget(settings, groupCount, this.slots.state.room);
   }
 
   /** For the restorer. */
@@ -394,7 +394,7 @@ export class Store implements StateMachine {
     this.share();
   }
 
-  private moveSlots(command: MoveSlots, index: number): CommandAnswer {
+  private moveSlots(command: MoveSlots, index: number): CommandResponse {
     const answer = this.slots.apply(command, index);
     if (answer.code !== Code.OK) return answer;
     if (command.step === 'open' || command.step === 'drop') {
@@ -406,10 +406,10 @@ export class Store implements StateMachine {
     return answer;
   }
 
-  private applyBatches({ payload, ops }: DecodedEntry): readonly BatchAnswer[] {
+  private applyBatches({ payload, ops }: DecodedEntry): readonly BatchResponse[] {
     const { envelopes } = payload.header;
-    if (envelopes.length === 0) return noAnswers;
-    const answers: BatchAnswer[] = [];
+    if (envelopes.length === 0) return noResponses;
+    const answers: BatchResponse[] = [];
     for (let at = 0; at < envelopes.length; at++) {
       const envelope = envelopes[at]!;
       let answer = this.sessions.admit(envelope, this.engine.nowMs);

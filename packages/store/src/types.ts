@@ -58,7 +58,7 @@ export interface StoreGenesis {
 }
 
 /** Answer to one batch, as remembered by its session. */
-export interface BatchAnswer {
+export interface BatchResponse {
   readonly code: Code;
   readonly firstRevision: number;
   readonly exceptions: readonly OpException[];
@@ -67,7 +67,7 @@ export interface BatchAnswer {
 /** What applying one entry did. */
 export interface AppliedEntry {
   /** One per envelope. */
-  readonly answers: readonly BatchAnswer[];
+  readonly answers: readonly BatchResponse[];
   /** Answer to the entry's command: OK, or why it was refused. */
   readonly command: { readonly code: Code; readonly message: string } | undefined;
   /** Nodes, settings or the access policy changed. */
@@ -189,7 +189,7 @@ export interface StateMachine {
    * What the sessions say of a batch already, whatever is executed next: its answer, or why it will
    * never have one; undefined: nothing. Changes nothing.
    */
-  settled(batch: NumberedBatch): BatchAnswer | undefined;
+  settled(batch: NumberedBatch): BatchResponse | undefined;
   /** Tells of every session now and of each change from now on, until it is given undefined. */
   watchSessions(watcher: SessionWatcher | undefined): void;
   /** Tells of changes from now on, until it is given undefined. */

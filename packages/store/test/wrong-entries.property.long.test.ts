@@ -16,7 +16,7 @@ import {
   returningPrevious,
   type SettingRule,
   settingRules,
-  stepProblem,
+  stepError,
   tagged,
 } from '@cashe/codec';
 import { describe, it } from '@jest/globals';
@@ -42,7 +42,7 @@ const set = fc
 const count = fc.oneof(strange, fc.maxSafeInteger(), fc.bigInt(COUNT_MIN, COUNT_MAX));
 const step = fc
   .record({ by: count, initial: count, min: count, max: count }, { requiredKeys: [] })
-  .filter((stated) => stepProblem(stated) === undefined);
+  .filter((stated) => stepError(stated) === undefined);
 const increment = fc
   .tuple(key, step, strange)
   .map(([one, stated, ttlMs]) => opFor.increment(one, stated, ttlMs));

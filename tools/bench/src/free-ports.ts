@@ -9,11 +9,11 @@ const portMin = 10_000;
 // beside may find it meanwhile: a worker of Jest, with what it starts, has a share of the ports to
 // itself. Between shares there is room for the launcher of the local cluster, whose peers listen
 // 1000 higher.
-const shares = 4;
+const quotas = 4;
 const shareStep = 5_500;
 const shareSize = 4_400;
 const worker = Number(process.env['JEST_WORKER_ID'] ?? 0);
-const shareMin = portMin + (worker % shares) * shareStep;
+const shareMin = portMin + (worker % quotas) * shareStep;
 
 /** Distinct ports of the loopback interface that nothing listens on now. */
 export async function freePorts(count: number): Promise<number[]> {

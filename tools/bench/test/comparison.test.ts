@@ -115,7 +115,7 @@ describe('other servers', () => {
   });
 });
 
-type Answer = (request: Uint8Array) => BinaryWriter;
+type Reply = (request: Uint8Array) => BinaryWriter;
 
 async function serveEtcd(stored: Map<string, Uint8Array>) {
   const header = new BinaryWriter().uint32(8).uint64(7n).uint32(16).uint64(9n).finish();
@@ -126,19 +126,19 @@ async function serveEtcd(stored: Map<string, Uint8Array>) {
     while (reader.pos < reader.len) found[reader.tag()[0]] = reader.bytes();
     return found;
   };
-  const put: Answer = (request) => {
+  const put: Reply = (request) => {
     const [, key, value] = fields(request);
     stored.set(String(key), value as Uint8Array);
     return withHeader();
   };
-  const range: Answer = (request) => {
+  const range: Reply = (request) => {
     const key = fields(request)[1] as Uint8Array;
     const value = stored.get(String(key));
     if (value === undefined) return withHeader();
     const pair = new BinaryWriter().uint32(10).bytes(key).uint32(32).int64(1).uint32(42);
     return withHeader().uint32(18).bytes(pair.bytes(value).finish()).uint32(32).int64(1);
   };
-  const status: Answer = () =>
+  const status: Reply = () =>
     withHeader().uint32(18).string('3.4.23').uint32(32).uint64(0xffff_ffff_ffff_ffffn);
   const server = new Server();
   const answers = { 'KV/Put': put, 'KV/Range': range, 'Maintenance/Status': status };

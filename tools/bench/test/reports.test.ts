@@ -80,7 +80,7 @@ describe('the bench', () => {
     const share = { name: 'n0', role: 'leader', cpuMicrosPerOp: 1.25, loopDelayMaxMs: 3 } as const;
     const median = {
       ...{ ops: 9, seconds: 1, opsPerSecond: 61_234, p50Ms: 1, p99Ms: 2.5, maxMs: 30 },
-      shares: Array.from({ length: 4 }, () => ({ ...share, rssBytes: 1 })),
+      quotas: Array.from({ length: 4 }, () => ({ ...share, rssBytes: 1 })),
     };
     const one = { op: 'set', valueBytes: 64, callers: 1_000, median, runs: [median] } as const;
     const row = tableRow({ ...one, loopDelaysMaxMs: [1, 2, 3, 4], elections: 0 });

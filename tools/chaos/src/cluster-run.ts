@@ -10,7 +10,7 @@ import { Recorder } from './recorder.js';
 import { describeStep } from './report.js';
 import { writeHistory, writeJson } from './run-files.js';
 import { makeSchedule, type Step } from './schedule.js';
-import { type SteadyFigures, SteadyLoad, steadyProblems } from './steady/steady-load.js';
+import { type SteadyFigures, SteadyLoad, steadyErrors } from './steady/steady-load.js';
 import { withTtlBounds } from './ttl-bounds.js';
 import { judge } from './verdict.js';
 import { Workload } from './workload.js';
@@ -98,7 +98,7 @@ async function steadily(
   try {
     const onHoldings = (holdings: object): void => writeJson(dir, 'holdings.json', holdings);
     const figures = await new SteadyLoad(cluster).run({ seed, steadyMs, onHoldings });
-    others.push(...steadyProblems(figures));
+    others.push(...steadyErrors(figures));
     await cluster.processes.waitUntilEqual();
     return figures;
   } catch (error) {

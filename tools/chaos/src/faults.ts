@@ -3,7 +3,7 @@ import type { Availability } from './availability.js';
 import type { ChaosCluster } from './chaos-cluster.js';
 import { type Begun, deadTransferMsMax, Nemesis } from './nemesis.js';
 import { faultKinds, nameOf, type Step } from './schedule.js';
-import type { LeaseRestart } from './ttl-bounds.js';
+import type { TtlRestart } from './ttl-bounds.js';
 
 /** A step as it went, ms since the start. */
 export interface StepDone {
@@ -19,7 +19,7 @@ export interface StepDone {
 export interface FaultRun {
   readonly steps: StepDone[];
   /** On the clock of the history. */
-  readonly restarts: LeaseRestart[];
+  readonly restarts: TtlRestart[];
   /** What the cluster did that no fault explains. */
   readonly problems: string[];
 }

@@ -44,7 +44,9 @@ function describeMoves({ keys, ops, phases }: MovesFigures): string[] {
 }
 
 function describeCluster({ faults, steady, greedy }: ClusterFigures): string[] {
-  const refusals = Object.entries(greedy?.refusals ?? {}).map(([why, count]) => `${why} ${count}`);
+  const rejections = Object.entries(greedy?.rejections ?? {}).map(
+    ([why, count]) => `${why} ${count}`,
+  );
   return [
     ...(faults === undefined ? [] : describeFaults(faults)),
     ...(steady === undefined ? [] : describeSteady(steady)),
@@ -52,8 +54,8 @@ function describeCluster({ faults, steady, greedy }: ClusterFigures): string[] {
       ? []
       : [
           `the greedy client held ${greedy.streams} streams and ${greedy.calls} calls, ` +
-            `opened ${greedy.sessions} sessions, left ${greedy.refusedOps} refused ops; ` +
-            `refused: ${refusals.join(', ')}`,
+            `opened ${greedy.sessions} sessions, left ${greedy.rejectedOps} refused ops; ` +
+            `refused: ${rejections.join(', ')}`,
           '',
         ]),
   ];
@@ -75,7 +77,7 @@ function describeFaults(figures: FaultFigures): string[] {
 }
 
 function describeSteady(figures: SteadyFigures): string[] {
-  const { seconds, ops, newcomers, slowestMs, growth } = figures;
+  const { seconds, ops, joiningNodes, slowestMs, growth } = figures;
   const { elections, evictions, expiries } = figures;
   const rows = growth.map(({ node, resource, first, last, grew }) => [
     `${node} ${resource}`,
@@ -84,7 +86,7 @@ function describeSteady(figures: SteadyFigures): string[] {
     grew ? 'grew' : '',
   ]);
   return [
-    `steady load: ${ops} ops and ${newcomers} newcomers in ${Math.round(seconds)} s, ` +
+    `steady load: ${ops} ops and ${joiningNodes} newcomers in ${Math.round(seconds)} s, ` +
       `slowest ${slowestMs} ms; ${elections} elections, ` +
       `${evictions} evictions, ${expiries} expiries`,
     ...inColumns([['median of a third', 'first', 'last', ''], ...rows]),

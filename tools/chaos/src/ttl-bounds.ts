@@ -6,7 +6,7 @@
 import type { HistoryOp } from '@cashe/simulator';
 
 /** A time in which all leases may have been given their full length again. */
-export interface LeaseRestart {
+export interface TtlRestart {
   readonly fromMs: number;
   readonly toMs: number;
 }
@@ -16,12 +16,12 @@ export const ttlSlackMs = 2_000;
 
 export function withTtlBounds(
   ops: readonly HistoryOp[],
-  restarts: readonly LeaseRestart[],
+  restarts: readonly TtlRestart[],
 ): readonly HistoryOp[] {
   return ops.map((op) => (op.ttl === undefined ? op : bounded(op, op.ttl.minMs, restarts)));
 }
 
-function bounded(op: HistoryOp, ttlMs: number, restarts: readonly LeaseRestart[]): HistoryOp {
+function bounded(op: HistoryOp, ttlMs: number, restarts: readonly TtlRestart[]): HistoryOp {
   // Without a return it may execute at any time, and the checker sets no end.
   const returnMs = op.returnMs ?? op.callMs;
   let goneMs = returnMs + ttlMs + ttlSlackMs;

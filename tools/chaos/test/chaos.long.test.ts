@@ -27,5 +27,5 @@ it('joins, every kind of fault and a steady load beside a greedy client are surv
   expect(faultKinds.filter((kind) => !done.has(kind))).toEqual([]);
   expect(faults?.counts.writes.ok).toBeGreaterThan(1_000);
   expect(steady?.ops).toBeGreaterThan(100);
-  expect(greedy?.refusedOps).toBeGreaterThan(0);
+  expect(greedy?.rejectedOps).toBeGreaterThan(0);
 });

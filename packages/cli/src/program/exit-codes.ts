@@ -29,7 +29,7 @@ export class CommandError extends Error {
 }
 
 /** Codes, the SDK's or gRPC's, that say the cluster answered and refused. */
-const refusals: ReadonlySet<string> = new Set([
+const rejections: ReadonlySet<string> = new Set([
   'INVALID_ARGUMENT',
   'TOO_LARGE',
   'RESOURCE_EXHAUSTED',
@@ -46,6 +46,6 @@ const refusals: ReadonlySet<string> = new Set([
 
 /** What a failed call exits with; `unknown` says that it may have taken effect. */
 export function exitCodeOf(code: string, unknown: boolean): ExitCode {
-  if (refusals.has(code)) return exitCodes.refused;
+  if (rejections.has(code)) return exitCodes.refused;
   return unknown ? exitCodes.unknownOutcome : exitCodes.unavailable;
 }

@@ -83,13 +83,13 @@ export function addServe(program: Command, actions: Actions, finish: Finish): vo
     .allowExcessArguments();
   addConfigFlags(serve);
   serve.action(async (options: { config?: string }) => {
-    refuseUnknownCommand(program, serve);
+    rejectUnknownCommand(program, serve);
     await finish(actions.serve(flagSource(serve), options.config));
   });
 }
 
 /** `cashe sett k v` reaches the default command as an argument. */
-function refuseUnknownCommand(program: Command, serve: Command): void {
+function rejectUnknownCommand(program: Command, serve: Command): void {
   const [word] = serve.args;
   if (word === undefined) return;
   const names = program.commands.map((command) => command.name());

@@ -1,4 +1,4 @@
-import { Code, type ReadResult, type Told } from '@cashe/codec';
+import { Code, type OpPayload, type ReadResult } from '@cashe/codec';
 import { type Caller, type CallTrace, CasheError } from '../core/index.js';
 
 /** Turns what the cluster answers into what a verb resolves with; shared by all its calls. */
@@ -8,7 +8,7 @@ export interface Conversion<T> {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): T;
   read(key: string, result: ReadResult): T;
 }
@@ -79,7 +79,7 @@ export class SingleCaller<T> implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): void {
     this.unwatch?.();
     this.trace?.ended(undefined);

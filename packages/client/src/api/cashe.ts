@@ -42,7 +42,7 @@ import type { Time } from '../platform/time.js';
 import { Elections } from '../recipes/election.js';
 import { acquire, type LockVerbs } from '../recipes/lock.js';
 import { LockMonitor } from '../recipes/lock-monitor.js';
-import { WaitingLines } from '../recipes/lock-wait-queue.js';
+import { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import { OwnWrites } from '../recipes/own-writes.js';
 import { ReadThrough } from '../recipes/read-through.js';
 import { Watches, type WatchPorts } from '../watch/watch.js';
@@ -80,7 +80,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #values: F;
   readonly #calls: Calls;
   readonly #ownWrites: OwnWrites;
-  readonly #lines: WaitingLines;
+  readonly #lines: LockWaitQueues;
   readonly #lockVerbs: LockVerbs;
   readonly #readThrough: ReadThrough;
   readonly #elections: Elections;
@@ -102,7 +102,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const ownWrites = new OwnWrites((scope, name) => this.#readThrough.written(scope, name));
     this.#ownWrites = ownWrites;
     this.#calls = new Calls(core, { ...settings, ownWrites });
-    this.#lines = new WaitingLines(settings.time, (key) => this.watch({ key, as: 'bytes' }));
+    this.#lines = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
     // The monitor's reads are not the application's calls, so they make no spans.
     const untraced = new Calls(core, { ...settings, startSpan: undefined });
     this.#lockVerbs = {

@@ -4,9 +4,9 @@ import {
   type Count,
   decodeClearPage,
   decodeCountPage,
+  type OpPayload,
   ownedBytes,
   type ReadResult,
-  type Told,
 } from '@cashe/codec';
 import { CasheError } from '../core/index.js';
 import type {
@@ -131,7 +131,7 @@ function conversionsFor<V>(convert: Convert<V>): Conversions<V> {
 
 function previousOf<V>(
   key: string,
-  told: Told | undefined,
+  told: OpPayload | undefined,
   convert: Convert<V>,
 ): Previous<V> | undefined {
   const previous = told?.previous;

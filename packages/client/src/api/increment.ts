@@ -1,5 +1,5 @@
 /** What an increment states: numbers, or bigints for whoever counts in 64 bits. */
-import { COUNT_MAX, COUNT_MIN, type Op, opFor, type StatedStep, stepProblem } from '@cashe/codec';
+import { COUNT_MAX, COUNT_MIN, type IncrementInput, type Op, opFor, stepError } from '@cashe/codec';
 import { invalid } from '../options/known-options.js';
 import type { IncrementOptions } from '../options/options.js';
 
@@ -13,7 +13,7 @@ export function incrementOp(
 }
 
 /** Throws what is wrong with it. */
-export function stepOf({ by = 1, initial, max, min, renewTtl }: StatedStep): StatedStep {
+export function stepOf({ by = 1, initial, max, min, renewTtl }: IncrementInput): IncrementInput {
   const isBig = typeof by === 'bigint';
   const others = Object.entries({ initial, min, max });
   const odd = others.find(([, value]) => {
@@ -26,7 +26,7 @@ export function stepOf({ by = 1, initial, max, min, renewTtl }: StatedStep): Sta
   const step = isBig
     ? { by, initial, min: min ?? COUNT_MIN, max: max ?? COUNT_MAX, renewTtl }
     : { by, initial, min, max, renewTtl };
-  const problem = stepProblem(step);
+  const problem = stepError(step);
   if (problem !== undefined) throw invalid(problem);
   return step;
 }

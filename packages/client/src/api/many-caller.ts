@@ -1,4 +1,4 @@
-import type { Op, ReadResult, Told } from '@cashe/codec';
+import type { Op, OpPayload, ReadResult } from '@cashe/codec';
 import {
   type Caller,
   CasheError,
@@ -91,7 +91,7 @@ export class ManyCaller<T> implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): void {
     const { written } = this.#conversion;
     this.#answered(index, (key) => written(key, revision, found, isApplied, told));

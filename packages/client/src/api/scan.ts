@@ -1,4 +1,4 @@
-import { decodeScanPage, type StatedRange } from '@cashe/codec';
+import { decodeScanPage, type RangeInput } from '@cashe/codec';
 import type { ScannedEntry, ScanOptions } from '../options/options.js';
 import { textOf, type ValueFormat } from './values.js';
 
@@ -13,7 +13,7 @@ export interface Page<V> {
 export function rangeOf(
   options: Partial<ScanOptions<ValueFormat>>,
   start: string | undefined,
-): StatedRange {
+): RangeInput {
   const { delimiter, end, keysOnly } = options;
   return { start: start ?? options.start, end, delimiter, keysOnly };
 }

@@ -1,5 +1,5 @@
 /** Writes as callers state them, one by one or many at once. */
-import { type Op, opFor, provided, returningPrevious, tagged, tagsProblem } from '@cashe/codec';
+import { type Op, opFor, provided, returningPrevious, tagged, tagsError } from '@cashe/codec';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type {
   Condition,
@@ -60,7 +60,7 @@ export function withTerms(op: Op, given: Terms): Op {
 
 export function checkedTags(tags: readonly string[]): readonly string[] {
   const isList = Array.isArray(tags) && tags.every((tag) => typeof tag === 'string');
-  const problem = isList ? tagsProblem(tags) : 'tags are a list of strings';
+  const problem = isList ? tagsError(tags) : 'tags are a list of strings';
   if (problem !== undefined) throw invalid(problem);
   return [...new Set(tags)];
 }

@@ -6,7 +6,7 @@ import {
   type Op,
   opFor,
   type StepResult,
-  transactionProblem,
+  transactionError,
 } from '@cashe/codec';
 import { CasheError } from '../core/index.js';
 import {
@@ -67,7 +67,7 @@ export interface TransactionOptions<F extends ValueFormat = ValueFormat>
   extends CallOptions,
     Formatted<F> {}
 
-type AnswerTo<Step, V> = Step extends { readonly get: string }
+type ResponseTo<Step, V> = Step extends { readonly get: string }
   ? V | undefined
   : Step extends { readonly set: string }
     ? SetResult
@@ -76,8 +76,8 @@ type AnswerTo<Step, V> = Step extends { readonly get: string }
       : boolean;
 
 /** One for each op, in order. */
-type Answers<Steps, V> = Steps extends readonly unknown[]
-  ? { readonly [At in keyof Steps]: AnswerTo<Steps[At], V> }
+type Responses<Steps, V> = Steps extends readonly unknown[]
+  ? { readonly [At in keyof Steps]: ResponseTo<Steps[At], V> }
   : readonly [];
 
 interface Done<Succeeded, Results> {
@@ -90,9 +90,9 @@ interface Done<Succeeded, Results> {
 
 /** Without conditions only `then` can have been done. */
 export type TransactionResult<Asked extends TransactionRequest<unknown>, V> =
-  | Done<true, Answers<Asked['then'], V>>
+  | Done<true, Responses<Asked['then'], V>>
   | (Asked extends { readonly if: readonly unknown[] }
-      ? Done<false, Answers<Asked['else'], V>>
+      ? Done<false, Responses<Asked['else'], V>>
       : never);
 
 /** Of whatever was asked for. */
@@ -121,7 +121,7 @@ export function prepared<Asked extends TransactionRequest, V>(
     elseOps: elseSteps.map(opOf),
   };
   const [big, elseBig] = [steps.map(isCountedBig), elseSteps.map(isCountedBig)];
-  const problem = transactionProblem(stated);
+  const problem = transactionError(stated);
   if (problem !== undefined) throw invalid(problem);
   const [first] = [...stated.conditions, ...stated.ops, ...stated.elseOps];
   const key = first?.key ?? '';

@@ -40,7 +40,7 @@ export class NumberedBatch {
   /** Term of the leader known when it was last sent. */
   sentTerm = 0;
   /** Answers that were not final: the first few are followed by a resend at once. */
-  refusals = 0;
+  rejections = 0;
   /** What was answered last, for the error message. */
   refusal = '';
 
@@ -53,7 +53,7 @@ export class NumberedBatch {
   }
 
   /** Only then may it be reported as not committed (R15). Also true before the first one. */
-  get isEveryTransmissionRefused(): boolean {
+  get isEveryTransmissionRejected(): boolean {
     return this.pending === 0 && this.lost === 0;
   }
 }
@@ -74,7 +74,7 @@ export class ReadBatchCalls {
   needsSend = true;
   transmission = 0;
   sentTerm = 0;
-  refusals = 0;
+  rejections = 0;
   refusal = '';
 
   constructor(

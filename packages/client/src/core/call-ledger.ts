@@ -1,4 +1,4 @@
-import type { ReadResult, Told } from '@cashe/codec';
+import type { OpPayload, ReadResult } from '@cashe/codec';
 import { CasheError, type Failure } from './error.js';
 import type { OpCall } from './op-call.js';
 
@@ -37,7 +37,13 @@ export class CallLedger {
     this.waitingBytes += call.bytes;
   }
 
-  written(call: OpCall, revision: number, found: boolean, isApplied = true, told?: Told): void {
+  written(
+    call: OpCall,
+    revision: number,
+    found: boolean,
+    isApplied = true,
+    told?: OpPayload,
+  ): void {
     if (!this.#settle(call)) return;
     call.circuit?.answered();
     call.caller.onWritten(call.index, revision, found, isApplied, told);

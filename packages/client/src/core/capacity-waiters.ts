@@ -1,14 +1,14 @@
 import type { Scheduler } from './ports.js';
 
-interface RoomWaiter {
+interface CapacityWaiter {
   readonly deadlineMs: number;
   run(hasRoom: boolean): void;
 }
 
 /** Those who wait until there is room for more ops (R35). */
-export class RoomWaiters {
+export class CapacityWaiters {
   readonly #scheduler: Scheduler;
-  #waiting: RoomWaiter[] = [];
+  #waiting: CapacityWaiter[] = [];
 
   constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler;

@@ -7,7 +7,7 @@ const PAUSE_MS = 500;
 const LOOK_MS_MAX = 100;
 
 /** Failures that a node has answered with; others come from this client, or from nobody. */
-const ANSWERS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
+const RESPONSES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'INVALID_ARGUMENT',
   'PERMISSION_DENIED',
   'RESOURCE_EXHAUSTED',
@@ -18,7 +18,7 @@ const ANSWERS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
  * then. What counts is time in which calls waited and none had an answer. Calls that wait already
  * are sent again and again, so they find out; only when there is none another one tries.
  */
-export class Circuit {
+export class CircuitBreaker {
   readonly #breakAfterMs: number;
   #waiting = 0;
   #silentMs = 0;
@@ -47,7 +47,7 @@ export class Circuit {
   }
 
   failed(code: CasheErrorCode): void {
-    if (ANSWERS.has(code)) {
+    if (RESPONSES.has(code)) {
       this.answered();
       return;
     }
@@ -62,9 +62,9 @@ export class Circuit {
 }
 
 /** One circuit for each group: one that is away takes no calls of the others. */
-export class Circuits {
+export class CircuitBreakers {
   readonly #breakAfterMs: number;
-  readonly #circuits: Circuit[] = [];
+  readonly #circuits: CircuitBreaker[] = [];
 
   constructor(breakAfterMs: number) {
     this.#breakAfterMs = breakAfterMs;
@@ -75,8 +75,8 @@ export class Circuits {
     return this.#breakAfterMs !== Number.POSITIVE_INFINITY;
   }
 
-  of(group: number): Circuit {
-    this.#circuits[group] ??= new Circuit(this.#breakAfterMs);
+  of(group: number): CircuitBreaker {
+    this.#circuits[group] ??= new CircuitBreaker(this.#breakAfterMs);
     return this.#circuits[group];
   }
 

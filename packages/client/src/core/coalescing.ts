@@ -20,7 +20,7 @@ const TIME_TO_SPARE = 10;
 /** Of each answer in the mean. */
 const NEWEST_WEIGHT = 1 / 8;
 
-export class Gathering {
+export class Coalescer {
   readonly #ports: Pick<Ports, 'clock' | 'scheduler'>;
   readonly #gatherMs: number;
   readonly #onOver: () => void;

@@ -9,10 +9,10 @@ import {
 } from '@cashe/codec';
 import { Batcher } from './batch.js';
 import { CallLedger } from './call-ledger.js';
-import { RoomWaiters } from './capacity-waiters.js';
-import { Circuits } from './circuit-breaker.js';
+import { CapacityWaiters } from './capacity-waiters.js';
+import { CircuitBreakers } from './circuit-breaker.js';
 import { askGroups } from './clear-call.js';
-import { Gathering } from './coalescing.js';
+import { Coalescer } from './coalescing.js';
 import type { Failure } from './error.js';
 import type { GroupLane } from './group-lane.js';
 import type { LaneContext } from './lane-context.js';
@@ -20,10 +20,10 @@ import { Lanes } from './lanes.js';
 import type { NodeLink } from './node-link.js';
 import { NodeLinks } from './node-links.js';
 import { type Caller, OpCall } from './op-call.js';
-import { problemOf } from './op-validation.js';
+import { errorOf } from './op-validation.js';
 import type { CoreOptions } from './options.js';
 import type { LinkFailure, Ports, TimerHandle, Topology } from './ports.js';
-import { Turnstile } from './reentrancy-guard.js';
+import { ReentrancyGuard } from './reentrancy-guard.js';
 import { LeaderTable } from './routing.js';
 import { slotRanges } from './slot-routes.js';
 import type { ClientStatus, ClusterTopology, StatusEvent } from './status.js';
@@ -76,7 +76,7 @@ export function createCore(ports: Ports, options: CoreOptions): Core {
 class ClientCore implements Core {
   readonly #ports: Ports;
   readonly #options: CoreOptions;
-  readonly #turnstile = new Turnstile();
+  readonly #reentrancyGuard = new ReentrancyGuard();
   readonly #leaders = new LeaderTable();
   readonly #links: NodeLinks;
   readonly #ledger: CallLedger;
@@ -91,14 +91,14 @@ class ClientCore implements Core {
   #lastPosition = 0;
   #lastTransmission = 0;
   #isFlushScheduled = false;
-  readonly #gathering: Gathering;
+  readonly #gathering: Coalescer;
   readonly #sweeper: Sweeper;
   #hasAborted = false;
   #state: 'open' | 'closing' | 'closed' = 'open';
   #closeTimer: TimerHandle | undefined;
   #onClosed: (() => void)[] = [];
-  readonly #roomWaiters: RoomWaiters;
-  readonly #circuits: Circuits;
+  readonly #roomWaiters: CapacityWaiters;
+  readonly #circuits: CircuitBreakers;
   readonly #onReady = new Set<() => void>();
   readonly #listeners = new Set<(event: StatusEvent) => void>();
   #lastFailure: LinkFailure | undefined;
@@ -107,19 +107,19 @@ class ClientCore implements Core {
   constructor(ports: Ports, options: CoreOptions) {
     this.#ports = ports;
     this.#options = options;
-    this.#roomWaiters = new RoomWaiters(ports.scheduler);
-    this.#circuits = new Circuits(options.breakAfterMs);
+    this.#roomWaiters = new CapacityWaiters(ports.scheduler);
+    this.#circuits = new CircuitBreakers(options.breakAfterMs);
     this.#ledger = new CallLedger(() => this.#releaseRoom());
     this.#context = this.#laneContext();
     this.#lanes = new Lanes(this.#context);
-    this.#gathering = new Gathering(ports, options.gatherMs, () => this.#scheduleFlush());
+    this.#gathering = new Coalescer(ports, options.gatherMs, () => this.#scheduleFlush());
     this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
-      this.#turnstile.run(() => this.#sweep());
+      this.#reentrancyGuard.run(() => this.#sweep());
     });
     const base = {
       ports,
       options,
-      turnstile: this.#turnstile,
+      reentrancyGuard: this.#reentrancyGuard,
       onPush: (push: GroupLeader) => this.#onPush(push),
       onRoom: () => this.#wakeBlocked(),
       onServed: (queuedMs: number) => this.#gathering.answered(queuedMs),
@@ -132,7 +132,7 @@ class ClientCore implements Core {
   }
 
   start(): void {
-    this.#turnstile.run(() => this.#links.start(this.#options.endpoints));
+    this.#reentrancyGuard.run(() => this.#links.start(this.#options.endpoints));
   }
 
   submit(caller: Caller, op: Op, index: number): OpCall {
@@ -223,7 +223,7 @@ class ClientCore implements Core {
     this.#state = 'closing';
     const { scheduler } = this.#ports;
     this.#closeTimer = scheduler.schedule(this.#options.closeTimeoutMs, () => {
-      this.#turnstile.run(() => this.#finishClose());
+      this.#reentrancyGuard.run(() => this.#finishClose());
     });
     this.#lanes.beginClose();
     this.#scheduleFlush();
@@ -250,7 +250,7 @@ class ClientCore implements Core {
     if (this.#state !== 'open') return { code: 'CLOSED', message: 'the client is closed', outcome };
     const refused = this.#links.refusal();
     if (refused !== undefined) return { ...refused, outcome };
-    const problem = problemOf(call.op);
+    const problem = errorOf(call.op);
     if (problem !== undefined) return problem;
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
@@ -307,7 +307,7 @@ class ClientCore implements Core {
     if (this.#isFlushScheduled || this.#state === 'closed') return;
     this.#isFlushScheduled = true;
     const { scheduler } = this.#ports;
-    const flush = (): void => this.#turnstile.run(() => this.#flush());
+    const flush = (): void => this.#reentrancyGuard.run(() => this.#flush());
     // With several groups answers come from several nodes, and what follows from all goes together.
     if (scheduler.soon !== undefined && this.#lanes.all.length === 1) scheduler.soon(flush);
     else scheduler.defer(flush);
@@ -368,12 +368,12 @@ class ClientCore implements Core {
   #onNodeDown(node: NodeLink, { code, message }: LinkFailure): void {
     this.#lastFailure = { code, message: `${node.address}: ${message}` };
     this.#emit({ kind: 'disconnected', address: node.address, code, message });
-    this.#failRefused();
+    this.#failRejected();
     this.#wakeAll();
   }
 
   /** Nothing that waits can be sent until somebody changes the credentials or the policy. */
-  #failRefused(): void {
+  #failRejected(): void {
     const refusal = this.#links.refusal();
     if (refusal === undefined) return;
     const { code, message } = refusal;

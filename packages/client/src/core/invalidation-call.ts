@@ -1,4 +1,4 @@
-import { decodeScanPage, type Told } from '@cashe/codec';
+import { decodeScanPage, type OpPayload } from '@cashe/codec';
 import type { CallLedger } from './call-ledger.js';
 import type { CasheError, CasheOutcome } from './error.js';
 import type { Caller, CallTrace, OpCall } from './op-call.js';
@@ -46,7 +46,7 @@ export class InvalidationCall implements Caller {
     revision: number,
     _found: boolean,
     _isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): void {
     this.#isDoneSomewhere = true;
     this.#done.set(group, (told?.result && decodeScanPage(told.result).slots) ?? []);

@@ -3,11 +3,11 @@ import { Backoff } from './backoff.js';
 import type { CoreOptions } from './options.js';
 import type { Link, LinkFailure, LinkHandler, Ports, TimerHandle, Topology } from './ports.js';
 import { QueueTimes } from './queue-times.js';
-import type { Turnstile } from './reentrancy-guard.js';
+import type { ReentrancyGuard } from './reentrancy-guard.js';
 import type { Transmission } from './transmission.js';
 
 const PROTOCOL_VERSION = 1;
-const refusalsMin = 2;
+const rejectionsMin = 2;
 /**
  * Behind an answer to so many calls the event loop has a pass before the next one. What their
  * callers ask next is then on its way meanwhile: else thousands of them move as one, and client,
@@ -29,7 +29,7 @@ interface Arrived {
 export interface NodeLinkContext {
   readonly ports: Ports;
   readonly options: CoreOptions;
-  readonly turnstile: Turnstile;
+  readonly reentrancyGuard: ReentrancyGuard;
   /** The cluster pinned to; empty before the first hello. */
   clusterId(): string;
   /** undefined: welcome. `standBy`: the node has a link already. */
@@ -56,7 +56,7 @@ export class NodeLink {
   /** Why the last attempt failed. */
   failure: LinkFailure | undefined;
   /** Attempts in a row that were refused as UNAUTHENTICATED. */
-  #refusals = 0;
+  #rejections = 0;
   readonly #context: NodeLinkContext;
   readonly #backoff: Backoff;
   readonly #inFlight = new Map<number, Transmission>();
@@ -92,8 +92,8 @@ export class NodeLink {
    * The node does not take this client's credentials. Asked twice: a node learns of a new token a
    * heartbeat after the one that took it.
    */
-  get isRefused(): boolean {
-    return this.#refusals >= refusalsMin;
+  get isRejected(): boolean {
+    return this.#rejections >= rejectionsMin;
   }
 
   /** Ready and not known to be silent. */
@@ -189,7 +189,7 @@ export class NodeLink {
   }
 
   #enter(attempt: number, step: () => void): void {
-    this.#context.turnstile.run(() => {
+    this.#context.reentrancyGuard.run(() => {
       if (attempt === this.#attempt) step();
     });
   }
@@ -206,7 +206,7 @@ export class NodeLink {
     else if (response.kind === 'hello') this.#onHello(response);
     else if (this.#state.kind !== 'ready') this.#violate('a message before the hello');
     else if (response.kind === 'leader') this.#context.onPush(response);
-    else this.#onAnswer(response, atMs);
+    else this.#onResponse(response, atMs);
   }
 
   #onHello(hello: ServerHello): void {
@@ -228,12 +228,12 @@ export class NodeLink {
       this.#state = { kind: 'ready', link: this.#state.link, hello };
       this.#backoff.reset();
       this.failure = undefined;
-      this.#refusals = 0;
+      this.#rejections = 0;
       this.#context.onReady(this);
     }
   }
 
-  #onAnswer(answer: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>, atMs: number): void {
+  #onResponse(answer: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>, atMs: number): void {
     const transmission = this.#inFlight.get(answer.transmission);
     // The server answers each transmission once; this one was not sent on this stream.
     if (transmission === undefined) {
@@ -248,7 +248,7 @@ export class NodeLink {
     const isServed = batch !== undefined && answer.code === Code.OK;
     const queuedMs = isServed ? this.#queueTimes.queuedMs(batch, sentMs, atMs) : undefined;
     if (queuedMs !== undefined) this.#context.onServed(queuedMs);
-    transmission.owner.onAnswer(transmission, answer);
+    transmission.owner.onResponse(transmission, answer);
     this.#context.onRoom();
     // Last, so that what the answer has set going comes before the next one.
     if (isServed && batch.calls.length >= MANY_CALLS && this.kind === 'ready') this.#hold();
@@ -287,7 +287,7 @@ export class NodeLink {
   #fail(failure: LinkFailure): void {
     this.#leave();
     this.failure = failure;
-    this.#refusals = failure.code === 'UNAUTHENTICATED' ? this.#refusals + 1 : 0;
+    this.#rejections = failure.code === 'UNAUTHENTICATED' ? this.#rejections + 1 : 0;
     const attempt = this.#attempt;
     const timer = this.#context.ports.scheduler.schedule(this.#backoff.nextMs(), () => {
       this.#enter(attempt, () => this.connect());

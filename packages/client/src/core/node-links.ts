@@ -11,7 +11,7 @@ interface NodeLinksEvents {
   onTopology(topology: Topology): void;
 }
 
-type LinkBase = Pick<NodeLinkContext, 'ports' | 'options' | 'turnstile' | 'onRoom' | 'onServed'> & {
+type LinkBase = Pick<NodeLinkContext, 'ports' | 'options' | 'reentrancyGuard' | 'onRoom' | 'onServed'> & {
   onPush(push: GroupLeader): void;
 };
 
@@ -43,7 +43,7 @@ export class NodeLinks {
     this.#context = {
       ports: base.ports,
       options: base.options,
-      turnstile: base.turnstile,
+      reentrancyGuard: base.reentrancyGuard,
       clusterId: () => this.#clusterId,
       onHello: (node, hello) => this.#onHello(node, hello),
       onReady: (node) => this.#onReady(node),
@@ -80,7 +80,7 @@ export class NodeLinks {
     let refusal: LinkFailure | undefined;
     for (const node of this.#byAddress.values()) {
       if (node.failure === undefined) return undefined;
-      if (node.isRefused) refusal = node.failure;
+      if (node.isRejected) refusal = node.failure;
       else if (node.failure.code === 'UNAUTHENTICATED') return undefined;
     }
     return refusal;

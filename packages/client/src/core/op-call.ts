@@ -1,5 +1,5 @@
-import { type Op, opRule, type ReadResult, type Told } from '@cashe/codec';
-import type { Circuit } from './circuit-breaker.js';
+import { type Op, type OpPayload, opRule, type ReadResult } from '@cashe/codec';
+import type { CircuitBreaker } from './circuit-breaker.js';
 import type { CasheError } from './error.js';
 
 /** The sampled trace that a call belongs to. */
@@ -31,7 +31,7 @@ export interface Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): void;
   /**
    * `result.value` is a view on the received message: copy what is kept. `ageMs` is how old the
@@ -57,7 +57,7 @@ export class OpCall {
   /** True until it is sealed into a batch: nobody outside has seen it. */
   isWaiting = true;
   /** Hears what became of it. */
-  circuit: Circuit | undefined = undefined;
+  circuit: CircuitBreaker | undefined = undefined;
   /** Groups that had its slot no more when they were asked. */
   moves = 0;
 

@@ -3,7 +3,7 @@ import type { Failure } from './error.js';
 import { errorCodeOf } from './retry.js';
 
 /** Why no node would take the op; undefined: one may. */
-export function problemOf({ keepTtl, key, kind, noTtl, ttlMs }: Op): Failure | undefined {
+export function errorOf({ keepTtl, key, kind, noTtl, ttlMs }: Op): Failure | undefined {
   const outcome = 'notCommitted' as const;
   const isEveryKey = key === '' && opRule(kind).isRange;
   const refusal = isEveryKey ? undefined : validateKey(key);

@@ -6,8 +6,8 @@ import type { CasheErrorCode } from './error.js';
 import { immediateResendsMax, type LaneContext, remainingMs } from './lane-context.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
-import { decideRead, describeAnswer, errorCodeOf } from './retry.js';
-import type { Answer, Transmission, TransmissionOwner } from './transmission.js';
+import { decideRead, describeResponse, errorCodeOf } from './retry.js';
+import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
 import type { WriteLane } from './write-lane.js';
 
 /** The reads of one group with one consistency; sent again until answered or too late (R13). */
@@ -111,7 +111,7 @@ export class ReadLane implements TransmissionOwner {
     batch.sentAfterSession = session;
   }
 
-  onAnswer(transmission: Transmission, answer: Answer): void {
+  onResponse(transmission: Transmission, answer: BatchResponse): void {
     const { batch } = transmission;
     if (!(batch instanceof ReadBatchCalls)) return;
     if (answer.kind !== 'read') this.onLost(transmission);
@@ -148,7 +148,7 @@ export class ReadLane implements TransmissionOwner {
       this.#settle(batch, answer);
       return;
     }
-    batch.refusal = describeAnswer(answer.code, answer.message);
+    batch.refusal = describeResponse(answer.code, answer.message);
     if (next === 'fail') {
       this.#fail(batch, errorCodeOf(answer.code), batch.refusal);
       return;
@@ -156,8 +156,9 @@ export class ReadLane implements TransmissionOwner {
     if (next === 'replaceSession') this.#writes?.evict(batch.sentAfterSession);
     if (transmission.id !== batch.transmission) return;
     batch.needsSend = true;
-    batch.refusals += 1;
-    if (next !== 'resend' || batch.refusals > immediateResendsMax) this.#pause.begin(batch.refusal);
+    batch.rejections += 1;
+    if (next !== 'resend' || batch.rejections > immediateResendsMax)
+      this.#pause.begin(batch.refusal);
   }
 
   /** An op answered RETRY or BUSY alone (the answer would be too large) is read again. */
@@ -176,7 +177,7 @@ export class ReadLane implements TransmissionOwner {
       } else if (result.code === Code.WRONG_GROUP) {
         this.#context.moved(call, this.#group, result.revision);
       } else {
-        const message = describeAnswer(result.code, result.message);
+        const message = describeResponse(result.code, result.message);
         ledger.failed(call, {
           code: errorCodeOf(result.code),
           message,

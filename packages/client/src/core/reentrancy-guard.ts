@@ -2,7 +2,7 @@
  * Lets one step run at a time: what a link or a caller reports from inside a step waits until that
  * step is over. Links and callers may therefore be synchronous.
  */
-export class Turnstile {
+export class ReentrancyGuard {
   #isBusy = false;
   #waiting: (() => void)[] = [];
 

@@ -128,6 +128,6 @@ export function errorCodeOf(code: Code): CasheErrorCode {
 }
 
 /** `BUSY: disk is slow`, for messages. */
-export function describeAnswer(code: Code, message: string): string {
+export function describeResponse(code: Code, message: string): string {
   return message === '' ? codeName(code) : `${codeName(code)}: ${message}`;
 }

@@ -1,6 +1,6 @@
 import {
-  foundedSlots,
   groupOfKey,
+  initialSlots,
   keyGroupCount,
   packSlots,
   SLOT_COUNT,
@@ -51,7 +51,7 @@ export class SlotRoutes {
   }
 
   get founded(): SlotMap {
-    return foundedSlots(this.#groupCount);
+    return initialSlots(this.#groupCount);
   }
 
   /** From a hello. Groups only ever come: a map with higher numbers is newer. */

@@ -1,11 +1,11 @@
 import type { ReadAnswer, SessionAnswer, WriteAnswer } from '@cashe/codec';
 import type { NumberedBatch, ReadBatchCalls } from './batch.js';
 
-export type Answer = WriteAnswer | ReadAnswer | SessionAnswer;
+export type BatchResponse = WriteAnswer | ReadAnswer | SessionAnswer;
 
-/** Hears exactly one of onAnswer and onLost for each transmission, and onSilent before at most. */
+/** Gets either onResponse or onLost once per transmission, possibly preceded by onSilent. */
 export interface TransmissionOwner {
-  onAnswer(transmission: Transmission, answer: Answer): void;
+  onResponse(transmission: Transmission, answer: BatchResponse): void;
   /** The link ended first. */
   onLost(transmission: Transmission): void;
   /** The link has been silent for long and another one is ready. */

@@ -6,15 +6,15 @@ import type { CasheErrorCode } from './error.js';
 import { immediateResendsMax, type LaneContext, remainingMs } from './lane-context.js';
 import type { NodeLink } from './node-link.js';
 import type { OpCall } from './op-call.js';
-import { decideOpen, decideWrite, describeAnswer, errorCodeOf, type NextStep } from './retry.js';
-import type { Answer, Transmission, TransmissionOwner } from './transmission.js';
-import { settleRefused, settleWritten } from './write-results.js';
+import { decideOpen, decideWrite, describeResponse, errorCodeOf, type NextStep } from './retry.js';
+import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
+import { settleRejected, settleWritten } from './write-results.js';
 import { WriteSession } from './write-session.js';
 
 /** Wire bytes counted for a message that carries no ops. */
 const bareMessageBytes = 0;
 /** Of values that were told, which a group remembers for a client that has nothing else to say. */
-const toldBytesKept = 16 * 1024;
+const payloadBytesKept = 16 * 1024;
 
 /** The writes of one group: queue → numbered batches of one session → answers (R13-R15). */
 export class WriteLane implements TransmissionOwner {
@@ -179,7 +179,7 @@ export class WriteLane implements TransmissionOwner {
     );
   }
 
-  onAnswer(transmission: Transmission, answer: Answer): void {
+  onResponse(transmission: Transmission, answer: BatchResponse): void {
     const { batch } = transmission;
     if (answer.kind === 'write' && batch instanceof NumberedBatch) {
       this.#onWriteAnswer(transmission, batch, answer);
@@ -234,7 +234,7 @@ export class WriteLane implements TransmissionOwner {
       this.#pause.succeeded();
       if (this.#session === undefined) this.#session = new WriteSession(answer.session);
     } else if (isLatest) {
-      const refusal = describeAnswer(answer.code, answer.message);
+      const refusal = describeResponse(answer.code, answer.message);
       if (decision === 'fail') this.#failAll(errorCodeOf(answer.code), refusal);
       else this.#pause.begin(refusal);
     }
@@ -247,15 +247,15 @@ export class WriteLane implements TransmissionOwner {
     if (batch.state === 'executed') return;
     if (fate === 'executed') {
       this.#pause.succeeded();
-      const toldBytes = settleWritten(this.#context.ledger, batch, answer, (call, group) => {
+      const payloadBytes = settleWritten(this.#context.ledger, batch, answer, (call, group) => {
         this.#context.moved(call, this.#group, group);
       });
-      if (this.#session !== undefined) this.#session.toldBytes += toldBytes;
+      if (this.#session !== undefined) this.#session.payloadBytes += payloadBytes;
       batch.state = 'executed';
       this.#session?.advance();
     } else {
-      batch.refusal = describeAnswer(answer.code, answer.message);
-      batch.refusals += 1;
+      batch.refusal = describeResponse(answer.code, answer.message);
+      batch.rejections += 1;
       this.#follow(next, transmission, batch, answer);
     }
     this.#settleEvicted();
@@ -275,9 +275,9 @@ export class WriteLane implements TransmissionOwner {
     if (!isCurrent) return;
     if (next === 'replaceSession') {
       session.isEvicted = true;
-    } else if (next === 'fail' && batch.isEveryTransmissionRefused) {
+    } else if (next === 'fail' && batch.isEveryTransmissionRejected) {
       batch.state = 'dead';
-      settleRefused(this.#context.ledger, batch, answer);
+      settleRejected(this.#context.ledger, batch, answer);
       session.advance();
       return;
     } else if (next === 'resendFromGap') {
@@ -287,16 +287,16 @@ export class WriteLane implements TransmissionOwner {
       }
     }
     const isPatient = next === 'resendLater' || next === 'fail';
-    if (isLatest && (isPatient || batch.refusals > immediateResendsMax)) {
+    if (isLatest && (isPatient || batch.rejections > immediateResendsMax)) {
       this.#pause.begin(batch.refusal);
     }
   }
 
   /** Every caller of the batch that still waits gets the one outcome that is known. */
   #giveUp(batch: NumberedBatch, code: CasheErrorCode, message: string): void {
-    const isRefused = batch.isEveryTransmissionRefused;
-    batch.state = isRefused ? 'dead' : 'abandoned';
-    const failure = isRefused
+    const isRejected = batch.isEveryTransmissionRejected;
+    batch.state = isRejected ? 'dead' : 'abandoned';
+    const failure = isRejected
       ? { code, message, outcome: 'notCommitted' as const }
       : {
           code: code === 'CLOSED' ? code : ('UNKNOWN_OUTCOME' as const),
@@ -319,7 +319,7 @@ export class WriteLane implements TransmissionOwner {
     if (session?.isOver !== true) return;
     for (const batch of session.outstanding) {
       if (batch.state !== 'live') continue;
-      if (batch.isEveryTransmissionRefused) {
+      if (batch.isEveryTransmissionRejected) {
         batch.sequence = 0;
         batch.needsSend = true;
         this.#carried.push(batch);
@@ -391,7 +391,7 @@ export class WriteLane implements TransmissionOwner {
   /** A session also ends when nothing follows that would let the group forget large answers. */
   #maybeClose(session: WriteSession, link: NodeLink, nowMs: number): void {
     const isBusy = !this.#queue.isEmpty || this.#carried.length > 0;
-    const isLarge = session.toldBytes > toldBytesKept && this.#closing === undefined;
+    const isLarge = session.payloadBytes > payloadBytesKept && this.#closing === undefined;
     if (!(this.#isClosing || isLarge) || isBusy || session.outstanding.length > 0) return;
     if (!this.#hasRoom(link, bareMessageBytes)) return;
     const id = this.#context.nextTransmission();

@@ -2,16 +2,20 @@ import { Code, type WriteAnswer } from '@cashe/codec';
 import type { NumberedBatch } from './batch.js';
 import type { CallLedger } from './call-ledger.js';
 import type { OpCall } from './op-call.js';
-import { describeAnswer, errorCodeOf } from './retry.js';
+import { describeResponse, errorCodeOf } from './retry.js';
 
 const noBytes = new Uint8Array(0);
 
 /** Settles every caller of a batch that was refused for good: ops may have their own reasons. */
-export function settleRefused(ledger: CallLedger, batch: NumberedBatch, answer: WriteAnswer): void {
+export function settleRejected(
+  ledger: CallLedger,
+  batch: NumberedBatch,
+  answer: WriteAnswer,
+): void {
   const reasons = new Map(answer.exceptions.map((exception) => [exception.index, exception]));
   for (const [index, call] of batch.calls.entries()) {
     const { code, message } = reasons.get(index) ?? answer;
-    const failure = { code: errorCodeOf(code), message: describeAnswer(code, message) };
+    const failure = { code: errorCodeOf(code), message: describeResponse(code, message) };
     ledger.failed(call, { ...failure, outcome: 'notCommitted' });
   }
 }
@@ -32,7 +36,7 @@ export function settleWritten(
   const { exceptions } = answer;
   let revision = answer.firstRevision;
   let next = 0;
-  let toldBytes = 0;
+  let payloadBytes = 0;
   for (let index = 0; index < calls.length; index++) {
     const call = calls[index];
     if (call === undefined) continue;
@@ -43,7 +47,7 @@ export function settleWritten(
       continue;
     }
     next += 1;
-    toldBytes += (exception.previous?.value ?? exception.result ?? noBytes).length;
+    payloadBytes += (exception.previous?.value ?? exception.result ?? noBytes).length;
     if (exception.code === Code.OK) {
       ledger.written(call, revision, true, true, exception);
       revision += 1;
@@ -55,10 +59,10 @@ export function settleWritten(
       const found = exception.revision > 0;
       ledger.written(call, exception.revision, found, false, exception);
     } else {
-      const message = describeAnswer(exception.code, exception.message);
+      const message = describeResponse(exception.code, exception.message);
       const code = errorCodeOf(exception.code);
       ledger.failed(call, { code, message, outcome: 'notCommitted' });
     }
   }
-  return toldBytes;
+  return payloadBytes;
 }

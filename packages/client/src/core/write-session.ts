@@ -11,7 +11,7 @@ export class WriteSession {
   /** The group no longer knows it: nothing is sent, answers still under way are awaited. */
   isEvicted = false;
   /** Of values in answers that no batch has acknowledged since, at most. */
-  toldBytes = 0;
+  payloadBytes = 0;
   #nextSequence = 1;
 
   constructor(id: number) {
@@ -28,7 +28,7 @@ export class WriteSession {
   }
 
   number(batch: NumberedBatch): void {
-    if (this.outstanding.length === 0) this.toldBytes = 0;
+    if (this.outstanding.length === 0) this.payloadBytes = 0;
     batch.sequence = this.#nextSequence;
     this.#nextSequence += 1;
     this.outstanding.push(batch);

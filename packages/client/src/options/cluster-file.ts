@@ -5,7 +5,7 @@ import {
   decodeText,
   lineAt,
   TextInputError,
-  yamlProblem,
+  yamlError,
 } from '@cashe/codec';
 import { CasheError } from '../core/index.js';
 
@@ -48,7 +48,7 @@ async function parseDocument(text: string): Promise<unknown> {
     const document = yaml.parseDocument(source, { prettyErrors: false });
     const [error] = document.errors;
     if (error === undefined) return document.toJS();
-    const problem = `is not YAML or JSON: ${yamlProblem(error.message)}`;
+    const problem = `is not YAML or JSON: ${yamlError(error.message)}`;
     throw new TextInputError(problem, lineAt(source, error.pos[0]));
   }
 }

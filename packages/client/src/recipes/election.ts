@@ -14,7 +14,7 @@ import type {
 import { Pauses, paused, type Time } from '../platform/time.js';
 import { type LockVerbs, tryToAcquire } from './lock.js';
 import { isLockQuotaError } from './lock-errors.js';
-import type { WaitingLines } from './lock-wait-queue.js';
+import type { LockWaitQueues } from './lock-wait-queue.js';
 
 /** Nothing that waiting could change. */
 const FINAL: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
@@ -47,12 +47,12 @@ interface Candidacy {
 export class Elections {
   readonly #verbs: LockVerbs;
   readonly #time: Time;
-  readonly #lines: WaitingLines;
+  readonly #lines: LockWaitQueues;
   readonly #watch: Watch;
   readonly #closed: AbortController = new AbortController();
   readonly #underWay: Set<Promise<unknown>> = new Set();
 
-  constructor(verbs: LockVerbs, lines: WaitingLines, watch: Watch) {
+  constructor(verbs: LockVerbs, lines: LockWaitQueues, watch: Watch) {
     this.#verbs = verbs;
     this.#time = lines.time;
     this.#lines = lines;

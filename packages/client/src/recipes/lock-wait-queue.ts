@@ -18,9 +18,9 @@ const SILENT_MS_MAX = 10_000;
 const LOOK_MS = 10_000;
 const OTHERS_LOOK_MS = 60_000;
 /** Until a watch that was refused is asked for again. */
-const REFUSED_MS = 60_000;
+const REJECTED_MS = 60_000;
 
-export class WaitingLines {
+export class LockWaitQueues {
   readonly time: Time;
   readonly #openWatch: OpenWatch | undefined;
   readonly #lines: Map<string, Line> = new Map();
@@ -74,7 +74,7 @@ class Line {
   /** In the order in which they came. */
   readonly #places: Set<Place> = new Set();
   #watch: Watching<unknown> | undefined;
-  #refusedUntilMs = Number.NEGATIVE_INFINITY;
+  #rejectedUntilMs = Number.NEGATIVE_INFINITY;
   #cancelEnd: (() => void) | undefined;
 
   constructor(time: Time, ports: LinePorts) {
@@ -109,7 +109,7 @@ class Line {
   sleepMs(place: Place, pauses: Pauses): number {
     const [first] = this.#places;
     if (first !== place) return OTHERS_LOOK_MS;
-    if (this.#watch === undefined && this.#time.nowMs() >= this.#refusedUntilMs) this.#open();
+    if (this.#watch === undefined && this.#time.nowMs() >= this.#rejectedUntilMs) this.#open();
     return this.isTold ? LOOK_MS : pauses.nextMs();
   }
 
@@ -130,7 +130,7 @@ class Line {
     this.#watch = watch;
     const isOver = (): void => {
       this.#watch = undefined;
-      this.#refusedUntilMs = this.#time.nowMs() + REFUSED_MS;
+      this.#rejectedUntilMs = this.#time.nowMs() + REJECTED_MS;
       this.#ports.unwatched();
       this.#wakeFirst();
     };

@@ -17,7 +17,7 @@ import type {
 import type { Time } from '../platform/time.js';
 import { isLockFlagUnsupported, isLockQuotaError } from './lock-errors.js';
 import type { LockMonitor } from './lock-monitor.js';
-import type { WaitingLines } from './lock-wait-queue.js';
+import type { LockWaitQueues } from './lock-wait-queue.js';
 
 /** What it needs of a client. */
 export interface LockVerbs {
@@ -67,7 +67,7 @@ export async function acquire(
   key: string,
   ttlMs: number,
   patience: Patience,
-  lines: WaitingLines,
+  lines: LockWaitQueues,
 ): Promise<Lock> {
   const { time } = lines;
   const claim = { ttlMs, time, owner: randomUUID() };

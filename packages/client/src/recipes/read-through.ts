@@ -22,7 +22,7 @@ import { Pauses, type Time } from '../platform/time.js';
 import { Flight, JOINED_MS_MAX, LoadsInFlight } from './loads-in-flight.js';
 import { type LockVerbs, type Patience, tryToAcquire } from './lock.js';
 import { isLockQuotaError } from './lock-errors.js';
-import type { WaitingLines } from './lock-wait-queue.js';
+import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { WriteScope } from './own-writes.js';
 
 /** What it needs of a client. */
@@ -57,11 +57,11 @@ const MISTAKES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
 export class ReadThrough {
   readonly #cache: Cache;
   readonly #time: Time;
-  readonly #lines: WaitingLines;
+  readonly #lines: LockWaitQueues;
   readonly #loads: LoadsInFlight = new LoadsInFlight();
   #isStoring = false;
 
-  constructor(cache: Cache, lines: WaitingLines) {
+  constructor(cache: Cache, lines: LockWaitQueues) {
     this.#cache = cache;
     this.#time = lines.time;
     this.#lines = lines;

@@ -85,7 +85,7 @@ class KeyWatch<V> implements Watching<V> {
   #isPaused = false;
   #silentLooks = 0;
   #heardMs = Number.NEGATIVE_INFINITY;
-  #refusals = 0;
+  #rejections = 0;
   /** Which of the nodes that are there. */
   #node: number;
 
@@ -201,7 +201,7 @@ class KeyWatch<V> implements Watching<V> {
   #onPart({ changes, gap, positions }: WatchPart): void {
     this.#silentLooks = 0;
     this.#heardMs = this.#time.nowMs();
-    this.#refusals = 0;
+    this.#rejections = 0;
     this.#backoff.reset();
     for (const position of positions) {
       const { group } = position;
@@ -226,8 +226,8 @@ class KeyWatch<V> implements Watching<V> {
   #onLost({ code, message }: LinkFailure): void {
     if (this.#isOver) return;
     this.#stream = undefined;
-    this.#refusals = repeated.has(code) ? this.#refusals + 1 : 0;
-    if (lasting.has(code) || this.#refusals > 1) {
+    this.#rejections = repeated.has(code) ? this.#rejections + 1 : 0;
+    if (lasting.has(code) || this.#rejections > 1) {
       this.end(new CasheError(code, message, { outcome: 'notCommitted' }));
       return;
     }

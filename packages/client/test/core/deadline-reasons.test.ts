@@ -16,7 +16,7 @@ beforeEach(() => {
   harness.start([node.address], { resendMinMs: 1_000, resendMaxMs: 1_000 });
 });
 
-function refuseAll(): void {
+function rejectAll(): void {
   node.onRequest = ({ kind, ...request }, link) => {
     const head = { ...refusal, transmission: 'transmission' in request ? request.transmission : 0 };
     const outcome = Outcome.NOT_COMMITTED;
@@ -27,7 +27,7 @@ function refuseAll(): void {
 }
 
 it('a read behind a write that gets no session has the reason of that', () => {
-  refuseAll();
+  rejectAll();
   harness.set('a', '1');
   const read = harness.get('a', { waitMs: 100 });
   harness.time.advance(200);
@@ -41,7 +41,7 @@ it.each(['get', 'set'] as const)('a %s that waits out a pause has the reason of 
   serve(node, new ModelGroup(4));
   call(100);
   harness.time.advance(50);
-  refuseAll();
+  rejectAll();
   call(100);
   harness.time.advance(10);
   const unsent = call(100);
@@ -50,7 +50,7 @@ it.each(['get', 'set'] as const)('a %s that waits out a pause has the reason of 
 });
 
 it('a reason is forgotten once the group has a leader', () => {
-  refuseAll();
+  rejectAll();
   harness.set('a', '1', { waitMs: 100 });
   harness.time.advance(200);
   lead(node, 2);

@@ -346,7 +346,7 @@ describe('status events', () => {
 
 describe('a node that cannot serve', () => {
   /** Answers every read with `code`, as a node does that installs a snapshot or is cut off. */
-  function refuseReads(node: FakeNode, code: Code): void {
+  function rejectReads(node: FakeNode, code: Code): void {
     node.onRequest = ({ kind, ...request }, link) => {
       if (kind !== 'read' || !('transmission' in request)) return;
       const { transmission } = request;
@@ -356,7 +356,7 @@ describe('a node that cannot serve', () => {
   }
 
   it.each([0, 1, 2])('is left for another one by stale reads: only node %i can', (able) => {
-    for (const node of nodes) refuseReads(node, Code.UNAVAILABLE);
+    for (const node of nodes) rejectReads(node, Code.UNAVAILABLE);
     serve(nodes[able]!, new ModelGroup(4));
     harness.start(nodes.map(({ address }) => address));
     const call = harness.get('a', { isStale: true });
@@ -371,7 +371,7 @@ describe('a node that cannot serve', () => {
   });
 
   it('is left for another one while no leader is known or can be reached', () => {
-    refuseReads(nodes[0], Code.NOT_LEADER);
+    rejectReads(nodes[0], Code.NOT_LEADER);
     serve(nodes[1], new ModelGroup(4));
     harness.start([nodes[0].address, nodes[1].address]);
     const call = harness.get('a');

@@ -7,7 +7,7 @@ import {
   decideOpen,
   decideRead,
   decideWrite,
-  describeAnswer,
+  describeResponse,
   errorCodeOf,
 } from '../../src/core/retry.js';
 
@@ -103,7 +103,7 @@ describe('a final refusal', () => {
       'CLUSTER_MISMATCH',
       'CONDITION_FAILED',
     ]);
-    expect(describeAnswer(Code.BUSY, 'the disk is slow')).toBe('BUSY: the disk is slow');
-    expect(describeAnswer(Code.BUSY, '')).toBe('BUSY');
+    expect(describeResponse(Code.BUSY, 'the disk is slow')).toBe('BUSY: the disk is slow');
+    expect(describeResponse(Code.BUSY, '')).toBe('BUSY');
   });
 });

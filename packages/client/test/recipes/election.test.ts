@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Leadership, WatchEvent, Watching } from '../../src/options/options.js';
 import { Elections } from '../../src/recipes/election.js';
-import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
 
@@ -26,7 +26,7 @@ class Candidate {
 
   constructor(cluster: SmallCache, candidate: string) {
     this.caller = cluster.caller();
-    this.elections = new Elections(this.caller, new WaitingLines(time), noWatch);
+    this.elections = new Elections(this.caller, new LockWaitQueues(time), noWatch);
     this.done = this.elections.elect(key, (term) => this.#lead(term), { candidate }, ttlMs);
   }
 
@@ -105,7 +105,7 @@ describe('an election', () => {
     const work = new Promise<void>((resolve) => {
       finish = resolve;
     });
-    const slow = new Elections(cluster.caller(), new WaitingLines(time), noWatch);
+    const slow = new Elections(cluster.caller(), new LockWaitQueues(time), noWatch);
     const led = slow.elect('slow', () => work, { candidate: 'x' }, ttlMs);
     await jest.advanceTimersByTimeAsync(0);
     const ended = slow.end(2_000);
@@ -119,7 +119,7 @@ describe('an election', () => {
   });
 
   it('ends with what the leader threw, and the next one leads', async () => {
-    const fails = new Elections(cluster.caller(), new WaitingLines(time), noWatch);
+    const fails = new Elections(cluster.caller(), new LockWaitQueues(time), noWatch);
     const lead = async (): Promise<void> => {
       throw new Error('the job is broken');
     };
@@ -137,7 +137,7 @@ describe('an election', () => {
     const ready = Promise.resolve();
     const changes = { ready, position: '', silentMs: 0, [Symbol.asyncDispose]: end };
     const watch = (): Watching<string> => Object.assign(none, changes);
-    const leaders = new Elections(cluster.caller(), new WaitingLines(time), watch).follow(key);
+    const leaders = new Elections(cluster.caller(), new LockWaitQueues(time), watch).follow(key);
     for await (const leader of leaders) {
       expect([leader, isWatched]).toEqual(['ada', true]);
       break;

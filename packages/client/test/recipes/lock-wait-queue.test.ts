@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Lock, WatchEvent, Watching } from '../../src/options/options.js';
 import { acquire } from '../../src/recipes/lock.js';
-import { type Place, WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { LockWaitQueues, type Place } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime as time } from '../support/global-time.js';
 import { SmallCache } from '../support/small-cache.js';
 
@@ -47,12 +47,12 @@ class TestWatch {
 
 const hourMs = 3_600_000;
 let watches: TestWatch[];
-let lines: WaitingLines;
+let lines: LockWaitQueues;
 
 beforeEach(() => {
   jest.useFakeTimers();
   watches = [];
-  lines = new WaitingLines(time, () => {
+  lines = new LockWaitQueues(time, () => {
     const watch = new TestWatch();
     watches.push(watch);
     return watch.watching();
@@ -126,21 +126,21 @@ describe('those who wait for a lock', () => {
   });
 
   it('ask again and again while a watch is refused or silent', async () => {
-    let refusals = 0;
-    const refusing = new WaitingLines(time, () => {
-      refusals += 1;
+    let rejections = 0;
+    const refusing = new LockWaitQueues(time, () => {
+      rejections += 1;
       return new TestWatch().watching(Promise.reject(new Error('you may not watch')));
     });
     const refused = new Waiter(refusing.place('k', undefined));
     const told = new Waiter(lines.place('k', undefined));
     await jest.advanceTimersByTimeAsync(30_000);
     expect(refused.asks).toBeGreaterThan(50);
-    expect([refusals, told.asks < 10]).toEqual([1, true]);
+    expect([rejections, told.asks < 10]).toEqual([1, true]);
     const [watch] = watches;
     if (watch !== undefined) watch.silentMs = 11_000;
     await jest.advanceTimersByTimeAsync(60_000);
     expect(told.asks).toBeGreaterThan(50);
-    expect(refusals).toBe(2);
+    expect(rejections).toBe(2);
   });
 
   it('share a bounded number of watches, of which nobody keeps one that he has left', async () => {

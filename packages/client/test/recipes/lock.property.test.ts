@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import * as fc from 'fast-check';
 import type { Lock } from '../../src/options/options.js';
 import { acquire } from '../../src/recipes/lock.js';
-import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
 
@@ -40,7 +40,7 @@ class Contender {
     if (this.#isAsking || this.holds) return;
     this.#isAsking = true;
     const patience = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
-    const asked = acquire(this.caller, 'k', ttlMs, patience, new WaitingLines(globalTime));
+    const asked = acquire(this.caller, 'k', ttlMs, patience, new LockWaitQueues(globalTime));
     const end = (lock?: Lock): void => {
       this.#isAsking = false;
       this.#lock = lock;

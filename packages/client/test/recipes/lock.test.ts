@@ -7,7 +7,7 @@ import { CasheError } from '../../src/index.js';
 import type { Lock } from '../../src/options/options.js';
 import { paused } from '../../src/platform/time.js';
 import { acquire } from '../../src/recipes/lock.js';
-import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
 
@@ -22,7 +22,7 @@ beforeEach(async () => {
   cluster = new SmallCache();
   caller = cluster.caller();
   const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-  lock = await acquire(caller, 'k', ttlMs, waiting, new WaitingLines(time));
+  lock = await acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
 });
 afterEach(() => {
   jest.useRealTimers();
@@ -68,7 +68,7 @@ describe('the holder of a lock', () => {
       return written;
     };
     const waiting = { deadlineMs: time.nowMs() + 2 * ttlMs, signal: undefined };
-    const late = await acquire(caller, 'k', ttlMs, waiting, new WaitingLines(time));
+    const late = await acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
     expect(late.signal.aborted).toBe(true);
     expect(jest.getTimerCount()).toBe(0);
   });
@@ -77,7 +77,7 @@ describe('the holder of a lock', () => {
     await lock.release();
     caller.unanswered = 1;
     const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-    const late = acquire(caller, 'k', ttlMs, waiting, new WaitingLines(time));
+    const late = acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
     await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     await jest.advanceTimersByTimeAsync(0);
     expect(cluster.at('k')).toBeUndefined();
@@ -118,7 +118,7 @@ describe('a caller that times out on a held lock', () => {
       throw new CasheError('UNKNOWN_OUTCOME', 'no response', { outcome: 'unknown' });
     };
     const waiting = { deadlineMs: time.nowMs() + timeoutMs, signal: undefined };
-    return acquire(waiter, 'k', ttlMs, waiting, new WaitingLines(time)).catch((error) => error);
+    return acquire(waiter, 'k', ttlMs, waiting, new LockWaitQueues(time)).catch((error) => error);
   }
 
   it.each([5, 90, 600])('is told that it is held when responses take %i ms', async (delayMs) => {
@@ -150,7 +150,7 @@ it.each([
     return set.call(holder, key, value, options);
   };
   const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-  const held = await acquire(holder, 'other', ttlMs, waiting, new WaitingLines(time));
+  const held = await acquire(holder, 'other', ttlMs, waiting, new LockWaitQueues(time));
   await jest.advanceTimersByTimeAsync(2 * ttlMs);
   rejection = new CasheError('RESOURCE_EXHAUSTED', 'the lock quota is used up', {
     outcome: 'notCommitted',

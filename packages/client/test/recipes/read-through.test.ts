@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Load } from '../../src/options/options.js';
 import { paused } from '../../src/platform/time.js';
-import { WaitingLines } from '../../src/recipes/lock-wait-queue.js';
+import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { ReadThrough } from '../../src/recipes/read-through.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
@@ -19,7 +19,7 @@ it('a load that hangs is joined for a minute, and then there is another', async 
   const loads: string[] = [];
   const readThrough = new ReadThrough(
     empty,
-    new WaitingLines({ ...globalTime, nowMs: () => nowMs }),
+    new LockWaitQueues({ ...globalTime, nowMs: () => nowMs }),
   );
   const ask = (name: string, value: Promise<string>): Promise<Uint8Array | undefined> => {
     const load = (): Promise<string> => {
@@ -50,7 +50,7 @@ it('a caller who leaves as the cluster answers does not wait for the load', asyn
   };
   const never = (): Promise<string> => new Promise(() => undefined);
   const waiting = { deadlineMs: globalTime.nowMs() + 60_000, failsOpen: false };
-  const left = new ReadThrough(leaving, new WaitingLines(globalTime)).get(
+  const left = new ReadThrough(leaving, new LockWaitQueues(globalTime)).get(
     'k',
     never,
     { signal },
@@ -86,7 +86,7 @@ describe('a load for the whole cluster', () => {
     };
     const options = { ttlMs: 600_000, lock: 'cluster' } as const;
     const waiting = { deadlineMs: time.nowMs() + waitMs, failsOpen: false };
-    const value = new ReadThrough(caller, new WaitingLines(time)).get(
+    const value = new ReadThrough(caller, new LockWaitQueues(time)).get(
       'k',
       loaded,
       options,

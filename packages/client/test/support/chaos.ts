@@ -4,7 +4,7 @@ import { type Harness, leaderOf, serve } from './harness.js';
 import { type ModelGroup, readRefusal, refusal } from './model-group.js';
 import type { SeededRandom } from './virtual-time.js';
 
-const refusals = [Code.NOT_LEADER, Code.BUSY, Code.UNAVAILABLE, Code.ABORTED] as const;
+const rejections = [Code.NOT_LEADER, Code.BUSY, Code.UNAVAILABLE, Code.ABORTED] as const;
 
 /**
  * Nodes in front of one group that lose, delay, repeat and refuse messages, but never lie:
@@ -73,7 +73,7 @@ export class Chaos {
   #onWrite(request: Request<'write'>, link: FakeLink): void {
     const kind = this.#random.below(20);
     if (kind === 0) {
-      const code = refusals[this.#random.below(refusals.length)]!;
+      const code = rejections[this.#random.below(rejections.length)]!;
       this.#later(() => this.#answer(request, link, refusal(code)));
       return;
     }
@@ -111,7 +111,7 @@ export class Chaos {
     this.#later(() => {
       const body =
         kind === 0
-          ? readRefusal(refusals[this.#random.below(refusals.length)]!)
+          ? readRefusal(rejections[this.#random.below(rejections.length)]!)
           : this.#group.read(request);
       this.#later(() => {
         if (kind === 1) link.break({ code: 'UNAVAILABLE', message: 'reset' });

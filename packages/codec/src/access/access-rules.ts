@@ -47,13 +47,11 @@ export function accessPolicyBytes(policy: AccessPolicy): number {
 
 /** The first rule the policy breaks, as a sentence that names the place and what is allowed. */
 export function validateAccessPolicy(policy: AccessPolicy): string | undefined {
-  return (
-    countProblem(policy) ?? roleProblem(policy) ?? bindingProblem(policy) ?? tokenProblem(policy)
-  );
+  return countError(policy) ?? roleError(policy) ?? bindingError(policy) ?? tokenError(policy);
 }
 
 /** First, so that nothing below loops over more than it may. */
-function countProblem(policy: AccessPolicy): string | undefined {
+function countError(policy: AccessPolicy): string | undefined {
   const { roles, bindings, tokens } = policy;
   const counts = [
     ['roles', roles.length, ACCESS_ROLES_MAX],
@@ -74,19 +72,19 @@ function countProblem(policy: AccessPolicy): string | undefined {
   return `the policy has ${bytes} bytes, more than ${ACCESS_POLICY_BYTES_MAX}`;
 }
 
-function roleProblem({ roles }: AccessPolicy): string | undefined {
+function roleError({ roles }: AccessPolicy): string | undefined {
   const seen = new Set<string>();
   for (const { name, grants } of roles) {
     if (!NAME.test(name)) return `role ${quoted(name)}: ${NAME_RULE}`;
     if (seen.has(name)) return `role ${name} is there twice`;
     seen.add(name);
-    const problem = grantsProblem(grants);
+    const problem = grantsError(grants);
     if (problem !== undefined) return `role ${name}: ${problem}`;
   }
   return undefined;
 }
 
-function grantsProblem(grants: readonly AccessGrant[]): string | undefined {
+function grantsError(grants: readonly AccessGrant[]): string | undefined {
   const seen = new Set<string>();
   for (const { verb, prefix } of grants) {
     if (!VERBS.includes(verb)) return `the verb ${quoted(verb)} must be one of ${VERBS.join(', ')}`;
@@ -100,7 +98,7 @@ function grantsProblem(grants: readonly AccessGrant[]): string | undefined {
   return undefined;
 }
 
-function bindingProblem({ roles, bindings }: AccessPolicy): string | undefined {
+function bindingError({ roles, bindings }: AccessPolicy): string | undefined {
   const names = new Set(roles.map((role) => role.name));
   const seen = new Set<string>();
   for (const { principal, role } of bindings) {
@@ -115,7 +113,7 @@ function bindingProblem({ roles, bindings }: AccessPolicy): string | undefined {
   return undefined;
 }
 
-function tokenProblem({ tokens }: AccessPolicy): string | undefined {
+function tokenError({ tokens }: AccessPolicy): string | undefined {
   const names = new Set<string>();
   const hashes = new Map<string, string>();
   for (const { name, sha256 } of tokens) {

@@ -14,17 +14,17 @@ import type { AccessBinding, AccessGrant, AccessPolicy, AccessVerb } from './acc
  * What is asked for. `node` is what nodes ask of each other: peer calls, to be admitted and to
  * leave; certificates `node/*` have it, and so has whoever has admin on everything.
  */
-export type AccessRight = AccessVerb | 'node';
+export type AccessPermission = AccessVerb | 'node';
 
 /** What one principal may do under one policy. */
-export interface Rights {
+export interface Permissions {
   /**
    * `target`: a key, or the prefix that a scan or watch would show; '' for admin and node. When it
    * holds for '' it holds for every key: with that, a batch needs one check and not one per op.
    */
-  allows(right: AccessRight, target: string): boolean;
+  allows(right: AccessPermission, target: string): boolean;
   /** Whether there is anything it may do it to. */
-  allowsSome(right: AccessRight): boolean;
+  allowsSome(right: AccessPermission): boolean;
 }
 
 /** A policy that restricts nothing. */
@@ -39,13 +39,13 @@ const COMPILED_MAX = 1024;
 const NOTHING: readonly string[] = Object.freeze([]);
 const EVERYTHING: readonly string[] = Object.freeze(['']);
 
-const unlimited: Rights = limitedTo(() => true);
+const unlimited: Permissions = limitedTo(() => true);
 /** Open policy with TLS, a principal that is neither admin nor node. */
-const dataOnly: Rights = limitedTo((right) => right === 'read' || right === 'write');
-const dataAndNode: Rights = limitedTo((right) => right !== 'admin');
+const dataOnly: Permissions = limitedTo((right) => right === 'read' || right === 'write');
+const dataAndNode: Permissions = limitedTo((right) => right !== 'admin');
 
 /** Rights that are the same for every key. */
-function limitedTo(allowed: (right: AccessRight) => boolean): Rights {
+function limitedTo(allowed: (right: AccessPermission) => boolean): Permissions {
   return { allows: allowed, allowsSome: allowed };
 }
 
@@ -65,15 +65,19 @@ export function bindingMatches(binding: AccessBinding, principal: string): boole
 export function allows(
   policy: AccessPolicy,
   principal: string,
-  right: AccessRight,
+  right: AccessPermission,
   target: string,
   tlsOn: boolean,
 ): boolean {
-  return rightsOf(policy, principal, tlsOn).allows(right, target);
+  return permissionsOf(policy, principal, tlsOn).allows(right, target);
 }
 
 /** What the principal may do; for one batch or call, since the policy may change at any time. */
-export function rightsOf(policy: AccessPolicy, principal: string, tlsOn: boolean): Rights {
+export function permissionsOf(
+  policy: AccessPolicy,
+  principal: string,
+  tlsOn: boolean,
+): Permissions {
   if (principal.startsWith('admin/')) return unlimited;
   // Without TLS nobody can show that it is a node, and the peer port takes any.
   const isNode = !tlsOn || principal.startsWith('node/');
@@ -81,11 +85,15 @@ export function rightsOf(policy: AccessPolicy, principal: string, tlsOn: boolean
     if (!tlsOn) return unlimited;
     return isNode ? dataAndNode : dataOnly;
   }
-  return new GrantedRights(grantsOf(policy, principal), isNode);
+  return new GrantedPermissions(grantsOf(policy, principal), isNode);
 }
 
 /** The right as errors name it. `kind` says what the target is. */
-export function missingRight(right: AccessRight, kind: 'key' | 'prefix', target: string): string {
+export function missingPermission(
+  right: AccessPermission,
+  kind: 'key' | 'prefix',
+  target: string,
+): string {
   if (right === 'admin' || right === 'node') return right;
   if (kind === 'prefix' && target === '') return `${right} on every key`;
   return `${right} on ${kind} ${quoted(target)}`;
@@ -94,7 +102,7 @@ export function missingRight(right: AccessRight, kind: 'key' | 'prefix', target:
 /** Compiled rights by principal, of the policy asked for last. */
 export class AccessChecks {
   readonly #tlsOn: boolean;
-  readonly #rights: Map<string, Rights> = new Map();
+  readonly #permissions: Map<string, Permissions> = new Map();
   #policy: AccessPolicy = openPolicy;
 
   constructor(tlsOn: boolean) {
@@ -102,21 +110,21 @@ export class AccessChecks {
   }
 
   /** A policy is another one when it is another object: it is replaced, never changed. */
-  rightsOf(policy: AccessPolicy, principal: string): Rights {
+  permissionsOf(policy: AccessPolicy, principal: string): Permissions {
     if (policy !== this.#policy) {
-      this.#rights.clear();
+      this.#permissions.clear();
       this.#policy = policy;
     }
-    const known = this.#rights.get(principal);
+    const known = this.#permissions.get(principal);
     if (known !== undefined) return known;
-    if (this.#rights.size >= COMPILED_MAX) this.#rights.clear();
-    const rights = rightsOf(policy, principal, this.#tlsOn);
-    this.#rights.set(principal, rights);
+    if (this.#permissions.size >= COMPILED_MAX) this.#permissions.clear();
+    const rights = permissionsOf(policy, principal, this.#tlsOn);
+    this.#permissions.set(principal, rights);
     return rights;
   }
 }
 
-class GrantedRights implements Rights {
+class GrantedPermissions implements Permissions {
   readonly #read: readonly string[];
   readonly #write: readonly string[];
   readonly #admin: readonly string[];
@@ -129,7 +137,7 @@ class GrantedRights implements Rights {
     this.#isNode = isNode;
   }
 
-  allowsSome(right: AccessRight): boolean {
+  allowsSome(right: AccessPermission): boolean {
     switch (right) {
       case 'read':
         return this.#read.length > 0;
@@ -142,7 +150,7 @@ class GrantedRights implements Rights {
     }
   }
 
-  allows(right: AccessRight, target: string): boolean {
+  allows(right: AccessPermission, target: string): boolean {
     switch (right) {
       case 'read':
         return covers(this.#read, target);

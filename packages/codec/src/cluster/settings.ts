@@ -352,7 +352,7 @@ export function validateSettings(settings: Settings): string | undefined {
     const rule: SettingRule = settingRules[name];
     const value = settings[name];
     if (rule.kind !== 'choice') {
-      const problem = rangeProblem(name, value, rule.min, rule.max);
+      const problem = rangeError(name, value, rule.min, rule.max);
       if (problem !== undefined) return problem;
     } else if (!rule.choices.includes(String(value))) {
       return `${name} is ${String(value)}; it must be ${rule.choices.join(' or ')}`;
@@ -362,7 +362,7 @@ export function validateSettings(settings: Settings): string | undefined {
 }
 
 /** Why somebody who founds or changes a cluster now must not ask for this. */
-export function askedProblem(changes: SettingsChanges): string | undefined {
+export function askedError(changes: SettingsChanges): string | undefined {
   for (const name of changeableSettings) {
     const rule: SettingRule = settingRules[name];
     const value = changes[name];
@@ -373,13 +373,13 @@ export function askedProblem(changes: SettingsChanges): string | undefined {
     if (rule.isOwn) return `${rule.key} follows from where the groups are: leave it out`;
     const { min, max, askedMin = min, askedMax = max } = rule;
     if (rule.none === true && value === 0) continue;
-    const problem = rangeProblem(name, value, askedMin, askedMax);
+    const problem = rangeError(name, value, askedMin, askedMax);
     if (problem !== undefined) return problem;
   }
   return undefined;
 }
 
-function rangeProblem(name: string, value: unknown, min: number, max: number): string | undefined {
+function rangeError(name: string, value: unknown, min: number, max: number): string | undefined {
   if (Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max) return undefined;
   return `${name} is ${value}; it must be an integer from ${min} to ${max}`;
 }

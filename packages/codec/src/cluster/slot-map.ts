@@ -8,7 +8,7 @@ import { groupOfSlot, SLOT_COUNT } from './slot.js';
 /** By slot. */
 export type SlotMap = Uint16Array;
 
-export function foundedSlots(groupCount: number): SlotMap {
+export function initialSlots(groupCount: number): SlotMap {
   return Uint16Array.from({ length: SLOT_COUNT }, (_, slot) => groupOfSlot(slot, groupCount));
 }
 

@@ -3,7 +3,7 @@
  * from its state and the log of the other has. Places are in the bytes that were decoded.
  */
 import { CodecError } from '../errors.js';
-import { tagsProblem } from '../ops/key.js';
+import { tagsError } from '../ops/key.js';
 import { isUtf8 } from '../wire/utf8.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
@@ -123,7 +123,7 @@ function readKey(reader: WireReader): MovedKey {
   }
   reader.leave(outer);
   const isWhole = version >= 1 && revision >= version && ttlMs > 0 === expireAtMs > 0;
-  if (!isWhole || (lock && ttlMs === 0) || tagsProblem(tags) !== undefined)
+  if (!isWhole || (lock && ttlMs === 0) || tagsError(tags) !== undefined)
     throw new CodecError('MovedKey: it is not as a group has it');
   const { bytes } = reader;
   // Written out: there are many, and a spread takes longer than all the rest.

@@ -1,6 +1,6 @@
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import { keyText } from './key-span.js';
-import { alwaysTells, noTags, type Op, type OpKind } from './ops.js';
+import { alwaysHasPayload, noTags, type Op, type OpKind } from './ops.js';
 
 /**
  * An op where it was received: key and value are places in the batch's bytes, and nothing is copied
@@ -28,7 +28,7 @@ export class DecodedOp implements Op {
   constructor(kind: OpKind, bytes: Uint8Array) {
     this.kind = kind;
     this.bytes = bytes;
-    this.returnPrevious = alwaysTells(kind);
+    this.returnPrevious = alwaysHasPayload(kind);
   }
 
   get key(): string {

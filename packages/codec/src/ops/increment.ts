@@ -7,7 +7,7 @@ import { WireWriter } from '../wire/wire-writer.js';
 import { COUNT_MAX, COUNT_MIN, type Count, countOfText } from './counter.js';
 
 /** What is undefined was not stated. */
-export interface StatedStep {
+export interface IncrementInput {
   /** Added to the count; default 1. */
   readonly by?: Count | undefined;
   /** The count of a key that does not exist; default 0. */
@@ -19,7 +19,9 @@ export interface StatedStep {
   readonly renewTtl?: boolean | undefined;
 }
 
-export type Step = { readonly [Field in keyof StatedStep]-?: NonNullable<StatedStep[Field]> };
+export type Step = {
+  readonly [Field in keyof IncrementInput]-?: NonNullable<IncrementInput[Field]>;
+};
 
 /** In the order of their field numbers, from 1; `renewTtl` follows them. */
 const numbers = ['by', 'initial', 'min', 'max'] as const;
@@ -28,7 +30,7 @@ const RENEW_TTL = 5;
 const LARGE_NUMBER_BYTES = 9;
 
 /** What is wrong with it; undefined: nothing. */
-export function stepProblem(step: StatedStep): string | undefined {
+export function stepError(step: IncrementInput): string | undefined {
   const wrong = numbers.find((name) => !isCount(step[name]));
   if (wrong !== undefined) {
     return `${wrong} is an integer from -(2^53 - 1) to 2^53 - 1, or a bigint of 64 bits`;
@@ -46,7 +48,7 @@ function isCount(value: Count | undefined): boolean {
  * there are no such counts, as there were none for older releases (R12), and no program gets a
  * number that it would round.
  */
-export function isWide(step: StatedStep): boolean {
+export function isWide(step: IncrementInput): boolean {
   const { by = 0, initial = 0, max = 0, min = 0 } = step;
   return isBeyond(by) || isBeyond(initial) || isBeyond(max) || isBeyond(min);
 }
@@ -55,11 +57,11 @@ function isBeyond(value: Count): boolean {
   return value > INTEGER_MAX || value < -INTEGER_MAX;
 }
 
-function minOf(step: StatedStep): Count {
+function minOf(step: IncrementInput): Count {
   return step.min ?? (isWide(step) ? COUNT_MIN : -INTEGER_MAX);
 }
 
-function maxOf(step: StatedStep): Count {
+function maxOf(step: IncrementInput): Count {
   return step.max ?? (isWide(step) ? COUNT_MAX : INTEGER_MAX);
 }
 
@@ -70,7 +72,7 @@ export function isWideStep(bytes: Uint8Array): boolean {
   return step !== undefined && isWide(step);
 }
 
-export function encodeStep(step: StatedStep): Uint8Array {
+export function encodeStep(step: IncrementInput): Uint8Array {
   const writer = new WireWriter(16);
   for (const [at, name] of numbers.entries()) {
     const value = step[name];
@@ -83,13 +85,13 @@ export function encodeStep(step: StatedStep): Uint8Array {
 /** Undefined for all but what `encodeStep` writes: every replica has to read the same. */
 export function decodeStep(bytes: Uint8Array): Step | undefined {
   const stated = readIfStep(bytes);
-  if (stated === undefined || stepProblem(stated) !== undefined) return undefined;
+  if (stated === undefined || stepError(stated) !== undefined) return undefined;
   if (!isSame(encodeStep(stated), bytes)) return undefined;
   const { by = 1, initial = 0, renewTtl = false } = stated;
   return { by, initial, min: minOf(stated), max: maxOf(stated), renewTtl };
 }
 
-function readIfStep(bytes: Uint8Array): StatedStep | undefined {
+function readIfStep(bytes: Uint8Array): IncrementInput | undefined {
   try {
     return readStep(bytes);
   } catch (error) {
@@ -99,8 +101,8 @@ function readIfStep(bytes: Uint8Array): StatedStep | undefined {
 }
 
 /** Of a caller, who may have written it in any way that protobuf has. */
-export function readStep(bytes: Uint8Array): StatedStep {
-  const stated: { -readonly [Field in keyof StatedStep]: StatedStep[Field] } = {};
+export function readStep(bytes: Uint8Array): IncrementInput {
+  const stated: { -readonly [Field in keyof IncrementInput]: IncrementInput[Field] } = {};
   const reader = new WireReader(bytes);
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const name = tag % 8 === 0 ? numbers[(tag >>> 3) - 1] : undefined;

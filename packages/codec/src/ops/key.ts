@@ -28,7 +28,7 @@ export function validateKey(key: string): Refusal | undefined {
 }
 
 /** What is wrong with the tags of a key; undefined: nothing. */
-export function tagsProblem(tags: readonly string[]): string | undefined {
+export function tagsError(tags: readonly string[]): string | undefined {
   if (tags.length > TAGS_MAX) return `a key has up to ${TAGS_MAX} tags`;
   for (const tag of tags) {
     const bytes = utf8Bytes(tag);

@@ -11,7 +11,7 @@ import { INTEGER_MAX, KEY_BYTES_MAX } from '../limits.js';
 import { isUtf8, textAt } from '../wire/utf8.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { DecodedOp } from './decoded-op.js';
-import { type Refusal, tagsProblem } from './key.js';
+import { type Refusal, tagsError } from './key.js';
 import {
   conflictIn,
   formatOf,
@@ -22,7 +22,7 @@ import {
   opKinds,
   opRule,
 } from './ops.js';
-import { type Transaction, transactionProblem } from './transaction.js';
+import { type Transaction, transactionError } from './transaction.js';
 import { readTransaction } from './transaction-reader.js';
 
 /** Of each in the message of tags. */
@@ -131,7 +131,7 @@ export class OpParser implements Cursor {
     this.#isInside = true;
     const read = readTransaction(this, valueStart, valueEnd);
     this.#isInside = false;
-    const problem = typeof read === 'string' ? read : transactionProblem(read);
+    const problem = typeof read === 'string' ? read : transactionError(read);
     return problem === undefined || this.#fail(problem);
   }
 
@@ -200,7 +200,7 @@ export class OpParser implements Cursor {
       if (!isUtf8(this.bytes, start, this.pos)) return this.#fail('a tag is not UTF-8');
       const name = textAt(this.bytes, start, this.pos);
       if (!tags.includes(name)) tags.push(name);
-      const problem = tagsProblem(tags);
+      const problem = tagsError(tags);
       if (problem !== undefined) return this.#fail(problem);
     }
     op.tags = tags;

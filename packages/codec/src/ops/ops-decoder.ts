@@ -12,7 +12,7 @@ import { type OpsKind, opRule } from './ops.js';
 import { opWeight } from './transaction.js';
 
 /** A refusal of one op, with a sentence for the caller that the log does not carry. */
-export interface RefusedOp extends Verdict {
+export interface RejectedOp extends Verdict {
   readonly message: string;
 }
 
@@ -22,7 +22,7 @@ export type DecodedOps =
       /** In batch order; undefined where there is a verdict. Values are views. */
       readonly ops: readonly (DecodedOp | undefined)[];
       /** Ascending by index. */
-      readonly verdicts: readonly RefusedOp[];
+      readonly verdicts: readonly RejectedOp[];
       /** The oldest format of entries that has all of them (R12). */
       readonly format: number;
       /** As how many ops they count. */
@@ -51,7 +51,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   if (end <= 0) return malformed(end < 0 ? 'the batch has no tag' : 'the batch has no ops');
   const parser = new OpParser(bytes, limits.valueBytesMax, nodeId);
   const ops: (DecodedOp | undefined)[] = [];
-  const verdicts: RefusedOp[] = [];
+  const verdicts: RejectedOp[] = [];
   let weight = 0;
   for (let start = 0; start < end; ) {
     if (weight >= batchOpsMax) return tooLarge(`the batch has more than ${batchOpsMax} ops`);
@@ -63,7 +63,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
       return malformed(`op ${ops.length} is no ${kind}`);
     }
     const parsed = length > opBytesMax ? undefined : parser.parse(start, start + length);
-    const misrouted = parsed?.kind === 'transaction' ? routingRefusal(parsed) : undefined;
+    const misrouted = parsed?.kind === 'transaction' ? routingRejection(parsed) : undefined;
     const op = misrouted === undefined ? parsed : undefined;
     if (op === undefined) {
       const refusal =
@@ -118,7 +118,7 @@ export function decodeOpsForApply(
  * slot; the parser has checked that they share one. `apply` does not repeat this check, because old
  * logs may hold such transactions and must replay to the same state.
  */
-function routingRefusal(op: DecodedOp): Refusal | undefined {
+function routingRejection(op: DecodedOp): Refusal | undefined {
   const { conditions, ops, elseOps } = decodeTransaction(op);
   const first = conditions[0] ?? ops[0] ?? elseOps[0];
   if (first === undefined || slotOfKey(first.key) === slotOfKey(op.key)) return undefined;

@@ -4,8 +4,8 @@
  * is a line in `opRules` and one in `opFor`; the compiler then asks for whatever else it needs.
  */
 
-import { decodeStep, encodeStep, isWideStep, type StatedStep } from './increment.js';
-import { encodeScanRange, type StatedRange } from './scan.js';
+import { decodeStep, encodeStep, type IncrementInput, isWideStep } from './increment.js';
+import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 
 /** Logged, applied once by every replica; they need the right to write. */
@@ -50,7 +50,7 @@ interface OpFields {
 
 export type OpField = keyof OpFields;
 /** What is undefined was not stated. */
-export type StatedFields = { readonly [Field in OpField]?: OpFields[Field] | undefined };
+export type ProvidedFields = { readonly [Field in OpField]?: OpFields[Field] | undefined };
 
 interface FieldRule {
   /** Tag byte (`field * 8 + wire type`), the same in the message of every op that takes it. */
@@ -230,7 +230,7 @@ const noValue: Uint8Array = new Uint8Array(0);
 export const noTags: readonly string[] = Object.freeze([]);
 
 /** Of what was stated; `opFor` is for who knows the kind. */
-export function opWith(kind: OpKind, key: string, fields: StatedFields): Op {
+export function opWith(kind: OpKind, key: string, fields: ProvidedFields): Op {
   const { value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = fields;
   const plain = opOf(kind, key, value, ttlMs, keepTtl, noTtl);
   const known = fields.returnPrevious ? returningPrevious(plain) : plain;
@@ -272,7 +272,7 @@ export function tagged(op: Op, tags: readonly string[]): Op {
 }
 
 /** The op, done only when the condition holds. */
-export function provided(op: Op, condition: StatedFields): Op {
+export function provided(op: Op, condition: ProvidedFields): Op {
   const { ifAbsent = false, ifPresent = false, ifRevision = 0 } = condition;
   return { ...op, ifAbsent, ifPresent, ifRevision };
 }
@@ -295,7 +295,7 @@ function opOf(
     ifAbsent: false,
     ifPresent: false,
     ifRevision: 0,
-    returnPrevious: alwaysTells(kind),
+    returnPrevious: alwaysHasPayload(kind),
     clearing: false,
     lock: false,
     tags: noTags,
@@ -303,7 +303,7 @@ function opOf(
 }
 
 /** Whether an op of this kind answers with the value that it finds, without being asked. */
-export function alwaysTells(kind: OpKind): boolean {
+export function alwaysHasPayload(kind: OpKind): boolean {
   return kind === 'getAndTouch';
 }
 
@@ -315,15 +315,15 @@ interface OpMakers extends Readonly<Record<OpKind, (key: string, ...rest: never[
   /** As `touch`. */
   getAndTouch(key: string, ttlMs: number): Op;
   /** Without `ttlMs` the settings say how long a new key lives; null: for good. */
-  increment(key: string, step: StatedStep, ttlMs?: number | null): Op;
+  increment(key: string, step: IncrementInput, ttlMs?: number | null): Op;
   /** `bytes` are those of `encodeTransaction`, and the key its first one. */
   transaction(key: string, bytes: Uint8Array): Op;
   invalidateTag(tag: string): Op;
   get(key: string): Op;
   has(key: string): Op;
   ttl(key: string): Op;
-  scan(prefix: string, range: StatedRange): Op;
-  count(prefix: string, range: StatedRange): Op;
+  scan(prefix: string, range: RangeInput): Op;
+  count(prefix: string, range: RangeInput): Op;
   /** `range`: an encoded ClearRange; empty for the first portion. */
   clear(prefix: string, range?: Uint8Array): Op;
   changes(prefix: string, query: ChangesQuery): Op;

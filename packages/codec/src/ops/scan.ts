@@ -4,7 +4,7 @@ import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
 
 /** Which keys that begin with the op's key, and how they are shown. */
-export interface StatedRange {
+export interface RangeInput {
   /** From this key on: where the range begins, or the cursor of the page before. */
   readonly start?: string | undefined;
   /** Only keys before this one. */
@@ -16,7 +16,7 @@ export interface StatedRange {
   readonly limit?: number | undefined;
 }
 
-/** What a node makes of a `StatedRange`: what is empty or 0 was not stated. */
+/** What a node makes of a `RangeInput`: what is empty or 0 was not stated. */
 export interface ScanRange {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
@@ -55,7 +55,7 @@ export interface CountPage extends Pick<ScanPage, 'cursor' | 'slots'> {
 /** What a key takes beside its bytes, about. */
 const KEY_FRAMING_BYTES = 24;
 
-export function encodeScanRange(range: StatedRange): Uint8Array {
+export function encodeScanRange(range: RangeInput): Uint8Array {
   const { delimiter = '', end = '', keysOnly = false, limit = 0, start = '' } = range;
   const writer = createWriter();
   writer.string(1, start);

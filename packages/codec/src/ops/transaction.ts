@@ -71,14 +71,14 @@ const GETTING_WEIGHT: number =
   (BATCH_OPS_MAX * TRANSACTION_VALUE_BYTES_MAX) / BATCH_VALUE_BYTES_MAX;
 
 /** What is wrong with it, as a sentence that says how to mend it; undefined: nothing. */
-export function transactionProblem(transaction: Transaction): string | undefined {
+export function transactionError(transaction: Transaction): string | undefined {
   const { conditions, ops, elseOps } = transaction;
   if (conditions.length > TRANSACTION_CONDITIONS_MAX) return tooMany('conditions');
-  const conditionProblem = conditions.map(problemOf).find((problem) => problem !== undefined);
-  if (conditionProblem !== undefined) return conditionProblem;
+  const conditionError = conditions.map(errorOf).find((problem) => problem !== undefined);
+  if (conditionError !== undefined) return conditionError;
   for (const list of [ops, elseOps]) {
     if (list.length > TRANSACTION_OPS_MAX) return tooMany('ops');
-    const problem = list.map(stepProblemOf).find((found) => found !== undefined);
+    const problem = list.map(stepErrorOf).find((found) => found !== undefined);
     if (problem !== undefined) return problem;
     const written = list.filter(({ kind }) => isWrite(kind)).map(({ key }) => key);
     const twice = written.find((key, at) => written.indexOf(key) < at);
@@ -100,7 +100,7 @@ export function tooMany(what: 'conditions' | 'ops'): string {
   return `a transaction has up to ${max} ${what}${what === 'ops' ? ' in each list' : ''}`;
 }
 
-function problemOf(condition: KeyCondition): string | undefined {
+function errorOf(condition: KeyCondition): string | undefined {
   const { key, exists, revision, value, version } = condition;
   const refusal = validateKey(key);
   if (refusal !== undefined) return `a condition: ${refusal.message}`;
@@ -111,7 +111,7 @@ function problemOf(condition: KeyCondition): string | undefined {
   return isNumber ? undefined : `revision and version of ${quoted(key)} are integers from 0`;
 }
 
-function stepProblemOf(op: Op): string | undefined {
+function stepErrorOf(op: Op): string | undefined {
   const { kind, ifAbsent, ifPresent, ifRevision } = op;
   if (!opRule(kind).isStep) return `a transaction does not take ${kind}`;
   if (op.returnPrevious) return `a ${kind} in a transaction does not return what was there: get it`;

@@ -30,8 +30,8 @@ import {
   readReadAnswer,
   readSessionAnswer,
   readWriteAnswer,
-  writeAnswerBytesMax,
   writeReadAnswer,
+  writeResponseBytesMax,
   writeSessionAnswer,
   writeWriteAnswer,
 } from './response-bodies.js';
@@ -114,7 +114,7 @@ export function encodeForwardResponse(message: ForwardResponse): Uint8Array {
     case 'hello':
       return encodeOpaque(1, message.hello);
     case 'write':
-      return encodeOneof(2, writeAnswerBytesMax(message), message, writeWriteAnswer);
+      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteAnswer);
     case 'read':
       return encodeOneof(3, readAnswerBytesMax(message), message, writeReadAnswer);
     case 'session':

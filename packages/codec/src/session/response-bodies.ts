@@ -5,10 +5,10 @@ import { BATCH_OPS_MAX } from '../limits.js';
 import { type Count, countOfText } from '../ops/counter.js';
 import type {
   OpException,
+  OpPayload,
   ReadAnswer,
   ReadResult,
   SessionAnswer,
-  Told,
   WriteAnswer,
 } from '../types.js';
 import { readCode, readOutcome } from '../wire/enums.js';
@@ -18,14 +18,14 @@ import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
 
 /** Bytes of an answer beside its texts and lists, at most, framing included. */
-const ANSWER_BASE_BYTES_MAX = 64;
+const RESPONSE_BASE_BYTES_MAX = 64;
 const EXCEPTION_BASE_BYTES_MAX = 80;
 
-export function writeAnswerBytesMax(answer: WriteAnswer): number {
-  let bytes = ANSWER_BASE_BYTES_MAX + utf8Bytes(answer.message);
+export function writeResponseBytesMax(answer: WriteAnswer): number {
+  let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(answer.message);
   for (const { message, previous, result } of answer.exceptions) {
-    const toldBytes = (previous?.value.length ?? 0) + (result?.length ?? 0);
-    bytes += EXCEPTION_BASE_BYTES_MAX + utf8Bytes(message) + toldBytes;
+    const payloadBytes = (previous?.value.length ?? 0) + (result?.length ?? 0);
+    bytes += EXCEPTION_BASE_BYTES_MAX + utf8Bytes(message) + payloadBytes;
   }
   return bytes;
 }
@@ -105,13 +105,13 @@ function readException(reader: WireReader, count: number): OpException {
     else reader.skip(tag);
   }
   reader.leave(outer);
-  const counted = countText === '' ? undefined : { count: toldCount(countText), ttlMs };
+  const counted = countText === '' ? undefined : { count: payloadOfCount(countText), ttlMs };
   const previous = value && { value, revision: valueRevision };
   return telling({ index, code, message, revision }, { counted, previous, result });
 }
 
 /** Of an exception, in answers and in snapshots. */
-export function toldCount(text: string): Count {
+export function payloadOfCount(text: string): Count {
   const count = countOfText(text);
   if (count === undefined) throw new CodecError('a count is no integer of 64 bits');
   return count;
@@ -120,7 +120,11 @@ export function toldCount(text: string): Count {
 /** What is undefined is left out: most exceptions have none of it. */
 export function telling(
   exception: OpException,
-  { counted, previous, result }: { readonly [Name in keyof Told]: Told[Name] | undefined },
+  {
+    counted,
+    previous,
+    result,
+  }: { readonly [Name in keyof OpPayload]: OpPayload[Name] | undefined },
 ): OpException {
   if (counted === undefined && previous === undefined && result === undefined) return exception;
   const told = { ...(counted && { counted }), ...(previous && { previous }) };
@@ -144,7 +148,7 @@ function resultBytes(result: ReadResult): number {
 const RESULT_FRAMING_BYTES_MAX = 6;
 
 export function readAnswerBytesMax(answer: ReadAnswer): number {
-  let bytes = ANSWER_BASE_BYTES_MAX + utf8Bytes(answer.message);
+  let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(answer.message);
   for (const result of answer.results) bytes += RESULT_FRAMING_BYTES_MAX + resultBytes(result);
   return bytes;
 }

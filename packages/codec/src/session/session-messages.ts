@@ -30,8 +30,8 @@ import {
   readReadAnswer,
   readSessionAnswer,
   readWriteAnswer,
-  writeAnswerBytesMax,
   writeReadAnswer,
+  writeResponseBytesMax,
   writeSessionAnswer,
   writeWriteAnswer,
 } from './response-bodies.js';
@@ -59,7 +59,7 @@ export function encodeSessionResponse(message: SessionResponse): Uint8Array {
     case 'hello':
       return encodeOneof(1, SMALL_BYTES_HINT, message, writeServerHello);
     case 'write':
-      return encodeOneof(2, writeAnswerBytesMax(message), message, writeWriteAnswer);
+      return encodeOneof(2, writeResponseBytesMax(message), message, writeWriteAnswer);
     case 'read':
       return encodeOneof(3, readAnswerBytesMax(message), message, writeReadAnswer);
     case 'session':

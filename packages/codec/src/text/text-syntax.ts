@@ -35,7 +35,7 @@ export function checkYamlDepth(text: string, { Lexer, Parser }: YamlLibrary): vo
 }
 
 /** An error message of the `yaml` package without the input that it quotes. */
-export function yamlProblem(message: string): string {
+export function yamlError(message: string): string {
   if (message.startsWith('Source contains multiple documents')) {
     return 'it has more than one document';
   }

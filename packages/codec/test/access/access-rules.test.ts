@@ -34,7 +34,7 @@ const emptyHeader = {
   digest: undefined,
 };
 
-function problemOf(parts: Partial<AccessPolicy>): string | undefined {
+function errorOf(parts: Partial<AccessPolicy>): string | undefined {
   return validateAccessPolicy({ ...openPolicy, ...parts });
 }
 
@@ -43,7 +43,7 @@ function hash(number: number): string {
 }
 
 function bound(principal: string): string | undefined {
-  return problemOf({ roles, bindings: [{ principal, role: 'reader' }] });
+  return errorOf({ roles, bindings: [{ principal, role: 'reader' }] });
 }
 
 describe('a policy', () => {
@@ -58,24 +58,24 @@ describe('a policy', () => {
   it('has at most so many roles, grants, bindings and tokens', () => {
     const many = (count: number): AccessPolicy['roles'] =>
       Array.from({ length: count }, (_, at) => ({ name: `r${at}`, grants: [readAll] }));
-    expect(problemOf({ roles: many(ACCESS_ROLES_MAX) })).toBeUndefined();
-    expect(problemOf({ roles: many(ACCESS_ROLES_MAX + 1) })).toContain('more than 256');
+    expect(errorOf({ roles: many(ACCESS_ROLES_MAX) })).toBeUndefined();
+    expect(errorOf({ roles: many(ACCESS_ROLES_MAX + 1) })).toContain('more than 256');
     const grants = Array.from({ length: ACCESS_GRANTS_MAX }, (_, at): AccessGrant => {
       return { verb: 'read', prefix: `p${at}` };
     });
-    expect(problemOf({ roles: [{ name: 'r', grants }] })).toBeUndefined();
+    expect(errorOf({ roles: [{ name: 'r', grants }] })).toBeUndefined();
     const more = [{ name: 'r', grants: [...grants, readAll] }];
-    expect(problemOf({ roles: more })).toBe('role "r" has 65 grants, more than 64');
+    expect(errorOf({ roles: more })).toBe('role "r" has 65 grants, more than 64');
     const bindings = Array.from({ length: ACCESS_BINDINGS_MAX + 1 }, (_, at) => {
       return { principal: `client/c${at}`, role: 'reader' };
     });
-    expect(problemOf({ roles, bindings: bindings.slice(1) })).toBeUndefined();
-    expect(problemOf({ roles, bindings })).toContain('1025 bindings');
+    expect(errorOf({ roles, bindings: bindings.slice(1) })).toBeUndefined();
+    expect(errorOf({ roles, bindings })).toContain('1025 bindings');
     const tokens = Array.from({ length: ACCESS_TOKENS_MAX + 1 }, (_, at) => {
       return { name: `t${at}`, sha256: hash(at) };
     });
-    expect(problemOf({ tokens: tokens.slice(1) })).toBeUndefined();
-    expect(problemOf({ tokens })).toContain('1025 tokens');
+    expect(errorOf({ tokens: tokens.slice(1) })).toBeUndefined();
+    expect(errorOf({ tokens })).toContain('1025 tokens');
   });
 
   it('is bounded in bytes', () => {
@@ -88,7 +88,7 @@ describe('a policy', () => {
     const policy = { ...openPolicy, roles: fat };
     expect(accessPolicyBytes(policy)).toBeGreaterThan(ACCESS_POLICY_BYTES_MAX);
     expect(validateAccessPolicy(policy)).toContain(`more than ${ACCESS_POLICY_BYTES_MAX}`);
-    expect(problemOf({ roles: fat.slice(2) })).toBeUndefined();
+    expect(errorOf({ roles: fat.slice(2) })).toBeUndefined();
   });
 
   it('of the largest size fits into the smallest entry', () => {
@@ -117,15 +117,15 @@ describe('a policy', () => {
 
   it('names things with 1 to 64 of a few characters', () => {
     for (const name of ['', 'a b', 'ä', 'a/b', 'x'.repeat(65)]) {
-      expect(problemOf({ roles: [{ name, grants: [] }] })).toContain('1 to 64 of');
-      expect(problemOf({ tokens: [{ name, sha256: hash(1) }] })).toContain('1 to 64 of');
+      expect(errorOf({ roles: [{ name, grants: [] }] })).toContain('1 to 64 of');
+      expect(errorOf({ tokens: [{ name, sha256: hash(1) }] })).toContain('1 to 64 of');
     }
-    expect(problemOf({ roles: [{ name: 'A.z_0-9', grants: [] }] })).toBeUndefined();
+    expect(errorOf({ roles: [{ name: 'A.z_0-9', grants: [] }] })).toBeUndefined();
   });
 
   it('grants known verbs on prefixes that keys can begin with', () => {
     const granting = (grant: AccessGrant): string | undefined =>
-      problemOf({ roles: [{ name: 'r', grants: [grant] }] });
+      errorOf({ roles: [{ name: 'r', grants: [grant] }] });
     expect(granting({ verb: 'execute' as AccessVerb, prefix: '' })).toContain('read, write, admin');
     expect(granting({ verb: 'read', prefix: '\ud800' })).toContain('lone surrogate');
     expect(granting({ verb: 'read', prefix: 'é'.repeat(513) })).toContain('1026 bytes');
@@ -143,21 +143,21 @@ describe('a policy', () => {
 
   it('refers to roles that exist and says nothing twice', () => {
     const binding = { principal: 'client/app', role: 'writer' };
-    expect(problemOf({ roles, bindings: [binding] })).toContain('there is no role "writer"');
+    expect(errorOf({ roles, bindings: [binding] })).toContain('there is no role "writer"');
     const twice = { principal: 'client/app', role: 'reader' };
-    expect(problemOf({ roles, bindings: [twice, twice] })).toContain('twice');
-    expect(problemOf({ roles: [...roles, ...roles] })).toBe('role reader is there twice');
+    expect(errorOf({ roles, bindings: [twice, twice] })).toContain('twice');
+    expect(errorOf({ roles: [...roles, ...roles] })).toBe('role reader is there twice');
     const grants = [readAll, readAll];
-    expect(problemOf({ roles: [{ name: 'r', grants }] })).toContain('read on "" is there twice');
+    expect(errorOf({ roles: [{ name: 'r', grants }] })).toContain('read on "" is there twice');
     const token = { name: 'ci', sha256: hash(1) };
-    expect(problemOf({ tokens: [token, token] })).toBe('token ci is there twice');
+    expect(errorOf({ tokens: [token, token] })).toBe('token ci is there twice');
   });
 
   it('keeps hashes of tokens in one spelling, each of one principal', () => {
     for (const sha256 of ['', 'ab', hash(1).toUpperCase().replace('0', 'A'), 'g'.repeat(64)]) {
-      expect(problemOf({ tokens: [{ name: 'ci', sha256 }] })).toContain('64 hex digits');
+      expect(errorOf({ tokens: [{ name: 'ci', sha256 }] })).toContain('64 hex digits');
     }
     const tokens = ['a', 'b'].map((name) => ({ name, sha256: hash(1) }));
-    expect(problemOf({ tokens })).toBe('tokens a and b have the same sha256');
+    expect(errorOf({ tokens })).toBe('tokens a and b have the same sha256');
   });
 });

@@ -3,12 +3,12 @@
 import {
   AccessChecks,
   type AccessGrant,
+  type AccessPermission,
   type AccessPolicy,
-  type AccessRight,
   allows,
-  missingRight,
+  missingPermission,
   openPolicy,
-  rightsOf,
+  permissionsOf,
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
@@ -16,13 +16,13 @@ import { policies, principals } from '../support/access.js';
 import { holds } from '../support/holds.js';
 
 const targets = fc.string({ unit: fc.constantFrom('a', 'b', 'é', '𝄞'), maxLength: 4 });
-const rights = fc.constantFrom<AccessRight>('read', 'write', 'admin', 'node');
+const rights = fc.constantFrom<AccessPermission>('read', 'write', 'admin', 'node');
 
 /** The rules as AccessPolicy states them, one after the other. */
 function expected(
   policy: AccessPolicy,
   principal: string,
-  right: AccessRight,
+  right: AccessPermission,
   target: string,
   tlsOn: boolean,
 ): boolean {
@@ -79,7 +79,7 @@ describe('rights', () => {
       fc.property(fc.array(policies, { minLength: 1, maxLength: 3 }), principals, (list, who) => {
         for (const policy of [...list, ...list]) {
           for (const target of ['', 'a', 'ab', 'b']) {
-            const found = checks.rightsOf(policy, who).allows('read', target);
+            const found = checks.permissionsOf(policy, who).allows('read', target);
             expect(found).toBe(allows(policy, who, 'read', target, true));
           }
         }
@@ -91,7 +91,7 @@ describe('rights', () => {
     const checks = new AccessChecks(true);
     const policy = policyOf('client/c7*', { verb: 'write', prefix: 'x' });
     for (let at = 0; at < 3000; at++) {
-      const right = checks.rightsOf(policy, `client/c${at}`).allows('write', 'xy');
+      const right = checks.permissionsOf(policy, `client/c${at}`).allows('write', 'xy');
       expect(right).toBe(String(at).startsWith('7'));
     }
   });
@@ -132,7 +132,7 @@ describe('rights', () => {
     const many = Array.from({ length: 64 }, (_, at): AccessGrant => {
       return { verb: 'read', prefix: `tenant-${String(at * 2).padStart(3, '0')}/` };
     });
-    const found = rightsOf(policyOf('client/app', ...many), 'client/app', true);
+    const found = permissionsOf(policyOf('client/app', ...many), 'client/app', true);
     for (let at = 0; at < 128; at++) {
       const key = `tenant-${String(at).padStart(3, '0')}/x`;
       expect(found.allows('read', key)).toBe(at % 2 === 0);
@@ -142,10 +142,10 @@ describe('rights', () => {
 
 describe('a missing right', () => {
   it('is named with its key or prefix, cut when it is long', () => {
-    expect(missingRight('write', 'key', 'user:1')).toBe('write on key "user:1"');
-    expect(missingRight('read', 'prefix', 'user:')).toBe('read on prefix "user:"');
-    expect(missingRight('read', 'prefix', '')).toBe('read on every key');
-    expect(missingRight('admin', 'prefix', '')).toBe('admin');
-    expect(missingRight('read', 'key', 'k'.repeat(1000)).length).toBeLessThan(100);
+    expect(missingPermission('write', 'key', 'user:1')).toBe('write on key "user:1"');
+    expect(missingPermission('read', 'prefix', 'user:')).toBe('read on prefix "user:"');
+    expect(missingPermission('read', 'prefix', '')).toBe('read on every key');
+    expect(missingPermission('admin', 'prefix', '')).toBe('admin');
+    expect(missingPermission('read', 'key', 'k'.repeat(1000)).length).toBeLessThan(100);
   });
 });

@@ -3,7 +3,7 @@
 import { Buffer } from 'node:buffer';
 import { describe, expect, it } from '@jest/globals';
 import {
-  askedProblem,
+  askedError,
   changeableSettings,
   decodeEntry,
   encodeEntry,
@@ -79,19 +79,19 @@ describe('what may be asked for', () => {
     ['sessionIdleMs', 60_000, 86_400_000],
   ] as const)('%s is refused where it would stop writes', (name, min, max) => {
     for (const value of [min, max]) {
-      expect(askedProblem({ [name]: value })).toBeUndefined();
+      expect(askedError({ [name]: value })).toBeUndefined();
     }
     for (const value of [1, min - 1, max + 1]) {
-      expect(askedProblem({ [name]: value })).toBe(
+      expect(askedError({ [name]: value })).toBe(
         `${name} is ${value}; it must be an integer from ${min} to ${max}`,
       );
     }
     const own = { groupsPerNode: undefined, slotsPerNode: undefined, splitHolds: undefined };
-    expect(askedProblem({ ...initialSettings, ...own })).toBeUndefined();
+    expect(askedError({ ...initialSettings, ...own })).toBeUndefined();
   });
 
   it('leaves out what the cluster sets itself', () => {
     const message = 'cluster.groups_per_node follows from where the groups are: leave it out';
-    expect(askedProblem({ groupsPerNode: 3 })).toBe(message);
+    expect(askedError({ groupsPerNode: 3 })).toBe(message);
   });
 });

@@ -132,7 +132,7 @@ describe('an entry', () => {
     holds(
       fc.property(entryPayload, damage, (payload, change) => {
         const data = change(encodeEntry(payload));
-        const decoded = entryOrRefusal(data);
+        const decoded = entryOrRejection(data);
         if (decoded === undefined) return;
         expect(generated(decoded)).toEqual(Generated.decode(data));
       }),
@@ -141,7 +141,7 @@ describe('an entry', () => {
   });
 });
 
-function entryOrRefusal(data: Uint8Array): EntryPayload | undefined {
+function entryOrRejection(data: Uint8Array): EntryPayload | undefined {
   try {
     return decodeEntry(data);
   } catch (error) {

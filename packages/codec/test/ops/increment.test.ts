@@ -11,7 +11,7 @@ import {
   isWide,
   opFor,
   readStep,
-  stepProblem,
+  stepError,
 } from '@cashe/codec';
 import { Step } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
@@ -72,11 +72,11 @@ describe('a step', () => {
   });
 
   it('has integers that it can count with', () => {
-    expect(stepProblem({ by: 2n ** 63n })).toContain('by is an integer');
-    expect(stepProblem({ by: 0.5 })).toContain('by is an integer');
-    expect(stepProblem({ max: most + 1 })).toContain('max is an integer');
-    expect(stepProblem({ min: 2, max: 1 })).toBe('min is larger than max');
-    expect(stepProblem({ by: -most, min: 0, max: 0 })).toBeUndefined();
+    expect(stepError({ by: 2n ** 63n })).toContain('by is an integer');
+    expect(stepError({ by: 0.5 })).toContain('by is an integer');
+    expect(stepError({ max: most + 1 })).toContain('max is an integer');
+    expect(stepError({ min: 2, max: 1 })).toBe('min is larger than max');
+    expect(stepError({ by: -most, min: 0, max: 0 })).toBeUndefined();
   });
 });
 

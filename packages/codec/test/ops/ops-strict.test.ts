@@ -38,7 +38,7 @@ function decode(bytes: Uint8Array, kind: OpsKind): string {
     .join();
 }
 
-const refusedOps: readonly (readonly [string, readonly number[], string])[] = [
+const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   ['an empty op', [], 'INVALID_ARGUMENT: the op is empty'],
   ['an unknown kind', bytesField(15, key), 'INVALID_ARGUMENT: this node does not know this op: it'],
   [
@@ -175,7 +175,7 @@ const refusedOps: readonly (readonly [string, readonly number[], string])[] = [
 ];
 
 describe('a verdict for one op (R12)', () => {
-  it.each(refusedOps)('%s', (_, op, expected) => {
+  it.each(rejectedOps)('%s', (_, op, expected) => {
     const bytes = writeBatchOf(goodSet, op, goodDelete);
     expect(decode(bytes, 'write')).toContain(`1 ${expected}`);
     const decoded = decodeOps(bytes, { kind: 'write', limits });
@@ -186,7 +186,7 @@ describe('a verdict for one op (R12)', () => {
   });
 
   it.each(
-    refusedOps.filter(
+    rejectedOps.filter(
       ([, , why]) =>
         !why.startsWith('TOO_LARGE: the value') && !why.startsWith('TOO_LARGE: the op'),
     ),

@@ -129,8 +129,8 @@ describe('what a damaged batch still yields', () => {
         const frames = framesOf(bytes, bytes.length - tag.length);
         expect(frames).toHaveLength(found.ops.length);
         found.ops.forEach((op, index) => {
-          const isRefused = found.verdicts.some((verdict) => verdict.index === index);
-          expect(op === undefined).toBe(isRefused);
+          const isRejected = found.verdicts.some((verdict) => verdict.index === index);
+          expect(op === undefined).toBe(isRejected);
           // Generated code has no numbers for counts of 64 bits.
           if (op === undefined || found.format >= WIDE_COUNTS_FORMAT) return;
           expect(meant(GeneratedOp.decode(frames[index]!))).toEqual(meant(generatedOp(op)));

@@ -14,7 +14,7 @@ import {
   opWeight,
   provided,
   type Transaction,
-  transactionProblem,
+  transactionError,
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { TransactionResponse } from '@cashe/proto';
@@ -78,7 +78,7 @@ describe('a transaction', () => {
       'has up to 128 conditions',
     ],
   ])('of %s is refused, before it is sent and by the node', (_name, fields, expected) => {
-    expect(transactionProblem(asked(fields))).toContain(expected);
+    expect(transactionError(asked(fields))).toContain(expected);
     expect(refusal(asked(fields))).toContain(expected);
   });
 

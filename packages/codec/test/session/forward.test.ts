@@ -20,13 +20,13 @@ import * as fc from 'fast-check';
 import {
   closeSession,
   openSession,
-  readAnswer,
   readBatch,
+  readResponse,
   sessionAnswer,
   text,
   uint64,
-  writeAnswer,
   writeBatch,
+  writeResponse,
 } from '../support/arbitraries.js';
 import { asCase, generatedExceptions } from '../support/generated.js';
 import { holds } from '../support/holds.js';
@@ -39,7 +39,7 @@ const hello = fc.record({ clusterId: text, nodeId: text }).map((fields) => ({
 const admin = fc
   .record({ transmission: uint64, principal: text })
   .map((fields) => ForwardedAdmin.encode(ForwardedAdmin.fromPartial(fields)).finish());
-const adminAnswer = fc
+const adminResponse = fc
   .record({ transmission: uint64, message: text })
   .map((fields) => ForwardedAdminAnswer.encode(ForwardedAdminAnswer.fromPartial(fields)).finish());
 const origin = fc.record({ principal: text, address: text });
@@ -55,10 +55,10 @@ const request: fc.Arbitrary<ForwardRequest> = fc.oneof(
 );
 const response: fc.Arbitrary<ForwardResponse> = fc.oneof(
   hello,
-  writeAnswer,
-  readAnswer,
+  writeResponse,
+  readResponse,
   sessionAnswer,
-  fc.record({ kind: kind('admin'), admin: adminAnswer }),
+  fc.record({ kind: kind('admin'), admin: adminResponse }),
 );
 
 /** On the wire who asked lies beside the body. */

@@ -230,7 +230,7 @@ export const sessionRequest: fc.Arbitrary<SessionRequest> = fc.oneof(
   closeSession,
 );
 
-export const writeAnswer: fc.Arbitrary<WriteAnswer> = fc.record({
+export const writeResponse: fc.Arbitrary<WriteAnswer> = fc.record({
   kind: kind('write'),
   transmission: uint64,
   code,
@@ -249,7 +249,7 @@ export const writeAnswer: fc.Arbitrary<WriteAnswer> = fc.record({
     { maxLength: 5 },
   ),
 });
-export const readAnswer: fc.Arbitrary<ReadAnswer> = fc.record({
+export const readResponse: fc.Arbitrary<ReadAnswer> = fc.record({
   kind: kind('read'),
   transmission: uint64,
   code,
@@ -305,8 +305,8 @@ const groupLeader = fc.record({
 });
 export const sessionResponse: fc.Arbitrary<SessionResponse> = fc.oneof(
   serverHello,
-  writeAnswer,
-  readAnswer,
+  writeResponse,
+  readResponse,
   sessionAnswer,
   groupLeader,
 );

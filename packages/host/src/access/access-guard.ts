@@ -5,19 +5,19 @@
  */
 import {
   AccessChecks,
+  type AccessPermission,
   type AccessPolicy,
-  type AccessRight,
   Code,
   type DecodedOp,
   decodeTransaction,
   isOpenPolicy,
   isWrite,
-  missingRight,
+  missingPermission,
   type Origin,
   openPolicy,
   opRule,
-  type RefusedOp,
-  type Rights,
+  type Permissions,
+  type RejectedOp,
 } from '@cashe/codec';
 import type { AdminCall } from '../ports.js';
 import type { Changes } from './audited-changes.js';
@@ -56,10 +56,10 @@ interface CheckedOps {
   /** undefined where there is a verdict. */
   readonly ops: readonly (DecodedOp | undefined)[];
   /** Ascending by index. */
-  readonly verdicts: readonly RefusedOp[];
+  readonly verdicts: readonly RejectedOp[];
 }
 
-export interface AccessRefusal {
+export interface AccessRejection {
   readonly code: Code;
   readonly message: string;
 }
@@ -125,7 +125,7 @@ export class AccessGuard {
   }
 
   /** Why the caller may not see the members and the state of the cluster. */
-  checkView(origin: Origin, action: string): AccessRefusal | undefined {
+  checkView(origin: Origin, action: string): AccessRejection | undefined {
     if (this.mayView(origin)) return undefined;
     this.#audit.record({ origin, action, target: '', ops: 0, outcome: 'denied' });
     const message = 'anonymous callers may not see this cluster: use a certificate or a token';
@@ -135,15 +135,15 @@ export class AccessGuard {
   /** As `checkView`, for what nobody asked to see: the audit log hears nothing of it. */
   mayView({ principal }: Origin): boolean {
     if (principal !== 'anonymous') return true;
-    const rights = this.#rightsOf(principal);
+    const rights = this.#permissionsOf(principal);
     return VIEWING.some((right) => rights.allowsSome(right));
   }
 
   /** Why the caller may not ask for a change of members, leadership, settings or access. */
-  checkAdmin(origin: Origin, call: AdminCall): AccessRefusal | undefined {
+  checkAdmin(origin: Origin, call: AdminCall): AccessRejection | undefined {
     const { principal } = origin;
     if (call.kind === 'listMembers') return this.checkView(origin, call.kind);
-    const rights = this.#rightsOf(principal);
+    const rights = this.#permissionsOf(principal);
     if (rights.allows('admin', '')) return undefined;
     if (rights.allows('node', '') && isNodesOwn(principal, call, this.#tlsOn)) return undefined;
     this.adminEnded(origin, call, 'denied');
@@ -151,16 +151,16 @@ export class AccessGuard {
   }
 
   /** Why the caller may not change what counts for this node alone; `changes`: what it would. */
-  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRefusal | undefined {
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined {
     const { principal } = origin;
-    const isAllowed = this.#rightsOf(principal).allows('admin', '');
+    const isAllowed = this.#permissionsOf(principal).allows('admin', '');
     const outcome = isAllowed ? 'allowed' : 'denied';
     this.#audit.record({ origin, action, target: '', ops: 0, outcome, changes });
     return isAllowed ? undefined : adminDenial(principal);
   }
 
   /** Tells of a call that was not looked at: a node that is no member forwarded it. */
-  strangerRefused(origin: Origin, kind: string): void {
+  unknownPeerRejected(origin: Origin, kind: string): void {
     this.#audit.record({ origin, action: 'forward', target: kind, ops: 0, outcome: 'denied' });
   }
 
@@ -178,17 +178,17 @@ export class AccessGuard {
   }
 
   /** undefined: every key may be read and written. */
-  #dataRightsOf(principal: string): Rights | undefined {
+  #dataRightsOf(principal: string): Permissions | undefined {
     const policy = this.policy();
     if (policy !== this.#seen) {
       this.#seen = policy;
       this.#isOpen = isOpenPolicy(policy);
     }
-    return this.#isOpen ? undefined : this.#checks.rightsOf(policy, principal);
+    return this.#isOpen ? undefined : this.#checks.permissionsOf(policy, principal);
   }
 
-  #rightsOf(principal: string): Rights {
-    return this.#checks.rightsOf(this.policy(), principal);
+  #permissionsOf(principal: string): Permissions {
+    return this.#checks.permissionsOf(this.policy(), principal);
   }
 
   /** One line for what was denied of a batch, and one for what was not. */
@@ -218,7 +218,7 @@ const UNAUDITED: ReadonlySet<AdminCall['kind']> = new Set([
   'holdSplits',
 ]);
 
-const VIEWING: readonly AccessRight[] = ['node', 'read', 'write', 'admin'];
+const VIEWING: readonly AccessPermission[] = ['node', 'read', 'write', 'admin'];
 
 /** The client chooses a transaction's routing key, which need not be a key that it touches. */
 function firstKeyOf(op: DecodedOp): string {
@@ -235,9 +235,9 @@ function withDenials(
   batch: CheckedOps,
   principal: string,
   right: 'read' | 'write',
-  rights: Rights,
+  rights: Permissions,
 ): CheckedOps {
-  const verdicts: RefusedOp[] = [];
+  const verdicts: RejectedOp[] = [];
   const ops = batch.ops.map((op, index) => {
     const missing = op && missingFor(op, right, rights);
     if (missing === undefined) return op;
@@ -251,24 +251,28 @@ function withDenials(
 }
 
 /** The right that an op lacks, in words; undefined: none. */
-function missingFor(op: DecodedOp, right: 'read' | 'write', rights: Rights): string | undefined {
+function missingFor(
+  op: DecodedOp,
+  right: 'read' | 'write',
+  rights: Permissions,
+): string | undefined {
   if (op.kind === 'transaction') return missingInside(op, rights);
   const { key, returnPrevious } = op;
   const { isRange, isRemoval } = opRule(op.kind);
   const kind = isRange ? 'prefix' : 'key';
-  if (!rights.allows(right, key)) return missingRight(right, kind, key);
+  if (!rights.allows(right, key)) return missingPermission(right, kind, key);
   // Before the first key goes: who may not remove all of them removes none.
-  if (isRemoval && !rights.allows('write', key)) return missingRight('write', kind, key);
+  if (isRemoval && !rights.allows('write', key)) return missingPermission('write', kind, key);
   // Who is told what was there has to have the right to read it.
-  if (returnPrevious && !rights.allows('read', key)) return missingRight('read', kind, key);
+  if (returnPrevious && !rights.allows('read', key)) return missingPermission('read', kind, key);
   return undefined;
 }
 
 /** Whoever may write a key learns nothing of it by that: a condition reads its key. */
-function missingInside(op: DecodedOp, rights: Rights): string | undefined {
+function missingInside(op: DecodedOp, rights: Permissions): string | undefined {
   const { conditions, ops, elseOps } = decodeTransaction(op);
   const read = conditions.find(({ key }) => !rights.allows('read', key));
-  if (read !== undefined) return missingRight('read', 'key', read.key);
+  if (read !== undefined) return missingPermission('read', 'key', read.key);
   for (const step of [...ops, ...elseOps]) {
     const missing = missingFor(step, isWrite(step.kind) ? 'write' : 'read', rights);
     if (missing !== undefined) return missing;
@@ -280,7 +284,7 @@ function denial(principal: string, missing: string): string {
   return `${principal} needs ${missing}: ask for a role that grants it`;
 }
 
-function adminDenial(principal: string): AccessRefusal {
+function adminDenial(principal: string): AccessRejection {
   return { code: Code.PERMISSION_DENIED, message: denial(principal, 'admin') };
 }
 

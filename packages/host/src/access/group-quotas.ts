@@ -2,37 +2,37 @@
 import type { Origin } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
-import { Shares } from './quotas.js';
-import { SessionShares } from './session-quotas.js';
+import { Quotas } from './quotas.js';
+import { SessionQuotas } from './session-quotas.js';
 
 /** An idle session is closed to make room: nobody waits for it. */
 const EVICTION_MS = 1000;
 
-export class GroupShares {
-  readonly writeBatches: Shares;
-  readonly writeBytes: Shares;
-  readonly sessionCalls: Shares;
+export class GroupQuotas {
+  readonly writeBatches: Quotas;
+  readonly writeBytes: Quotas;
+  readonly sessionCalls: Quotas;
   readonly #replica: Replica;
   readonly #nowMs: () => number;
   #store: StateMachine | undefined;
-  #sessions: SessionShares | undefined;
+  #sessions: SessionQuotas | undefined;
 
   constructor(replica: Replica, nowMs: () => number) {
     const { config } = replica;
     this.#replica = replica;
     this.#nowMs = nowMs;
-    this.writeBatches = new Shares('writeBatches', () => config.proposalsMax);
-    this.writeBytes = new Shares('writeBytes', () => config.proposalBytesMax);
-    this.sessionCalls = new Shares('sessionCalls', () => config.sessionCallsMax);
+    this.writeBatches = new Quotas('writeBatches', () => config.proposalsMax);
+    this.writeBytes = new Quotas('writeBytes', () => config.proposalBytesMax);
+    this.sessionCalls = new Quotas('sessionCalls', () => config.sessionCallsMax);
   }
 
   /** Those of the state machine that is in use: a snapshot brings another one. */
-  get sessions(): SessionShares {
+  get sessions(): SessionQuotas {
     const { store } = this.#replica;
     if (this.#sessions !== undefined && store === this.#store) return this.#sessions;
     this.#store = store;
     const clusterTimeMs = (): number => this.#replica.clusterClock.stamp(this.#nowMs());
-    this.#sessions = new SessionShares(store, clusterTimeMs, (command, done) => {
+    this.#sessions = new SessionQuotas(store, clusterTimeMs, (command, done) => {
       const isQueued = this.#replica.command(command, this.#nowMs() + EVICTION_MS, done);
       if (!isQueued) done();
     });

@@ -12,7 +12,7 @@
  * same address.
  */
 import type { Origin } from '@cashe/codec';
-import { type SharedBound, sharedBounds } from './shared-limits.js';
+import { type SharedLimit, sharedLimits } from './shared-limits.js';
 
 const FAVOUR = 8;
 
@@ -24,21 +24,21 @@ interface Caller {
   readonly connections: Map<string, number>;
 }
 
-export class Shares {
-  readonly #bound: SharedBound;
+export class Quotas {
+  readonly #bound: SharedLimit;
   readonly #max: () => number;
   readonly #callers = new Map<string, Caller>();
   #total = 0;
 
   /** `max` is asked each time: it may change while the node runs. */
-  constructor(bound: SharedBound, max: () => number) {
+  constructor(bound: SharedLimit, max: () => number) {
     this.#bound = bound;
     this.#max = max;
   }
 
   /** What somebody is told who may not have more now. */
   get refusal(): string {
-    return `at most ${this.#max()} ${sharedBounds[this.#bound]}, and your share is in use`;
+    return `at most ${this.#max()} ${sharedLimits[this.#bound]}, and your share is in use`;
   }
 
   /** What all callers hold. */

@@ -18,13 +18,13 @@ import {
   type WriteBatch,
 } from '@cashe/codec';
 import { mostWithPrevious, type SessionWatcher, type StateMachine } from '@cashe/store';
-import { ANONYMOUS, originAt, Shares } from './quotas.js';
+import { ANONYMOUS, originAt, Quotas } from './quotas.js';
 
 /** Bounds of what apply remembers (sessions/response-bytes.ts of the store). */
-const ANSWER_BYTES = 48;
+const RESPONSE_BYTES = 48;
 const EXCEPTION_BYTES = 16;
-const REFUSED_OP_BYTES = 64;
-const REFUSED_TRANSACTION_BYTES = 192;
+const REJECTED_OP_BYTES = 64;
+const REJECTED_TRANSACTION_BYTES = 192;
 /** What a step of a transaction answers beside a value. */
 const STEP_RESULT_BYTES = 32;
 const PREVIOUS_BYTES = 112;
@@ -41,13 +41,13 @@ interface Held {
   settling: number;
 }
 
-interface ShareRefusal {
+interface QuotaRejection {
   readonly code: Code;
   readonly message: string;
 }
 
 /** What a batch's answer may cost to remember. */
-interface AnswerCost {
+interface ResponseCost {
   readonly bytes: number;
   /** It is to tell values that were there. */
   readonly isTelling: boolean;
@@ -56,12 +56,12 @@ interface AnswerCost {
 /** Calls back when the command took effect, or will not. */
 type Evict = (command: EntryCommand, done: () => void) => void;
 
-export class SessionShares implements SessionWatcher {
+export class SessionQuotas implements SessionWatcher {
   readonly #store: StateMachine;
   readonly #clusterTimeMs: () => number;
   readonly #evict: Evict;
-  readonly #sessions: Shares;
-  readonly #bytes: Shares;
+  readonly #sessions: Quotas;
+  readonly #bytes: Quotas;
   /** By session. */
   readonly #held = new Map<number, Held>();
   readonly #evicted = new Set<number>();
@@ -74,8 +74,8 @@ export class SessionShares implements SessionWatcher {
     this.#store = store;
     this.#clusterTimeMs = clusterTimeMs;
     this.#evict = evict;
-    this.#sessions = new Shares('sessions', () => store.settings().sessionsMax);
-    this.#bytes = new Shares('sessionBytes', () => store.sessionBytesMax());
+    this.#sessions = new Quotas('sessions', () => store.settings().sessionsMax);
+    this.#bytes = new Quotas('sessionBytes', () => store.sessionBytesMax());
     store.watchSessions(this);
   }
 
@@ -103,9 +103,9 @@ export class SessionShares implements SessionWatcher {
   }
 
   /** Charges a session that is about to be opened; `opened` follows. */
-  open(origin: Origin): ShareRefusal | undefined {
+  open(origin: Origin): QuotaRejection | undefined {
     if (take(this.#sessions, origin, 1)) return undefined;
-    return this.#refusal(this.#sessions);
+    return this.#rejection(this.#sessions);
   }
 
   /** The session is in the table under this number; 0: it was not opened. */
@@ -122,8 +122,8 @@ export class SessionShares implements SessionWatcher {
   write(
     batch: WriteBatch,
     origin: Origin,
-    { bytes, isTelling }: AnswerCost,
-  ): (() => void) | ShareRefusal {
+    { bytes, isTelling }: ResponseCost,
+  ): (() => void) | QuotaRejection {
     const { session, sequence, firstOutstanding } = batch;
     const held = this.#learn(session, origin);
     const mayTell = this.#bytes.total < mostWithPrevious(this.#store.sessionBytesMax());
@@ -135,7 +135,7 @@ export class SessionShares implements SessionWatcher {
     // What is settled makes room once, however many batches say so.
     const settled = this.#store.settledBytes(session, firstOutstanding);
     if (held === undefined || held.settling + bytes > settled) {
-      const refusal = this.#refusal(this.#bytes);
+      const refusal = this.#rejection(this.#bytes);
       return isTelling ? { ...refusal, code: Code.BUSY } : refusal;
     }
     held.settling += bytes;
@@ -159,7 +159,7 @@ export class SessionShares implements SessionWatcher {
   }
 
   /** What is idle goes first: then the call may be repeated. */
-  #refusal(shares: Shares): ShareRefusal {
+  #rejection(quotas: Quotas): QuotaRejection {
     if (this.#evicted.size === 0) {
       const idle = this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX);
       for (const { id, owner } of idle) {
@@ -168,15 +168,15 @@ export class SessionShares implements SessionWatcher {
         this.#evict(command, () => this.#evicted.delete(id));
       }
     }
-    if (this.#evicted.size === 0) return { code: Code.RESOURCE_EXHAUSTED, message: shares.refusal };
+    if (this.#evicted.size === 0) return { code: Code.RESOURCE_EXHAUSTED, message: quotas.refusal };
     return { code: Code.BUSY, message: 'idle sessions are making room: try again' };
   }
 }
 
 /** What anonymous callers left behind before this node led counts for each of them. */
-function take(shares: Shares, origin: Origin, amount: number): boolean {
+function take(quotas: Quotas, origin: Origin, amount: number): boolean {
   const isAnonymous = origin.principal === ANONYMOUS;
-  return shares.take(origin, amount, isAnonymous ? shares.heldBy(leftBehind) : 0);
+  return quotas.take(origin, amount, isAnonymous ? quotas.heldBy(leftBehind) : 0);
 }
 
 const leftBehind: Origin = originAt(ANONYMOUS, UNKNOWN);
@@ -185,7 +185,7 @@ const leftBehind: Origin = originAt(ANONYMOUS, UNKNOWN);
 function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevious }: Op): number {
   const { isCount, needsKey } = opRule(kind);
   if (returnPrevious) return PREVIOUS_BYTES;
-  if (isCount) return REFUSED_OP_BYTES;
+  if (isCount) return REJECTED_OP_BYTES;
   return needsKey || ifAbsent || ifPresent || ifRevision > 0 ? EXCEPTION_BYTES : 0;
 }
 
@@ -196,21 +196,21 @@ function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>
     list.reduce((sum, step) => {
       const valueBytes = step.kind === 'get' ? store.valueBytes(step) : 0;
       return sum + STEP_RESULT_BYTES + valueBytes;
-    }, REFUSED_TRANSACTION_BYTES);
+    }, REJECTED_TRANSACTION_BYTES);
   return Math.max(listBytes(ops), listBytes(elseOps));
 }
 
 /**
- * What the answer may cost to remember beside values that it tells when `refusedCount` of the ops
+ * What the answer may cost to remember beside values that it tells when `rejectedCount` of the ops
  * are refused, and all sets if the cache may be full for them.
  */
 export function answerBytesMax(
   ops: readonly (DecodedOp | undefined)[],
-  refusedCount: number,
+  rejectedCount: number,
   store: Pick<StateMachine, 'settings' | 'valueBytes'>,
 ): number {
-  const setBytes = store.settings().eviction === 'noeviction' ? REFUSED_OP_BYTES : 0;
-  let bytes = ANSWER_BYTES + refusedCount * REFUSED_OP_BYTES;
+  const setBytes = store.settings().eviction === 'noeviction' ? REJECTED_OP_BYTES : 0;
+  let bytes = RESPONSE_BYTES + rejectedCount * REJECTED_OP_BYTES;
   for (const op of ops) {
     if (op?.kind === 'transaction') bytes += transactionBytes(op, store);
     else if (op !== undefined) bytes += Math.max(setBytes, exceptionBytesMax(op));

@@ -2,7 +2,7 @@
  * What callers share, as the table in docs/semantics.md lists it; a test holds the two together and
  * lets one caller want all of each while another one's calls succeed.
  */
-export const sharedBounds = {
+export const sharedLimits = {
   connections: 'connections per listen address',
   handshakes: 'TLS handshakes under way, per port',
   recentHandshakes: 'TLS handshakes begun of late, per port',
@@ -28,4 +28,4 @@ export const sharedBounds = {
   changeBytes: 'bytes of changes remembered for watches, per group',
 } as const;
 
-export type SharedBound = keyof typeof sharedBounds;
+export type SharedLimit = keyof typeof sharedLimits;

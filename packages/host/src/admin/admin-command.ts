@@ -1,6 +1,6 @@
 import { Code, type EntryCommand } from '@cashe/codec';
-import { olderMember, upgradeFirst } from '../node/version-gate.js';
-import type { AdminAnswer } from '../ports.js';
+import { outdatedMember, upgradeFirst } from '../node/version-gate.js';
+import type { AdminResponse } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { CommandResult } from '../requests/writes.js';
 import { refusal } from './rejection.js';
@@ -13,10 +13,10 @@ export function runCommand(
   replica: Pick<Replica, 'command' | 'store'>,
   command: EntryCommand,
   deadlineMs: number,
-  done: (answer: AdminAnswer) => void,
+  done: (answer: AdminResponse) => void,
   next: (result: CommandResult) => void,
 ): void {
-  const older = olderMember(replica.store.nodes(), command);
+  const older = outdatedMember(replica.store.nodes(), command);
   if (older !== undefined) {
     done(refusal(Code.INVALID_ARGUMENT, upgradeFirst(older)));
     return;

@@ -1,7 +1,7 @@
 /** Calls about the cluster that are asked for again: when, and what the last answer then means. */
 
 import { Code, Outcome } from '@cashe/codec';
-import type { AdminAnswer, AdminCall, Clock, LeaveSignal, Scheduler } from '../ports.js';
+import type { AdminCall, AdminResponse, Clock, LeaveSignal, Scheduler } from '../ports.js';
 import { unknown } from './rejection.js';
 
 /** Pause before a call is asked for again, ms. */
@@ -16,8 +16,8 @@ export const RETRYABLE: ReadonlySet<Code> = new Set([
   Code.RETRY,
 ]);
 
-type Refusal = Extract<AdminAnswer, { result: 'refused' }>;
-type Done = (answer: AdminAnswer) => void;
+type Refusal = Extract<AdminResponse, { result: 'refused' }>;
+type Done = (answer: AdminResponse) => void;
 
 interface AskingPorts {
   readonly clock: Clock;
@@ -38,7 +38,7 @@ interface Waiting {
  * there or it cannot be reached (it may be heard before), or while leadership moves under them.
  * A leader that is paused with the call ends nothing: then the deadline does, or the caller leaves.
  */
-export function askRepeatedly(
+export function retryAdminCall(
   { clock, scheduler, isLasting, ask }: AskingPorts,
   call: AdminCall,
   { remainingMs, signal }: Waiting,
@@ -47,7 +47,7 @@ export function askRepeatedly(
   const deadlineMs = clock.nowMs() + remainingMs;
   let sent = false;
   let isOver = false;
-  const end = (answer: AdminAnswer): void => {
+  const end = (answer: AdminResponse): void => {
     if (isOver) return;
     isOver = true;
     timer.cancel();
@@ -81,7 +81,7 @@ export function askRepeatedly(
 export function untilLeft(signal: LeaveSignal | undefined, done: Done): Done {
   if (signal === undefined) return done;
   let isOver = false;
-  const end = (answer: AdminAnswer): void => {
+  const end = (answer: AdminResponse): void => {
     if (isOver) return;
     isOver = true;
     signal.removeEventListener('abort', leave);
@@ -102,7 +102,7 @@ function isRepeatable(call: AdminCall, answer: Refusal): boolean {
 }
 
 /** An earlier attempt may have been carried out: then "not a member" means it was. */
-function afterUnknown(call: AdminCall, answer: AdminAnswer): AdminAnswer {
+function afterUnknown(call: AdminCall, answer: AdminResponse): AdminResponse {
   if (answer.result !== 'refused') return answer;
   // Another policy is in force now, but the one asked for may have been before.
   if (call.kind === 'setAccess' && answer.code === Code.ABORTED) {

@@ -7,22 +7,22 @@
 import { Code, packSlots } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
-import { Shares } from '../access/quotas.js';
+import { Quotas } from '../access/quotas.js';
 import { Admission } from '../membership/admission.js';
 import { Repair } from '../membership/auto-remove.js';
 import { setCordon } from '../membership/cordon.js';
-import { startHandOver } from '../membership/leader-transfer.js';
-import { leaversWait } from '../membership/leaving-nodes.js';
+import { startLeaderTransfer } from '../membership/leader-transfer.js';
+import { leavingNodeBlockers } from '../membership/leaving-nodes.js';
 import { memberViews } from '../membership/member-views.js';
 import { nextMembershipStep, takeMembershipStep } from '../membership/membership.js';
 import { nodeToDrop } from '../membership/membership-plan.js';
-import type { HeardGroup } from '../placement/group-heartbeats.js';
+import type { ReportedGroup } from '../placement/group-heartbeats.js';
 import { Placement } from '../placement/placement.js';
 import { hostsOf } from '../placement/replica-hosts.js';
 import { Splits } from '../placement/splits.js';
 import type {
-  AdminAnswer,
   AdminCall,
+  AdminResponse,
   Clock,
   Logger,
   MoveProgress,
@@ -32,18 +32,18 @@ import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { runCommand } from './admin-command.js';
 import { untilLeft } from './admin-retry.js';
-import { type Caller, IntendedState, type SettingsRule } from './desired-state.js';
+import { type Caller, DesiredState, type SettingsRule } from './desired-state.js';
 import type { Room } from './memory-budget.js';
 import { refusal, unknown } from './rejection.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
-type Done = (answer: AdminAnswer) => void;
+type Done = (answer: AdminResponse) => void;
 
 interface Wait {
   readonly caller: Caller;
   readonly done: Done;
   /** The answer once there is one. */
-  readonly check: () => AdminAnswer | undefined;
+  readonly check: () => AdminResponse | undefined;
   /** What is still to come, for whoever waited in vain. */
   readonly missing?: () => string;
   /** Whether losing leadership leaves the outcome open. */
@@ -58,7 +58,7 @@ interface AdminParts {
   readonly membershipMs: number;
   readonly tickMs: number;
   readonly tlsOn: boolean;
-  readonly settingsProblem?: SettingsRule | undefined;
+  readonly settingsError?: SettingsRule | undefined;
   readonly ownRoom: Room;
   readonly otherRooms: () => readonly Room[];
   /** The replication factor that the cluster was founded with. */
@@ -71,7 +71,7 @@ interface AdminParts {
   /** Those that run. */
   readonly replicas: () => Iterable<Replica>;
   /** What the leader of a group of keys told last. */
-  readonly heard: (group: number) => HeardGroup | undefined;
+  readonly heard: (group: number) => ReportedGroup | undefined;
   readonly places: () => readonly ReplicaPlace[];
 }
 
@@ -85,12 +85,12 @@ export class Admin {
   readonly #parts: AdminParts;
   readonly #meta: Replica;
   readonly #admission: Admission;
-  readonly #intended: IntendedState;
+  readonly #intended: DesiredState;
   readonly #placement: Placement;
   readonly #repair: Repair;
   readonly #splits: Splits;
   #waits: Wait[] = [];
-  readonly #waitShares = new Shares('clusterWaits', () => WAITS_MAX);
+  readonly #waitShares = new Quotas('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
   /** The command that drops a node's record is on its way. */
   #dropping = false;
@@ -102,7 +102,7 @@ export class Admin {
     this.#admission = new Admission(parts, meta, (caller, done, check) =>
       this.#wait({ caller, done, check, leaderOnly: true }),
     );
-    this.#intended = new IntendedState(parts, meta, (wait) =>
+    this.#intended = new DesiredState(parts, meta, (wait) =>
       this.#wait({ ...wait, leaderOnly: true }),
     );
     this.#placement = new Placement(parts, meta);
@@ -112,8 +112,10 @@ export class Admin {
 
   /** As the leader of group 0 sees it; elsewhere it says nothing of use. */
   get waitsFor(): readonly string[] {
-    const leavers = this.#meta.isSettled ? leaversWait(this.#meta, (one) => this.#isHost(one)) : [];
-    return [...this.#splits.waitsFor, ...this.#placement.waitsFor, ...leavers];
+    const leavingNodes = this.#meta.isSettled
+      ? leavingNodeBlockers(this.#meta, (one) => this.#isHost(one))
+      : [];
+    return [...this.#splits.waitsFor, ...this.#placement.waitsFor, ...leavingNodes];
   }
 
   get putsOffNewcomers(): boolean {
@@ -190,7 +192,7 @@ export class Admin {
     }
   }
 
-  #expired(wait: Wait, nowMs: number): AdminAnswer | undefined {
+  #expired(wait: Wait, nowMs: number): AdminResponse | undefined {
     const { deadlineMs, signal } = wait.caller;
     if (signal?.aborted === true) return unknown(Code.UNKNOWN_OUTCOME, 'the caller left');
     if (deadlineMs <= nowMs) {
@@ -281,7 +283,7 @@ export class Admin {
       return;
     }
     const { nodeUid } = node;
-    const check = (): AdminAnswer | undefined =>
+    const check = (): AdminResponse | undefined =>
       this.#node((record) => record.nodeUid === nodeUid) === undefined
         ? { kind: 'admin', result: 'removed' }
         : undefined;
@@ -306,7 +308,7 @@ export class Admin {
       done(refusal(Code.NOT_LEADER, `this node does not lead group ${group}`));
       return;
     }
-    const check = startHandOver(replica, hostsOf(this.#meta.store, group), nodeId);
+    const check = startLeaderTransfer(replica, hostsOf(this.#meta.store, group), nodeId);
     this.#wait({ caller, done, check, leaderOnly: false });
   }
 

@@ -14,17 +14,17 @@ import {
   encodeAccessPolicy,
   FORMAT_VERSION,
   type Origin,
-  rightsOf,
+  permissionsOf,
   type Settings,
   type SettingsChanges,
   validateAccessPolicy,
   validateSettings,
 } from '@cashe/codec';
-import type { AdminAnswer, AdminCall, Clock, GroupState, LeaveSignal, Logger } from '../ports.js';
+import type { AdminCall, AdminResponse, Clock, GroupState, LeaveSignal, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { runCommand } from './admin-command.js';
-import { type Room, roomProblem, takenBytes } from './memory-budget.js';
+import { memoryBudgetError, type Room, takenBytes } from './memory-budget.js';
 import { refusal } from './rejection.js';
 
 /** A replica as far as it matters here. */
@@ -33,27 +33,27 @@ export type StateReplica = Pick<
   'group' | 'leads' | 'store' | 'barrier' | 'readRefusal' | 'command'
 >;
 
-type IntendedCall = Extract<
+type DesiredStateCall = Extract<
   AdminCall,
   { kind: 'getAccess' | 'setAccess' | 'getSettings' | 'changeSettings' }
 >;
 type SetAccess = Extract<AdminCall, { kind: 'setAccess' }>;
-type Done = (answer: AdminAnswer) => void;
+type Done = (answer: AdminResponse) => void;
 
-export type ToldRevisions = Pick<GroupState, 'accessRevision' | 'settingsRevision'>;
+export type ReportedRevisions = Pick<GroupState, 'accessRevision' | 'settingsRevision'>;
 
-interface IntendedParts {
+interface DesiredStateParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly tlsOn: boolean;
   /** How long an entry for another group may wait to be proposed. */
   readonly membershipMs: number;
-  readonly settingsProblem?: SettingsRule | undefined;
+  readonly settingsError?: SettingsRule | undefined;
   readonly ownRoom: Room;
   readonly otherRooms: () => readonly Room[];
   readonly groupCount: number;
   /** What the leader of a group of keys told last. */
-  readonly heard: (group: number) => ToldRevisions | undefined;
+  readonly heard: (group: number) => ReportedRevisions | undefined;
 }
 
 /** Why nobody should ask for settings that the log may hold. */
@@ -70,14 +70,14 @@ export interface Caller {
 type WaitForGroups = (wait: {
   readonly caller: Caller;
   readonly done: Done;
-  readonly check: () => AdminAnswer | undefined;
+  readonly check: () => AdminResponse | undefined;
   readonly missing: () => string;
 }) => void;
 
-const UNHEARD: ToldRevisions = { accessRevision: 0, settingsRevision: 0 };
+const UNHEARD: ReportedRevisions = { accessRevision: 0, settingsRevision: 0 };
 
-export class IntendedState {
-  readonly #parts: IntendedParts;
+export class DesiredState {
+  readonly #parts: DesiredStateParts;
   readonly #meta: StateReplica;
   readonly #wait: WaitForGroups;
   /** Groups whose entry is on its way. */
@@ -85,14 +85,14 @@ export class IntendedState {
   /** Settings that were looked at: what does not fit is told once. */
   #checkedRevision = 0;
 
-  constructor(parts: IntendedParts, meta: StateReplica, wait: WaitForGroups) {
+  constructor(parts: DesiredStateParts, meta: StateReplica, wait: WaitForGroups) {
     this.#parts = parts;
     this.#meta = meta;
     this.#wait = wait;
   }
 
   /** On the leader of group 0. What is read, and what a change starts from, is linearizable. */
-  execute(call: IntendedCall, caller: Caller, done: Done): void {
+  execute(call: DesiredStateCall, caller: Caller, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) done(refusal(code, message));
       else if (caller.signal?.aborted !== true) this.#executeNow(call, caller, done);
@@ -134,7 +134,7 @@ export class IntendedState {
   }
 
   /** Answers once no group is behind; who waits in vain is told which are. */
-  #whenTold(caller: Caller, done: Done, answer: () => AdminAnswer): void {
+  #whenTold(caller: Caller, done: Done, answer: () => AdminResponse): void {
     // Also those that come meanwhile, by a split.
     const groups = (): number[] => {
       return Array.from({ length: this.#parts.groupCount - 1 }, (_, i) => i + 1);
@@ -160,18 +160,18 @@ export class IntendedState {
     const revision = store.settingsRevision();
     if (revision === this.#checkedRevision) return;
     this.#checkedRevision = revision;
-    const problem = roomProblem(store.settings(), [this.#parts.ownRoom]);
+    const problem = memoryBudgetError(store.settings(), [this.#parts.ownRoom]);
     if (problem !== undefined) this.#parts.log.warn('settings do not fit this node', { problem });
   }
 
-  #executeNow(call: IntendedCall, caller: Caller, done: Done): void {
-    if (call.kind === 'getAccess') done(this.#accessAnswer());
-    else if (call.kind === 'getSettings') done(this.#settingsAnswer());
+  #executeNow(call: DesiredStateCall, caller: Caller, done: Done): void {
+    if (call.kind === 'getAccess') done(this.#accessResponse());
+    else if (call.kind === 'getSettings') done(this.#settingsResponse());
     else if (call.kind === 'setAccess') this.#setAccess(call, caller, done);
     else this.#changeSettings(call.changes, caller, done);
   }
 
-  #accessAnswer(): AdminAnswer {
+  #accessResponse(): AdminResponse {
     const { store } = this.#meta;
     const { roles, bindings, tokens } = store.access();
     // Hashes leave the cluster for nobody: a weak token could be guessed from one.
@@ -179,7 +179,7 @@ export class IntendedState {
     return { kind: 'admin', result: 'access', policy, revision: store.accessRevision() };
   }
 
-  #settingsAnswer(): AdminAnswer {
+  #settingsResponse(): AdminResponse {
     const { store } = this.#meta;
     const [settings, revision] = [store.settings(), store.settingsRevision()];
     return { kind: 'admin', result: 'settings', settings, revision };
@@ -216,7 +216,7 @@ export class IntendedState {
 
   /** Nobody takes admin away from themselves: the next policy could not be set any more. */
   #lockOut(policy: AccessPolicy, principal: string): string | undefined {
-    if (rightsOf(policy, principal, this.#parts.tlsOn).allows('admin', '')) return undefined;
+    if (permissionsOf(policy, principal, this.#parts.tlsOn).allows('admin', '')) return undefined;
     const loss = `this policy would take admin away from ${principal}, who sets it`;
     return `${loss}: bind it to a role with admin on "", or use an admin certificate`;
   }
@@ -229,8 +229,8 @@ export class IntendedState {
     const problem = isEmpty
       ? 'no setting is stated'
       : (validateSettings(settings) ??
-        this.#parts.settingsProblem?.(changes) ??
-        this.#roomProblem(before, settings));
+        this.#parts.settingsError?.(changes) ??
+        this.#memoryBudgetError(before, settings));
     if (problem !== undefined) {
       done(refusal(Code.INVALID_ARGUMENT, problem));
       return;
@@ -238,25 +238,25 @@ export class IntendedState {
     this.#command({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
       const changed = differences(before, settings);
       this.#parts.log.info('settings changed', { ...changed, by: caller.origin.principal });
-      return this.#settingsAnswer();
+      return this.#settingsResponse();
     });
   }
 
   /** Where there is too little room already, all can be set that does not let in more. */
-  #roomProblem(before: Settings, settings: Settings): string | undefined {
+  #memoryBudgetError(before: Settings, settings: Settings): string | undefined {
     if (takenBytes(settings) <= takenBytes(before)) return undefined;
     const { ownRoom, otherRooms } = this.#parts;
-    return roomProblem(settings, [ownRoom, ...otherRooms()]);
+    return memoryBudgetError(settings, [ownRoom, ...otherRooms()]);
   }
 
-  #command(command: EntryCommand, caller: Caller, done: Done, answer: () => AdminAnswer): void {
+  #command(command: EntryCommand, caller: Caller, done: Done, answer: () => AdminResponse): void {
     runCommand(this.#meta, command, caller.deadlineMs, done, () => {
       this.#whenTold(caller, done, answer);
     });
   }
 }
 
-function accessSet(revision: number): AdminAnswer {
+function accessSet(revision: number): AdminResponse {
   return { kind: 'admin', result: 'accessSet', revision };
 }
 

@@ -27,7 +27,7 @@ export function takenBytes(settings: Settings): number {
 }
 
 /** Why a node could die of what the settings let in; undefined: all that told have room. */
-export function roomProblem(settings: Settings, rooms: readonly Room[]): string | undefined {
+export function memoryBudgetError(settings: Settings, rooms: readonly Room[]): string | undefined {
   const taken = takenBytes(settings);
   const small = rooms.find(({ roomBytes }) => roomBytes > 0 && roomBytes < taken);
   if (small === undefined) return undefined;

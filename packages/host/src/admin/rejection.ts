@@ -1,12 +1,12 @@
 import { type Code, Outcome } from '@cashe/codec';
-import type { AdminAnswer } from '../ports.js';
+import type { AdminResponse } from '../ports.js';
 
 /** The answer to a call that changed nothing. */
-export function refusal(code: Code, message: string): AdminAnswer {
+export function refusal(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 
 /** The answer to a call that may have changed something, or may still do so. */
-export function unknown(code: Code, message: string): AdminAnswer {
+export function unknown(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.UNKNOWN, message };
 }

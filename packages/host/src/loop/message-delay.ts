@@ -8,7 +8,7 @@
 const SPAN_MS = 100;
 const NEVER = Number.NEGATIVE_INFINITY;
 
-export class Lateness {
+export class MessageDelay {
   #term = 0;
   #sinceMs = 0;
   /** By how much the leader's time is ahead of the local clock, at least: now and before. */

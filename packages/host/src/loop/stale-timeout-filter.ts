@@ -1,6 +1,6 @@
 import type { Message } from '@cashe/raft';
 import type { PeerMessage } from '../ports.js';
-import type { Lateness } from './message-delay.js';
+import type { MessageDelay } from './message-delay.js';
 
 /**
  * Whether the consensus core gets the message. A call to take over the lead that waited in a
@@ -10,12 +10,12 @@ import type { Lateness } from './message-delay.js';
  */
 export function isForCore(
   message: PeerMessage,
-  lateness: Lateness,
+  messageDelay: MessageDelay,
   nowMs: number,
   tickMs: number,
 ): message is Message {
   if (message.kind === 'digestReport' || message.kind === 'digestVerdict') return false;
   if (message.kind !== 'timeoutNowRequest') return true;
   const { clusterTime, term, validTicks } = message;
-  return lateness.of(clusterTime, term, nowMs) < validTicks * tickMs;
+  return messageDelay.of(clusterTime, term, nowMs) < validTicks * tickMs;
 }

@@ -16,7 +16,7 @@ export class TermFilter {
   readonly #clock: Clock;
   readonly #log: Logger;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
-  #refusedCount = 0;
+  #rejectedCount = 0;
 
   constructor(clock: Clock, log: Logger) {
     this.#clock = clock;
@@ -27,13 +27,13 @@ export class TermFilter {
   admits(message: PeerMessage, group: number, currentTerm: Term): boolean {
     const { kind, from, term } = message;
     if (term <= currentTerm + TERM_AHEAD_MAX) return true;
-    this.#refusedCount += 1;
+    this.#rejectedCount += 1;
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#warnedAtMs >= WARNING_MS) {
-      const messages = this.#refusedCount;
+      const messages = this.#rejectedCount;
       this.#log.warn('term too far ahead', { group, kind, from, term, currentTerm, messages });
       this.#warnedAtMs = nowMs;
-      this.#refusedCount = 0;
+      this.#rejectedCount = 0;
     }
     return false;
   }

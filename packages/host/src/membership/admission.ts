@@ -6,16 +6,16 @@ import { Code, type EntryCommand, FORMAT_VERSION } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { runCommand } from '../admin/admin-command.js';
 import type { Caller } from '../admin/desired-state.js';
-import { roomProblem } from '../admin/memory-budget.js';
+import { memoryBudgetError } from '../admin/memory-budget.js';
 import { refusal } from '../admin/rejection.js';
-import { knowZones, olderMember } from '../node/version-gate.js';
-import type { AdminAnswer, AdminCall, Logger } from '../ports.js';
+import { knowZones, outdatedMember } from '../node/version-gate.js';
+import type { AdminCall, AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { memberViews } from './member-views.js';
 
 type AddMember = Extract<AdminCall, { kind: 'addMember' }>;
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
-type Done = (answer: AdminAnswer) => void;
+type Done = (answer: AdminResponse) => void;
 
 interface AdmissionParts {
   readonly log: Logger;
@@ -24,7 +24,7 @@ interface AdmissionParts {
 }
 
 /** Calls `done` as soon as `check` has an answer, while this node leads. */
-type Wait = (caller: Caller, done: Done, check: () => AdminAnswer | undefined) => void;
+type Wait = (caller: Caller, done: Done, check: () => AdminResponse | undefined) => void;
 
 export class Admission {
   readonly #parts: AdmissionParts;
@@ -100,7 +100,7 @@ export class Admission {
       return;
     }
     const command = { kind: 'barNode', nodeId, barred } as const;
-    const old = olderMember(this.#meta.store.nodes(), command);
+    const old = outdatedMember(this.#meta.store.nodes(), command);
     if (old !== undefined) {
       // Removing a node must work during an upgrade, too.
       const reason = `${old.nodeId} runs an older release`;
@@ -118,7 +118,7 @@ export class Admission {
     return this.#meta.store.barred().includes(nodeId);
   }
 
-  #refuse(call: AddMember): AdminAnswer | undefined {
+  #refuse(call: AddMember): AdminResponse | undefined {
     const { clusterId } = this.#parts;
     if (call.clusterId !== '' && call.clusterId !== clusterId) {
       const message = `this is cluster ${clusterId}, not ${call.clusterId}`;
@@ -141,7 +141,7 @@ export class Admission {
       return refusal(Code.INVALID_ARGUMENT, message);
     }
     // Whoever is a member serves with what memory it has, and says so.
-    const small = same === undefined ? this.#roomProblem(call) : undefined;
+    const small = same === undefined ? this.#memoryBudgetError(call) : undefined;
     if (small !== undefined) return refusal(Code.INVALID_ARGUMENT, small);
     const other = this.#node((node) => node.nodeId === call.nodeId);
     if (other !== undefined && other.nodeUid !== call.nodeUid) {
@@ -156,8 +156,8 @@ export class Admission {
     return refusal(Code.PERMISSION_DENIED, `node ${call.nodeId} was removed: ${wayOut}`);
   }
 
-  #roomProblem(call: AddMember): string | undefined {
-    const problem = roomProblem(this.#meta.store.settings(), [call]);
+  #memoryBudgetError(call: AddMember): string | undefined {
+    const problem = memoryBudgetError(this.#meta.store.settings(), [call]);
     return problem && `${problem}: give it more, or lower the cluster's limit first`;
   }
 

@@ -21,7 +21,7 @@ interface RepairParts {
 }
 
 /** Whoever answered a moment ago can take over what the silent node had. */
-const ANSWERS_MS = 5_000;
+const RESPONSES_MS = 5_000;
 const KEEP_RECORD = { clientAddress: '', raftAddress: '', formatVersionMax: 0 };
 
 /**
@@ -34,7 +34,7 @@ export function nodeToRepair(input: RepairInput): string | undefined {
   if (repairAfterMs === 0 || nodes.some(({ leaving }) => leaving)) return undefined;
   const silenceOf = ({ replicaId }: { replicaId: ReplicaId }): number | undefined =>
     silentMs.get(replicaId);
-  const answering = nodes.filter((node) => (silenceOf(node) ?? Infinity) < ANSWERS_MS).length;
+  const answering = nodes.filter((node) => (silenceOf(node) ?? Infinity) < RESPONSES_MS).length;
   if (answering * 2 <= nodes.length || answering < replicationFactor) return undefined;
   return nodes.find((node) => (silenceOf(node) ?? 0) >= repairAfterMs)?.nodeUid;
 }

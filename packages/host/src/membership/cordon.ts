@@ -2,7 +2,7 @@
 import { Code } from '@cashe/codec';
 import { runCommand } from '../admin/admin-command.js';
 import { refusal } from '../admin/rejection.js';
-import type { AdminAnswer, Logger } from '../ports.js';
+import type { AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
 interface Cordon {
@@ -15,7 +15,7 @@ export function setCordon(
   { nodeId, cordoned }: Cordon,
   { meta, log }: { readonly meta: Pick<Replica, 'command' | 'store'>; readonly log: Logger },
   deadlineMs: number,
-  done: (answer: AdminAnswer) => void,
+  done: (answer: AdminResponse) => void,
 ): void {
   const node = meta.store.nodes().find((record) => record.nodeId === nodeId);
   if (node === undefined) {

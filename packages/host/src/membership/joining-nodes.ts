@@ -8,10 +8,10 @@ import type { Replica } from '../replica/replica.js';
 import { targetVoters } from './membership-plan.js';
 
 /** If no slot has moved for so long, they get group 0 as it is. */
-const NEWCOMER_WAIT_MS_MAX = 60_000;
+const JOIN_WAIT_MS_MAX = 60_000;
 
 /** Who answers, has nothing of group 0 yet, and could wait for it; `meta` leads it. */
-export function waitingNewcomers(meta: Replica): readonly ReplicaId[] {
+export function waitingJoiners(meta: Replica): readonly ReplicaId[] {
   if (needsVoter(meta)) return [];
   const { config, raft } = meta;
   const { patienceTicks, progress } = raft.status();
@@ -22,7 +22,7 @@ export function waitingNewcomers(meta: Replica): readonly ReplicaId[] {
   return waiting.map(({ replicaId }) => replicaId);
 }
 
-export class NewcomerWait {
+export class JoinWait {
   readonly #meta: Replica;
   #slots = 0;
   #sinceMs: number | undefined;
@@ -43,7 +43,7 @@ export class NewcomerWait {
     if (!isWorthIt || count !== this.#slots) this.#sinceMs = undefined;
     this.#slots = count;
     this.#sinceMs ??= nowMs;
-    const isLate = nowMs - this.#sinceMs >= NEWCOMER_WAIT_MS_MAX;
+    const isLate = nowMs - this.#sinceMs >= JOIN_WAIT_MS_MAX;
     this.#isOn = isWorthIt && !isLate && !needsVoter(this.#meta);
   }
 }

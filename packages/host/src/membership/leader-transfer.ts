@@ -4,14 +4,14 @@
  */
 import { Code, Outcome } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import type { AdminAnswer } from '../ports.js';
+import type { AdminResponse } from '../ports.js';
 import type { ReplicaView } from '../replica/replica-context.js';
 
 /** Asked again and again: the answer once there is one. */
-type Check = () => AdminAnswer | undefined;
+type Check = () => AdminResponse | undefined;
 
 /** Starts the attempt; says what came of it, at once or later. `nodeId` empty: the best voter. */
-export function startHandOver(
+export function startLeaderTransfer(
   replica: ReplicaView,
   nodes: readonly NodeRecord[],
   nodeId: string,
@@ -39,7 +39,7 @@ function outcomeOf(
   replica: ReplicaView,
   nodes: readonly NodeRecord[],
   target: NodeRecord,
-): AdminAnswer | undefined {
+): AdminResponse | undefined {
   const { group, raft } = replica;
   const { role, leaderId, currentTerm: term, transferTarget } = raft.status();
   if (leaderId === target.replicaId) {
@@ -58,7 +58,7 @@ function namedTarget(
   replica: ReplicaView,
   nodes: readonly NodeRecord[],
   nodeId: string,
-): NodeRecord | AdminAnswer {
+): NodeRecord | AdminResponse {
   const node = nodes.find((record) => record.nodeId === nodeId);
   if (node === undefined) {
     const { group } = replica;
@@ -75,7 +75,10 @@ function namedTarget(
 }
 
 /** Only one that answers now, could serve at once (R45), and is not cordoned (R46). */
-function bestTarget(replica: ReplicaView, nodes: readonly NodeRecord[]): NodeRecord | AdminAnswer {
+function bestTarget(
+  replica: ReplicaView,
+  nodes: readonly NodeRecord[],
+): NodeRecord | AdminResponse {
   const voting = replica.raft.ablePeers().filter((peer) => !peer.learner);
   const able = voting.flatMap(({ replicaId }) => {
     return nodes.find((record) => record.replicaId === replicaId && !record.leaving) ?? [];
@@ -96,6 +99,6 @@ function notTried({ nodeId }: NodeRecord, why: string): string {
   return `nothing was tried, since ${nodeId} ${why}, or name another voter`;
 }
 
-function refused(code: Code, message: string): AdminAnswer {
+function refused(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
 }

@@ -3,7 +3,7 @@ import type { NodeRecord } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 
 /** A sentence each, for people. `meta` leads group 0. */
-export function leaversWait(
+export function leavingNodeBlockers(
   meta: Pick<Replica, 'raft' | 'replicaId' | 'store'>,
   isHost: (node: NodeRecord) => boolean,
 ): readonly string[] {

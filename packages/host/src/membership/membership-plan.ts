@@ -107,7 +107,7 @@ function planRemoval(input: MembershipInput): MembershipAction | undefined {
   const canGo = (id: ReplicaId): boolean => canDoWithout(input, id, able.length > 0);
   const voter = others.length > 0 ? others.find(canGo) : going[0];
   if (voter === undefined) return undefined;
-  if (voter === input.self && !alone) return planHandOver(input, mustGo);
+  if (voter === input.self && !alone) return planLeaderTransfer(input, mustGo);
   const voters = configuration.voters.filter((id) => id !== voter);
   const learners = [...configuration.learners, ...(input.held.has(voter) ? [voter] : [])];
   if (swaps) {
@@ -138,7 +138,7 @@ function canDoWithout(
   return count === 0 || answering.length + added > count / 2;
 }
 
-function planHandOver(
+function planLeaderTransfer(
   input: MembershipInput,
   mustGo: (id: ReplicaId) => boolean,
 ): MembershipAction | undefined {

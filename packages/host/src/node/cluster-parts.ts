@@ -9,7 +9,7 @@ import type { Leaderless } from '../requests/leaderless.js';
 
 export interface ClusterParts {
   readonly nodeId: string;
-  readonly foundedGroupCount: number;
+  readonly initialGroupCount: number;
   readonly groupCount: number;
   readonly replicas: ReadonlyMap<number, Replica>;
   readonly admin: Admin;

@@ -43,7 +43,7 @@ export interface ClusterPorts {
   /** The committed configuration no longer has this node (R26). */
   readonly onRemoved: () => void;
   /** Without one, every setting that the log may hold is taken. */
-  readonly settingsProblem?: SettingsRule;
+  readonly settingsError?: SettingsRule;
   /** As `Room` has it, of this node. */
   readonly roomBytes?: number;
   /** Hears of every entry applied here, also while booting; for the simulator. */

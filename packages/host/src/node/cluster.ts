@@ -15,12 +15,12 @@ import { Admin } from '../admin/admin.js';
 import { groupConfig } from '../loop/group-config.js';
 import { Host } from '../loop/host.js';
 import { memberViews } from '../membership/member-views.js';
-import { GroupNotices, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
+import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
 import { groupsWith } from '../placement/key-owners.js';
-import { LeaderSpreader } from '../placement/leader-rebalancer.js';
+import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
 import { hostsOf } from '../placement/replica-hosts.js';
 import { replicaPlaces } from '../placement/replica-locations.js';
-import { SlotMover } from '../placement/slot-migration.js';
+import { SlotMigration } from '../placement/slot-migration.js';
 import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
 import { handedOver } from '../placement/split-leaders.js';
 import type { GroupNotice, PeerIntroduction, ReplicaAddress, ReplicaPlace } from '../ports.js';
@@ -37,7 +37,7 @@ import { LocalReplicas } from './local-replicas.js';
 import { Peers } from './peers.js';
 
 /** Between two looks at who leads what: the last change has settled by then. */
-const LEADER_SPREAD_TICKS = 200;
+const LEADER_REBALANCE_TICKS = 200;
 /** A shard's leader reports to every node once a second. */
 const LEADER_SILENCE_MS_MAX = 3_000;
 /** Shorter than a heartbeat interval, the least that the repair of a rollback takes. */
@@ -49,14 +49,14 @@ export class Cluster {
   readonly #ports: ClusterPorts;
   readonly #peers: Peers;
   readonly #replicas: LocalReplicas;
-  readonly #notices: GroupNotices;
+  readonly #notices: GroupHeartbeats;
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
-  readonly #mover: SlotMover;
+  readonly #mover: SlotMigration;
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
   readonly #hellos: Hellos;
-  readonly #spreader: LeaderSpreader;
+  readonly #spreader: LeaderRebalancer;
   /** It has joined, and its state of group 0 is still one of before that. */
   #isNew = true;
   #serving = false;
@@ -75,7 +75,7 @@ export class Cluster {
     this.#replicas = replicas;
     this.#hellos = new Hellos(identity);
     this.#peers = new Peers(identity, this.#meta().store.placement());
-    this.#notices = new GroupNotices({
+    this.#notices = new GroupHeartbeats({
       nowMs: () => ports.clock.nowMs(),
       self: identity.replicaId,
       others: () => this.#peers.otherMetaReplicas(),
@@ -86,12 +86,12 @@ export class Cluster {
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
     this.#history = new HistoryMonitor(ports.log, (one) => this.#peers.byReplica(one)?.nodeId);
     const replicaOf = (group: number): Replica | undefined => host.replicas.get(group);
-    this.#mover = new SlotMover({ clock: ports.clock, log: ports.log, replicaOf });
+    this.#mover = new SlotMigration({ clock: ports.clock, log: ports.log, replicaOf });
     this.#holds = new HoldReporter(this.#meta(), ports.clock, (holds) => {
       const call = { kind: 'holdSplits', holds } as const;
       ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
     });
-    this.#spreader = new LeaderSpreader({
+    this.#spreader = new LeaderRebalancer({
       self: identity.replicaId,
       peers: this.#peers,
       replicaOf,
@@ -107,7 +107,7 @@ export class Cluster {
         splitAfterMs: ports.config.splitAfterMs,
         tickMs: ports.config.tickMs,
         tlsOn: ports.access.tlsOn,
-        settingsProblem: ports.settingsProblem,
+        settingsError: ports.settingsError,
         ownRoom: { nodeId: identity.nodeId, roomBytes: ports.roomBytes ?? 0 },
         otherRooms: () => this.#peers.rooms(),
         foundingFactor: identity.genesis(0).settings.replicationFactor,
@@ -155,7 +155,7 @@ export class Cluster {
     const groupCount = (): number => this.#heardGroupCount;
     calls.attach({
       nodeId: this.#identity.nodeId,
-      foundedGroupCount: this.#identity.groupCount,
+      initialGroupCount: this.#identity.groupCount,
       get groupCount(): number {
         return groupCount();
       },
@@ -194,7 +194,7 @@ export class Cluster {
   }
 
   /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
-  get historyProblem(): string | undefined {
+  get historyError(): string | undefined {
     return this.#history.waitingFor;
   }
 
@@ -296,7 +296,7 @@ export class Cluster {
       replicas: [...this.host.replicas.values()].map((one) => replicaCondition(one, config)),
       failures: this.host.failures,
       isNew: this.#isNew,
-      historyProblem: this.historyProblem,
+      historyError: this.historyError,
       placementWaits: this.#meta().leads ? this.#admin.waitsFor.length : 0,
     };
   }
@@ -383,7 +383,7 @@ export class Cluster {
     if (this.#ticks % HISTORY_CHECK_TICKS === 0) this.#history.check(this.host.replicas.values());
     if (this.#groupCount > 1) this.#tickGroups();
     if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
-    if (this.#ticks % LEADER_SPREAD_TICKS === 0) this.#spreader.look(this.#meta().store);
+    if (this.#ticks % LEADER_REBALANCE_TICKS === 0) this.#spreader.look(this.#meta().store);
     const removed = this.#meta().raft.status().removed;
     if (!removed || this.#removed) return;
     this.#removed = true;

@@ -52,7 +52,7 @@ export class LocalReplicas {
     const { wal, snapshots, scheduler, configurationCodec, config, onApplied } = this.#ports;
     for (const log of wal.groupLogs()) {
       const { group, replicaId, snapshot: marker } = log;
-      this.#refuseOlder(log);
+      this.#rejectOlder(log);
       if (!this.#isLive(log)) {
         this.#ended.set(group, undefined);
         continue;
@@ -69,7 +69,7 @@ export class LocalReplicas {
   }
 
   /** Who joined once had all groups, under its own id: no table names these, so they would go. */
-  #refuseOlder({ group, replicaId }: GroupLog): void {
+  #rejectOlder({ group, replicaId }: GroupLog): void {
     const { genesis, replicaId: own } = this.#identity;
     if (group === 0 || replicaId !== own) return;
     if (genesis(0).nodes.some((founder) => founder.replicaId === own)) return;

@@ -98,7 +98,7 @@ export class RunningReplicas {
     this.#ports.forget(replica);
     replica.abandonCalls();
     replica.changes.end();
-    replica.snapshots.refuseWanted();
+    replica.snapshots.rejectWanted();
   }
 
   /** Leaves with `release`. */

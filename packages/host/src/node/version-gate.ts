@@ -24,7 +24,7 @@ const PLACES_FORMAT = formatOfNodes([{ cordoned: true, zone: '' }]);
 /** Of a batch. */
 type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
 
-export function olderMember(
+export function outdatedMember(
   nodes: readonly NodeRecord[],
   command: EntryCommand,
 ): NodeRecord | undefined {
@@ -35,7 +35,7 @@ export function olderMember(
  * The leader of group 0, if it would skip settings that it does not know and change the others, or
  * could not read the call.
  */
-export function olderLeader(
+export function outdatedLeader(
   call: AdminCall,
   replica: { readonly leaderId: number; readonly store: Pick<StateMachine, 'nodes'> } | undefined,
 ): NodeRecord | undefined {

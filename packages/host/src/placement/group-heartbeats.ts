@@ -9,7 +9,7 @@ import type { SlotState } from '@cashe/store';
 import type { GroupNotice, GroupState, ReplicaAddress } from '../ports.js';
 import type { ReplicaView } from '../replica/replica-context.js';
 
-export interface HeardGroup extends GroupState {
+export interface ReportedGroup extends GroupState {
   readonly term: number;
   readonly heardMs: number;
   /** Who told, by its node's replica of group 0. */
@@ -28,7 +28,7 @@ export interface Leadership {
 export function leadershipOf(
   group: number,
   here: Pick<ReplicaView, 'leaderId' | 'term'> | undefined,
-  heard: HeardGroup | undefined,
+  heard: ReportedGroup | undefined,
 ): Leadership {
   const { term = 0, leaderId = 0 } = here ?? {};
   if (heard === undefined || heard.term < term || (heard.term === term && leaderId !== 0)) {
@@ -40,12 +40,12 @@ export function leadershipOf(
 
 const REPEAT_MS = 1000;
 
-interface Told {
+interface OpPayload {
   readonly text: string;
   readonly atMs: number;
 }
 
-interface NoticePorts {
+interface HeartbeatPorts {
   readonly nowMs: () => number;
   /** This node's replica of group 0, and those of all others. */
   readonly self: ReplicaId;
@@ -57,14 +57,14 @@ interface NoticePorts {
   readonly onConfiguration: () => void;
 }
 
-export class GroupNotices {
-  readonly #ports: NoticePorts;
-  readonly #told: Map<number, Told> = new Map();
+export class GroupHeartbeats {
+  readonly #ports: HeartbeatPorts;
+  readonly #told: Map<number, OpPayload> = new Map();
   /** One for each group at the most. */
-  readonly #heard: Map<number, HeardGroup> = new Map();
+  readonly #heard: Map<number, ReportedGroup> = new Map();
   #groupCount = 0;
 
-  constructor(ports: NoticePorts) {
+  constructor(ports: HeartbeatPorts) {
     this.#ports = ports;
   }
 
@@ -74,7 +74,7 @@ export class GroupNotices {
   }
 
   /** The newest there is of the group, however old. */
-  of(group: number): HeardGroup | undefined {
+  of(group: number): ReportedGroup | undefined {
     return this.#heard.get(group);
   }
 

@@ -5,7 +5,7 @@ import type { Peers } from '../node/peers.js';
 import type { ReplicaView } from '../replica/replica-context.js';
 import { Declined, nextLeaderMove } from './leader-rebalance.js';
 
-interface SpreaderParts {
+interface RebalancerParts {
   /** This node's replica of group 0. */
   readonly self: ReplicaId;
   readonly peers: Peers;
@@ -13,11 +13,11 @@ interface SpreaderParts {
   readonly leaderOf: (group: number) => NodeRecord | undefined;
 }
 
-export class LeaderSpreader {
-  readonly #parts: SpreaderParts;
+export class LeaderRebalancer {
+  readonly #parts: RebalancerParts;
   readonly #declined: Declined = new Declined();
 
-  constructor(parts: SpreaderParts) {
+  constructor(parts: RebalancerParts) {
     this.#parts = parts;
   }
 
@@ -69,9 +69,9 @@ export class LeaderSpreader {
 
 /** The nodes that a replica moves to: they would serve worse now than those that lead. */
 function takingIn(replicas: readonly PlacedReplica[]): ReadonlySet<string> {
-  const leavers = replicas.filter(({ leaving }) => leaving);
+  const leavingNodes = replicas.filter(({ leaving }) => leaving);
   return new Set(
-    leavers.flatMap(({ group }) => {
+    leavingNodes.flatMap(({ group }) => {
       const staying = replicas.filter((one) => one.group === group && !one.leaving);
       return staying.sort((a, b) => b.replicaId - a.replicaId)[0]?.nodeUid ?? [];
     }),

@@ -5,7 +5,7 @@
  */
 import { isGone, type ReplicaId } from '@cashe/raft';
 import { evensOut, type PlacementInput, PlacementView } from './placement-view.js';
-import { type Move, NOWHERE, PlacementSketch } from './planned-placement.js';
+import { type Move, NOWHERE, PlannedPlacement } from './planned-placement.js';
 
 export type PlacementStep =
   /** Its group will never have this replica again. */
@@ -46,7 +46,7 @@ export function planPlacement(input: PlacementInput): Plan {
     return plan;
   }
   // What does not fit its limits, and may not evict, fits higher ones once they leave enough room.
-  const groupsPerNode = Math.max(...view.hosted, highestLoad(new PlacementSketch(view)));
+  const groupsPerNode = Math.max(...view.hosted, highestLoad(new PlannedPlacement(view)));
   if (groupsPerNode >= view.groupsPerNode) return plan;
   return { step: { kind: 'share', groupsPerNode }, waitsFor: plan.waitsFor };
 }
@@ -66,7 +66,7 @@ function goneReplica({ replicas, groups }: PlacementInput): PlacementStep | unde
 }
 
 function planMove(view: PlacementView): Plan {
-  const sketch = new PlacementSketch(view);
+  const sketch = new PlannedPlacement(view);
   const waits = new Set<string>();
   const planned = new Set<number>();
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
@@ -88,7 +88,7 @@ function planMove(view: PlacementView): Plan {
   return { waitsFor: [...waits] };
 }
 
-function holdUp(view: PlacementView, sketch: PlacementSketch, move: Move): Held {
+function holdUp(view: PlacementView, sketch: PlannedPlacement, move: Move): Held {
   const { isChanging, load, observed, replicas } = view.groups[move.group]!;
   // Those that leave stay until another has come: so it is when one went on alone (R47).
   const isAbandoned = replicas.every(({ leaving }) => leaving);
@@ -133,7 +133,7 @@ function toStep(view: PlacementView, { group, from, to }: Move): PlacementStep {
 }
 
 /** Replicas that a node has at the most while all that is still to come is carried out. */
-function highestLoad(sketch: PlacementSketch): number {
+function highestLoad(sketch: PlannedPlacement): number {
   let most = 0;
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
     const move = sketch.next();
@@ -144,7 +144,7 @@ function highestLoad(sketch: PlacementSketch): number {
   return most;
 }
 
-function finish(view: PlacementView, sketch: PlacementSketch, waits: Set<string>): Plan {
+function finish(view: PlacementView, sketch: PlannedPlacement, waits: Set<string>): Plan {
   const add = (sentence: string): void => {
     if (waits.size < WAITS_MAX) waits.add(sentence);
   };

@@ -1,7 +1,7 @@
 /** How far the cluster has come towards where every node has its share, for people who wait. */
 
 import { type PlacementInput, PlacementView } from './placement-view.js';
-import { PlacementSketch } from './planned-placement.js';
+import { PlannedPlacement } from './planned-placement.js';
 
 interface ReplicaProgress {
   readonly replicasInPlace: number;
@@ -12,7 +12,7 @@ interface ReplicaProgress {
 const MOVES_AHEAD_MAX = 1_000;
 
 /** Who is to have a share, and gets none before it has caught up. */
-export function isNewcomer(
+export function isJoining(
   { cordoned, isAble, leaving, nodeUid }: PlacementInput['hosts'][number],
   { replicas }: PlacementInput,
 ): boolean {
@@ -26,10 +26,10 @@ export function isNewcomer(
  */
 export function replicaProgress(input: PlacementInput): ReplicaProgress {
   const hosts = input.hosts.map((host) => {
-    return isNewcomer(host, input) ? { ...host, isAble: true } : host;
+    return isJoining(host, input) ? { ...host, isAble: true } : host;
   });
   const view = new PlacementView({ ...input, hosts });
-  const sketch = new PlacementSketch(view);
+  const sketch = new PlannedPlacement(view);
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
     const move = sketch.next();
     if (move === undefined) break;

@@ -5,13 +5,13 @@
 import { Code, type EntryCommand, keyGroupCount } from '@cashe/codec';
 import { slotsPerNode } from '@cashe/store';
 import { refusal } from '../admin/rejection.js';
-import type { AdminAnswer, Clock, Logger, MoveProgress } from '../ports.js';
+import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { CommandResult } from '../requests/writes.js';
-import type { HeardGroup } from './group-heartbeats.js';
+import type { ReportedGroup } from './group-heartbeats.js';
 import { decideMove, type ReplicaMove } from './manual-move.js';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
-import { isNewcomer, replicaProgress } from './placement-progress.js';
+import { isJoining, replicaProgress } from './placement-progress.js';
 import type { PlacementInput } from './placement-view.js';
 import { hostsOf } from './replica-hosts.js';
 
@@ -19,14 +19,14 @@ interface PlacementParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly groupCount: number;
-  readonly heard: (group: number) => HeardGroup | undefined;
+  readonly heard: (group: number) => ReportedGroup | undefined;
 }
 
 type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group> ? Group : never;
 
 /** What a leader told longer ago may not be so any more; it tells once a second. */
 const FRESH_MS = 5000;
-const MOVING: AdminAnswer = { kind: 'admin', result: 'replicaMoving' };
+const MOVING: AdminResponse = { kind: 'admin', result: 'replicaMoving' };
 const NOT_PLANNED = 'the leader of group 0 has yet to look where the replicas are';
 
 export class Placement {
@@ -66,9 +66,9 @@ export class Placement {
     if (this.#isBusy || !this.#meta.isSettled) return undefined;
     const input = this.#input();
     const { step = this.#joined(input), waitsFor } = planPlacement(input);
-    const newcomers = input.hosts.filter((host) => isNewcomer(host, input));
+    const joiningNodes = input.hosts.filter((host) => isJoining(host, input));
     const next = step === undefined ? [] : [this.#whatComes(step)];
-    this.#waitsFor = [...next, ...waitsFor, ...newcomers.map((one) => hasToCatchUp(one, input))];
+    this.#waitsFor = [...next, ...waitsFor, ...joiningNodes.map((one) => hasToCatchUp(one, input))];
     return step;
   }
 
@@ -102,13 +102,13 @@ export class Placement {
   }
 
   /** By hand; asked again and again, the answer says what came of it once that is known. */
-  startMove(move: ReplicaMove): () => AdminAnswer | undefined {
+  startMove(move: ReplicaMove): () => AdminResponse | undefined {
     if (!this.#meta.isSettled) return () => refusal(Code.BUSY, `${NOT_PLANNED}: ask again`);
     if (this.#isBusy) return () => refusal(Code.BUSY, 'another replica is being placed: ask again');
     const decided = decideMove(this.#input(), move);
     if (decided.kind === 'done') return () => MOVING;
     if (decided.kind === 'refused') return () => refusal(decided.code, decided.message);
-    let answer: AdminAnswer | undefined;
+    let answer: AdminResponse | undefined;
     this.#take(decided.step, ({ code, outcome, message }) => {
       const refused = { kind: 'admin', result: 'refused', code, outcome, message } as const;
       answer = code === Code.OK ? MOVING : refused;

@@ -25,7 +25,7 @@ export interface Move {
   readonly levels?: true;
 }
 
-export class PlacementSketch {
+export class PlannedPlacement {
   /** What each node bears: replicas, or their slots where groups were split. */
   readonly load: number[];
   /** What its replicas take of the room that the limits leave. */

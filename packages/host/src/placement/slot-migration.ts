@@ -19,7 +19,7 @@ type MovingReplica = Pick<
   'group' | 'term' | 'isSettled' | 'leads' | 'store' | 'command' | 'clusterClock'
 >;
 
-interface MoverParts {
+interface MigrationParts {
   readonly clock: Clock;
   readonly log: Logger;
   /** Of this node. */
@@ -59,13 +59,13 @@ const SLOTS_PER_MOVE = 64;
 /** Portions on their way at a time: callers' entries go between them. */
 const PORTIONS_MAX = 2;
 
-export class SlotMover {
-  readonly #parts: MoverParts;
+export class SlotMigration {
+  readonly #parts: MigrationParts;
   #walk: Walk | undefined;
   /** A step is on its way into a log. */
   #isWaiting = false;
 
-  constructor(parts: MoverParts) {
+  constructor(parts: MigrationParts) {
     this.#parts = parts;
   }
 

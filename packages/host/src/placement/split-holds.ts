@@ -4,7 +4,7 @@
  * change does not lose the hold.
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
-import { olderMember } from '../node/version-gate.js';
+import { outdatedMember } from '../node/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
@@ -78,7 +78,7 @@ export class HoldRecorder {
     if (holds === 0 || this.#isRecording || !isSettled) return;
     const changes = { splitHolds: store.settings().splitHolds | holds };
     const command = { kind: 'changeSettings', changes, revision: 0 } as const;
-    if (olderMember(store.nodes(), command) !== undefined) return;
+    if (outdatedMember(store.nodes(), command) !== undefined) return;
     this.#isRecording = this.#meta.command(command, Infinity, ({ code }) => {
       this.#isRecording = false;
       if (code === Code.OK) this.step();

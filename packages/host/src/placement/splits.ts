@@ -6,11 +6,11 @@ import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
 import { runCommand } from '../admin/admin-command.js';
 import { refusal } from '../admin/rejection.js';
-import { NewcomerWait, waitingNewcomers } from '../membership/joining-nodes.js';
-import { olderMember } from '../node/version-gate.js';
-import type { AdminAnswer, Clock, Logger, MoveProgress } from '../ports.js';
+import { JoinWait, waitingJoiners } from '../membership/joining-nodes.js';
+import { outdatedMember } from '../node/version-gate.js';
+import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import { type HeardGroup, isMoving } from './group-heartbeats.js';
+import { isMoving, type ReportedGroup } from './group-heartbeats.js';
 import { hostsOf } from './replica-hosts.js';
 import { HoldRecorder } from './split-holds.js';
 
@@ -28,7 +28,7 @@ interface SplitParts {
   readonly growsByItself: boolean;
   readonly isFoundedOpen: boolean;
   readonly splitAfterMs: number;
-  readonly heard: (group: number) => HeardGroup | undefined;
+  readonly heard: (group: number) => ReportedGroup | undefined;
 }
 
 interface Progress {
@@ -43,7 +43,7 @@ const RECORD_MS = 10_000;
 export class Splits {
   readonly #parts: SplitParts;
   readonly #meta: Replica;
-  readonly #newcomers: NewcomerWait;
+  readonly #joiningNodes: JoinWait;
   readonly #holds: HoldRecorder;
   #isEnding = false;
   /** Who could bear groups when it was looked at last, and since when it is them. */
@@ -54,7 +54,7 @@ export class Splits {
   constructor(parts: SplitParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
-    this.#newcomers = new NewcomerWait(meta);
+    this.#joiningNodes = new JoinWait(meta);
     this.#holds = new HoldRecorder(meta, parts.log);
   }
 
@@ -65,7 +65,7 @@ export class Splits {
 
   /** Nodes that have joined get group 0 only once it is split. */
   get putsOffNewcomers(): boolean {
-    return this.#newcomers.isOn;
+    return this.#joiningNodes.isOn;
   }
 
   /** A sentence for people while a group is being split, or is about to be. */
@@ -98,7 +98,7 @@ export class Splits {
     const { clock, isFoundedOpen } = this.#parts;
     // They would show the cluster to everybody meanwhile, as it was founded.
     const wasClosed = isFoundedOpen && !isOpenPolicy(this.#meta.store.access());
-    this.#newcomers.step(isComing && !wasClosed, clock.nowMs());
+    this.#joiningNodes.step(isComing && !wasClosed, clock.nowMs());
     if (!this.#meta.isSettled) return;
     if (split !== undefined) this.#end(split);
     this.#grow(isMoving || split !== undefined);
@@ -158,7 +158,7 @@ export class Splits {
   }
 
   /** Answers once it is recorded; from then on it comes about by itself. */
-  start(call: SplitCall, deadlineMs: number, done: (answer: AdminAnswer) => void): void {
+  start(call: SplitCall, deadlineMs: number, done: (answer: AdminResponse) => void): void {
     const { group } = call;
     const { store } = this.#meta;
     if (!this.#meta.isSettled) {
@@ -166,7 +166,7 @@ export class Splits {
       return;
     }
     const groups = store.groups();
-    const problem = problemWith(groups, group);
+    const problem = errorWith(groups, group);
     if (problem !== undefined) {
       done(refusal(Code.INVALID_ARGUMENT, problem));
       return;
@@ -181,7 +181,7 @@ export class Splits {
     const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
     const marked = { ...plain, isAutomatic: true } as const;
     // While a member cannot read the mark, the log has no holds to check it against.
-    const command = call.isAutomatic && !olderMember(store.nodes(), marked) ? marked : plain;
+    const command = call.isAutomatic && !outdatedMember(store.nodes(), marked) ? marked : plain;
     runCommand(this.#meta, command, deadlineMs, done, () => {
       const { split } = store.groups();
       const begun = (split?.parts ?? []).map((part) => part.group);
@@ -217,7 +217,7 @@ export class Splits {
     const { raft, replicaId, store } = this.#meta;
     const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');
     const able = new Set([replicaId, ...settled.map((peer) => peer.replicaId)]);
-    for (const newcomer of waitingNewcomers(this.#meta)) able.add(newcomer);
+    for (const newcomer of waitingJoiners(this.#meta)) able.add(newcomer);
     return store.nodes().filter((node) => able.has(node.replicaId) && !node.leaving);
   }
 
@@ -252,7 +252,7 @@ export function groupToSplit(
   return most?.[0];
 }
 
-function problemWith({ count, slots, split }: GroupsState, group: number): string | undefined {
+function errorWith({ count, slots, split }: GroupsState, group: number): string | undefined {
   if (group >= count) return `there is no group ${group}: groups are 0 to ${count - 1}`;
   if (split !== undefined) return `group ${split.group} is still being split: one at a time`;
   if (slots.includes(group)) return undefined;

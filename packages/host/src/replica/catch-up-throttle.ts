@@ -19,11 +19,11 @@ const PACED_STEP_BYTES = 32 * 1024;
 
 export class CatchUp {
   #sinceMs: number | undefined;
-  #isPaced = false;
+  #isThrottled = false;
   #restsUntilMs = 0;
 
-  get isPaced(): boolean {
-    return this.#isPaced;
+  get isThrottled(): boolean {
+    return this.#isThrottled;
   }
 
   /** Once per tick; `isPatient`: it has no vote, but its node has one in another group. */
@@ -33,11 +33,11 @@ export class CatchUp {
     // The wait for a snapshot has bounds of its own.
     if (appliedIndex === 0) this.#sinceMs = undefined;
     this.#sinceMs = isPatient ? (this.#sinceMs ?? nowMs) : undefined;
-    this.#isPaced = this.#sinceMs !== undefined && nowMs - this.#sinceMs < pacedMs;
+    this.#isThrottled = this.#sinceMs !== undefined && nowMs - this.#sinceMs < pacedMs;
   }
 
   #rests(nowMs: number): boolean {
-    return this.#isPaced && nowMs < this.#restsUntilMs;
+    return this.#isThrottled && nowMs < this.#restsUntilMs;
   }
 
   /** Something is to be applied at once; while it rests, the next tick is soon enough. */
@@ -50,7 +50,7 @@ export class CatchUp {
     if (!this.hasWork(committed, context)) return 0;
     const { clock, config } = context;
     const fromMs = clock.nowMs();
-    const stepMs = this.#isPaced ? PACED_STEP_MS : config.applyStepMs;
+    const stepMs = this.#isThrottled ? PACED_STEP_MS : config.applyStepMs;
     const isOver = (): boolean => clock.nowMs() >= fromMs + stepMs;
     const count = committed.apply(config.appliedOpsPerStepMax, isOver, apply);
     const toMs = clock.nowMs();
@@ -61,9 +61,9 @@ export class CatchUp {
   /** What is to be stepped now, taken from the inbox. */
   take(inbox: PeerMessage[], { bytes }: CommittedEntries, context: Context): PeerMessage[] {
     const { inboxPerStepMax: countMax, learnerBytesMax } = context.config;
-    const isBehind = this.#isPaced && bytes > learnerBytesMax;
+    const isBehind = this.#isThrottled && bytes > learnerBytesMax;
     if (!isBehind && !this.#rests(context.clock.nowMs())) {
-      return inbox.splice(0, this.#isPaced ? Math.min(countMax, portionOf(inbox)) : countMax);
+      return inbox.splice(0, this.#isThrottled ? Math.min(countMax, portionOf(inbox)) : countMax);
     }
     // All appends keep their order: an empty one asks whether those before it have come.
     const waiting = inbox.filter(isAppend);

@@ -4,7 +4,7 @@
  * later leader has stamped entries: that one may have started from less, and a lease it began must
  * not be judged by a clock that runs ahead of its own.
  */
-import { Lateness } from '../loop/message-delay.js';
+import { MessageDelay } from '../loop/message-delay.js';
 
 interface HeardTime {
   readonly timeMs: number;
@@ -37,7 +37,7 @@ export interface ClockedMessage {
 }
 
 export class ClusterClock {
-  readonly lateness: Lateness = new Lateness();
+  readonly messageDelay: MessageDelay = new MessageDelay();
   /** undefined: nothing but the log told the time since this process started. */
   #estimate: Estimate | undefined;
   #vote: HeardTime | undefined;
@@ -73,7 +73,7 @@ export class ClusterClock {
   /** A message of the leader of `term` carried `timeMs`; 0: it does not say. */
   observe(timeMs: number, term: number, nowMs: number): void {
     if (timeMs === 0) return;
-    this.lateness.observe(timeMs, term, nowMs);
+    this.messageDelay.observe(timeMs, term, nowMs);
     const known = this.#estimate;
     if (known !== undefined && term < known.term) return;
     if (known?.term === term && timeMs <= this.estimate(nowMs)) return;

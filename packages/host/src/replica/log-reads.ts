@@ -6,7 +6,7 @@ import type { Entry, Fetch, LogIndex, StoredEntries, Term } from '@cashe/raft';
 import type { Wal } from '../storage-ports.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';
 
-interface Answer {
+interface Reply {
   readonly number: number;
   readonly stored: StoredEntries | undefined;
 }
@@ -18,7 +18,7 @@ export class StoredReads {
   /** At most one per follower: the core asks for no more (`Progress`). */
   #waiting: Fetch[] = [];
   #reading: Fetch | undefined;
-  #answers: Answer[] = [];
+  #answers: Reply[] = [];
 
   constructor(replica: ReplicaView, context: ReplicaContext, wal: Wal) {
     this.#replica = replica;

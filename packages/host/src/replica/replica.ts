@@ -160,8 +160,8 @@ export class Replica implements ReplicaView {
   /** A snapshot begins to arrive; undefined: from a stranger, or another one is still arriving. */
   receiveSnapshot(message: InstallSnapshotRequest, sizeBytes: number): SnapshotSink | undefined {
     if (!this.raft.listensTo(message.from)) return undefined;
-    const isPaced = this.#catchUp.isPaced && this.#store.appliedIndex === 0;
-    return this.snapshots.receive(message, { sizeBytes, isPaced }, () => this.receive(message));
+    const isThrottled = this.#catchUp.isThrottled && this.#store.appliedIndex === 0;
+    return this.snapshots.receive(message, { sizeBytes, isThrottled }, () => this.receive(message));
   }
 
   write(write: QueuedWrite): boolean {
@@ -227,7 +227,7 @@ export class Replica implements ReplicaView {
     this.#reporter.stepped(message);
     // Even if it is meant for another replica: the core may know that its sender is gone (R8).
     const { tickMs } = this.#context.config;
-    if (isForCore(message, this.clusterClock.lateness, nowMs, tickMs)) this.raft.step(message);
+    if (isForCore(message, this.clusterClock.messageDelay, nowMs, tickMs)) this.raft.step(message);
   }
 
   #observe(message: PeerMessage, nowMs: number): void {
@@ -285,12 +285,12 @@ export class Replica implements ReplicaView {
   /** Proposes what is queued and asks for a read point; `stalled`: the disk is too slow (R9). */
   propose(stalled: boolean): void {
     if (!this.leads) {
-      if (this.#writes.hasQueued) this.#refuseWrites(Code.NOT_LEADER, 'this node does not lead');
+      if (this.#writes.hasQueued) this.#rejectWrites(Code.NOT_LEADER, 'this node does not lead');
       if (this.#reads.hasQueued) this.#reads.abandon();
       return;
     }
     if (stalled) {
-      this.#refuseWrites(Code.BUSY, "the leader's disk has not answered for a second");
+      this.#rejectWrites(Code.BUSY, "the leader's disk has not answered for a second");
     } else if (this.#held.length > 0) {
       this.#append(this.#held);
     } else if (this.isSettled && this.#writes.hasQueued) {
@@ -336,10 +336,10 @@ export class Replica implements ReplicaView {
 
   // ---- leader ----
 
-  #refuseWrites(code: Code, message: string): void {
+  #rejectWrites(code: Code, message: string): void {
     this.#writes.refuse(this.#held, code, message);
     this.#held = [];
-    this.#writes.refuseQueued(code, message);
+    this.#writes.rejectQueued(code, message);
   }
 
   #append(built: BuiltEntry[]): LogIndex {
@@ -386,7 +386,7 @@ export class Replica implements ReplicaView {
 
   /** What waits here for an answer gets it now: others may serve it. */
   abandonCalls(): void {
-    this.#refuseWrites(Code.NOT_LEADER, 'this node no longer leads');
+    this.#rejectWrites(Code.NOT_LEADER, 'this node no longer leads');
     this.#writes.abandon();
     this.#reads.abandon();
   }

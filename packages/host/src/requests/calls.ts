@@ -18,18 +18,18 @@ import type {
 } from '@cashe/codec';
 import type { RaftStatus } from '@cashe/raft';
 import type { StoreStats } from '@cashe/store';
-import type { AccessRefusal } from '../access/access-guard.js';
+import type { AccessRejection } from '../access/access-guard.js';
 import type { Changes } from '../access/audited-changes.js';
 import type {
-  AdminAnswer,
   AdminCall,
+  AdminResponse,
   ArrivingSnapshot,
   Digest,
   LeaveSignal,
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
-import type { BackupAnswer } from '../snapshot/backup.js';
+import type { BackupResult } from '../snapshot/backup.js';
 import type { Lineage } from '../watch/group-lineage.js';
 
 /** A call that a node makes by itself. */
@@ -115,7 +115,7 @@ export interface Calls {
     call: AdminCall,
     origin: Origin,
     remainingMs: number,
-    done: (answer: AdminAnswer) => void,
+    done: (answer: AdminResponse) => void,
     signal?: LeaveSignal,
   ): void;
   /** The entries of a group that this node leads; returns how to give it up. */
@@ -123,7 +123,7 @@ export interface Calls {
     group: number,
     origin: Origin,
     remainingMs: number,
-    done: (answer: BackupAnswer) => void,
+    done: (answer: BackupResult) => void,
   ): () => void;
   /** The policy applied here; undefined until the node belongs to a cluster. */
   access(): AccessPolicy | undefined;
@@ -131,12 +131,12 @@ export interface Calls {
    * Why the caller may not see the cluster's members and state (`action` names the call, for the
    * audit log), by the policy applied here; undefined: it may, also while there is no cluster.
    */
-  checkView(origin: Origin, action: string): AccessRefusal | undefined;
+  checkView(origin: Origin, action: string): AccessRejection | undefined;
   /**
    * Why the caller may not change this node alone (`changes`: what would, for the audit log);
    * refused while there is no cluster to say who may.
    */
-  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRefusal | undefined;
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined;
   status(): NodeView;
   topology(): TopologyView;
   /** True while every group here knows a leader heard from within the election timeout. */

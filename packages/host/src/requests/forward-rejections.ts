@@ -1,6 +1,6 @@
 /** How forwarded calls are refused, of whatever kind they are. */
 import { type Code, Outcome } from '@cashe/codec';
-import type { ForwardedAnswer, ForwardedCall } from '../ports.js';
+import type { ForwardedCall, ForwardedResponse } from '../ports.js';
 
 /** The caller's own transmission number; admin calls have none. */
 export function transmissionOf(call: ForwardedCall): number {
@@ -18,7 +18,7 @@ export function transmissionOf(call: ForwardedCall): number {
 }
 
 /** The answer to a call that certainly did nothing: safe to repeat (R29). */
-export function notServed(call: ForwardedCall, code: Code, message: string): ForwardedAnswer {
+export function notServed(call: ForwardedCall, code: Code, message: string): ForwardedResponse {
   const transmission = transmissionOf(call);
   switch (call.kind) {
     case 'write': {

@@ -17,7 +17,7 @@ interface Verdict {
  * that the other is a member, and the other not that it was removed: the refusal has to be one
  * after which calls are sent again, later or through another node.
  */
-export function strangerProblem(
+export function unknownPeerError(
   meta: Pick<Replica, 'store' | 'leads' | 'isSettled'> | undefined,
   { nodeId, nodeUid }: ForwardingNode,
 ): Verdict | undefined {

@@ -3,7 +3,7 @@
  * reach, and what to do about that. Words for people; nothing is decided by them.
  */
 import { Code, type Origin } from '@cashe/codec';
-import type { ForwardedAnswer, ReplicaPlace } from '../ports.js';
+import type { ForwardedResponse, ReplicaPlace } from '../ports.js';
 
 interface LeaderlessPorts {
   readonly nodeId: string;
@@ -49,7 +49,7 @@ export class Leaderless {
    * A node without a replica goes on asking who led last, since only a new leader would tell it
    * otherwise. That this one is away is not the whole trouble when the majority is, too.
    */
-  explained(answer: ForwardedAnswer, group: number, origin: Origin): ForwardedAnswer {
+  explained(answer: ForwardedResponse, group: number, origin: Origin): ForwardedResponse {
     if (!('code' in answer) || answer.code !== Code.UNAVAILABLE) return answer;
     if (!this.#findingOf(group).lacksMajority) return answer;
     return { ...answer, message: this.message(group, origin) };

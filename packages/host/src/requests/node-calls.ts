@@ -19,32 +19,32 @@ import {
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
-import type { AccessRefusal } from '../access/access-guard.js';
+import type { AccessRejection } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
-import { GroupShares } from '../access/group-quotas.js';
+import { GroupQuotas } from '../access/group-quotas.js';
 import { originAt } from '../access/quotas.js';
-import { askRepeatedly, RETRYABLE } from '../admin/admin-retry.js';
+import { RETRYABLE, retryAdminCall } from '../admin/admin-retry.js';
 import type { ClusterParts } from '../node/cluster-parts.js';
 import { Listeners } from '../node/listeners.js';
-import { olderLeader, upgradeFirst } from '../node/version-gate.js';
+import { outdatedLeader, upgradeFirst } from '../node/version-gate.js';
 import type {
-  AdminAnswer,
   AdminCall,
-  Asker,
+  AdminResponse,
   Clock,
-  ForwardedAnswer,
   ForwardedCall,
+  ForwardedResponse,
   ForwardingNode,
   LeaveSignal,
+  Requester,
   Scheduler,
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import { type BackupAnswer, openBackup } from '../snapshot/backup.js';
+import { type BackupResult, openBackup } from '../snapshot/backup.js';
 import { type Lineage, lineageOf } from '../watch/group-lineage.js';
 import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
 import { notServed } from './forward-rejections.js';
-import { strangerProblem } from './forwarder-check.js';
-import { refusedRead } from './reads.js';
+import { unknownPeerError } from './forwarder-check.js';
+import { rejectedRead } from './reads.js';
 import {
   type SubmitContext,
   submitOpen,
@@ -53,7 +53,7 @@ import {
   submitWrite,
 } from './submit.js';
 import type { CommandResult } from './writes.js';
-import { refusedWrite } from './writes.js';
+import { rejectedWrite } from './writes.js';
 
 interface NodeCallsPorts {
   readonly clock: Clock;
@@ -75,7 +75,7 @@ export class NodeCalls implements Calls {
   readonly topologyListeners: Listeners<undefined> = new Listeners();
   readonly servingListeners: Listeners<boolean> = new Listeners();
   readonly #ports: NodeCallsPorts;
-  readonly #shares = new WeakMap<Replica, GroupShares>();
+  readonly #quotas = new WeakMap<Replica, GroupQuotas>();
   #cluster: ClusterParts | undefined;
   #isStopped = false;
 
@@ -109,11 +109,11 @@ export class NodeCalls implements Calls {
   access(): AccessPolicy | undefined {
     return this.#cluster?.isNew() === false ? this.#cluster.guard.policy() : undefined;
   }
-  checkView(origin: Origin, action: string): AccessRefusal | undefined {
+  checkView(origin: Origin, action: string): AccessRejection | undefined {
     const isUnsure = origin.principal === 'anonymous' && this.#lacksPolicy;
     return isUnsure ? NO_POLICY : this.#cluster?.guard.checkView(origin, action);
   }
-  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRefusal | undefined {
+  checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined {
     const cluster = this.#cluster;
     if (cluster === undefined) return { code: Code.UNAVAILABLE, message: NO_CLUSTER };
     return this.#lacksPolicy ? NO_POLICY : cluster.guard.checkNodeAdmin(origin, action, changes);
@@ -157,13 +157,13 @@ export class NodeCalls implements Calls {
   ): void {
     const target = this.#route(batch.group, origin, hop);
     if (target.kind === 'refused') {
-      done(refusedWrite({ batch }, target.code, target.message));
+      done(rejectedWrite({ batch }, target.code, target.message));
     } else if (target.kind === 'local') {
       submitWrite(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
       target.forward({ kind: 'write', batch, origin }, (answer) => {
         if (answer?.kind === 'write') done(answer);
-        else done({ ...refusedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
+        else done({ ...rejectedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
       });
     }
   }
@@ -177,12 +177,12 @@ export class NodeCalls implements Calls {
     const here = stale ? this.#here(batch.group, origin, hop) : undefined;
     const target = here ?? this.#route(batch.group, origin, hop);
     if (target.kind === 'refused') {
-      done(refusedRead(batch, target.code, target.message));
+      done(rejectedRead(batch, target.code, target.message));
     } else if (target.kind === 'local') {
       submitRead(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
       target.forward({ kind: 'read', batch, origin }, (answer) => {
-        done(answer?.kind === 'read' ? answer : refusedRead(batch, Code.NOT_LEADER, LOST));
+        done(answer?.kind === 'read' ? answer : rejectedRead(batch, Code.NOT_LEADER, LOST));
       });
     }
   }
@@ -228,8 +228,8 @@ export class NodeCalls implements Calls {
     const command = { kind: 'closeSession', session: close.session, principal } as const;
     const call = { kind: 'close', close, origin } as const;
     this.#sessionCommand(close, hop, call, done, (replica, result) => {
-      const shares = this.#sharesOf(replica);
-      submitSessionCommand(replica, shares, origin, { command, deadlineMs }, result);
+      const quotas = this.#sharesOf(replica);
+      submitSessionCommand(replica, quotas, origin, { command, deadlineMs }, result);
     });
   }
 
@@ -262,24 +262,24 @@ export class NodeCalls implements Calls {
     call: AdminCall,
     origin: Origin,
     remainingMs: number,
-    done: (answer: AdminAnswer) => void,
+    done: (answer: AdminResponse) => void,
     signal?: LeaveSignal,
   ): void {
     const { clock, scheduler } = this.#ports;
     const ports = {
       ...{ clock, scheduler },
       isLasting: (code: Code) => this.#isStopped || !this.#isRetryable(code),
-      ask: (leftMs: number, answered: (answer: AdminAnswer) => void) =>
+      ask: (leftMs: number, answered: (answer: AdminResponse) => void) =>
         this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, answered),
     };
-    askRepeatedly(ports, call, { remainingMs, signal }, done);
+    retryAdminCall(ports, call, { remainingMs, signal }, done);
   }
 
   backup(
     group: number,
     origin: Origin,
     remainingMs: number,
-    done: (answer: BackupAnswer) => void,
+    done: (answer: BackupResult) => void,
   ): () => void {
     const target = this.#route(group, origin, 0);
     const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
@@ -301,20 +301,20 @@ export class NodeCalls implements Calls {
     return RETRYABLE.has(code) || (code === Code.UNAVAILABLE && this.#cluster !== undefined);
   }
 
-  #adminOnce(call: AdminCall, asker: Asker, done: (answer: AdminAnswer) => void): void {
-    const target = this.#route(groupOfCall(call), asker.origin, 0, Code.WRONG_GROUP);
-    const older = olderLeader(call, this.#cluster?.replicas.get(0));
+  #adminOnce(call: AdminCall, requester: Requester, done: (answer: AdminResponse) => void): void {
+    const target = this.#route(groupOfCall(call), requester.origin, 0, Code.WRONG_GROUP);
+    const older = outdatedLeader(call, this.#cluster?.replicas.get(0));
     if (older !== undefined) {
-      done(adminRefusal(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
+      done(adminRejection(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
     } else if (target.kind === 'refused') {
-      done(adminRefusal(target.code, Outcome.NOT_COMMITTED, target.message));
+      done(adminRejection(target.code, Outcome.NOT_COMMITTED, target.message));
     } else if (target.kind === 'local') {
-      this.#executeAdmin(call, asker, done);
+      this.#executeAdmin(call, requester, done);
     } else {
-      const remainingMs = Math.max(0, Math.floor(asker.remainingMs));
-      target.forward({ kind: 'admin', call, ...asker, remainingMs }, (answer) => {
+      const remainingMs = Math.max(0, Math.floor(requester.remainingMs));
+      target.forward({ kind: 'admin', call, ...requester, remainingMs }, (answer) => {
         if (answer?.kind === 'admin') done(answer);
-        else done(adminRefusal(Code.UNKNOWN_OUTCOME, UNKNOWN, LOST));
+        else done(adminRejection(Code.UNKNOWN_OUTCOME, UNKNOWN, LOST));
       });
     }
   }
@@ -323,13 +323,13 @@ export class NodeCalls implements Calls {
   forwarded(
     call: ForwardedCall,
     from: ForwardingNode,
-    answer: (answer: ForwardedAnswer) => void,
+    answer: (answer: ForwardedResponse) => void,
   ): void {
     const { principal, address } = call.origin;
     const origin = originAt(principal, address, from.nodeId);
-    const stranger = strangerProblem(this.#cluster?.replicas.get(0), from);
+    const stranger = unknownPeerError(this.#cluster?.replicas.get(0), from);
     if (stranger !== undefined) {
-      if (stranger.isCertain) this.#cluster?.guard.strangerRefused(origin, call.kind);
+      if (stranger.isCertain) this.#cluster?.guard.unknownPeerRejected(origin, call.kind);
       answer(notServed(call, Code.UNAVAILABLE, stranger.message));
       return;
     }
@@ -354,12 +354,12 @@ export class NodeCalls implements Calls {
   /** The leader decides whether the principal may (R40); elsewhere the call is refused anyway. */
   #executeAdmin(
     call: AdminCall,
-    { origin, remainingMs, signal }: Asker,
-    done: (answer: AdminAnswer) => void,
+    { origin, remainingMs, signal }: Requester,
+    done: (answer: AdminResponse) => void,
   ): void {
     const cluster = this.#cluster;
     if (cluster === undefined) {
-      done(adminRefusal(Code.UNAVAILABLE, Outcome.NOT_COMMITTED, NO_CLUSTER));
+      done(adminRejection(Code.UNAVAILABLE, Outcome.NOT_COMMITTED, NO_CLUSTER));
       return;
     }
     const { guard } = cluster;
@@ -367,12 +367,12 @@ export class NodeCalls implements Calls {
     const leads = replica?.leads === true;
     if (leads && !replica.isSettled) {
       // It may still have to apply the policy that decides about this call.
-      done(adminRefusal(Code.NOT_LEADER, Outcome.NOT_COMMITTED, NOT_SETTLED));
+      done(adminRejection(Code.NOT_LEADER, Outcome.NOT_COMMITTED, NOT_SETTLED));
       return;
     }
     const refusal = leads ? guard.checkAdmin(origin, call) : undefined;
     if (refusal !== undefined) {
-      done(adminRefusal(refusal.code, Outcome.NOT_COMMITTED, refusal.message));
+      done(adminRejection(refusal.code, Outcome.NOT_COMMITTED, refusal.message));
       return;
     }
     const deadlineMs = this.#ports.clock.nowMs() + remainingMs;
@@ -384,18 +384,18 @@ export class NodeCalls implements Calls {
     });
   }
 
-  #sharesOf(replica: Replica): GroupShares {
-    const known = this.#shares.get(replica);
+  #sharesOf(replica: Replica): GroupQuotas {
+    const known = this.#quotas.get(replica);
     if (known !== undefined) return known;
-    const shares = new GroupShares(replica, () => this.#ports.clock.nowMs());
-    this.#shares.set(replica, shares);
-    return shares;
+    const quotas = new GroupQuotas(replica, () => this.#ports.clock.nowMs());
+    this.#quotas.set(replica, quotas);
+    return quotas;
   }
 
   #submitContext(replica: Replica): SubmitContext {
     return {
-      shares: this.#sharesOf(replica),
-      groupCount: this.#cluster?.foundedGroupCount ?? 1,
+      quotas: this.#sharesOf(replica),
+      groupCount: this.#cluster?.initialGroupCount ?? 1,
       nodeId: this.#cluster?.nodeId ?? '',
       nowMs: this.#ports.clock.nowMs(),
       crc32: this.#ports.crc32,
@@ -431,7 +431,7 @@ type Target =
   | { readonly kind: 'local'; readonly replica: Replica }
   | {
       readonly kind: 'remote';
-      forward(call: ForwardedCall, done: (answer: ForwardedAnswer | undefined) => void): void;
+      forward(call: ForwardedCall, done: (answer: ForwardedResponse | undefined) => void): void;
     };
 
 const LOST = 'the connection to the leader broke before it answered';
@@ -447,6 +447,6 @@ function refused(code: Code, message: string): Target {
   return { kind: 'refused', code, message };
 }
 
-function adminRefusal(code: Code, outcome: Outcome, message: string): AdminAnswer {
+function adminRejection(code: Code, outcome: Outcome, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome, message };
 }

@@ -14,12 +14,12 @@ import {
   type ReadAnswer,
   type ReadBatch,
   type ReadResult,
-  type RefusedOp,
+  type RejectedOp,
 } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
 import type { RecencyHints, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
-import { Shares } from '../access/quotas.js';
+import { Quotas } from '../access/quotas.js';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 
@@ -28,7 +28,7 @@ export interface QueuedRead {
   readonly origin: Origin;
   /** An op the decoder refused is undefined; its result is in `verdicts`. */
   readonly ops: readonly (DecodedOp | undefined)[];
-  readonly verdicts: readonly RefusedOp[];
+  readonly verdicts: readonly RejectedOp[];
   readonly deadlineMs: number;
   readonly done: (answer: ReadAnswer) => void;
 }
@@ -89,17 +89,17 @@ export class Reads {
   #waiting: WaitingRead[] = [];
   #context = 0;
   /** Whatever waits here is somebody's, barriers too (R35). */
-  readonly #shares: Shares;
+  readonly #quotas: Quotas;
   readonly #deadlines = new Deadlines();
 
   constructor(config: HostConfig) {
     this.#config = config;
-    this.#shares = new Shares('readBatches', () => config.readBatchesMax);
+    this.#quotas = new Quotas('readBatches', () => config.readBatchesMax);
   }
 
   /** Why `push` took none. */
   get refusal(): string {
-    return this.#shares.refusal;
+    return this.#quotas.refusal;
   }
 
   get hasQueued(): boolean {
@@ -111,7 +111,7 @@ export class Reads {
   }
 
   push(read: QueuedRead): boolean {
-    if (!this.#shares.take(read.origin, 1)) return false;
+    if (!this.#quotas.take(read.origin, 1)) return false;
     this.#queued.push(read);
     this.#deadlines.note(read.deadlineMs);
     return true;
@@ -196,8 +196,8 @@ export class Reads {
           continue;
         }
         opsLeft -= read.ops.length + read.scans * OPS_PER_SCAN;
-        this.#shares.give(read.origin, 1);
-        read.done(answerRead(read, seen, this.#config.readAnswerBytesMax));
+        this.#quotas.give(read.origin, 1);
+        read.done(serveRead(read, seen, this.#config.readAnswerBytesMax));
       }
     }
     return { due, more: (opsLeft <= 0 || !isOrdered) && this.#waiting.length > 0 };
@@ -213,8 +213,8 @@ export class Reads {
   }
 
   #refuse(read: QueuedRead, code: Code, message: string): void {
-    this.#shares.give(read.origin, 1);
-    read.done(refusedRead(read.batch, code, message));
+    this.#quotas.give(read.origin, 1);
+    read.done(rejectedRead(read.batch, code, message));
   }
 }
 
@@ -252,7 +252,7 @@ function viewOfScan(read: WaitingRead, view: ReadView): ReadView {
 }
 
 /** Reads every op of the batch at the state, and by the policy, applied now. */
-export function answerRead(read: QueuedRead, view: ReadView, bytesMax: number): ReadAnswer {
+export function serveRead(read: QueuedRead, view: ReadView, bytesMax: number): ReadAnswer {
   const { ops, verdicts } = view.access.checkOps(read.origin, 'read', read);
   const results: ReadResult[] = [];
   let bytes = 0;
@@ -261,25 +261,25 @@ export function answerRead(read: QueuedRead, view: ReadView, bytesMax: number): 
   for (const op of ops) {
     if (results.length === prefetched) prefetched = view.store.prefetch(ops, prefetched);
     if (op === undefined) {
-      results.push(opRefusal(Code.INVALID_ARGUMENT, ''));
+      results.push(opRejection(Code.INVALID_ARGUMENT, ''));
       continue;
     }
     const { isRange, isUse } = opRule(op.kind);
     if (isRange) scans += 1;
     if (scans > SCANS_PER_BATCH_MAX) {
-      results.push(opRefusal(Code.RETRY, 'these are too many scans at once: ask again'));
+      results.push(opRejection(Code.RETRY, 'these are too many scans at once: ask again'));
       continue;
     }
     const result = view.store.read(op, view.clusterTimeMs, view.hints);
     if (bytes > 0 && bytes + result.value.length > bytesMax) {
-      results.push(opRefusal(Code.RETRY, 'the answer is full: ask for the rest again'));
+      results.push(opRejection(Code.RETRY, 'the answer is full: ask for the rest again'));
       continue;
     }
     if (isUse) view.looked(result.found);
     bytes += result.value.length;
     results.push(result);
   }
-  for (const { index, code, message } of verdicts) results[index] = opRefusal(code, message);
+  for (const { index, code, message } of verdicts) results[index] = opRejection(code, message);
   return {
     kind: 'read',
     transmission: read.batch.transmission,
@@ -291,11 +291,11 @@ export function answerRead(read: QueuedRead, view: ReadView, bytesMax: number): 
   };
 }
 
-function opRefusal(code: Code, message: string): ReadResult {
+function opRejection(code: Code, message: string): ReadResult {
   return { found: false, value: EMPTY, revision: 0, version: 0, ttlMs: undefined, code, message };
 }
 
-export function refusedRead(batch: ReadBatch, code: Code, message: string): ReadAnswer {
+export function rejectedRead(batch: ReadBatch, code: Code, message: string): ReadAnswer {
   return {
     kind: 'read',
     transmission: batch.transmission,

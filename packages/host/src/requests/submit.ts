@@ -19,16 +19,16 @@ import {
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
-import type { GroupShares } from '../access/group-quotas.js';
+import type { GroupQuotas } from '../access/group-quotas.js';
 import { answerBytesMax } from '../access/session-quotas.js';
 import type { Replica } from '../replica/replica.js';
-import { answerRead, type BarrierDone, refusedRead } from './reads.js';
+import { type BarrierDone, rejectedRead, serveRead } from './reads.js';
 import {
-  answerOf,
   type CommandResult,
   type QueuedWrite,
-  refusedCommand,
-  refusedWrite,
+  rejectedCommand,
+  rejectedWrite,
+  responseOf,
 } from './writes.js';
 
 export interface SubmitContext {
@@ -37,7 +37,7 @@ export interface SubmitContext {
   /** Of this node. */
   readonly nodeId: string;
   readonly nowMs: number;
-  readonly shares: GroupShares;
+  readonly quotas: GroupQuotas;
   crc32(bytes: Uint8Array): number;
 }
 
@@ -50,14 +50,14 @@ export function submitWrite(
 ): void {
   const decoded = decodeInGroup('write', replica, batch, context);
   if (decoded.kind === 'refused') {
-    done(refusedWrite({ batch }, decoded.code, decoded.message));
+    done(rejectedWrite({ batch }, decoded.code, decoded.message));
     return;
   }
   const { ops, verdicts, format, weight } = decoded;
-  const { shares } = context;
-  const released = shares.takeWrite(origin, batch.ops.length);
+  const { quotas } = context;
+  const released = quotas.takeWrite(origin, batch.ops.length);
   if (released === undefined) {
-    done(refusedWrite({ batch }, Code.BUSY, shares.writeBytes.refusal));
+    done(rejectedWrite({ batch }, Code.BUSY, quotas.writeBytes.refusal));
     return;
   }
   const crc = context.crc32(batch.ops);
@@ -65,28 +65,28 @@ export function submitWrite(
   const decodedOps = { ops, verdicts, format, weight };
   const write = { batch, origin, ...decodedOps, crc, deadlineMs, done, released };
   const deniedCount = replica.access.countDenied(origin, ops);
-  const refusedCount = verdicts.length + deniedCount;
-  const isForbidden = deniedCount > 0 && refusedCount === ops.length;
+  const rejectedCount = verdicts.length + deniedCount;
+  const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
   // Not of calls that share the session of a node: what is refused leaves a gap in its numbers, and
   // the others would wait until that is skipped.
-  if (isForbidden && origin.address !== '') refuseForbidden(replica, shares, write);
-  else queueWrite(replica, shares, write, refusedCount);
+  if (isForbidden && origin.address !== '') rejectForbidden(replica, quotas, write);
+  else queueWrite(replica, quotas, write, rejectedCount);
 }
 
 /** `write.released` gives back what it has taken so far. */
 function queueWrite(
   replica: Replica,
-  { sessions }: GroupShares,
+  { sessions }: GroupQuotas,
   write: QueuedWrite,
-  refusedCount: number,
+  rejectedCount: number,
 ): void {
   const { batch, origin, ops, done } = write;
-  const bytes = answerBytesMax(ops, refusedCount, replica.store);
+  const bytes = answerBytesMax(ops, rejectedCount, replica.store);
   const isTelling = ops.some((op) => op?.returnPrevious);
   const remembered = sessions.write(batch, origin, { bytes, isTelling });
   if (typeof remembered !== 'function') {
     write.released();
-    done(refusedWrite({ batch }, remembered.code, remembered.message));
+    done(rejectedWrite({ batch }, remembered.code, remembered.message));
     return;
   }
   const released = (): void => {
@@ -95,7 +95,7 @@ function queueWrite(
   };
   if (replica.write({ ...write, released })) return;
   released();
-  done(refusedWrite({ batch }, Code.BUSY, 'too many batches wait to be proposed'));
+  done(rejectedWrite({ batch }, Code.BUSY, 'too many batches wait to be proposed'));
 }
 
 /**
@@ -104,7 +104,7 @@ function queueWrite(
  * policy in force decides and not that of a leader that was replaced. The refusal is about this
  * transmission (R15); what became of earlier ones the session table knows by then.
  */
-function refuseForbidden(replica: Replica, shares: GroupShares, write: QueuedWrite): void {
+function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWrite): void {
   const { batch, origin, deadlineMs } = write;
   const answer = (answered: WriteAnswer): void => {
     write.released();
@@ -112,28 +112,28 @@ function refuseForbidden(replica: Replica, shares: GroupShares, write: QueuedWri
   };
   const confirmed: BarrierDone = (code, message) => {
     if (code !== Code.OK) {
-      answer(refusedWrite(write, code, message));
+      answer(rejectedWrite(write, code, message));
       return;
     }
     const { crc } = write;
     const settled = replica.store.settled({ ...batch, crc, principal: origin.principal });
     if (settled !== undefined) {
-      answer(answerOf(write, settled));
+      answer(responseOf(write, settled));
       return;
     }
     const judged = replica.access.permit(write);
-    const refusedCount = judged.verdicts.length;
-    if (refusedCount === judged.ops.length) answer(refusalOf(judged));
-    else queueWrite(replica, shares, judged, refusedCount);
+    const rejectedCount = judged.verdicts.length;
+    if (rejectedCount === judged.ops.length) answer(rejectionOf(judged));
+    else queueWrite(replica, quotas, judged, rejectedCount);
   };
   if (replica.barrier(deadlineMs, confirmed, origin)) return;
-  answer(refusedWrite(write, Code.BUSY, replica.readRefusal));
+  answer(rejectedWrite(write, Code.BUSY, replica.readRefusal));
 }
 
 /** Each op has its own reason; the first one speaks for the batch. */
-function refusalOf({ batch, verdicts }: QueuedWrite): WriteAnswer {
+function rejectionOf({ batch, verdicts }: QueuedWrite): WriteAnswer {
   const denial = verdicts.find(({ code }) => code === Code.PERMISSION_DENIED);
-  const refusal = refusedWrite({ batch }, Code.PERMISSION_DENIED, denial?.message ?? '');
+  const refusal = rejectedWrite({ batch }, Code.PERMISSION_DENIED, denial?.message ?? '');
   return { ...refusal, exceptions: verdicts.map((verdict) => ({ ...verdict, revision: 0 })) };
 }
 
@@ -146,7 +146,7 @@ export function submitRead(
 ): void {
   const decoded = decodeInGroup('read', replica, batch, context);
   if (decoded.kind === 'refused') {
-    done(refusedRead(batch, decoded.code, decoded.message));
+    done(rejectedRead(batch, decoded.code, decoded.message));
     return;
   }
   const deadlineMs = context.nowMs + batch.remainingMs;
@@ -160,30 +160,30 @@ export function submitRead(
     done(answerStale(replica, context, read));
     return;
   }
-  if (!replica.read(read)) done(refusedRead(batch, Code.BUSY, replica.readRefusal));
+  if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readRefusal));
 }
 
 /** Opens a session, whose number is the index of its entry. */
 export function submitOpen(
   replica: Replica,
-  shares: GroupShares,
+  quotas: GroupQuotas,
   origin: Origin,
   deadlineMs: number,
   done: (result: CommandResult) => void,
 ): void {
   const denied = replica.access.checkOpen(origin);
   if (denied !== undefined) {
-    done(refusedCommand(Code.PERMISSION_DENIED, denied));
+    done(rejectedCommand(Code.PERMISSION_DENIED, denied));
     return;
   }
-  const { sessions } = shares;
+  const { sessions } = quotas;
   const refusal = sessions.open(origin);
   if (refusal !== undefined) {
-    done(refusedCommand(refusal.code, refusal.message));
+    done(rejectedCommand(refusal.code, refusal.message));
     return;
   }
   const command = { kind: 'openSession', owner: origin.principal } as const;
-  submitSessionCommand(replica, shares, origin, { command, deadlineMs }, (result) => {
+  submitSessionCommand(replica, quotas, origin, { command, deadlineMs }, (result) => {
     sessions.opened(origin, result.code === Code.OK ? result.index : 0);
     done(result);
   });
@@ -192,13 +192,13 @@ export function submitOpen(
 /** Each takes an entry of its own: who wants many must leave room for others. */
 export function submitSessionCommand(
   replica: Replica,
-  { sessionCalls }: GroupShares,
+  { sessionCalls }: GroupQuotas,
   origin: Origin,
   { command, deadlineMs }: { readonly command: EntryCommand; readonly deadlineMs: number },
   done: (result: CommandResult) => void,
 ): void {
   if (!sessionCalls.take(origin, 1)) {
-    done(refusedCommand(Code.BUSY, sessionCalls.refusal));
+    done(rejectedCommand(Code.BUSY, sessionCalls.refusal));
     return;
   }
   const ended = (result: CommandResult): void => {
@@ -206,18 +206,18 @@ export function submitSessionCommand(
     done(result);
   };
   const queued = replica.command(command, deadlineMs, ended);
-  if (!queued) ended(refusedCommand(Code.BUSY, 'too many commands are waiting'));
+  if (!queued) ended(rejectedCommand(Code.BUSY, 'too many commands are waiting'));
 }
 /** Answered from what this replica has applied, with its age (R24); no use for eviction (R18). */
 function answerStale(
   replica: Replica,
   context: SubmitContext,
-  read: Parameters<typeof answerRead>[0],
+  read: Parameters<typeof serveRead>[0],
 ): ReadAnswer {
   const ageMs = replica.ageMs();
   if (ageMs === undefined) {
     const message = 'no leader has told yet how old the state of this node is';
-    return refusedRead(read.batch, Code.UNAVAILABLE, message);
+    return rejectedRead(read.batch, Code.UNAVAILABLE, message);
   }
   const view = {
     store: replica.store,
@@ -227,7 +227,7 @@ function answerStale(
     hints: undefined,
     looked: (found: boolean) => replica.countLookup(found),
   };
-  const answer = answerRead(read, view, replica.config.readAnswerBytesMax);
+  const answer = serveRead(read, view, replica.config.readAnswerBytesMax);
   return { ...answer, ageMs: Math.round(ageMs) };
 }
 
@@ -242,8 +242,8 @@ function decodeInGroup(
   { groupCount, nodeId }: SubmitContext,
 ): DecodedOps {
   const decoded = decodeOps(bytes, { kind, limits, nodeId });
-  const isFounded = groupCount > 1 && !store.slots.isPartial;
-  if (decoded.kind === 'refused' || !isFounded) return decoded;
+  const isBootstrapped = groupCount > 1 && !store.slots.isPartial;
+  if (decoded.kind === 'refused' || !isBootstrapped) return decoded;
   const groupOf = (op: DecodedOp): number =>
     groupOfSlot(slotOfKeyAt(op.bytes, op.keyStart, op.keyEnd), groupCount);
   const wrong = decoded.ops.find((op: DecodedOp | undefined) => {

@@ -20,7 +20,7 @@ import {
   type WriteBatch,
 } from '@cashe/codec';
 import type { LogIndex, Term } from '@cashe/raft';
-import type { AppliedEntry, BatchAnswer, DecodedEntry } from '@cashe/store';
+import type { AppliedEntry, BatchResponse, DecodedEntry } from '@cashe/store';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 
@@ -135,10 +135,10 @@ export class Writes {
     this.#commands = commands.filter(isAwaited);
     for (const write of queue) {
       if (write.deadlineMs <= nowMs)
-        this.#answerWrite(write, refusedWrite(write, TOO_LATE, UNSENT));
+        this.#answerWrite(write, rejectedWrite(write, TOO_LATE, UNSENT));
     }
     for (const command of commands) {
-      if (command.deadlineMs <= nowMs) command.done(refusedCommand(TOO_LATE, UNSENT));
+      if (command.deadlineMs <= nowMs) command.done(rejectedCommand(TOO_LATE, UNSENT));
     }
     for (const entry of [...this.#waiters.values(), ...held]) this.#tellLate(entry, nowMs);
   }
@@ -147,7 +147,7 @@ export class Writes {
     for (const write of writes) {
       if (this.#told.has(write) || this.#deadlines.awaits(write, nowMs)) continue;
       this.#told.add(write);
-      write.done(writeAnswer(write, TOO_LATE, Outcome.UNKNOWN, UNAPPLIED));
+      write.done(writeResponse(write, TOO_LATE, Outcome.UNKNOWN, UNAPPLIED));
     }
     if (command === undefined || this.#told.has(command)) return;
     if (this.#deadlines.awaits(command, nowMs)) return;
@@ -226,22 +226,22 @@ export class Writes {
   refuse(built: readonly BuiltEntry[], code: Code, message: string): void {
     for (const entry of built) {
       for (const write of entry.writes) {
-        this.#answerWrite(write, refusedWrite(write, code, message));
+        this.#answerWrite(write, rejectedWrite(write, code, message));
       }
-      this.#answerCommand(entry.command, refusedCommand(code, message));
+      this.#answerCommand(entry.command, rejectedCommand(code, message));
     }
   }
 
   /** Refuses everything queued and not yet proposed. */
-  refuseQueued(code: Code, message: string): void {
+  rejectQueued(code: Code, message: string): void {
     const queued = this.#queue.slice(this.#head);
     const commands = this.#commands;
     this.#queue = [];
     this.#head = 0;
     this.#queueBytes = 0;
     this.#commands = [];
-    for (const write of queued) this.#answerWrite(write, refusedWrite(write, code, message));
-    for (const command of commands) command.done(refusedCommand(code, message));
+    for (const write of queued) this.#answerWrite(write, rejectedWrite(write, code, message));
+    for (const command of commands) command.done(rejectedCommand(code, message));
   }
 
   /** What the leader decoded for the entry committed at `index`, when it is still that entry. */
@@ -260,9 +260,9 @@ export class Writes {
       return;
     }
     for (const [i, write] of waiter.writes.entries()) {
-      this.#answerWrite(write, answerOf(write, result.answers[i] as BatchAnswer));
+      this.#answerWrite(write, responseOf(write, result.answers[i] as BatchResponse));
     }
-    this.#answerCommand(waiter.command, commandAnswer(result, index));
+    this.#answerCommand(waiter.command, commandResponse(result, index));
   }
 
   /**
@@ -275,7 +275,7 @@ export class Writes {
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
       for (const write of waiter.writes) {
-        const answer = writeAnswer(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
+        const answer = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
         this.#answerWrite(write, answer);
       }
       this.#answerCommand(waiter.command, {
@@ -343,7 +343,7 @@ export function clockEntry(stamp: EntryStamp): BuiltEntry {
   return buildEntry([], undefined, stamp);
 }
 
-function writeAnswer(
+function writeResponse(
   write: { readonly batch: WriteBatch },
   code: Code,
   outcome: Outcome,
@@ -361,31 +361,31 @@ function writeAnswer(
 }
 
 /** An answer to a batch that was not, and through this transmission never will be, executed. */
-export function refusedWrite(
+export function rejectedWrite(
   write: { readonly batch: WriteBatch },
   code: Code,
   message: string,
 ): WriteAnswer {
-  return writeAnswer(write, code, Outcome.NOT_COMMITTED, message);
+  return writeResponse(write, code, Outcome.NOT_COMMITTED, message);
 }
 
-export function refusedCommand(code: Code, message: string): CommandResult {
+export function rejectedCommand(code: Code, message: string): CommandResult {
   return { code, outcome: Outcome.NOT_COMMITTED, message, index: 0 };
 }
 
-function commandAnswer(result: AppliedEntry, index: LogIndex): CommandResult {
+function commandResponse(result: AppliedEntry, index: LogIndex): CommandResult {
   const answer = result.command ?? { code: Code.OK, message: '' };
   const outcome = answer.code === Code.OK ? Outcome.COMMITTED : Outcome.NOT_COMMITTED;
   return { code: answer.code, outcome, message: answer.message, index };
 }
 
 /** What the session table says of a batch. */
-export function answerOf(
+export function responseOf(
   write: Pick<QueuedWrite, 'batch' | 'verdicts'>,
-  answer: BatchAnswer,
+  answer: BatchResponse,
 ): WriteAnswer {
   if (answer.code !== Code.OK) {
-    return refusedWrite(write, answer.code, REFUSALS[answer.code] ?? '');
+    return rejectedWrite(write, answer.code, REJECTIONS[answer.code] ?? '');
   }
   return {
     kind: 'write',
@@ -416,7 +416,7 @@ function explained(
   });
 }
 
-const REFUSALS: Partial<Record<Code, string>> = {
+const REJECTIONS: Partial<Record<Code, string>> = {
   [Code.SESSION_UNKNOWN]: 'no such session: closed, or evicted while idle',
   [Code.STALE]: 'the sequence is below first_outstanding',
   [Code.TOO_MANY]: "the sequence is beyond the session's window",

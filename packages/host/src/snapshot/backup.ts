@@ -19,7 +19,7 @@ export interface Backup {
   close(): void;
 }
 
-export type BackupAnswer =
+export type BackupResult =
   | { readonly kind: 'refused'; readonly code: Code; readonly message: string }
   | { readonly kind: 'backup'; readonly backup: Backup };
 
@@ -28,7 +28,7 @@ export function openBackup(
   replica: Replica,
   clock: Clock,
   deadlineMs: number,
-  done: (answer: BackupAnswer) => void,
+  done: (answer: BackupResult) => void,
 ): () => void {
   const { group, snapshots } = replica;
   let giveUp = (): void => undefined;
@@ -60,7 +60,7 @@ function begin(
   reader: SnapshotReader,
   saved: SavedEntries,
   { group, timeMs }: Pick<Backup, 'group' | 'timeMs'>,
-  done: (answer: BackupAnswer) => void,
+  done: (answer: BackupResult) => void,
 ): void {
   let first: readonly SavedEntry[] | undefined;
   const next: Backup['read'] = (taken) => {

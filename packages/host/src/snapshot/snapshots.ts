@@ -138,7 +138,7 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /** The replica ends: nobody gets one any more. */
-  refuseWanted(): void {
+  rejectWanted(): void {
     const wanted = [...this.#wanted];
     this.#wanted.clear();
     const error = new Error('the replica on this node has ended');
@@ -239,8 +239,8 @@ export class Snapshots implements ReplicaSnapshots {
   #paced(hasTime: () => boolean, sizeBytes?: number): SnapshotFiles {
     const { scheduler, snapshots } = this.#ports;
     const { clock, config } = this.#context;
-    const isPaced = (): boolean => clock.nowMs() - this.#tickedAtMs < ENDED_MS && hasTime();
-    return paced(snapshots, { clock, config, scheduler, isPaced }, sizeBytes);
+    const isThrottled = (): boolean => clock.nowMs() - this.#tickedAtMs < ENDED_MS && hasTime();
+    return paced(snapshots, { clock, config, scheduler, isThrottled }, sizeBytes);
   }
 
   #endTaking(): void {
@@ -331,10 +331,10 @@ export class Snapshots implements ReplicaSnapshots {
 
   // ---- receiving ----
 
-  /** `isPaced`: the replica is new, and other groups of its node come first. */
+  /** `isThrottled`: the replica is new, and other groups of its node come first. */
   receive(
     message: InstallSnapshotRequest,
-    { sizeBytes, isPaced }: { readonly sizeBytes: number; readonly isPaced: boolean },
+    { sizeBytes, isThrottled }: { readonly sizeBytes: number; readonly isThrottled: boolean },
     deliver: () => void,
   ): SnapshotSink | undefined {
     if (this.#receiving !== undefined || this.#retaining) return undefined;
@@ -345,7 +345,7 @@ export class Snapshots implements ReplicaSnapshots {
     const startedMs = this.#context.clock.nowMs();
     const { scheduler, snapshots: files } = this.#ports;
     // How fast it is written is up to its sender.
-    const snapshots = { ...this.#paced(() => isPaced), begin: files.begin.bind(files) };
+    const snapshots = { ...this.#paced(() => isThrottled), begin: files.begin.bind(files) };
     const ended = (result: ReceivedSnapshot | Error | undefined): void => {
       this.#receiving = undefined;
       this.#hasWaste = true;
@@ -356,7 +356,7 @@ export class Snapshots implements ReplicaSnapshots {
         this.#context.log.warn('snapshot refused', { group, from, index, error: result.message });
         return;
       }
-      this.#cameAtLeisure = isPaced;
+      this.#cameAtLeisure = isThrottled;
       this.#received = { meta, ...result, ticks: 0 };
       deliver();
     };

@@ -20,7 +20,7 @@ interface Pace {
   readonly scheduler: Pick<Scheduler, 'after'>;
   readonly config: Pick<HostConfig, 'snapshotRestMsMax'>;
   /** Asked after each chunk. */
-  isPaced(): boolean;
+  isThrottled(): boolean;
 }
 
 /** `sizeBytes`: about how large the one is that will be written. */
@@ -29,16 +29,16 @@ export function paced(files: SnapshotFiles, pace: Pace, sizeBytes: number = 0): 
     chunkBytesMax: files.chunkBytesMax,
     begin: (group, meta, done) =>
       files.begin(group, meta, (error, writer) => {
-        done(error, writer && pacedWriter(writer, new Rests(pace, sizeBytes)));
+        done(error, writer && throttledWriter(writer, new Rests(pace, sizeBytes)));
       }),
     open: (file, done) =>
       files.open(file, (error, reader) => {
-        done(error, reader && pacedReader(reader, new Rests(pace, reader.bytes)));
+        done(error, reader && throttledReader(reader, new Rests(pace, reader.bytes)));
       }),
   };
 }
 
-function pacedWriter(writer: SnapshotWriter, rests: Rests): SnapshotWriter {
+function throttledWriter(writer: SnapshotWriter, rests: Rests): SnapshotWriter {
   return {
     get bytes(): number {
       return writer.bytes;
@@ -50,7 +50,7 @@ function pacedWriter(writer: SnapshotWriter, rests: Rests): SnapshotWriter {
   };
 }
 
-function pacedReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
+function throttledReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
   const { bytes, group, meta } = reader;
   return {
     ...{ bytes, group, meta },
@@ -77,7 +77,7 @@ class Rests {
 
   /** A chunk of so many bytes is done. */
   after(bytes: number, next: () => void): void {
-    const { clock, config, isPaced, scheduler } = this.#pace;
+    const { clock, config, isThrottled, scheduler } = this.#pace;
     const goOn = (): void => {
       this.#sinceMs = clock.nowMs();
       next();
@@ -86,7 +86,7 @@ class Rests {
     this.#earnedBytes = Math.min(this.#sizeBytes, this.#earnedBytes + bytes);
     const earnedMs = (config.snapshotRestMsMax * this.#earnedBytes) / this.#sizeBytes;
     const dueMs = Math.min(earnedMs, REST_PER_WORK * this.#workedMs) - this.#restedMs;
-    const ms = isPaced() ? Math.min(REST_MS_MAX, Math.floor(dueMs)) : 0;
+    const ms = isThrottled() ? Math.min(REST_MS_MAX, Math.floor(dueMs)) : 0;
     this.#restedMs += ms;
     if (ms > 0) scheduler.after(ms, goOn);
     else goOn();

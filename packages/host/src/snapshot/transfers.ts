@@ -142,7 +142,7 @@ export class SnapshotTransfers {
     const startedMs = clock.nowMs();
     transfer.index = taken.index;
     transfer.sinceMs = startedMs;
-    const files = paced(snapshots, { clock, config, scheduler, isPaced: () => this.haveTime });
+    const files = paced(snapshots, { clock, config, scheduler, isThrottled: () => this.haveTime });
     files.open(taken.file, (error, reader) => {
       if (reader === undefined) {
         log.error('snapshot unreadable', { error: error?.message });

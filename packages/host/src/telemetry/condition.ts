@@ -30,7 +30,7 @@ export interface HostCondition {
   /** It has joined, and has yet to get the state of group 0. */
   readonly isNew: boolean;
   /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
-  readonly historyProblem?: string | undefined;
+  readonly historyError?: string | undefined;
   /** Known to the leader of group 0: what is still to come until each node has its share (R46). */
   readonly placementWaits: number;
 }

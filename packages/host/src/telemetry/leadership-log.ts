@@ -13,7 +13,7 @@ interface LeadershipLine {
 }
 
 /** What a group has told in the window. */
-interface Told {
+interface OpPayload {
   readonly windowEndMs: number;
   lines: number;
   leftOut: number;
@@ -29,7 +29,7 @@ export class LeadershipLog {
   readonly #log: Pick<Logger, 'info'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** One for each group at the most. */
-  readonly #told = new Map<number, Told>();
+  readonly #told = new Map<number, OpPayload>();
 
   constructor(log: Pick<Logger, 'info'>, clock: Pick<Clock, 'nowMs'>) {
     this.#log = log;
@@ -58,7 +58,7 @@ export class LeadershipLog {
     }
   }
 
-  #current(group: number): Told {
+  #current(group: number): OpPayload {
     const before = this.#told.get(group);
     if (before !== undefined && this.#clock.nowMs() < before.windowEndMs) return before;
     const told = this.#window(before?.leftOut ?? 0);
@@ -66,7 +66,7 @@ export class LeadershipLog {
     return told;
   }
 
-  #window(leftOut: number): Told {
+  #window(leftOut: number): OpPayload {
     const windowEndMs = this.#clock.nowMs() + WINDOW_MS;
     return { windowEndMs, lines: 0, leftOut, last: undefined };
   }

@@ -6,7 +6,7 @@
  */
 import type { Change, ChangePosition, KeySpan, Origin } from '@cashe/codec';
 import type { ChangeObserver } from '@cashe/store';
-import { callerName, Shares } from '../access/quotas.js';
+import { callerName, Quotas } from '../access/quotas.js';
 import { ChangeFeed, type FeedRange, feedBytes } from './change-feed.js';
 import { WatchedRanges } from './watched-ranges.js';
 
@@ -33,7 +33,7 @@ const everything: FeedRange = {
 const node: Origin = { principal: 'node', address: '' };
 
 export class ChangeHistory implements ChangeObserver {
-  readonly #shares: Shares;
+  readonly #quotas: Quotas;
   readonly #feeds = new Map<string, ChangeFeed>();
   readonly #ranges = new WatchedRanges<ChangeFeed>();
   /** Those that the next change concerns. */
@@ -47,7 +47,7 @@ export class ChangeHistory implements ChangeObserver {
   #hasStarted = false;
 
   constructor(bytesMax: number) {
-    this.#shares = new Shares('changeBytes', () => bytesMax);
+    this.#quotas = new Quotas('changeBytes', () => bytesMax);
   }
 
   get isEmpty(): boolean {
@@ -55,11 +55,11 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   get refusal(): string {
-    return this.#shares.refusal;
+    return this.#quotas.refusal;
   }
 
   get bytes(): number {
-    return this.#shares.total;
+    return this.#quotas.total;
   }
 
   get feeds(): Iterable<ChangeFeed> {
@@ -104,7 +104,7 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   #create(range: FeedRange, owner: Origin, head: ChangePosition): ChangeFeed | undefined {
-    if (!this.#shares.take(owner, FEED_BYTES)) return undefined;
+    if (!this.#quotas.take(owner, FEED_BYTES)) return undefined;
     const feeds = this.#feeds;
     const wider =
       feeds.get(idOf({ ...range, previousValues: true })) ?? feeds.get(idOf(everything));
@@ -134,11 +134,11 @@ export class ChangeHistory implements ChangeObserver {
 
   /** Somebody waits for changes; false: there is no room. */
   admit(origin: Origin): boolean {
-    return this.#shares.take(origin, WAITING_BYTES);
+    return this.#quotas.take(origin, WAITING_BYTES);
   }
 
   leave(origin: Origin): void {
-    this.#shares.give(origin, WAITING_BYTES);
+    this.#quotas.give(origin, WAITING_BYTES);
   }
 
   wants(key: Parameters<ChangeObserver['wants']>[0]): ReturnType<ChangeObserver['wants']> {
@@ -182,7 +182,7 @@ export class ChangeHistory implements ChangeObserver {
     while (feed.bytes + bytes > feed.grantedBytes) {
       // The more there is, the more is charged at once.
       const granted = Math.max(bytes, Math.min(feed.grantedBytes, GRANTED_BYTES_MAX));
-      if (this.#shares.take(feed.owner, granted)) feed.grantedBytes += granted;
+      if (this.#quotas.take(feed.owner, granted)) feed.grantedBytes += granted;
       else if (feed.isEmpty) return false;
       else feed.dropOldest();
     }
@@ -202,7 +202,7 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   #restart(feed: ChangeFeed, head: ChangePosition): void {
-    this.#shares.give(feed.owner, feed.grantedBytes);
+    this.#quotas.give(feed.owner, feed.grantedBytes);
     feed.grantedBytes = 0;
     feed.restart(head);
     this.#incomplete.delete(feed);
@@ -217,7 +217,7 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   #forget(feed: ChangeFeed): void {
-    this.#shares.give(feed.owner, FEED_BYTES + feed.grantedBytes);
+    this.#quotas.give(feed.owner, FEED_BYTES + feed.grantedBytes);
     this.#feeds.delete(idOf(feed.range));
     this.#ranges.remove(feed);
     this.#incomplete.delete(feed);

@@ -20,10 +20,10 @@ import {
 import type { SlotState, StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
-import { type BarrierDone, type QueuedRead, refusedRead } from '../requests/reads.js';
+import { type BarrierDone, type QueuedRead, rejectedRead } from '../requests/reads.js';
 import { type ChangeFeed, FIRST_POSITION, isBefore } from './change-feed.js';
 import { ChangeHistory } from './change-history.js';
-import { HistoryKeepers, KEPT_MS } from './watch-registrations.js';
+import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 
 /** The replica, as far as watches go. */
 interface WatchedReplica extends ReplicaView {
@@ -57,7 +57,7 @@ export class ChangeReads {
   readonly #replica: WatchedReplica;
   readonly #context: ReplicaContext;
   readonly #history: ChangeHistory;
-  readonly #keepers: HistoryKeepers;
+  readonly #keepers: WatchRegistrations;
   readonly #waiting = new Map<ChangeFeed, Set<Waiting>>();
   /** The state machine that tells of its changes; undefined: nobody watches. */
   #followed: StateMachine | undefined;
@@ -74,7 +74,7 @@ export class ChangeReads {
     this.#context = context;
     this.#history = history ?? new ChangeHistory(context.config.changeBytesMax);
     this.#history.recalled(context.clock.nowMs());
-    this.#keepers = new HistoryKeepers(replica, context.transport);
+    this.#keepers = new WatchRegistrations(replica, context.transport);
     this.#slots = replica.store.slots.state;
     this.#history.restartIncomplete(this.#head());
     this.#follow();
@@ -106,7 +106,7 @@ export class ChangeReads {
     }
     const feed = this.#feedOf(read, read.ops[0]!, query);
     if (feed === undefined || !this.#history.admit(read.origin)) {
-      read.done(refusedRead(read.batch, Code.RESOURCE_EXHAUSTED, this.#history.refusal));
+      read.done(rejectedRead(read.batch, Code.RESOURCE_EXHAUSTED, this.#history.refusal));
       return;
     }
     this.#follow();
@@ -336,7 +336,7 @@ export class ChangeReads {
 
   #refuse(read: QueuedRead, code: Code, message: string): void {
     this.#history.leave(read.origin);
-    read.done(refusedRead(read.batch, code, message));
+    read.done(rejectedRead(read.batch, code, message));
   }
 
   #answer({ batch, done: answered, verdicts }: QueuedRead, results: ReadResult[]): void {

@@ -29,7 +29,7 @@ const REMAINING_MS = 500;
 const RECONFIGURING_MS = 2_000;
 const RECONFIGURING_KEEP_MS = 200;
 
-export class HistoryKeepers {
+export class WatchRegistrations {
   readonly #replica: ReplicaView;
   readonly #transport: Pick<Transport, 'forward'>;
   readonly #toldAtMs = new WeakMap<ChangeFeed, number>();

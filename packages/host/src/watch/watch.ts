@@ -23,7 +23,7 @@ import {
   type ReadBatch,
   type WatchQuery,
 } from '@cashe/codec';
-import type { Shares } from '../access/quotas.js';
+import type { Quotas } from '../access/quotas.js';
 import type { Clock, Scheduler } from '../ports.js';
 import { BARRIER } from '../requests/reads.js';
 import { FIRST_POSITION } from './change-feed.js';
@@ -46,7 +46,7 @@ interface WatchPorts {
   /** Calls the listener when the groups may have changed; returns how to unsubscribe. */
   onTopology(listener: () => void): () => void;
   /** Of the bytes that watchers have not taken. */
-  readonly untaken: Shares;
+  readonly untaken: Quotas;
   read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;
   /** The watcher is told that it missed something. */
   onGap?(reason: GapReason): void;
@@ -55,7 +55,7 @@ interface WatchPorts {
 /** The position of a group that has given away all watched keys; a resumed watch skips it. */
 const DRAINED: ChangePosition = { revision: INTEGER_MAX, ordinal: 0 };
 /** What groups say within this time goes together. */
-const GATHER_MS = 200;
+const COALESCE_MS = 200;
 /** For the longest question, with its way there and back. */
 const REMAINING_MS = 6_000;
 
@@ -238,7 +238,7 @@ export class Watch {
     this.#quiet.set(group, position);
     if (this.#isGathering) return;
     this.#isGathering = true;
-    this.#ports.scheduler.after(GATHER_MS, () => this.#tellQuiet());
+    this.#ports.scheduler.after(COALESCE_MS, () => this.#tellQuiet());
   }
 
   /** One of these is on its way at a time: a later one says all that matters. */

@@ -3,7 +3,7 @@
 import { type AccessPolicy, Code, Outcome, openPolicy, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -33,7 +33,7 @@ async function start(access: AccessPolicy = policyOf('a')) {
 async function setAccess(client: HostClient, node: SimNode, policy: AccessPolicy): Promise<void> {
   const expectedRevision = node.replica.store.accessRevision();
   const call = { kind: 'setAccess', policy, expectedRevision } as const;
-  const answer = await client.wait<AdminAnswer>((done) =>
+  const answer = await client.wait<AdminResponse>((done) =>
     node.calls?.admin(call, originOf('admin/a'), 5_000, done),
   );
   expect(answer.result).toBe('accessSet');

@@ -2,62 +2,62 @@
 // and there is room for a newcomer at once (R35).
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { callerName, Shares } from '../../src/access/quotas.js';
+import { callerName, Quotas } from '../../src/access/quotas.js';
 
 const max = 4096;
 const of = (principal: string, port = 1) => ({ principal, address: `192.0.2.1:${port}` });
-const shared = (bound = max): Shares => new Shares('sessionStreams', () => bound);
+const shared = (bound = max): Quotas => new Quotas('sessionStreams', () => bound);
 
-function takeAll(shares: Shares, origin: ReturnType<typeof of>, amount = 1): number {
+function takeAll(quotas: Quotas, origin: ReturnType<typeof of>, amount = 1): number {
   let count = 0;
-  while (shares.take(origin, amount)) count += 1;
+  while (quotas.take(origin, amount)) count += 1;
   return count;
 }
 
 describe('a shared bound', () => {
   it('gives nearly all to who is alone, and room to a newcomer at once', () => {
-    const shares = shared();
-    expect(takeAll(shares, of('client/greedy'))).toBeGreaterThan(0.79 * max);
-    expect(takeAll(shares, of('client/honest'))).toBeGreaterThan(0.1 * max);
-    expect(shares.take(of('client/third'), 1)).toBe(true);
+    const quotas = shared();
+    expect(takeAll(quotas, of('client/greedy'))).toBeGreaterThan(0.79 * max);
+    expect(takeAll(quotas, of('client/honest'))).toBeGreaterThan(0.1 * max);
+    expect(quotas.take(of('client/third'), 1)).toBe(true);
   });
 
   it('refuses the largest holder first, whatever it gives back', () => {
-    const shares = shared();
-    takeAll(shares, of('client/greedy'));
+    const quotas = shared();
+    takeAll(quotas, of('client/greedy'));
     for (let calls = 0; calls < 300; calls += 1) {
-      expect(shares.take(of('client/honest'), 1)).toBe(true);
-      expect(shares.take(of('client/greedy'), 1)).toBe(false);
+      expect(quotas.take(of('client/honest'), 1)).toBe(true);
+      expect(quotas.take(of('client/greedy'), 1)).toBe(false);
     }
   });
 
   it('is shared equally by all who want everything', () => {
-    const shares = shared();
+    const quotas = shared();
     const held = [0, 0, 0, 0];
     for (let round = 0; round < max; round += 1) {
       for (const index of held.keys()) {
-        if (shares.take(of(`client/${index}`), 1)) held[index] = (held[index] ?? 0) + 1;
+        if (quotas.take(of(`client/${index}`), 1)) held[index] = (held[index] ?? 0) + 1;
       }
     }
     expect(Math.max(...held) - Math.min(...held)).toBeLessThanOrEqual(1);
-    expect(shares.total).toBeGreaterThan(0.9 * max);
-    expect(shares.take(of('client/newcomer'), 1)).toBe(true);
+    expect(quotas.total).toBeGreaterThan(0.9 * max);
+    expect(quotas.take(of('client/newcomer'), 1)).toBe(true);
   });
 
   it('tells apart the connections of one caller', () => {
-    const shares = shared();
-    for (let port = 1; port <= 20; port += 1) takeAll(shares, of('anonymous', port));
+    const quotas = shared();
+    for (let port = 1; port <= 20; port += 1) takeAll(quotas, of('anonymous', port));
     for (let calls = 0; calls < 3; calls += 1) {
-      expect(shares.take(of('anonymous', 99), 1)).toBe(true);
-      shares.give(of('anonymous', 99), 1);
+      expect(quotas.take(of('anonymous', 99), 1)).toBe(true);
+      quotas.give(of('anonymous', 99), 1);
     }
   });
 
   it('lets one large piece of a newcomer pass, and no second one', () => {
-    const shares = shared(100);
-    expect(shares.take(of('a'), 99)).toBe(true);
-    expect(shares.take(of('b'), 50)).toBe(true);
-    expect(shares.take(of('c'), 1)).toBe(false);
+    const quotas = shared(100);
+    expect(quotas.take(of('a'), 99)).toBe(true);
+    expect(quotas.take(of('b'), 50)).toBe(true);
+    expect(quotas.take(of('c'), 1)).toBe(false);
   });
 
   it('is whole again when all was given back', () => {
@@ -68,17 +68,17 @@ describe('a shared bound', () => {
     });
     void fc.assert(
       fc.property(fc.array(step), (steps) => {
-        const shares = shared(200);
+        const quotas = shared(200);
         const taken = steps.filter(({ caller, port, amount }) =>
-          shares.take(of(`client/${caller}`, port), amount),
+          quotas.take(of(`client/${caller}`, port), amount),
         );
-        expect(shares.total).toBe(taken.reduce((sum, { amount }) => sum + amount, 0));
-        expect(shares.total).toBeLessThan(200 + 40);
+        expect(quotas.total).toBe(taken.reduce((sum, { amount }) => sum + amount, 0));
+        expect(quotas.total).toBeLessThan(200 + 40);
         for (const { caller, port, amount } of taken) {
-          shares.give(of(`client/${caller}`, port), amount);
+          quotas.give(of(`client/${caller}`, port), amount);
         }
-        expect(shares.total).toBe(0);
-        expect(takeAll(shares, of('client/0'))).toBe(takeAll(shared(200), of('client/0')));
+        expect(quotas.total).toBe(0);
+        expect(takeAll(quotas, of('client/0'))).toBe(takeAll(shared(200), of('client/0')));
       }),
     );
   });

@@ -5,11 +5,11 @@ import { Code, type Origin, opFor, type WriteAnswer } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
-import { SessionShares } from '../../src/access/session-quotas.js';
+import { SessionQuotas } from '../../src/access/session-quotas.js';
 import {
   BOUND,
   configure,
-  fillAnswers,
+  fillResponses,
   misses,
   place,
   succeeds,
@@ -35,7 +35,7 @@ describe('a greedy client leaves room in the session table', () => {
   it('when many batches settle the same answers', async () => {
     const here = await place(undefined, { sessionBytesMax });
     const { leader, greedy } = here;
-    const next = await fillAnswers(greedy, leader);
+    const next = await fillResponses(greedy, leader);
     const answers: WriteAnswer[] = [];
     for (let sequence = next; sequence < next + PIPELINED; sequence += 1) {
       const over = { sequence, firstOutstanding: next };
@@ -78,7 +78,7 @@ describe('a greedy client leaves room in the session table', () => {
   it('when its group has a part of what the node may remember (R48)', async () => {
     const total = { sessionBytesMax: 2 * 1024 * 1024, sessionWindow: 256 };
     const here = await place(undefined, total, 2);
-    await fillAnswers(here.greedy, here.leader);
+    await fillResponses(here.greedy, here.leader);
     await succeeds(here);
   });
 
@@ -91,7 +91,7 @@ describe('a greedy client leaves room in the session table', () => {
       const leader = await sim.waitForLeader();
       const greedy = new HostClient(sim, at(`192.0.2.1:${change}`));
       await greedy.open(leader);
-      await fillAnswers(greedy, leader);
+      await fillResponses(greedy, leader);
       const codes: Code[] = [];
       for (let count = 0; count < BOUND; count += 1) {
         greedy.sendOpen(leader, ({ code }) => codes.push(code));
@@ -138,9 +138,9 @@ it('idle sessions that could not be closed are closed at the next refusal (R14)'
     idleSessions: () => [{ id: 1, owner: 'client/idle' }],
   };
   const evict = (_: unknown, done: () => void) => void ended.push(done);
-  const shares = new SessionShares(store as never as StateMachine, () => 0, evict);
-  shares.grew(1, 'client/idle', 100);
-  const open = () => shares.open(originOf('client/new'))?.code;
+  const quotas = new SessionQuotas(store as never as StateMachine, () => 0, evict);
+  quotas.grew(1, 'client/idle', 100);
+  const open = () => quotas.open(originOf('client/new'))?.code;
   expect([open(), open()]).toEqual([Code.BUSY, Code.BUSY]);
   expect(ended).toHaveLength(1);
   for (const done of ended) done();

@@ -15,12 +15,12 @@ import { describe, expect, it } from '@jest/globals';
 import { fakeLogger } from '../../../server/test/support/fake-logger.js';
 import { originOf } from '../../../server/test/support/origins.js';
 import {
-  IntendedState,
+  DesiredState,
+  type ReportedRevisions,
   type StateReplica,
-  type ToldRevisions,
 } from '../../src/admin/desired-state.js';
-import { olderLeader } from '../../src/node/version-gate.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import { outdatedLeader } from '../../src/node/version-gate.js';
+import type { AdminResponse } from '../../src/ports.js';
 import type { CommandResult } from '../../src/requests/writes.js';
 
 /** A replica whose commands are applied when the test says so. */
@@ -69,10 +69,10 @@ class Double implements StateReplica {
   }
 }
 
-function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): IntendedState {
+function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): DesiredState {
   const clock = { nowMs: () => 0, wallMs: () => 0 };
   const rooms = { ownRoom: { nodeId: 'own', roomBytes }, otherRooms: () => [] };
-  const heard = (group: number): ToldRevisions | undefined => {
+  const heard = (group: number): ReportedRevisions | undefined => {
     const store = others.find((one) => one.group === group)?.store;
     if (store === undefined) return undefined;
     const [accessRevision, settingsRevision] = [store.accessRevision(), store.settingsRevision()];
@@ -81,7 +81,7 @@ function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): 
   const groupCount = 1 + others.length;
   const terms = { tlsOn: false, membershipMs: 100, groupCount };
   const parts = { clock, log: fakeLogger(), ...terms, ...rooms, heard };
-  return new IntendedState(parts, meta, ({ check, done, missing }) => {
+  return new DesiredState(parts, meta, ({ check, done, missing }) => {
     done(check() ?? { kind: 'admin', result: 'refused', code: 0, outcome: 0, message: missing() });
   });
 }
@@ -89,7 +89,7 @@ function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): 
 describe('settings that let in more than there is room for (R51)', () => {
   it('are refused, unless there was even less room for those before', () => {
     const meta = new Double(0);
-    const answers: AdminAnswer[] = [];
+    const answers: AdminResponse[] = [];
     const { bytesMax } = initialSettings;
     for (const changes of [{ bytesMax: 2 * bytesMax }, { bytesMax: bytesMax / 2 }]) {
       const caller = { origin: originOf('client/a'), deadlineMs: 9 };
@@ -112,7 +112,7 @@ describe('settings that a member does not know yet', () => {
 
   it('are refused with its name, and nothing is logged (R12)', () => {
     const meta = new Double(0, [older]);
-    const answers: AdminAnswer[] = [];
+    const answers: AdminResponse[] = [];
     const caller = { origin: originOf('client/a'), deadlineMs: 9 };
     intended(meta).execute(call, caller, (answer) => answers.push(answer));
     const message = 'node old runs a release that does not know this: upgrade it first';
@@ -135,9 +135,9 @@ describe('settings that a member does not know yet', () => {
 
   it('are not sent to such a leader, who would skip them and change the others', () => {
     const { store } = new Double(0, [older]);
-    expect(olderLeader(call, { leaderId: 3, store })).toEqual(older);
-    expect(olderLeader(call, { leaderId: 2, store })).toBeUndefined();
-    expect(olderLeader({ kind: 'getSettings' }, { leaderId: 3, store })).toBeUndefined();
+    expect(outdatedLeader(call, { leaderId: 3, store })).toEqual(older);
+    expect(outdatedLeader(call, { leaderId: 2, store })).toBeUndefined();
+    expect(outdatedLeader({ kind: 'getSettings' }, { leaderId: 3, store })).toBeUndefined();
   });
 });
 
@@ -203,11 +203,11 @@ describe('the permissions of another group (R49)', () => {
 
   it('are waited for by who changes them, and the groups behind are named', () => {
     const [meta, other] = [new Double(0), new Double(1)];
-    const answers: AdminAnswer[] = [];
+    const answers: AdminResponse[] = [];
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const changes = { entriesMax: 7 };
     const call = { kind: 'changeSettings', changes } as const;
-    const done = (answer: AdminAnswer): void => void answers.push(answer);
+    const done = (answer: AdminResponse): void => void answers.push(answer);
     intended(meta, 0, [other]).execute(call, caller, done);
     meta.apply();
     expect(answers).toMatchObject([{ message: 'done, but not yet by groups 1' }]);
@@ -217,7 +217,7 @@ describe('the permissions of another group (R49)', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     meta.command({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     meta.apply();
-    const answers: AdminAnswer[] = [];
+    const answers: AdminResponse[] = [];
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const call = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
     intended(meta, 0, [other]).execute(call, caller, (answer) => answers.push(answer));

@@ -1,7 +1,7 @@
 // Goal: nobody is asked to hold more than the memory it told of has room for (R51).
 import { initialSettings } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { roomProblem } from '../../src/index.js';
+import { memoryBudgetError } from '../../src/index.js';
 
 const settings = { ...initialSettings, bytesMax: 1_000_000 };
 
@@ -11,8 +11,8 @@ describe('limits and the memory of nodes (R51)', () => {
       { nodeId: 'silent', roomBytes: 0 },
       { nodeId: 'large', roomBytes: 1_000_000 },
     ];
-    expect(roomProblem(settings, rooms)).toBeUndefined();
-    expect(roomProblem(settings, [...rooms, { nodeId: 'small', roomBytes: 999_999 }])).toBe(
+    expect(memoryBudgetError(settings, rooms)).toBeUndefined();
+    expect(memoryBudgetError(settings, [...rooms, { nodeId: 'small', roomBytes: 999_999 }])).toBe(
       'cache.max_bytes is 1000000; the memory of node small has room for 999999',
     );
   });
@@ -20,10 +20,10 @@ describe('limits and the memory of nodes (R51)', () => {
   it('are reckoned with what small entries take where they count for less', () => {
     const before = { ...settings, entryBytes: 0 };
     const room = [{ nodeId: 'n', roomBytes: 1_500_000 }];
-    expect(roomProblem(before, room)).toBe(
+    expect(memoryBudgetError(before, room)).toBe(
       'cache.max_bytes is 1000000, which small entries make 1553824 in memory unless ' +
         'cache.entry_bytes is 72; the memory of node n has room for 1500000',
     );
-    expect(roomProblem({ ...before, entriesMax: 10_000 }, room)).toBeUndefined();
+    expect(memoryBudgetError({ ...before, entriesMax: 10_000 }, room)).toBeUndefined();
   });
 });

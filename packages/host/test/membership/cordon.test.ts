@@ -3,7 +3,7 @@
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
-import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster, type HostClusterOptions } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -13,9 +13,9 @@ async function ready(options: HostClusterOptions = {}) {
   const leader = await sim.waitForLeader();
   await sim.converge();
   const client = new HostClient(sim);
-  const ask = (call: AdminCall, through = leader): Promise<AdminAnswer> =>
+  const ask = (call: AdminCall, through = leader): Promise<AdminResponse> =>
     client.wait((done) => through.calls?.admin(call, anonymous, 5_000, done));
-  const cordon = ({ nodeId }: Pick<SimNode, 'nodeId'>): Promise<AdminAnswer> =>
+  const cordon = ({ nodeId }: Pick<SimNode, 'nodeId'>): Promise<AdminResponse> =>
     ask({ kind: 'cordonMember', nodeId });
   const others = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode, SimNode];
   return { sim, leader, others, ask, cordon };

@@ -4,7 +4,7 @@ import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
 import { anonymous } from '../../../server/test/support/origins.js';
-import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -73,7 +73,7 @@ describe('a leader that still applies what was committed before it (R42)', () =>
     await sim.join(guest);
     await sim.converge();
     late.holdApplying(true);
-    const answers: AdminAnswer[] = [];
+    const answers: AdminResponse[] = [];
     const leave = { kind: 'removeMember', nodeId: guest.nodeId, replace: true } as const;
     leader.calls?.admin(leave, anonymous, 5_000, (answer) => answers.push(answer));
     await sim.time.until(() => answers.length > 0, 5_000, 'the removal');
@@ -150,7 +150,7 @@ describe('leadership that an operator hands over (R3)', () => {
     const client = new HostClient(sim);
     await client.open(leader);
     const [down, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
-    const transfer = (nodeId: string, through = leader): Promise<AdminAnswer> =>
+    const transfer = (nodeId: string, through = leader): Promise<AdminResponse> =>
       client.wait((done) => {
         const call = { kind: 'transferLeadership', group: 0, nodeId } as const;
         through.calls?.admin(call, anonymous, WAIT_MS, done);
@@ -239,7 +239,7 @@ describe('leadership without anybody who could take it (R45)', () => {
     const [down, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
     const client = new HostClient(sim);
     await client.open(leader);
-    const ask = (call: AdminCall, ms = 5_000): Promise<AdminAnswer> =>
+    const ask = (call: AdminCall, ms = 5_000): Promise<AdminResponse> =>
       client.wait((done) => leader.calls?.admin(call, anonymous, ms, done));
     const transfer = (nodeId: string) => ask({ kind: 'transferLeadership', group: 0, nodeId });
     down.crash();

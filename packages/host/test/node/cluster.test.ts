@@ -3,7 +3,7 @@
 import { Code, Consistency, FORMAT_VERSION, Outcome, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -60,7 +60,7 @@ describe('any node serves (R30)', () => {
   it('asks a leader it hears but does not reach again, until the deadline', async () => {
     const { sim, client, others } = await ready();
     const [follower] = others as [SimNode];
-    const ask = (remainingMs: number): Promise<AdminAnswer> =>
+    const ask = (remainingMs: number): Promise<AdminResponse> =>
       client.wait((done) =>
         follower.calls?.admin({ kind: 'getSettings' }, anonymous, remainingMs, done),
       );
@@ -341,7 +341,7 @@ describe('admission (R8, R25)', () => {
     } as const;
     const client = new HostClient(sim);
     const startedMs = sim.time.nowMs;
-    const answer = await client.wait<AdminAnswer>((done) =>
+    const answer = await client.wait<AdminResponse>((done) =>
       leader.calls?.admin(call, anonymous, 5_000, done),
     );
     expect(answer).toMatchObject({ result: 'added' });

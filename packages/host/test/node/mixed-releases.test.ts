@@ -12,7 +12,7 @@ import {
 } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -32,7 +32,7 @@ async function announce(
   const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
   const node = { nodeId, nodeUid, ...addresses, formatVersionMax, zone };
   const call = { kind: 'addMember', ...node, clusterId: '', rejoin: false, roomBytes: 0 } as const;
-  const answer = await client.wait<AdminAnswer>((done) =>
+  const answer = await client.wait<AdminResponse>((done) =>
     leader.calls?.admin(call, byNode(nodeId), 5_000, done),
   );
   expect(answer.result).toBe('added');
@@ -127,7 +127,7 @@ it('neither cordons a node nor notes a zone while a member could not apply that'
     const node = leader.replica.store.nodes().find((one) => one.nodeUid === nodeUid);
     return [node?.formatVersionMax, node?.zone, node?.cordoned];
   };
-  const cordon = (): Promise<AdminAnswer> => {
+  const cordon = (): Promise<AdminResponse> => {
     const call = { kind: 'cordonMember', nodeId: other.nodeId } as const;
     return client.wait((done) => other.calls?.admin(call, anonymous, 5_000, done));
   };
@@ -157,7 +157,7 @@ it('asks no leader to cordon a node that could not read the call', async () => {
   await announce(client, leader, leader, 9);
   await sim.converge();
   const call = { kind: 'uncordonMember', nodeId: other.nodeId } as const;
-  const answer = await client.wait<AdminAnswer>((done) =>
+  const answer = await client.wait<AdminResponse>((done) =>
     other.calls?.admin(call, anonymous, 5_000, done),
   );
   const message = `node ${leader.nodeId} runs a release that does not know this: upgrade it first`;

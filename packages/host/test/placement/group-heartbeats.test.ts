@@ -1,6 +1,6 @@
 // Goal: what a node hears of groups elsewhere makes it tell its watchers, once for each change.
 import { describe, expect, it } from '@jest/globals';
-import { GroupNotices } from '../../src/placement/group-heartbeats.js';
+import { GroupHeartbeats } from '../../src/placement/group-heartbeats.js';
 import type { GroupNotice } from '../../src/ports.js';
 
 function notice(term: number, voters: readonly number[]): GroupNotice {
@@ -14,7 +14,7 @@ function notice(term: number, voters: readonly number[]): GroupNotice {
 describe('notices of groups (R43)', () => {
   it('tell of a new leader and of new members, and of nothing twice', () => {
     const told: string[] = [];
-    const notices = new GroupNotices({
+    const notices = new GroupHeartbeats({
       ...{ nowMs: () => 0, self: 2, others: () => [], send: () => undefined },
       onLeader: (group) => told.push(`leader of ${group}`),
       onConfiguration: () => told.push('members'),

@@ -3,8 +3,8 @@
 import { type AccessPolicy, Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
-import type { BackupAnswer } from '../../src/snapshot/backup.js';
+import type { AdminResponse } from '../../src/ports.js';
+import type { BackupResult } from '../../src/snapshot/backup.js';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -88,7 +88,7 @@ describe('a replica that fails (R49)', () => {
     const leader = await leaderOf(sim, 1);
     const replica = replicaOf(leader, 1);
     leader.syncMs = 200;
-    const answers: BackupAnswer[] = [];
+    const answers: BackupResult[] = [];
     leader.calls?.backup(1, originOf('admin/a'), 5_000, (answer) => answers.push(answer));
     await sim.time.until(() => replica.snapshots.isBusy, 1_000, 'the snapshot');
     replica.applyAndServe = broken;
@@ -127,7 +127,9 @@ describe('a node of several groups (R49)', () => {
     const policy = granting('client/b');
     const call = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
     const { calls } = await leaderOf(sim, 0);
-    const answer = await client.wait<AdminAnswer>((done) => calls?.admin(call, admin, 5_000, done));
+    const answer = await client.wait<AdminResponse>((done) =>
+      calls?.admin(call, admin, 5_000, done),
+    );
     expect(answer).toMatchObject({ result: 'accessSet', revision: 2 });
     for (const node of sim.nodes) {
       node.crash();

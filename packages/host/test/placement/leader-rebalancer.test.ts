@@ -1,10 +1,10 @@
 // Goal: leaders are not handed over where that would disturb a move, or be disturbed by it (R46).
 // Method: node a leads two groups whose other voter is on node b, and looks once.
 import { describe, expect, it } from '@jest/globals';
-import { LeaderSpreader } from '../../src/placement/leader-rebalancer.js';
+import { LeaderRebalancer } from '../../src/placement/leader-rebalancer.js';
 
-type Parts = ConstructorParameters<typeof LeaderSpreader>[0];
-type Meta = Parameters<LeaderSpreader['look']>[0];
+type Parts = ConstructorParameters<typeof LeaderRebalancer>[0];
+type Meta = Parameters<LeaderRebalancer['look']>[0];
 
 interface World {
   readonly isCordoned?: boolean;
@@ -36,7 +36,7 @@ function handedOver({ isCordoned = false, isSending = false, movesTo }: World): 
     ...(movesTo === undefined ? [] : [{ group: 1, replicaId: 9, nodeUid: movesTo }]),
   ];
   const meta = { groups: () => ({ count: 3, later: [] }), placement: () => placement };
-  new LeaderSpreader(parts as unknown as Parts).look(meta as unknown as Meta);
+  new LeaderRebalancer(parts as unknown as Parts).look(meta as unknown as Meta);
   return handed;
 }
 

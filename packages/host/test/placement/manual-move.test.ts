@@ -6,7 +6,7 @@ import { originOf } from '../../../server/test/support/origins.js';
 import { decideMove, type ReplicaMove } from '../../src/placement/manual-move.js';
 import { Placement } from '../../src/placement/placement.js';
 import { planPlacement } from '../../src/placement/placement-plan.js';
-import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { grouped, leaderOf } from '../support/groups.js';
 import { PlacementWorld } from '../support/placement-world.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -115,8 +115,8 @@ describe('a move by hand (R46)', () => {
     const to = sim.nodes.find((node) => groupsOf(node).length === 1) as SimNode;
     const group = groupsOf(from).find((one) => !groupsOf(to).includes(one)) as number;
     const call = { kind: 'moveReplica', group, from: from.nodeId, to: to.nodeId } as const;
-    const ask = async (asked: AdminCall): Promise<readonly AdminAnswer[]> => {
-      const answers: AdminAnswer[] = [];
+    const ask = async (asked: AdminCall): Promise<readonly AdminResponse[]> => {
+      const answers: AdminResponse[] = [];
       sim.nodes[0]?.calls?.admin(asked, originOf('admin/a'), 5_000, (one) => answers.push(one));
       await sim.time.until(() => answers.length > 0, 6_000, 'an answer');
       return answers;

@@ -103,8 +103,8 @@ describe('groups of unequal slots', () => {
         });
         if (first >= 0) expect(givers).toContain(moves[first]!.nodeUid);
         // Nobody ever has to make room: no node comes to bear more than the fullest did.
-        const shares = world.steps.filter((step) => step.kind === 'share');
-        expect(shares.filter(({ groupsPerNode }) => groupsPerNode > most)).toEqual([]);
+        const quotas = world.steps.filter((step) => step.kind === 'share');
+        expect(quotas.filter(({ groupsPerNode }) => groupsPerNode > most)).toEqual([]);
       }),
       { numRuns: 60 },
     );

@@ -3,9 +3,9 @@
 import { Code, type EntryCommand } from '@cashe/codec';
 import type { SlotState } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
-import { SlotMover } from '../../src/placement/slot-migration.js';
+import { SlotMigration } from '../../src/placement/slot-migration.js';
 
-type Parts = ConstructorParameters<typeof SlotMover>[0];
+type Parts = ConstructorParameters<typeof SlotMigration>[0];
 type Moving = NonNullable<ReturnType<Parts['replicaOf']>>;
 
 interface Sent {
@@ -21,7 +21,7 @@ class World {
   nowMs = 0;
   readonly keys: Uint8Array[] = [];
   readonly told: unknown[] = [];
-  readonly mover: SlotMover;
+  readonly mover: SlotMigration;
   readonly #sent: Map<number, Sent[]> = new Map();
   readonly #states: Map<number, SlotState> = new Map();
 
@@ -30,7 +30,7 @@ class World {
     const replicas = [0, 1, 2].map((group) => this.#replica(group));
     const ignore = (): void => undefined;
     const log = { error: ignore, warn: ignore, debug: ignore };
-    this.mover = new SlotMover({
+    this.mover = new SlotMigration({
       clock: { nowMs: () => this.nowMs, wallMs: () => 0 },
       log: { ...log, info: (_message, fields) => this.told.push(fields) },
       replicaOf: (group) => replicas[group],

@@ -3,7 +3,7 @@
 import { type AccessPolicy, Code } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -56,7 +56,7 @@ describe('a new leader that has yet to apply what was committed before it', () =
 
   it('proposes nothing before it has, and then by the policy in force (R40)', async () => {
     const call = { kind: 'setAccess', policy: reader, expectedRevision: 1 } as const;
-    const change = client.wait<AdminAnswer>((done) =>
+    const change = client.wait<AdminResponse>((done) =>
       old.calls?.admin(call, originOf('admin/a'), 5_000, done),
     );
     expect(await change).toMatchObject({ result: 'accessSet' });

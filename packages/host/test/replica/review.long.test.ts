@@ -10,7 +10,7 @@ import { randomBytes } from '../../../server/test/support/wal.js';
 import { GroupCommit } from '../../src/loop/group-commit.js';
 import { planMembership } from '../../src/membership/membership-plan.js';
 import { Peers } from '../../src/node/peers.js';
-import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import type { SnapshotStore, Wal } from '../../src/storage-ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -50,7 +50,7 @@ describe('replica ids (R8)', () => {
       zone: '',
     };
     const client = new HostClient(sim);
-    const answer = await client.wait<AdminAnswer>((done) =>
+    const answer = await client.wait<AdminResponse>((done) =>
       leader.calls?.admin(call, anonymous, 5_000, done),
     );
     expect(answer).toMatchObject({ result: 'added' });

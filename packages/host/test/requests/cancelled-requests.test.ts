@@ -4,7 +4,7 @@
 import { Code, Outcome } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
-import type { AdminAnswer, AdminCall } from '../../src/ports.js';
+import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
@@ -27,8 +27,13 @@ async function ready(): Promise<Ready> {
   return { sim, leader, followers: [first, second] };
 }
 
-function ask(through: SimNode, call: AdminCall, ms = WAIT_MS, signal?: AbortSignal): AdminAnswer[] {
-  const answers: AdminAnswer[] = [];
+function ask(
+  through: SimNode,
+  call: AdminCall,
+  ms = WAIT_MS,
+  signal?: AbortSignal,
+): AdminResponse[] {
+  const answers: AdminResponse[] = [];
   through.calls?.admin(call, anonymous, ms, (answer) => answers.push(answer), signal);
   return answers;
 }

@@ -3,7 +3,7 @@
 import { Code, Outcome } from '@cashe/codec';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
@@ -91,7 +91,7 @@ describe('a call ends at its deadline', () => {
     const follower = sim.nodes.find((node) => node !== leader) as SimNode;
     leader.pause();
     const startedMs = sim.time.nowMs;
-    const answer = await client.wait<AdminAnswer>((done) =>
+    const answer = await client.wait<AdminResponse>((done) =>
       follower.calls?.admin({ kind: 'getSettings' }, anonymous, 500, done),
     );
     expect(answer).toMatchObject({ code: Code.DEADLINE_EXCEEDED, outcome: Outcome.UNKNOWN });

@@ -17,7 +17,7 @@ import { createStore } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { AccessGuard, noAudit } from '../../src/access/access-guard.js';
-import { GroupShares } from '../../src/access/group-quotas.js';
+import { GroupQuotas } from '../../src/access/group-quotas.js';
 import { hostConfig } from '../../src/loop/host-config.js';
 import type { Replica } from '../../src/replica/replica.js';
 import { type SubmitContext, submitRead, submitWrite } from '../../src/requests/submit.js';
@@ -32,7 +32,7 @@ function keyOf(group: number): string {
 }
 
 function contextOf(replica: Replica): SubmitContext {
-  return { ...context, shares: new GroupShares(replica, () => 0) };
+  return { ...context, quotas: new GroupQuotas(replica, () => 0) };
 }
 
 function setup(): { replica: Replica; queued: string[] } {

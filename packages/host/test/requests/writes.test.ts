@@ -8,7 +8,7 @@ import {
   Outcome,
   type WriteAnswer,
 } from '@cashe/codec';
-import type { AppliedEntry, BatchAnswer } from '@cashe/store';
+import type { AppliedEntry, BatchResponse } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { hostConfig } from '../../src/loop/host-config.js';
@@ -22,7 +22,7 @@ const STAMP: EntryStamp = {
   recencyHints: [],
   digest: undefined,
 };
-const OK: BatchAnswer = { code: Code.OK, firstRevision: 11, exceptions: [] };
+const OK: BatchResponse = { code: Code.OK, firstRevision: 11, exceptions: [] };
 
 function setup(config: Parameters<typeof hostConfig>[0] = {}): {
   writes: Writes;
@@ -66,7 +66,7 @@ function setup(config: Parameters<typeof hostConfig>[0] = {}): {
   };
 }
 
-function applied(answers: readonly BatchAnswer[]): AppliedEntry {
+function applied(answers: readonly BatchResponse[]): AppliedEntry {
   return { answers, command: undefined, metaChanged: false, digest: undefined };
 }
 

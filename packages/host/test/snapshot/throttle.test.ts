@@ -42,7 +42,7 @@ function slowFiles(time: VirtualTime, { chunkMs, pacedUntilMs = Infinity }: Case
     clock: { nowMs: () => time.nowMs, wallMs: () => 0 },
     scheduler: { after },
     config: { snapshotRestMsMax: 5_000 },
-    isPaced: () => time.nowMs < pacedUntilMs,
+    isThrottled: () => time.nowMs < pacedUntilMs,
   };
   return paced(files, pace, bytes);
 }

@@ -2,7 +2,7 @@
 import { Code, type Op, opFor, type Settings } from '@cashe/codec';
 import { expect } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import { IN_1 } from './groups.js';
 import { HostClient, set } from './host-client.js';
 import { HostCluster, type HostClusterOptions } from './host-cluster.js';
@@ -45,7 +45,7 @@ export async function configure(
   changes: Partial<Settings>,
 ): Promise<void> {
   const call = { kind: 'changeSettings', changes } as const;
-  const answer = await client.wait<AdminAnswer>((done) =>
+  const answer = await client.wait<AdminResponse>((done) =>
     leader.calls?.admin(call, originOf('admin/a'), 5_000, done),
   );
   expect(answer.result).toBe('settings');
@@ -67,7 +67,7 @@ export const misses: readonly Op[] = Array.from({ length: 1024 }, (_, index) =>
 );
 
 /** Large answers first, then what is left with ever smaller ones; returns the next sequence. */
-export async function fillAnswers(greedy: HostClient, leader: SimNode): Promise<number> {
+export async function fillResponses(greedy: HostClient, leader: SimNode): Promise<number> {
   const codes = new Set<Code>();
   let sequence = 1;
   for (let count = misses.length; count >= 1; ) {

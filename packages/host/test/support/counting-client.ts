@@ -11,7 +11,7 @@ import type { SimNode } from './sim-node.js';
 const AGAIN_MS = 100;
 const THINK_MS = 15;
 /** So a batch comes again that was executed, perhaps when its keys have gone to another group. */
-const LOST_ANSWER_EVERY = 5;
+const LOST_RESPONSE_EVERY = 5;
 
 export class CountingClient {
   /** By key. */
@@ -92,18 +92,18 @@ export class CountingClient {
   }
 
   /** Asks whoever leads the group until one of them has done it. */
-  #ask<Answer extends { readonly code: Code }>(
+  #ask<Reply extends { readonly code: Code }>(
     group: number,
-    send: (node: SimNode, done: (answer: Answer) => void) => void,
-    take: (answer: Answer) => void,
+    send: (node: SimNode, done: (answer: Reply) => void) => void,
+    take: (answer: Reply) => void,
   ): void {
     const { nodes, time } = this.#sim;
     let isOver = false;
-    const done = (answer: Answer): void => {
+    const done = (answer: Reply): void => {
       if (isOver) return;
       this.waitsAt = undefined;
       this.#answers += 1;
-      if (answer.code !== Code.OK || this.#answers % LOST_ANSWER_EVERY === 0) return;
+      if (answer.code !== Code.OK || this.#answers % LOST_RESPONSE_EVERY === 0) return;
       isOver = true;
       // Outside of the node's turn, which would take what is thrown for a failure of its own.
       time.at(time.nowMs + THINK_MS, () => {

@@ -112,13 +112,15 @@ export class HostClient {
   }
 
   /** Runs virtual time until the answer is there. */
-  async wait<Answer>(start: (done: (answer: Answer) => void) => void): Promise<Answer> {
-    const box: { answer?: Answer } = {};
+  async wait<Reply>(
+    start: (done: (answer: Reply) => void) => void,
+  ): Promise<Reply> {
+    const box: { answer?: Reply } = {};
     start((answer) => {
       box.answer = answer;
     });
     await this.#sim.time.until(() => 'answer' in box, 20_000, 'an answer');
-    return box.answer as Answer;
+    return box.answer as Reply;
   }
 }
 

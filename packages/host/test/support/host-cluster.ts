@@ -15,7 +15,7 @@ import { newGenesisRecord, readGenesis } from '@cashe/server/simulation';
 import { type append, randomNumbers } from '../../../server/test/support/wal.js';
 import { type Cluster, hostConfig } from '../../src/index.js';
 import type { HostConfig } from '../../src/loop/host-config.js';
-import type { AdminAnswer, ReplicaAddress } from '../../src/ports.js';
+import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
 import { LATENCY_MS, SimNode } from './sim-node.js';
 import { VirtualTime } from './virtual-time.js';
@@ -98,7 +98,7 @@ export class HostCluster {
       zone: '',
     } as const;
     const leader = await this.waitForLeader();
-    const box: { answer?: AdminAnswer } = {};
+    const box: { answer?: AdminResponse } = {};
     leader.calls?.admin(call, byNode(nodeId), 10_000, (answer) => {
       box.answer = answer;
     });

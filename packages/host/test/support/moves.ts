@@ -2,7 +2,7 @@
 import { Code } from '@cashe/codec';
 import { type Configuration, isGone } from '@cashe/raft';
 import { originOf } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import type { HostClient } from './host-client.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
@@ -41,22 +41,22 @@ export async function textThrough(
   throw new Error(`${node.nodeId} finds nobody who leads the group`);
 }
 
-type Listed = Extract<AdminAnswer, { result: 'members' }>;
+type Listed = Extract<AdminResponse, { result: 'members' }>;
 
 /** What the leader of group 0 says, asked through any node. */
 export async function listed(sim: HostCluster, through: SimNode): Promise<Listed> {
-  const answers: AdminAnswer[] = [];
+  const answers: AdminResponse[] = [];
   const call = { kind: 'listMembers' } as const;
   through.calls?.admin(call, originOf('admin/a'), 5_000, (answer) => answers.push(answer));
   await sim.time.until(() => answers.length > 0, 6_000, 'the members');
-  const answer = answers[0] as AdminAnswer;
+  const answer = answers[0] as AdminResponse;
   if (answer.result !== 'members') throw new Error(`no members: ${JSON.stringify(answer)}`);
   return answer;
 }
 
 /** What comes of it, once it does. */
-export function leave(through: SimNode, { nodeId }: SimNode, waitMs = 60_000): AdminAnswer[] {
-  const answers: AdminAnswer[] = [];
+export function leave(through: SimNode, { nodeId }: SimNode, waitMs = 60_000): AdminResponse[] {
+  const answers: AdminResponse[] = [];
   const call = { kind: 'removeMember', nodeId, replace: false } as const;
   through.calls?.admin(call, originOf('admin/a'), waitMs, (answer) => answers.push(answer));
   return answers;

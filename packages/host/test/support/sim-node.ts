@@ -9,8 +9,8 @@ import { Cluster, NodeCalls, noAudit } from '../../src/index.js';
 import type { HostConfig } from '../../src/loop/host-config.js';
 import type {
   Clock,
-  ForwardedAnswer,
   ForwardedCall,
+  ForwardedResponse,
   Logger,
   PeerMessage,
   ReplicaAddress,
@@ -265,14 +265,14 @@ export class SimNode {
   #forward(
     target: SimNode | undefined,
     call: ForwardedCall,
-    done: (answer: ForwardedAnswer | undefined) => void,
+    done: (answer: ForwardedResponse | undefined) => void,
   ): void {
     if (!this.reachesOthers) {
       done(notServed(call, Code.UNAVAILABLE, 'the node is not reachable'));
       return;
     }
     let answered = false;
-    const settle = (answer: ForwardedAnswer | undefined): void => {
+    const settle = (answer: ForwardedResponse | undefined): void => {
       if (answered) return;
       answered = true;
       done(answer);

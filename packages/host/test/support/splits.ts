@@ -1,6 +1,6 @@
 /** What tests of groups that are split ask of a cluster, and see of it. */
 import { originOf } from '../../../server/test/support/origins.js';
-import type { AdminAnswer } from '../../src/ports.js';
+import type { AdminResponse } from '../../src/ports.js';
 import type { Replica } from '../../src/replica/replica.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
@@ -10,12 +10,12 @@ export async function split(
   through: SimNode,
   group: number,
   into = 0,
-): Promise<AdminAnswer> {
-  const answers: AdminAnswer[] = [];
+): Promise<AdminResponse> {
+  const answers: AdminResponse[] = [];
   const call = { kind: 'splitGroup', group, into } as const;
   through.calls?.admin(call, originOf('admin/a'), 5_000, (answer) => answers.push(answer));
   await sim.time.until(() => answers.length > 0, 6_000, 'the split');
-  return answers[0] as AdminAnswer;
+  return answers[0] as AdminResponse;
 }
 
 /** The newest of group 0's states. */

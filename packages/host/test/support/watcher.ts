@@ -9,7 +9,7 @@ import {
   type WatchQuery,
 } from '@cashe/codec';
 import { anonymous } from '../../../server/test/support/origins.js';
-import { Shares } from '../../src/access/quotas.js';
+import { Quotas } from '../../src/access/quotas.js';
 import { Watch } from '../../src/watch/watch.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
@@ -26,7 +26,7 @@ export class Watcher {
   /** Takes nothing more while true. */
   isHeld = false;
   /** What it shares with others. */
-  untaken: Shares = new Shares('untakenBytes', () => UNTAKEN_BYTES_MAX);
+  untaken: Quotas = new Quotas('untakenBytes', () => UNTAKEN_BYTES_MAX);
   readonly #positions = new Map<number, GroupPosition>();
   #begun: readonly GroupPosition[] = [];
   readonly #held: (() => void)[] = [];

@@ -35,7 +35,7 @@ function describeEntries(entries: readonly Entry[], name: NameOf): string {
   return `${items[0]} … ${items[items.length - 1]}`;
 }
 
-function describeAnswer(message: Message): string {
+function describeResponse(message: Message): string {
   switch (message.kind) {
     case 'requestVoteResponse': {
       const what = message.preVote ? 'pre-vote' : 'vote';
@@ -87,7 +87,7 @@ export function describeMessage(message: Message, name: NameOf): string {
     case 'goneNotice':
       return `${link} Gone`;
     default:
-      return `${link} ${describeAnswer(message)}`;
+      return `${link} ${describeResponse(message)}`;
   }
 }
 

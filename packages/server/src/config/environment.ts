@@ -3,7 +3,7 @@
  * DCACHE_CACHE_MAX_BYTES. An empty variable states nothing, as compose files leave them.
  */
 
-import { didYouMean, yamlProblem } from '@cashe/codec';
+import { didYouMean, yamlError } from '@cashe/codec';
 import { ConfigError } from './errors.js';
 import type { OptionSpec } from './option.js';
 import { type OptionKey, type OptionName, optionNames, optionSpecs } from './schema.js';
@@ -116,6 +116,6 @@ function parsed(variable: string, text: string): unknown {
   try {
     return document.toJS({ maxAliasCount: 0 });
   } catch (error) {
-    throw new ConfigError({ key: variable }, yamlProblem((error as Error).message));
+    throw new ConfigError({ key: variable }, yamlError((error as Error).message));
   }
 }

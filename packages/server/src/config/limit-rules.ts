@@ -10,10 +10,10 @@ interface Broken {
   readonly text: string;
 }
 
-export function* limitProblems(options: Stated): Generator<Broken> {
-  yield* timingProblems(options);
-  yield* logProblems(options);
-  yield* clientProblems(options);
+export function* limitErrors(options: Stated): Generator<Broken> {
+  yield* timingErrors(options);
+  yield* logErrors(options);
+  yield* clientErrors(options);
 }
 
 const timeKeys = [
@@ -24,7 +24,7 @@ const timeKeys = [
 ] as const;
 
 /** What keeps elections rare while a leader lives, and quick when it does not (R7). */
-function* timingProblems(options: Stated): Generator<Broken> {
+function* timingErrors(options: Stated): Generator<Broken> {
   const tick = withFallback(options, 'raft.tick_ms');
   for (const key of timeKeys) {
     const ms = withFallback(options, key);
@@ -56,10 +56,10 @@ function* timingProblems(options: Stated): Generator<Broken> {
 }
 
 /** The bounds of the log, for values of the default size; see `logSizeProblem`. */
-function* logProblems(options: Stated): Generator<Broken> {
+function* logErrors(options: Stated): Generator<Broken> {
   const proposalBytesMax = withFallback(options, 'raft.proposal_bytes_max');
   const tailBytesMax = withFallback(options, 'raft.tail_bytes_max');
-  const text = tailProblem({ proposalBytesMax, tailBytesMax }, VALUE_BYTES_MAX_DEFAULT);
+  const text = tailError({ proposalBytesMax, tailBytesMax }, VALUE_BYTES_MAX_DEFAULT);
   if (text !== undefined) {
     yield { key: blamed(options, 'raft.tail_bytes_max', 'raft.proposal_bytes_max'), text };
   }
@@ -85,7 +85,7 @@ const pageBytes = 4096;
  * R6: what waits to be proposed fits into the memory tail beside the largest entry, or it would
  * wait although the log is idle. Undefined: it does.
  */
-export function tailProblem(
+export function tailError(
   sizes: { readonly tailBytesMax: number; readonly proposalBytesMax: number },
   valueBytesMax: number,
 ): string | undefined {
@@ -105,7 +105,7 @@ const ordered = [
   ['limits.call_deadline_ms', 'limits.call_deadline_ms_max'],
 ] as const;
 
-function* clientProblems(options: Stated): Generator<Broken> {
+function* clientErrors(options: Stated): Generator<Broken> {
   for (const [small, large] of ordered) {
     const [least, most] = [withFallback(options, small), withFallback(options, large)];
     const text = `${small} (${least}) must not be above ${large} (${most})`;

@@ -80,7 +80,7 @@ export function minicacheSource(
   thisHost: string = hostname(),
 ): Source {
   const topKeys = ['nodes', ...Object.keys(topFields), ...ignoredTopKeys];
-  refuseUnknown(tree, [], topKeys, errors);
+  rejectUnknown(tree, [], topKeys, errors);
   const top = fieldsAt(tree, [], topFields, errors);
   const nodes = readNodes(tree, errors);
   if (top === undefined || nodes === undefined) return new Map();
@@ -114,7 +114,7 @@ function readNodes(tree: Tree, errors: ConfigError[]): readonly Node[] | undefin
   const known = [...Object.keys(nodeFields), ...ignoredNodeKeys];
   const nodes = names.flatMap((name): Node[] => {
     const at = ['nodes', name];
-    refuseUnknown(tree, at, known, errors);
+    rejectUnknown(tree, at, known, errors);
     const fields = fieldsAt(tree, at, nodeFields, errors);
     return fields === undefined ? [] : [{ name, ...fields }];
   });
@@ -122,7 +122,7 @@ function readNodes(tree: Tree, errors: ConfigError[]): readonly Node[] | undefin
   return nodes.length === names.length && names.length > 0 ? nodes : undefined;
 }
 
-function refuseUnknown(
+function rejectUnknown(
   tree: Tree,
   at: readonly string[],
   known: readonly string[],

@@ -2,7 +2,7 @@
 import { validateAccessPolicy } from '@cashe/codec';
 import { formatAddress, type HostPort, isLoopback, parseAddress } from '../net/address.js';
 import { withFallback } from './fallback.js';
-import { limitProblems } from './limit-rules.js';
+import { limitErrors } from './limit-rules.js';
 import { exposure } from './listen.js';
 import type { OptionKey } from './schema.js';
 import type { FounderEntry } from './sections/cluster.js';
@@ -17,14 +17,14 @@ export interface Problem {
 
 /** Every rule that the options of one node break, the most basic ones first. */
 export function* problems(options: Stated): Generator<Problem> {
-  yield* tlsProblems(options);
-  yield* entryProblems(options);
-  yield* addressProblems(options);
-  yield* portProblems(options);
-  yield* httpProblems(options);
-  yield* accessProblems(options);
-  yield* limitProblems(options);
-  yield* logProblems(options);
+  yield* tlsErrors(options);
+  yield* entryErrors(options);
+  yield* addressErrors(options);
+  yield* portErrors(options);
+  yield* httpErrors(options);
+  yield* accessErrors(options);
+  yield* limitErrors(options);
+  yield* logErrors(options);
 }
 
 const tlsFiles = ['tls.cert', 'tls.key', 'tls.ca'] as const;
@@ -44,7 +44,7 @@ export function ownEntry(options: Stated): FounderEntry | undefined {
   return options['cluster.genesis']?.find((one) => one.id === id);
 }
 
-function* tlsProblems(options: Stated): Generator<Problem> {
+function* tlsErrors(options: Stated): Generator<Problem> {
   const missing = tlsFiles.filter((key) => options[key] === undefined);
   if (missing.length === 0) {
     if (!withFallback(options, 'listen.insecure')) return;
@@ -74,7 +74,7 @@ function* tlsProblems(options: Stated): Generator<Problem> {
  * Waiting to be added contradicts bootstrapping and joining. An initial member may be given a join
  * address, as after a recovery: it then joins and never bootstraps.
  */
-function* entryProblems(options: Stated): Generator<Problem> {
+function* entryErrors(options: Stated): Generator<Problem> {
   const joins = options['cluster.join_addr'] !== undefined;
   const waits = withFallback(options, 'cluster.wait_for_join');
   const founder = ownEntry(options);
@@ -96,7 +96,7 @@ const entryFields = {
 } as const;
 
 /** Without TLS only loopback is bound, unless it is allowed (R40). */
-function* addressProblems(options: Stated): Generator<Problem> {
+function* addressErrors(options: Stated): Generator<Problem> {
   const open = isOpen(options);
   const { 'listen.host': host, 'listen.client': client } = options;
   const shared = host && exposure({ host, port: client?.port ?? 3000 }, open);
@@ -140,7 +140,7 @@ export function listenAddress(
 }
 
 /** Two listeners cannot have one address; binding would tell, but not which options to change. */
-function* portProblems(options: Stated): Generator<Problem> {
+function* portErrors(options: Stated): Generator<Problem> {
   const seen = new Map<string, OptionKey>();
   for (const key of addressKeys) {
     const own = options[key];
@@ -154,13 +154,13 @@ function* portProblems(options: Stated): Generator<Problem> {
   }
 }
 
-function* httpProblems(options: Stated): Generator<Problem> {
+function* httpErrors(options: Stated): Generator<Problem> {
   if (!withFallback(options, 'http.compat') || listenAddress(options, 'http.rest') !== undefined)
     return;
   yield { key: 'http.compat', text: 'needs an address for REST: http.rest or --restaddr' };
 }
 
-function* accessProblems(options: Stated): Generator<Problem> {
+function* accessErrors(options: Stated): Generator<Problem> {
   const keys = ['access.roles', 'access.bindings', 'access.tokens'] as const;
   const given = keys.find((key) => options[key] !== undefined);
   if (given === undefined) return;
@@ -172,7 +172,7 @@ function* accessProblems(options: Stated): Generator<Problem> {
   if (text !== undefined) yield { key: given, text };
 }
 
-function* logProblems(options: Stated): Generator<Problem> {
+function* logErrors(options: Stated): Generator<Problem> {
   const auditFile = options['access.audit_file'];
   for (const key of ['logging.file', 'logging.error_file'] as const) {
     if (auditFile === undefined || auditFile !== options[key]) continue;

@@ -1,5 +1,5 @@
 /** A parsed file: what stands at a path, and in which line. */
-import { type TextInputError, yamlProblem } from '@cashe/codec';
+import { type TextInputError, yamlError } from '@cashe/codec';
 import { type Document, isMap, isNode, isScalar, LineCounter } from 'yaml';
 import { ConfigError, type ConfigPlace, show } from './errors.js';
 import { parseYaml } from './yaml-text.js';
@@ -69,7 +69,7 @@ export class Tree {
         (isNode(node) ? node.toJS(this.#document, { maxAliasCount: aliasesMax }) : node) ?? null
       );
     } catch (error) {
-      throw this.error(key, this.line(path), yamlProblem((error as Error).message));
+      throw this.error(key, this.line(path), yamlError((error as Error).message));
     }
   }
 

@@ -5,7 +5,7 @@ import {
   isPrintable,
   printable,
   TextInputError,
-  yamlProblem,
+  yamlError,
 } from '@cashe/codec';
 import {
   Document,
@@ -46,7 +46,7 @@ export function parseYaml(
     if (code === 'DUPLICATE_KEY') return new TextInputError(message, line);
     const source = text.slice(lineCounter.lineStarts[line - 1], lineCounter.lineStarts[line]);
     const hint = source.includes('\u00a0') ? ' (the line has a no-break space)' : '';
-    return new TextInputError(`is not ${format}: ${yamlProblem(message)}${hint}`, line);
+    return new TextInputError(`is not ${format}: ${yamlError(message)}${hint}`, line);
   });
   return { document, errors };
 }

@@ -25,19 +25,19 @@ export async function verifyChain(secureContext: SecureContext, files: TlsFiles)
       client.on('error', reject).once('secureConnect', resolve);
     });
   } catch (error) {
-    throw new TlsMaterialError(chainProblem(error, files));
+    throw new TlsMaterialError(chainError(error, files));
   } finally {
     client.destroy();
     server.destroy();
   }
 }
 
-function chainProblem(error: unknown, { certFile, caFile }: TlsFiles): string {
+function chainError(error: unknown, { certFile, caFile }: TlsFiles): string {
   if (errorCode(error) === 'UNABLE_TO_GET_ISSUER_CERT') {
     return (
       `${caFile} contains the intermediate CA that signed ${certFile}, but not its root CA; ` +
       'add the root certificate to that file, or every client and peer would be rejected'
     );
   }
-  return `the chain from ${certFile} to the CA in ${caFile} fails verification: ${errorText(error)}`;
+  return `the chain from ${certFile} to the CA in ${caFile} is not valid: ${errorText(error)}`;
 }

@@ -12,7 +12,7 @@ import { type FirstWords, peekFirstWords } from './first-bytes.js';
 import { http2ServersOf, raiseReceiveWindow } from './grpc-js/http2-servers.js';
 import { endOutsideParser } from './http2-end.js';
 import type { ConnectionLimits } from './limits.js';
-import { answerInHttp1, RefusalServer } from './rejection-server.js';
+import { answerInHttp1, RejectionServer } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { type PortTls, TlsAcceptor } from './tls-acceptor.js';
 
@@ -35,7 +35,7 @@ export class GrpcConnections {
   readonly #options: ConnectionOptions;
   readonly #injector: ConnectionInjector;
   readonly #acceptor: TlsAcceptor | undefined;
-  readonly #refusals = new RefusalServer();
+  readonly #rejections = new RejectionServer();
   readonly #guard: ConnectionGuard;
   /** Bounded by connectionsMax of each address. */
   readonly #sockets = new Set<Socket>();
@@ -62,7 +62,7 @@ export class GrpcConnections {
     if (tls === undefined) return;
     this.#acceptor = new TlsAcceptor(tls, limits, {
       onSecure: (socket) => this.#injector.injectConnection(socket),
-      onRefused: (socket, refusal) => this.#refusals.refuse(socket, refusal),
+      onRefused: (socket, refusal) => this.#rejections.refuse(socket, refusal),
       onRejected,
     });
   }
@@ -98,7 +98,7 @@ export class GrpcConnections {
   /** Ends all connections now. */
   destroy(): void {
     this.#guard.close();
-    this.#refusals.close();
+    this.#rejections.close();
     for (const socket of [...this.#sockets]) socket.destroy();
   }
 
@@ -119,7 +119,7 @@ export class GrpcConnections {
     const message = reason === 'plainOnTls' ? speaksTls : speaksPlainText;
     this.#options.onRejected({ reason, remote: remoteOf(socket), detail: message });
     if (words === 'http2') {
-      this.#refusals.refuse(socket, { code: status.FAILED_PRECONDITION, message });
+      this.#rejections.refuse(socket, { code: status.FAILED_PRECONDITION, message });
     } else {
       answerInHttp1(socket, message);
     }

@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Origin } from '@cashe/codec';
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import { originOfSocket } from './connection-origins.js';
 import type { ConnectionLimits } from './limits.js';
 
@@ -20,8 +20,8 @@ interface Begun {
 }
 
 export class Handshakes {
-  readonly #inFlight: Shares;
-  readonly #begun: Shares;
+  readonly #inFlight: Quotas;
+  readonly #begun: Quotas;
   /** For how long a handshake counts that began: so many in that time are the rate. */
   readonly #windowMs: number;
   /** In the order in which they began; bounded by handshakesBurstMax. */
@@ -31,8 +31,8 @@ export class Handshakes {
 
   constructor(limits: HandshakeLimits) {
     const { handshakesInFlightMax, handshakesPerSecondMax, handshakesBurstMax } = limits;
-    this.#inFlight = new Shares('handshakes', () => handshakesInFlightMax);
-    this.#begun = new Shares('recentHandshakes', () => handshakesBurstMax);
+    this.#inFlight = new Quotas('handshakes', () => handshakesInFlightMax);
+    this.#begun = new Quotas('recentHandshakes', () => handshakesBurstMax);
     this.#windowMs = (handshakesBurstMax / handshakesPerSecondMax) * 1000;
   }
 

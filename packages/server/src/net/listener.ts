@@ -3,7 +3,7 @@
  * an address was refused, prints to the console and bounds nothing (R35).
  */
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import { formatAddress, type HostPort } from './address.js';
 import { originOfSocket } from './connection-origins.js';
 import { AddressInUseError, BindError, errorCode } from './errors.js';
@@ -108,12 +108,12 @@ function bindOne(
   const address = formatAddress(host, port);
   return new Promise((resolve, reject) => {
     const onRefused = quietly(() => options.onRefused(address));
-    const shares = new Shares('connections', () => options.connectionsMax);
+    const quotas = new Quotas('connections', () => options.connectionsMax);
     const socket = createServer({ noDelay: true }, (connection) => {
       // Not yet known who it is: all that can be told apart are addresses.
       const origin = originOfSocket(connection);
-      if (shares.take(origin, 1)) {
-        connection.once('close', () => shares.give(origin, 1));
+      if (quotas.take(origin, 1)) {
+        connection.once('close', () => quotas.give(origin, 1));
         accept(connection);
       } else {
         connection.on('error', () => undefined); // It ends anyway.

@@ -17,7 +17,7 @@ const LINGER_MS = 2_000;
 const STREAMS_MAX = 8;
 const HEADER_BYTES_MAX = 16 * 1024;
 
-export class RefusalServer {
+export class RejectionServer {
   readonly #server: Http2Server;
   readonly #timers = new Map<Duplex, NodeJS.Timeout>();
 

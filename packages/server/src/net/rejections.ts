@@ -1,6 +1,6 @@
 /** Connections that were not served: told to the log, but not as often as they come. */
 import type { Logger } from '@cashe/host';
-import type { RefusalReporter } from '../telemetry/metrics/reporters.js';
+import type { RejectionReporter } from '../telemetry/metrics/reporters.js';
 
 type RejectionReason =
   | 'handshakeLimit'
@@ -30,7 +30,7 @@ const texts: Readonly<Record<RejectionReason, string>> = {
 };
 
 /** How the metrics count them. */
-const counted: Readonly<Record<RejectionReason, Parameters<RefusalReporter['refused']>[0]>> = {
+const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['refused']>[0]>> = {
   handshakeLimit: 'handshakes',
   handshakeFailed: 'handshakes',
   plainOnTls: 'malformed',
@@ -39,7 +39,7 @@ const counted: Readonly<Record<RejectionReason, Parameters<RefusalReporter['refu
   noRequest: 'handshakeTimeout',
 };
 
-interface Told {
+interface OpPayload {
   readonly atMs: number;
   /** Since then, not told. */
   more: number;
@@ -48,11 +48,11 @@ interface Told {
 export class RejectionLog {
   readonly #log: Logger;
   readonly #port: string;
-  readonly #reporter: RefusalReporter | undefined;
+  readonly #reporter: RejectionReporter | undefined;
   /** One entry for each reason at the most. */
-  readonly #told = new Map<RejectionReason, Told>();
+  readonly #told = new Map<RejectionReason, OpPayload>();
 
-  constructor(log: Logger, port: string, reporter?: RefusalReporter) {
+  constructor(log: Logger, port: string, reporter?: RejectionReporter) {
     this.#log = log;
     this.#port = port;
     this.#reporter = reporter;

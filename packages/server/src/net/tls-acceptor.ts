@@ -26,7 +26,7 @@ export interface PortTls {
   readonly material: Pick<TlsMaterial, 'current' | 'onChange'>;
   readonly clientAuth: ClientAuth;
   /** Why who has this certificate is not served here; undefined: it is. */
-  readonly refusalOf?: (identity: CertificateIdentity | undefined) => string | undefined;
+  readonly rejectionOf?: (identity: CertificateIdentity | undefined) => string | undefined;
 }
 
 interface TlsEvents {
@@ -92,7 +92,7 @@ export class TlsAcceptor {
     this.#handshakes.end(socket);
     // Without a listener an error would be nobody's; the HTTP/2 session sees the end itself.
     socket.on('error', () => undefined);
-    const refusal = this.#refusalOf(socket);
+    const refusal = this.#rejectionOf(socket);
     if (refusal === undefined) {
       this.#events.onSecure(socket);
       return;
@@ -102,8 +102,8 @@ export class TlsAcceptor {
     this.#events.onRefused(socket, refusal);
   }
 
-  #refusalOf(socket: TLSSocket): Refusal | undefined {
-    const { clientAuth, refusalOf } = this.#tls;
+  #rejectionOf(socket: TLSSocket): Refusal | undefined {
+    const { clientAuth, rejectionOf } = this.#tls;
     if (clientAuth === 'none') return undefined;
     if (!socket.authorized) {
       // Without a certificate the object is empty.
@@ -117,7 +117,7 @@ export class TlsAcceptor {
     if (!this.#revocations.take(socket)) {
       return { code: status.UNAUTHENTICATED, message: revokedText };
     }
-    const message = refusalOf?.(identityOfSocket(socket));
+    const message = rejectionOf?.(identityOfSocket(socket));
     return message === undefined ? undefined : { code: status.PERMISSION_DENIED, message };
   }
 }

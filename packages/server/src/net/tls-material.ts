@@ -104,7 +104,7 @@ export class TlsMaterial {
     const seen = await appearance(this.#options.files);
     if (this.#isClosed) return;
     if (seen === this.#settled) {
-      this.#forgetProblem();
+      this.#forgetError();
       return;
     }
     let pieces: TlsPieces | undefined;
@@ -123,7 +123,7 @@ export class TlsMaterial {
 
   #adopt(seen: string, pieces: TlsPieces): void {
     this.#settled = seen;
-    this.#forgetProblem();
+    this.#forgetError();
     const before = this.#current;
     if (isSame(before, pieces)) return;
     this.#current = pieces;
@@ -155,7 +155,7 @@ export class TlsMaterial {
     });
   }
 
-  #forgetProblem(): void {
+  #forgetError(): void {
     this.#suspect = '';
     this.#problem = undefined;
   }

@@ -8,7 +8,7 @@
 import type { Buffer } from 'node:buffer';
 import { constants, type Http2Session, type ServerHttp2Stream } from 'node:http2';
 import type { Origin } from '@cashe/codec';
-import { callerName, Shares } from '@cashe/host';
+import { callerName, Quotas } from '@cashe/host';
 import type { Server } from '@grpc/grpc-js';
 import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
@@ -43,7 +43,7 @@ export const defaultTrafficLimits: TrafficLimits = {
   refusalsPerConnectionMax: 100,
 };
 
-export type TrafficRefusal = 'streams' | 'bytesInFlight' | 'slowSender' | 'slowReader';
+export type TrafficRejection = 'streams' | 'bytesInFlight' | 'slowSender' | 'slowReader';
 
 interface TrafficOptions {
   readonly limits: TrafficLimits;
@@ -52,7 +52,7 @@ interface TrafficOptions {
   readonly streamingPaths: ReadonlySet<string>;
   /** Methods of which only the answer is a stream. */
   readonly watchPaths: readonly string[];
-  readonly onRefused: (reason: TrafficRefusal) => void;
+  readonly onRefused: (reason: TrafficRejection) => void;
   /** Answers what it can instead of grpc-js. */
   readonly serve?: ServeStream;
 }
@@ -71,7 +71,7 @@ interface Connection {
   readonly streams: Map<ServerHttp2Stream, Watched>;
   /** Received and not yet handed on, over its streams. */
   heldBytes: number;
-  refusals: number;
+  rejections: number;
 }
 
 /** One stream of a client. */
@@ -93,8 +93,8 @@ export class TrafficGuard {
   readonly #connections = new Map<Http2Session, Connection>();
   /** Runs while there are streams. */
   #timer: NodeJS.Timeout | undefined;
-  readonly #streams: Shares;
-  readonly #bytes: Shares;
+  readonly #streams: Quotas;
+  readonly #bytes: Quotas;
   /** In the order in which they go. */
   readonly #ending: Connection[] = [];
   /** Late streams that this sweep may still end; the others wait for the next one. */
@@ -102,8 +102,8 @@ export class TrafficGuard {
 
   constructor(options: TrafficOptions) {
     this.#options = options;
-    this.#streams = new Shares('portStreams', () => options.limits.streamsMax);
-    this.#bytes = new Shares('portBytes', () => options.limits.totalBytesMax);
+    this.#streams = new Quotas('portStreams', () => options.limits.streamsMax);
+    this.#bytes = new Quotas('portBytes', () => options.limits.totalBytesMax);
   }
 
   /** Call it once, after the server is bound. False when this grpc-js hides its http2 servers. */
@@ -126,7 +126,7 @@ export class TrafficGuard {
     if (session === undefined) return false;
     const connection = this.#connectionOf(session);
     const { refusalsPerConnectionMax } = this.#options.limits;
-    const isEnding = connection.refusals >= refusalsPerConnectionMax;
+    const isEnding = connection.rejections >= refusalsPerConnectionMax;
     if (isEnding || !this.#streams.take(connection.origin, 1)) {
       stream.on('error', () => undefined); // Nobody else listens.
       this.#refuse(stream, connection, 'streams');
@@ -160,7 +160,7 @@ export class TrafficGuard {
     if (known !== undefined) return known;
     const origin = this.#options.originOf(session);
     const streams = new Map<ServerHttp2Stream, Watched>();
-    const connection = { session, origin, streams, heldBytes: 0, refusals: 0 };
+    const connection = { session, origin, streams, heldBytes: 0, rejections: 0 };
     this.#connections.set(session, connection);
     session.once('close', () => {
       for (const watched of [...connection.streams.values()]) this.#forget(watched);
@@ -228,7 +228,7 @@ export class TrafficGuard {
   #check(connection: Connection, nowMs: number): number {
     let bytes = 0;
     for (const watched of connection.streams.values()) {
-      const reason = this.#lateness(watched, nowMs);
+      const reason = this.#messageDelay(watched, nowMs);
       if (reason === undefined || this.#lateLeft-- <= 0) bytes += bytesOfStream(watched);
       else this.#end(watched, reason);
     }
@@ -251,7 +251,7 @@ export class TrafficGuard {
     return bytes;
   }
 
-  #lateness(watched: Watched, nowMs: number): TrafficRefusal | undefined {
+  #messageDelay(watched: Watched, nowMs: number): TrafficRejection | undefined {
     const { messageMsMax, stallMsMax } = this.#options.limits;
     const { stream, progress } = watched;
     const isIncomplete = progress === undefined ? !stream.readableEnded : progress.bytes > 0;
@@ -264,16 +264,16 @@ export class TrafficGuard {
     return nowMs - watched.stalledSinceMs > stallMsMax ? 'slowReader' : undefined;
   }
 
-  #end(watched: Watched, reason: TrafficRefusal): void {
+  #end(watched: Watched, reason: TrafficRejection): void {
     this.#forget(watched);
     this.#refuse(watched.stream, watched.connection, reason);
   }
 
-  #refuse(stream: ServerHttp2Stream, connection: Connection, reason: TrafficRefusal): void {
+  #refuse(stream: ServerHttp2Stream, connection: Connection, reason: TrafficRejection): void {
     this.#options.onRefused(reason);
     stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-    connection.refusals += 1;
-    if (connection.refusals !== this.#options.limits.refusalsPerConnectionMax) return;
+    connection.rejections += 1;
+    if (connection.rejections !== this.#options.limits.refusalsPerConnectionMax) return;
     if (this.#ending.push(connection) === 1) this.#endConnections();
   }
 

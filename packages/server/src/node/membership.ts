@@ -1,7 +1,7 @@
 /** What a node does about its own membership: keep its record true, hand over, leave. */
 import { FORMAT_VERSION, Outcome } from '@cashe/codec';
 import {
-  type AdminAnswer,
+  type AdminResponse,
   byNode,
   knowZones,
   type Logger,
@@ -21,8 +21,8 @@ const LEAVE_MS = 60_000;
 /** Longest wait to hear of the own removal when the answer to it was lost. */
 const GONE_NOTICE_MS = 15_000;
 /** Longest wait for another leader while stopping. */
-const HAND_OVER_MS = 2_000;
-const HAND_OVER_STEP_MS = 10;
+const LEADER_TRANSFER_MS = 2_000;
+const LEADER_TRANSFER_STEP_MS = 10;
 /** For the new leader's first answers, before it and clients have lost connections to see to. */
 const SUCCESSOR_MS = 50;
 
@@ -82,7 +82,7 @@ export async function leaveCluster(
   nodeId: string,
   closed: Promise<ExitReason>,
 ): Promise<void> {
-  const asked = new Promise<AdminAnswer>((resolve) => {
+  const asked = new Promise<AdminResponse>((resolve) => {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     calls.admin(call, byNode(nodeId), LEAVE_MS, resolve);
   });
@@ -125,7 +125,7 @@ interface LeadingReplica {
   };
 }
 
-interface HandOverOptions {
+interface LeaderTransferOptions {
   /** Whether messages to the replica can leave now. */
   isConnected(replica: ReplicaAddress): boolean;
   readonly deadlineMs: number;
@@ -136,10 +136,10 @@ interface HandOverOptions {
  * Moves what this node leads to the voter that is furthest. Ends when others lead, when nobody is
  * there who could (the last node of a cluster that stops), or with the time.
  */
-export async function handOver(host: LeadingHost, options: HandOverOptions): Promise<void> {
+export async function handOver(host: LeadingHost, options: LeaderTransferOptions): Promise<void> {
   const led = [...host.replicas.values()].filter((one) => one.leads && otherVoters(one).length > 0);
   if (led.length === 0) return;
-  const untilMs = Math.min(realClock.nowMs() + HAND_OVER_MS, options.deadlineMs);
+  const untilMs = Math.min(realClock.nowMs() + LEADER_TRANSFER_MS, options.deadlineMs);
   await new Promise<void>((resolve) => {
     const step = (): void => {
       const open = led.filter((replica) => !isTaken(replica) && offer(replica, options));
@@ -148,7 +148,7 @@ export async function handOver(host: LeadingHost, options: HandOverOptions): Pro
       timer.cancel();
       resolve();
     };
-    const timer = realScheduler.every(HAND_OVER_STEP_MS, step);
+    const timer = realScheduler.every(LEADER_TRANSFER_STEP_MS, step);
     step();
   });
   options.log.info('leadership handed over', { complete: led.every(isTaken) });
@@ -163,7 +163,7 @@ function isTaken(replica: LeadingReplica): boolean {
 }
 
 /** Asks the best voter that could serve to take over; false when there is none to wait for. */
-function offer(replica: LeadingReplica, { isConnected }: HandOverOptions): boolean {
+function offer(replica: LeadingReplica, { isConnected }: LeaderTransferOptions): boolean {
   const { group } = replica;
   const answers = (replicaId: ReplicaId): boolean => isConnected({ group, replicaId });
   if (!replica.leads) return otherVoters(replica).some(answers);

@@ -1,7 +1,7 @@
 /** A node while it runs: what it is made of, how it gets into its cluster, and how it ends. */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { askedProblem, FORMAT_VERSION } from '@cashe/codec';
+import { askedError, FORMAT_VERSION } from '@cashe/codec';
 import {
   Cluster,
   type HostConfig,
@@ -10,14 +10,14 @@ import {
   NodeCalls,
   type NodeView,
 } from '@cashe/host';
-import { tailProblem } from '../config/limit-rules.js';
+import { tailError } from '../config/limit-rules.js';
 import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
 import { describeFailure } from '../failure.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { defaultGrpcLimits, type GrpcLimits } from '../frontends/grpc/limits.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
-import { createFront, type Front } from '../frontends/shared/dispatcher.js';
+import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatcher.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import { realClock, realScheduler, turnScheduler } from '../real-time.js';
 import {
@@ -39,7 +39,7 @@ import {
   type Pausing,
 } from './bootstrap/admission.js';
 import { admit, existingAdmission } from './bootstrap/admit.js';
-import { FoundedAnswers, foundersHash } from './bootstrap/bootstrap.js';
+import { BootstrapResponder, foundersHash } from './bootstrap/bootstrap.js';
 import {
   isNewCluster,
   isRecovered,
@@ -95,7 +95,7 @@ export class NodeRuntime implements RunningNode {
   readonly #material: TlsMaterial | undefined;
   readonly #calls: NodeCalls;
   readonly #access: NodeAccess;
-  readonly #front: Front;
+  readonly #dispatcher: Dispatcher;
   readonly #grpc: GrpcServer;
   readonly #transport: PeerTransport;
   readonly #addresses: AddressBook;
@@ -161,10 +161,16 @@ export class NodeRuntime implements RunningNode {
       { level: options.log.level, set: levelSetter(log) },
     );
     const { limits } = configuration;
-    this.#front = createFront({ calls: this.#calls, limits, authenticator, reporters, tracing });
+    this.#dispatcher = createDispatcher({
+      calls: this.#calls,
+      limits,
+      authenticator,
+      reporters,
+      tracing,
+    });
     const tls = portTls(options.tls, material);
     const relay: Relay = (...args) => this.#transport.relay(...args);
-    this.#grpc = new GrpcServer({ front: this.#front, configuration, log, tls, relay });
+    this.#grpc = new GrpcServer({ dispatcher: this.#dispatcher, configuration, log, tls, relay });
     this.#transport = createTransport({
       identity: this.#addresses,
       scheduler: realScheduler,
@@ -230,7 +236,7 @@ export class NodeRuntime implements RunningNode {
     this.#http = await HttpPorts.open({
       options: this.#options,
       log: this.#log,
-      front: this.#front,
+      dispatcher: this.#dispatcher,
       transport: this.#transport,
       observation: this.#observation,
       material: this.#material,
@@ -269,8 +275,8 @@ export class NodeRuntime implements RunningNode {
       serveWaiting: this.#options.waitForJoin
         ? (waiting) => this.#introductions.waits(waiting)
         : undefined,
-      askFounder: (address, request, ms) =>
-        transport.askFounder(this.#addresses.routeTo(address), request, ms),
+      queryInitialMember: (address, request, ms) =>
+        transport.queryInitialMember(this.#addresses.routeTo(address), request, ms),
       dial: (address) => memberAt(address, this.#material),
     });
   }
@@ -283,7 +289,7 @@ export class NodeRuntime implements RunningNode {
 
   async #startCluster(admission: Admission): Promise<void> {
     const { genesis, identity } = admission;
-    const unfit = tailProblem(this.#options.raft, genesis.settings.valueBytesMax);
+    const unfit = tailError(this.#options.raft, genesis.settings.valueBytesMax);
     if (unfit !== undefined) throw new AdmissionError(unfit);
     this.#waitFor('its log to be read back');
     const openLog = await this.#storage.log(admission);
@@ -299,7 +305,7 @@ export class NodeRuntime implements RunningNode {
       configurationCodec,
       calls: this.#calls,
       access: this.#access.ports,
-      settingsProblem: askedProblem,
+      settingsError: askedError,
       roomBytes: this.#addresses.roomBytes,
       random: Math.random,
       fatal: (error) => this.#fail(error),
@@ -318,7 +324,7 @@ export class NodeRuntime implements RunningNode {
     const { founders = [] } = this.#options;
     const hash = foundersHash(founders, this.#genesisTerms);
     this.#transport.serveFounders(
-      new FoundedAnswers(this.#addresses, genesis, hash, (notice) =>
+      new BootstrapResponder(this.#addresses, genesis, hash, (notice) =>
         this.#onRecovery(notice, genesis.clusterId),
       ),
     );
@@ -361,7 +367,7 @@ export class NodeRuntime implements RunningNode {
         const recovery = { clusterId, clientAddress, toNodeId: member.nodeId };
         const request = { nodeId, nodeUid, foundersHash: '', genesis: undefined, recovery };
         const address = this.#options.peerRoutes.get(member.nodeId) ?? member.raftAddress;
-        return this.#transport.askFounder(address, request, NOTICE_MS);
+        return this.#transport.queryInitialMember(address, request, NOTICE_MS);
       },
     });
   }
@@ -432,8 +438,7 @@ export class NodeRuntime implements RunningNode {
       clientAddress: this.clientAddress,
       raftAddress: this.raftAddress,
       formatVersionMax: FORMAT_VERSION,
-      waitingFor:
-        this.#cluster?.historyProblem ?? this.#rediscovery?.waitingFor ?? this.#waitingFor,
+      waitingFor: this.#cluster?.historyError ?? this.#rediscovery?.waitingFor ?? this.#waitingFor,
       groups: this.#cluster?.groups() ?? [],
       members,
       replicas,

@@ -11,7 +11,7 @@ interface AddressCall {
   readonly timeoutMs: number;
 }
 
-export interface AddressAnswer {
+export interface AddressResponse {
   readonly bytes: Buffer;
   /** Who answered as its certificate says; undefined without TLS. */
   readonly certifiedId: string | undefined;
@@ -21,7 +21,7 @@ export interface AddressAnswer {
 export function callAddress(
   options: TransportOptions,
   { address, method, request, timeoutMs }: AddressCall,
-): Promise<AddressAnswer | string> {
+): Promise<AddressResponse | string> {
   return new Promise((resolve) => {
     // Any of a host's IPs: the next attempt may take another one.
     const choice = Math.floor(options.random() * 64);
@@ -45,7 +45,7 @@ export function callAddress(
 }
 
 /** Why the answer of who says it is this node does not count; undefined when it does. */
-export function answererProblem(answer: AddressAnswer, nodeId: string): string | undefined {
+export function answererError(answer: AddressResponse, nodeId: string): string | undefined {
   const { certifiedId } = answer;
   if (certifiedId === undefined || certifiedId === nodeId) return undefined;
   return `IDENTITY_MISMATCH: answered as node ${nodeId}, with the certificate of ${certifiedId}`;

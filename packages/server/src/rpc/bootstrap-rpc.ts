@@ -5,10 +5,10 @@
 import { CodecError, createReader, createWriter } from '@cashe/codec';
 import { RecoveryNotice as NoticeMessage } from '@cashe/proto';
 import { type handleUnaryCall, status } from '@grpc/grpc-js';
-import { answererProblem, callAddress } from './address-call.js';
+import { answererError, callAddress } from './address-call.js';
 import { tryDecode } from './errors.js';
 import type { TransportOptions } from './options.js';
-import { callerProblem, type PeerMaterial } from './peer-tls.js';
+import { callerError, type PeerMaterial } from './peer-tls.js';
 import { asBuffer } from './raft-codec.js';
 import { malformed } from './service.js';
 
@@ -28,7 +28,7 @@ export interface RecoveryNotice {
   readonly toNodeId: string;
 }
 
-export interface FoundAnswer {
+export interface BootstrapResponse {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly blank: boolean;
@@ -43,7 +43,7 @@ export interface FoundAnswer {
 
 /** Answers founders; set by genesis, before and after the node belongs to a cluster. */
 export interface FoundHandler {
-  onFound(request: FoundRequest): FoundAnswer;
+  onFound(request: FoundRequest): BootstrapResponse;
 }
 
 /** Why a founder gave no answer, in plain words; asking again later is the remedy. */
@@ -51,19 +51,19 @@ export class FounderUnreachableError extends Error {
   override readonly name = 'FounderUnreachableError';
 }
 
-export async function askFounder(
+export async function queryInitialMember(
   options: TransportOptions,
   address: string,
   request: FoundRequest,
   timeoutMs: number,
-): Promise<FoundAnswer> {
+): Promise<BootstrapResponse> {
   const bytes = encodeFoundRequest(request);
   const call = { address, method: 'found', request: bytes, timeoutMs } as const;
   const response = await callAddress(options, call);
   if (typeof response === 'string') throw new FounderUnreachableError(response);
-  const answer = tryDecode(() => decodeFoundAnswer(response.bytes));
+  const answer = tryDecode(() => decodeBootstrapResponse(response.bytes));
   if (answer instanceof CodecError) throw new FounderUnreachableError(answer.message);
-  const problem = answererProblem(response, answer.nodeId);
+  const problem = answererError(response, answer.nodeId);
   if (problem !== undefined) throw new FounderUnreachableError(problem);
   return answer;
 }
@@ -79,7 +79,7 @@ export function serveFound(
       callback(malformed(request));
       return;
     }
-    const problem = callerProblem(material, call, request.nodeId);
+    const problem = callerError(material, call, request.nodeId);
     if (problem !== undefined) {
       callback({ code: status.PERMISSION_DENIED, details: problem });
       return;
@@ -89,7 +89,7 @@ export function serveFound(
       callback({ code: status.UNAVAILABLE, details: 'the node is not up to answering yet' });
       return;
     }
-    callback(null, encodeFoundAnswer(present.onFound(request)));
+    callback(null, encodeBootstrapResponse(present.onFound(request)));
   };
 }
 
@@ -131,7 +131,7 @@ function decodeNotice(bytes: Uint8Array): RecoveryNotice {
   throw new CodecError('malformed recovery notice');
 }
 
-export function encodeFoundAnswer(answer: FoundAnswer): Buffer {
+export function encodeBootstrapResponse(answer: BootstrapResponse): Buffer {
   const writer = createWriter();
   writer.string(1, answer.nodeId);
   writer.string(2, answer.nodeUid);
@@ -144,7 +144,7 @@ export function encodeFoundAnswer(answer: FoundAnswer): Buffer {
   return asBuffer(writer.finish());
 }
 
-export function decodeFoundAnswer(bytes: Uint8Array): FoundAnswer {
+export function decodeBootstrapResponse(bytes: Uint8Array): BootstrapResponse {
   const reader = createReader(bytes);
   let nodeId = '';
   let nodeUid = '';

@@ -7,7 +7,7 @@ import {
   type ForwardResponse,
   Outcome,
 } from '@cashe/codec';
-import type { AdminAnswer, AdminCall, ForwardedAnswer, ForwardedCall } from '@cashe/host';
+import type { AdminCall, AdminResponse, ForwardedCall, ForwardedResponse } from '@cashe/host';
 import { ForwardedAdmin, ForwardedAdminAnswer, type GroupLeader } from '@cashe/proto';
 import { policyMessage, policyOf } from '../wire/access-policy.js';
 import {
@@ -21,7 +21,7 @@ import { tryDecode } from './errors.js';
 import { asBuffer } from './raft-codec.js';
 
 type AdminKind = NonNullable<ForwardedAdmin['kind']>;
-type AdminAnswerKind = NonNullable<ForwardedAdminAnswer['kind']>;
+type AdminResponseKind = NonNullable<ForwardedAdminAnswer['kind']>;
 
 /** The call with this stream's own transmission number in place of the caller's. */
 export function encodeForwardedCall(call: ForwardedCall, transmission: number): Buffer {
@@ -93,25 +93,25 @@ export function decodeAdminCall(bytes: Uint8Array): {
 }
 
 /** The answer for a stream on which the call had this transmission number. */
-export function encodeForwardedAnswer(answer: ForwardedAnswer, transmission: number): Buffer {
+export function encodeForwardedResponse(answer: ForwardedResponse, transmission: number): Buffer {
   if (answer.kind !== 'admin') {
     return asBuffer(encodeForwardResponse({ ...answer, transmission }));
   }
-  const wire = ForwardedAdminAnswer.encode(adminAnswer(answer, transmission)).finish();
+  const wire = ForwardedAdminAnswer.encode(adminResponse(answer, transmission)).finish();
   return asBuffer(encodeForwardResponse({ kind: 'admin', admin: wire }));
 }
 
 /** Throws a CodecError when an admin answer is none. */
-export function decodeForwardedAnswer(response: Exclude<ForwardResponse, { kind: 'hello' }>): {
+export function decodeForwardedResponse(response: Exclude<ForwardResponse, { kind: 'hello' }>): {
   readonly transmission: number;
-  readonly answer: ForwardedAnswer;
+  readonly answer: ForwardedResponse;
 } {
   if (response.kind !== 'admin') {
     return { transmission: response.transmission, answer: response };
   }
   const wire = tryDecode(() => ForwardedAdminAnswer.decode(response.admin));
   if (wire instanceof CodecError) throw wire;
-  return { transmission: wire.transmission, answer: adminAnswerOf(wire) };
+  return { transmission: wire.transmission, answer: adminResponseOf(wire) };
 }
 
 function adminKind(call: AdminCall): AdminKind {
@@ -197,8 +197,8 @@ function present<T>(part: T | undefined): T {
   return part;
 }
 
-function adminAnswer(answer: AdminAnswer, transmission: number): ForwardedAdminAnswer {
-  const kind = adminAnswerKind(answer);
+function adminResponse(answer: AdminResponse, transmission: number): ForwardedAdminAnswer {
+  const kind = adminResponseKind(answer);
   if (answer.result === 'refused') {
     const { code, message, outcome } = answer;
     return { transmission, code, message, outcome, kind };
@@ -206,7 +206,7 @@ function adminAnswer(answer: AdminAnswer, transmission: number): ForwardedAdminA
   return { transmission, code: Code.OK, message: '', outcome: Outcome.COMMITTED, kind };
 }
 
-function adminAnswerKind(answer: AdminAnswer): AdminAnswerKind | undefined {
+function adminResponseKind(answer: AdminResponse): AdminResponseKind | undefined {
   switch (answer.result) {
     case 'access': {
       const { policy, revision } = answer;
@@ -245,7 +245,7 @@ function adminAnswerKind(answer: AdminAnswer): AdminAnswerKind | undefined {
   }
 }
 
-function adminAnswerOf(wire: ForwardedAdminAnswer): AdminAnswer {
+function adminResponseOf(wire: ForwardedAdminAnswer): AdminResponse {
   const { kind, code, outcome, message } = wire;
   if (code !== Code.OK) return { kind: 'admin', result: 'refused', code, outcome, message };
   switch (kind?.$case) {

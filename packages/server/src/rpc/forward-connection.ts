@@ -6,11 +6,11 @@ import {
   type Origin,
 } from '@cashe/codec';
 import {
-  type ForwardedAnswer,
   type ForwardedCall,
+  type ForwardedResponse,
   type LeaveSignal,
   notServed,
-  Shares,
+  Quotas,
   type TimerHandle,
   transmissionOf,
 } from '@cashe/host';
@@ -20,19 +20,19 @@ import { plainReason } from '../net/plain-reason.js';
 import { createPeerClient, type DialTarget } from './dial.js';
 import { tryDecode } from './errors.js';
 import {
-  decodeForwardedAnswer,
+  decodeForwardedResponse,
   encodeCallerLeft,
   encodeForwardedCall,
   remainingMsOf,
 } from './forward-codec.js';
-import { checkAnswer, knowsCallersLeave } from './hello.js';
+import { checkResponse, knowsCallersLeave } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { type LinkPeer, PEER_AGE_FACTOR_MIN } from './peer-link.js';
 import { asBuffer } from './raft-codec.js';
 import { type OutgoingStream, openStream } from './service.js';
 
-export type ForwardDone = (answer: ForwardedAnswer | undefined) => void;
+export type ForwardDone = (answer: ForwardedResponse | undefined) => void;
 
 /** A call on its way; its number on the stream is its key. */
 interface InFlight {
@@ -64,8 +64,8 @@ export class ForwardConnection {
   readonly #stream: OutgoingStream;
   readonly #sweeper: TimerHandle;
   readonly #ageTimer: TimerHandle | undefined;
-  readonly #calls: Shares;
-  readonly #bytes: Shares;
+  readonly #calls: Quotas;
+  readonly #bytes: Quotas;
   #lastNumber = 0;
   /** The peer said who it is. */
   #isIntroduced = false;
@@ -86,15 +86,15 @@ export class ForwardConnection {
     this.#hellos = hellos;
     this.#onClosed = onClosed;
     const { limits, scheduler, tls } = options;
-    this.#calls = new Shares('forwardedCalls', () => limits.forwardsInFlightMax);
-    this.#bytes = new Shares('forwardedBytes', () => limits.forwardBytesMax);
+    this.#calls = new Quotas('forwardedCalls', () => limits.forwardsInFlightMax);
+    this.#bytes = new Quotas('forwardedBytes', () => limits.forwardBytesMax);
     const { nodeId } = peer;
     this.#client = createPeerClient(target, options, { nodeId });
     this.#stream = openStream(this.#client, 'forward');
     this.#sweeper = scheduler.every(SWEEP_MS, () => this.#sweep());
     const ageMs = limits.connectionAgeMs * PEER_AGE_FACTOR_MIN;
     this.#ageTimer = tls && scheduler.after(ageMs, () => this.#setOld());
-    this.#stream.on('data', (bytes: Buffer) => this.#onAnswer(bytes));
+    this.#stream.on('data', (bytes: Buffer) => this.#onResponse(bytes));
     this.#stream.on('error', () => undefined); // 'status' follows and says the same.
     this.#stream.on('status', (ended: StatusObject) => this.#onEnd(plainReason(ended.details)));
     const hello = PeerHello.encode(hellos.hello(nodeId)).finish();
@@ -174,16 +174,16 @@ export class ForwardConnection {
     if (this.#inFlight.size === 0) this.close();
   }
 
-  #onAnswer(bytes: Buffer): void {
+  #onResponse(bytes: Buffer): void {
     if (this.#isClosed) return;
-    const decoded = tryDecode(() => decodeAnswer(bytes));
+    const decoded = tryDecode(() => decodeResponse(bytes));
     if (decoded instanceof CodecError) {
       this.#onEnd(decoded.message);
       return;
     }
     if ('hello' in decoded) {
       const clusterId = this.#hellos.attachment?.clusterId ?? '';
-      const problem = checkAnswer(decoded.hello, clusterId, this.#peer);
+      const problem = checkResponse(decoded.hello, clusterId, this.#peer);
       if (problem === undefined) this.#onIntroduced(decoded.hello);
       else this.#onEnd(problem);
     } else if (!this.#isIntroduced) {
@@ -201,7 +201,7 @@ export class ForwardConnection {
     }
   }
 
-  #settle(number: number, answer: ForwardedAnswer | undefined): void {
+  #settle(number: number, answer: ForwardedResponse | undefined): void {
     const call = this.#inFlight.get(number);
     if (call === undefined) return; // It came after the deadline.
     this.#inFlight.delete(number);
@@ -234,10 +234,10 @@ export class ForwardConnection {
 
 type Decoded =
   | { readonly hello: PeerHello }
-  | { readonly transmission: number; readonly answer: ForwardedAnswer };
+  | { readonly transmission: number; readonly answer: ForwardedResponse };
 
-function decodeAnswer(bytes: Buffer): Decoded {
+function decodeResponse(bytes: Buffer): Decoded {
   const response = decodeForwardResponse(bytes);
   if (response.kind === 'hello') return { hello: PeerHello.decode(response.hello) };
-  return decodeForwardedAnswer(response);
+  return decodeForwardedResponse(response);
 }

@@ -1,7 +1,7 @@
 import { CodecError, decodeForwardRequest, encodeForwardResponse } from '@cashe/codec';
 import {
-  type ForwardedAnswer,
   type ForwardedCall,
+  type ForwardedResponse,
   type ForwardingNode,
   type TimerHandle,
   transmissionOf,
@@ -9,11 +9,11 @@ import {
 import { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import { type Refusal, tryDecode } from './errors.js';
-import { decodeAdminCall, encodeForwardedAnswer, remainingMsOf } from './forward-codec.js';
-import { type HelloExchange, isRefusal, type PeerHandler } from './hello-exchange.js';
+import { decodeAdminCall, encodeForwardedResponse, remainingMsOf } from './forward-codec.js';
+import { type HelloExchange, isRejection, type PeerHandler } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { asBuffer } from './raft-codec.js';
-import { type IncomingStream, malformed, refuseStream } from './service.js';
+import { type IncomingStream, malformed, rejectStream } from './service.js';
 
 /** The Forward streams other nodes opened. */
 export class ForwardServer {
@@ -29,7 +29,7 @@ export class ForwardServer {
   accept(call: IncomingStream): void {
     if (this.#streams.size >= this.#options.limits.incomingStreamsMax) {
       call.on('error', () => undefined);
-      refuseStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
+      rejectStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
       return;
     }
     const stream = new ForwardStream(this.#options, this.#hellos, call, () => {
@@ -61,7 +61,7 @@ class ForwardStream {
   /** Whoever waits for an answer about the cluster, by the number of the call. */
   readonly #callers = new Map<number, AbortController>();
   #inFlight = 0;
-  #answerBytes = 0;
+  #responseBytes = 0;
   #ended = false;
 
   constructor(
@@ -89,7 +89,7 @@ class ForwardStream {
   refuse(refusal: Refusal): void {
     if (this.#ended) return;
     this.#end();
-    refuseStream(this.#call, refusal);
+    rejectStream(this.#call, refusal);
   }
 
   #end(): void {
@@ -121,7 +121,7 @@ class ForwardStream {
   #onHello(hello: PeerHello): void {
     this.#helloTimer.cancel();
     const verdict = this.#hellos.check(hello, this.#call);
-    if (isRefusal(verdict)) {
+    if (isRejection(verdict)) {
       this.refuse(verdict);
       return;
     }
@@ -155,17 +155,17 @@ class ForwardStream {
     return { ...call, signal: caller.signal };
   }
 
-  #answer(transmission: number, answer: ForwardedAnswer): void {
+  #answer(transmission: number, answer: ForwardedResponse): void {
     if (this.#ended) return;
-    const frame = encodeForwardedAnswer(answer, transmission);
-    this.#answerBytes += frame.length;
-    if (this.#answerBytes > this.#options.limits.forwardAnswerBytesMax) {
+    const frame = encodeForwardedResponse(answer, transmission);
+    this.#responseBytes += frame.length;
+    if (this.#responseBytes > this.#options.limits.forwardAnswerBytesMax) {
       const details = 'the peer does not take its answers';
       this.refuse({ code: status.RESOURCE_EXHAUSTED, details });
       return;
     }
     this.#call.write(frame, () => {
-      this.#answerBytes -= frame.length;
+      this.#responseBytes -= frame.length;
     });
   }
 }

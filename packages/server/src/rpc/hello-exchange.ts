@@ -5,7 +5,7 @@ import { status } from '@grpc/grpc-js';
 import type { Refusal } from './errors.js';
 import { buildHello, checkHello, introduction, type LocalIdentity, shownName } from './hello.js';
 import type { TransportOptions } from './options.js';
-import { callerProblem, type PeerMaterial } from './peer-tls.js';
+import { callerError, type PeerMaterial } from './peer-tls.js';
 
 /** The host's side of the transport, with what only some hosts care for. */
 export interface PeerHandler extends TransportHandler {
@@ -74,7 +74,7 @@ export class HelloExchange {
 
   /** The refusal of a peer that introduced itself in this call, or what it may talk to. */
   check(hello: PeerHello | undefined, call: object): Refusal | Attachment {
-    const problem = hello && callerProblem(this.#material, call, hello.nodeId);
+    const problem = hello && callerError(this.#material, call, hello.nodeId);
     if (problem !== undefined) {
       this.logOnce(`peer refused: ${problem}`);
       return { code: status.PERMISSION_DENIED, details: problem };
@@ -123,6 +123,6 @@ export class HelloExchange {
   }
 }
 
-export function isRefusal(verdict: Refusal | Attachment): verdict is Refusal {
+export function isRejection(verdict: Refusal | Attachment): verdict is Refusal {
   return 'code' in verdict;
 }

@@ -99,7 +99,7 @@ export function checkHello(
 }
 
 /** Why the node that answered is not the peer that was dialled; undefined when it is. */
-export function checkAnswer(
+export function checkResponse(
   hello: PeerHello | undefined,
   clusterId: string,
   peer: { readonly nodeId: string; readonly nodeUid: string },

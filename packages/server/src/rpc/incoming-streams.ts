@@ -2,7 +2,7 @@ import { type ReplicaAddress, ReplicaMap, type TimerHandle } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
 import type { Refusal } from './errors.js';
-import { type HelloExchange, isRefusal } from './hello-exchange.js';
+import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { Outbox } from './outbox.js';
 import { ownBytes } from './peer-link.js';
@@ -14,7 +14,7 @@ import {
   type GroupedMessage,
   type StreamMessage,
 } from './raft-codec.js';
-import { type IncomingStream, malformed, refuseStream } from './service.js';
+import { type IncomingStream, malformed, rejectStream } from './service.js';
 
 interface IncomingEvents {
   /** A node of this cluster opened its stream. */
@@ -62,7 +62,7 @@ export class IncomingStreams {
     const { limits, scheduler } = this.#options;
     call.on('error', () => undefined); // The end is seen by 'cancelled'.
     if (this.#calls.size >= limits.incomingStreamsMax) {
-      refuseStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
+      rejectStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
       return;
     }
     this.#calls.add(call);
@@ -113,7 +113,7 @@ export class IncomingStreams {
     const frame = this.#decode(call, bytes);
     if (frame === undefined) return;
     const verdict = this.#hellos.check(frame.hello, call);
-    if (isRefusal(verdict)) {
+    if (isRejection(verdict)) {
       this.#refuse(call, verdict);
       return;
     }
@@ -173,7 +173,7 @@ export class IncomingStreams {
 
   #refuse(call: IncomingStream, refusal: Refusal): void {
     this.#forget(call);
-    refuseStream(call, refusal);
+    rejectStream(call, refusal);
   }
 
   #forget(call: IncomingStream): void {

@@ -1,5 +1,5 @@
 export {
-  type FoundAnswer,
+  type BootstrapResponse,
   FounderUnreachableError,
   type FoundHandler,
   type FoundRequest,

@@ -6,7 +6,7 @@ import { CodecError } from '@cashe/codec';
 import { AdmitRequest, AdmitResponse, IntroduceRequest, IntroduceResponse } from '@cashe/proto';
 import { type handleUnaryCall, status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
-import { type AddressAnswer, answererProblem, callAddress } from './address-call.js';
+import { type AddressResponse, answererError, callAddress } from './address-call.js';
 import { tryDecode } from './errors.js';
 import type { TransportOptions } from './options.js';
 import { asBuffer } from './raft-codec.js';
@@ -36,7 +36,7 @@ export async function introduce(
   const bytes = asBuffer(IntroduceRequest.encode({ ...request }).finish());
   const response = await ask(options, address, 'introduce', bytes, timeoutMs);
   const introduced = decoded(() => IntroduceResponse.decode(response.bytes));
-  const problem = answererProblem(response, introduced.nodeId);
+  const problem = answererError(response, introduced.nodeId);
   if (problem !== undefined) throw new IntroductionError(problem);
   return introduced;
 }
@@ -57,7 +57,7 @@ async function ask(
   method: UnaryMethod,
   request: Buffer,
   timeoutMs: number,
-): Promise<AddressAnswer> {
+): Promise<AddressResponse> {
   const response = await callAddress(options, { address, method, request, timeoutMs });
   if (typeof response === 'string') throw new IntroductionError(response);
   return response;

@@ -4,7 +4,7 @@ import type { Client, StatusObject } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
 import { plainReason } from '../net/plain-reason.js';
 import { createPeerClient, type DialTarget, probe, resolveAddress } from './dial.js';
-import { checkAnswer } from './hello.js';
+import { checkResponse } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { Outbox } from './outbox.js';
@@ -90,7 +90,7 @@ export class PeerLink {
   #losses = 0;
   /** Where it was last open: until that refuses once, a refused connect means a dead process. */
   #openIp: string | undefined;
-  #lastProblem = '';
+  #lastError = '';
   #processId: string | undefined;
 
   constructor(
@@ -244,14 +244,14 @@ export class PeerLink {
       this.#onEnd(stream, `malformed: ${errorText(error)}`);
       return;
     }
-    if (next?.stream === stream) this.#onAnswer(next, frame.hello);
+    if (next?.stream === stream) this.#onResponse(next, frame.hello);
     else this.#events.onMessages(this, frame.messages);
   }
 
   /** The first frame of the peer: only now it is known to be the right one. */
-  #onAnswer(attempt: Attempt, hello: PeerHello | undefined): void {
+  #onResponse(attempt: Attempt, hello: PeerHello | undefined): void {
     const clusterId = this.#hellos.attachment?.clusterId ?? '';
-    const problem = checkAnswer(hello, clusterId, this.peer);
+    const problem = checkResponse(hello, clusterId, this.peer);
     if (problem !== undefined || hello === undefined) {
       this.#onEnd(attempt.stream, problem ?? 'no hello');
       return;
@@ -274,7 +274,7 @@ export class PeerLink {
     this.#attempts = 0;
     this.#openIp = target.ip;
     this.#processId = hello.processId;
-    this.#lastProblem = '';
+    this.#lastError = '';
     if (isRenewal) {
       this.#losses = 0; // The one before lasted, however soon it is called old.
       this.#events.onRenewed(this);
@@ -322,7 +322,7 @@ export class PeerLink {
     this.#state = { name: 'closed' };
     const { nodeId, address } = this.peer;
     this.#options.logger.warn('peer lost', { nodeId, address, reason });
-    this.#lastProblem = reason;
+    this.#lastError = reason;
     this.#losses += 1;
     // At once, not after a pause: a refused connect now says that the process is gone.
     if (this.#losses <= LOSSES_MAX) {
@@ -345,10 +345,10 @@ export class PeerLink {
 
   #retry(problem: string): void {
     const { limits, logger, random, scheduler } = this.#options;
-    if (problem !== this.#lastProblem) {
+    if (problem !== this.#lastError) {
       const { nodeId, address } = this.peer;
       logger.info('peer not reached', { nodeId, address, reason: problem });
-      this.#lastProblem = problem;
+      this.#lastError = problem;
     }
     const full = Math.min(
       limits.reconnectDelayMsMax,

@@ -4,7 +4,7 @@ import { connectionOrigins } from '../net/connection-origins.js';
 import { type ListeningPort, listen } from '../net/listener.js';
 import { quietly } from '../net/quietly.js';
 import { RejectionLog } from '../net/rejections.js';
-import { TrafficGuard, type TrafficRefusal } from '../net/traffic-guard.js';
+import { TrafficGuard, type TrafficRejection } from '../net/traffic-guard.js';
 import type { TransportOptions } from './options.js';
 import { peerPortTls } from './peer-tls.js';
 import { type RawRaftServer, rawRaftService } from './service.js';
@@ -60,7 +60,7 @@ export class PeerServer {
   #guardTraffic(): void {
     const { limits, logger } = this.#options;
     const streaming = Object.values(rawRaftService).filter(({ requestStream }) => requestStream);
-    const onRefused = quietly((reason: TrafficRefusal) => {
+    const onRefused = quietly((reason: TrafficRejection) => {
       logger.warn('a stream of a peer was ended', { reason });
     });
     const guard = new TrafficGuard({

@@ -48,7 +48,7 @@ export function peerPortTls(material: PeerMaterial): PortTls | undefined {
   return {
     material,
     clientAuth: 'require',
-    refusalOf: (identity) => {
+    rejectionOf: (identity) => {
       if (identity?.kind === 'node') return undefined;
       const principal = identity === undefined ? 'nobody' : principalName(identity);
       return `this port is for nodes, and the certificate is of ${principal}`;
@@ -57,7 +57,7 @@ export function peerPortTls(material: PeerMaterial): PortTls | undefined {
 }
 
 /** Why who makes a call is not the node it says it is; undefined when it is. */
-export function callerProblem(
+export function callerError(
   material: PeerMaterial,
   call: object,
   nodeId: string,

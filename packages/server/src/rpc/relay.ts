@@ -6,7 +6,7 @@ import { plainReason } from '../net/plain-reason.js';
 import type { RelayedCall, RelayHandler, RelaySink } from '../wire/relay.js';
 import { createPeerClient } from './dial.js';
 import { tryDecode } from './errors.js';
-import { type HelloExchange, isRefusal } from './hello-exchange.js';
+import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import type { PeerRegistry } from './peer-registry.js';
 import { malformed } from './service.js';
@@ -43,7 +43,7 @@ export class PeerRelay {
     }
     const { hello, call, principal, address } = request;
     const verdict = this.#hellos.check(hello, stream);
-    if (isRefusal(verdict)) {
+    if (isRejection(verdict)) {
       sink.end(verdict);
     } else if (call === undefined || this.handler === undefined) {
       sink.end({ code: status.UNIMPLEMENTED, details: 'this node cannot serve the relayed call' });

@@ -96,7 +96,7 @@ export function callUnary(
 }
 
 /** Ends a stream of a peer with an error status; whatever it still sends is thrown away. */
-export function refuseStream(call: IncomingStream, refusal: Refusal): void {
+export function rejectStream(call: IncomingStream, refusal: Refusal): void {
   call.removeAllListeners('data');
   call.resume();
   call.emit('error', refusal);

@@ -1,12 +1,12 @@
 import { CodecError } from '@cashe/codec';
 import type { ReplicaAddress, SnapshotSink, TimerHandle } from '@cashe/host';
-import { InstallSnapshotResponse as Answer, type InstallSnapshotHead } from '@cashe/proto';
+import { InstallSnapshotResponse as Reply, type InstallSnapshotHead } from '@cashe/proto';
 import type { InstallSnapshotResponse, ReplicaId } from '@cashe/raft';
 import { type handleClientStreamingCall, type sendUnaryData, status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
 import type { Refusal } from './errors.js';
 import { shownName } from './hello.js';
-import { type HelloExchange, isRefusal } from './hello-exchange.js';
+import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import type { Sender } from './peer-registry.js';
 import { asBuffer } from './raft-codec.js';
@@ -59,7 +59,7 @@ export class SnapshotReceiver {
 
   #begin(upload: Upload, head: InstallSnapshotHead, call: object): SnapshotSink | Refusal {
     const verdict = this.#hellos.check(head.hello, call);
-    if (isRefusal(verdict)) return verdict;
+    if (isRejection(verdict)) return verdict;
     const message = messageOfHead(head);
     if (message instanceof CodecError) return malformed(message);
     const hello = head.hello!; // Admitted, hence there.
@@ -128,7 +128,7 @@ class Upload {
     if (!this.#finishing || this.#ended) return false;
     this.#end();
     const { term, matchIndex } = message;
-    this.#callback(null, asBuffer(Answer.encode({ term, matchIndex }).finish()));
+    this.#callback(null, asBuffer(Reply.encode({ term, matchIndex }).finish()));
     return true;
   }
 

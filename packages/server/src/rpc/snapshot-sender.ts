@@ -1,6 +1,6 @@
 import { CodecError } from '@cashe/codec';
 import type { SnapshotSource, TimerHandle } from '@cashe/host';
-import { InstallSnapshotResponse as Answer, type PeerHello } from '@cashe/proto';
+import { InstallSnapshotResponse as Reply, type PeerHello } from '@cashe/proto';
 import type { InstallSnapshotRequest, InstallSnapshotResponse } from '@cashe/raft';
 import type { Client, ServiceError } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
@@ -52,7 +52,7 @@ export class SnapshotSender {
     const { limits, scheduler } = options;
     const { nodeId, target } = transfer;
     this.#client = createPeerClient(target, options, { nodeId });
-    this.#stream = openUpload(this.#client, (error, bytes) => this.#onAnswer(error, bytes));
+    this.#stream = openUpload(this.#client, (error, bytes) => this.#onResponse(error, bytes));
     this.#stream.on('error', () => undefined); // The callback above says the same.
     const every = limits.snapshotIdleMsMax / CHECKS_PER_TIMEOUT;
     this.#checks = scheduler.every(every, () => this.#check());
@@ -112,12 +112,12 @@ export class SnapshotSender {
     if (this.#idleChecks > CHECKS_PER_TIMEOUT && !this.#wroteAll) this.abort('no progress');
   }
 
-  #onAnswer(error: ServiceError | null, bytes: Buffer | undefined): void {
+  #onResponse(error: ServiceError | null, bytes: Buffer | undefined): void {
     if (error !== null || bytes === undefined) {
       this.#end(undefined, error === null ? 'no answer' : plainReason(error.details));
       return;
     }
-    const answer = tryDecode(() => Answer.decode(bytes));
+    const answer = tryDecode(() => Reply.decode(bytes));
     if (answer instanceof CodecError) {
       this.#end(undefined, answer.message);
       return;

@@ -1,7 +1,7 @@
 import {
   DecodedEntries,
-  type ForwardedAnswer,
   type ForwardedCall,
+  type ForwardedResponse,
   type PeerIdentity,
   type PeerMessage,
   type ReplicaAddress,
@@ -13,10 +13,10 @@ import type { InstallSnapshotRequest } from '@cashe/raft';
 import type { HostPort } from '../net/address.js';
 import type { Relay, RelayHandler } from '../wire/relay.js';
 import {
-  askFounder,
-  type FoundAnswer,
+  type BootstrapResponse,
   type FoundHandler,
   type FoundRequest,
+  queryInitialMember,
   serveFound,
 } from './bootstrap-rpc.js';
 import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
@@ -143,8 +143,12 @@ export class PeerTransport implements Transport {
   }
 
   /** Rejects with a FounderUnreachableError when there is no answer. */
-  askFounder(address: string, request: FoundRequest, timeoutMs: number): Promise<FoundAnswer> {
-    return askFounder(this.#options, address, request, timeoutMs);
+  queryInitialMember(
+    address: string,
+    request: FoundRequest,
+    timeoutMs: number,
+  ): Promise<BootstrapResponse> {
+    return queryInitialMember(this.#options, address, request, timeoutMs);
   }
 
   /** Who tells members what this node is (R25); until then they are told to ask again. */
@@ -264,7 +268,7 @@ export class PeerTransport implements Transport {
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
-    done: (answer: ForwardedAnswer | undefined) => void,
+    done: (answer: ForwardedResponse | undefined) => void,
   ): void {
     const node = this.#registry.node(to);
     if (node === undefined) {

@@ -4,7 +4,7 @@ import type { ReplicaAddress, TimerHandle } from '@cashe/host';
 import {
   type PeerHello,
   TimeoutNowRequest as TimeoutNow,
-  TimeoutNowResponse as TimeoutNowAnswer,
+  TimeoutNowResponse as TimeoutNowResult,
   RequestVoteRequest as VoteRequest,
   RequestVoteResponse as VoteResponse,
 } from '@cashe/proto';
@@ -19,7 +19,7 @@ import type {
 import { type Client, type handleUnaryCall, type sendUnaryData, status } from '@grpc/grpc-js';
 import { tryDecode } from './errors.js';
 import { shownName } from './hello.js';
-import { type HelloExchange, isRefusal } from './hello-exchange.js';
+import { type HelloExchange, isRejection } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import type { Sender } from './peer-registry.js';
 import { asBuffer } from './raft-codec.js';
@@ -42,13 +42,13 @@ export function requestVote(
   const bytes = asBuffer(VoteRequest.encode(wire).finish());
   callUnary(client, 'requestVote', bytes, timeoutMs, (error, answer) => {
     if (error !== null || answer === undefined) return; // As good as lost: Raft asks again.
-    const message = readVoteAnswer(request, answer);
+    const message = readVoteResponse(request, answer);
     if (message !== undefined) onMessage(group, message);
   });
 }
 
 /** undefined when the answer cannot be read, which is as good as lost. */
-function readVoteAnswer(
+function readVoteResponse(
   request: RequestVoteRequest,
   bytes: Buffer,
 ): RequestVoteResponse | GoneNotice | undefined {
@@ -147,7 +147,7 @@ export class VoteServer {
     if (onMessage === undefined) return;
     const { group, from, to, term, validTicks, clusterTimeMs: clusterTime } = request;
     onMessage(group, { kind: 'timeoutNowRequest', from, to, term, validTicks, clusterTime });
-    callback(null, asBuffer(TimeoutNowAnswer.encode({}).finish()));
+    callback(null, asBuffer(TimeoutNowResult.encode({}).finish()));
   };
 
   /** Hands the replica's decision to the node that asked; false when nobody waits for it. */
@@ -193,7 +193,7 @@ export class VoteServer {
     callback: sendUnaryData<Buffer>,
   ): OnMessage | undefined {
     const verdict = this.#hellos.check(request.hello, call);
-    if (isRefusal(verdict)) {
+    if (isRejection(verdict)) {
       callback(verdict);
       return undefined;
     }

@@ -8,7 +8,7 @@
 import type { AccessAudit, AuditEvent, Clock, Scheduler, TimerHandle } from '@cashe/host';
 import type { AuditLevel } from '../config/options.js';
 import type { AuditSink } from './log.js';
-import type { RefusalReporter } from './metrics/reporters.js';
+import type { RejectionReporter } from './metrics/reporters.js';
 
 interface AuditLimits {
   readonly windowMs: number;
@@ -34,7 +34,7 @@ interface AuditLogOptions {
   readonly scheduler: Pick<Scheduler, 'after'>;
   readonly limits?: AuditLimits;
   /** Counts denials, also those that the log leaves out. */
-  readonly refusals?: RefusalReporter | undefined;
+  readonly rejections?: RejectionReporter | undefined;
 }
 
 /** Counted apart, so that a flood of one does not hide the others. */
@@ -62,8 +62,8 @@ export class AuditLog implements AccessAudit {
   }
 
   record(event: AuditEvent): void {
-    const { level, clock, refusals } = this.#options;
-    if (event.outcome === 'denied') refusals?.refused('permission');
+    const { level, clock, rejections } = this.#options;
+    if (event.outcome === 'denied') rejections?.refused('permission');
     const kind = classOf(event);
     if (level === 'none' || (kind === 'data' && level !== 'all')) return;
     if (clock.nowMs() >= this.#windowEndMs) this.#startWindow();

@@ -1,6 +1,6 @@
 /** Members between the host's types and the wire's. */
 
-import type { AdminAnswer, MemberPart, MemberView, ReplicaPlace } from '@cashe/host';
+import type { AdminResponse, MemberPart, MemberView, ReplicaPlace } from '@cashe/host';
 import {
   type ListMembersResponse,
   type Member,
@@ -8,7 +8,7 @@ import {
   type ReplicaPlace as PlaceMessage,
 } from '@cashe/proto';
 
-type MembersAnswer = Extract<AdminAnswer, { result: 'members' }>;
+type MembersResponse = Extract<AdminResponse, { result: 'members' }>;
 
 const roles: Readonly<Record<MemberPart, MemberRole>> = {
   none: MemberRole.UNSPECIFIED,
@@ -34,7 +34,7 @@ export function memberOf(member: Member): MemberView {
   };
 }
 
-export function membersMessage(answer: MembersAnswer): ListMembersResponse {
+export function membersMessage(answer: MembersResponse): ListMembersResponse {
   const { members, progress, replicas, slots, splitting, waitsFor } = answer;
   return {
     members: members.map(memberMessage),
@@ -45,7 +45,7 @@ export function membersMessage(answer: MembersAnswer): ListMembersResponse {
   };
 }
 
-export function membersOf(message: ListMembersResponse): MembersAnswer {
+export function membersOf(message: ListMembersResponse): MembersResponse {
   const { members, progress, replicas, slots, splitting, waitsFor } = message;
   return {
     ...{ kind: 'admin', result: 'members' },

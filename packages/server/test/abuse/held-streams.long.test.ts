@@ -28,7 +28,7 @@ afterEach(() => {
   port = undefined;
 });
 
-const refusedOf = (attacker: Attacker): number[] =>
+const rejectedOf = (attacker: Attacker): number[] =>
   [...attacker.resets()].filter(([, code]) => code === enhanceYourCalm).map(([stream]) => stream);
 
 const odd = (index: number): number => 2 * index + 1;
@@ -41,7 +41,7 @@ describe('calls that never come to their request', () => {
     for (const attacker of attackers) {
       for (let index = 0; index < 20; index += 1) attacker.open(odd(index), methods.get);
     }
-    await until(() => attackers.flatMap(refusedOf).length >= 22);
+    await until(() => attackers.flatMap(rejectedOf).length >= 22);
     for (const attacker of attackers) attacker.close();
     await until(() => port?.fixture.server.load().connections === 0);
     expect(await port.serves()).toBe(true);
@@ -54,7 +54,7 @@ describe('calls that never come to their request', () => {
     attacker.open(3, methods.get);
     attacker.data(3, grpcMessage(Buffer.from([0x0a, 1, 0x61])));
     attacker.open(5, '/nobody/nothing');
-    await until(() => refusedOf(attacker).length === 3);
+    await until(() => rejectedOf(attacker).length === 3);
     expect(await port.serves()).toBe(true);
   });
 
@@ -96,8 +96,8 @@ describe('messages that are announced and do not come', () => {
       for (let index = 0; index < 8; index += 1) attacker.data(odd(index), part);
     }
     // 8 times 330 KiB: three fit.
-    await until(() => refusedOf(attacker).length >= 5);
-    expect(refusedOf(attacker).length).toBeLessThanOrEqual(6);
+    await until(() => rejectedOf(attacker).length >= 5);
+    expect(rejectedOf(attacker).length).toBeLessThanOrEqual(6);
     expect(await port.serves()).toBe(true);
   });
 
@@ -108,7 +108,7 @@ describe('messages that are announced and do not come', () => {
       attacker.open(odd(index), method);
       attacker.data(odd(index), grpcMessage(Buffer.alloc(0), 1_000 * kib));
       for (let piece = 0; piece < 5_000; piece += 1) attacker.data(odd(index), Buffer.alloc(1));
-      await until(() => refusedOf(attacker).length === index + 1);
+      await until(() => rejectedOf(attacker).length === index + 1);
     }
     expect(await port.serves()).toBe(true);
   });
@@ -143,7 +143,7 @@ describe('messages that are announced and do not come', () => {
       for (let round = 0; round < 15; round += 1) attacker.data(1, Buffer.alloc(16 * kib));
     }
     // 4 times 250 KiB: two fit.
-    await until(() => attackers.flatMap(refusedOf).length === 2);
+    await until(() => attackers.flatMap(rejectedOf).length === 2);
     expect(await port.serves()).toBe(true);
   });
 
@@ -155,9 +155,9 @@ describe('messages that are announced and do not come', () => {
     attacker.data(1, grpcMessage(Buffer.alloc(1), 8_000 * kib));
     await until(() => {
       attacker.data(1, Buffer.alloc(1));
-      return refusedOf(attacker).length > 0;
+      return rejectedOf(attacker).length > 0;
     });
-    expect(refusedOf(attacker)).toEqual([1]);
+    expect(rejectedOf(attacker)).toEqual([1]);
   });
 
   it('are refused at once when no message may be that long', async () => {
@@ -182,7 +182,7 @@ describe('messages that are announced and do not come', () => {
       attacker.data(1, Buffer.alloc(16 * kib));
       attacker.data(1, Buffer.alloc(16 * kib), endStream);
       await until(() => attacker.frames.some(({ stream }) => stream === 1));
-      expect(refusedOf(attacker)).toEqual([]);
+      expect(rejectedOf(attacker)).toEqual([]);
       attacker.close();
       await until(() => port?.fixture.server.load().connections === 0);
     }

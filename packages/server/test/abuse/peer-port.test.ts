@@ -22,7 +22,7 @@ async function attack(node: TestNode): Promise<Attacker> {
   return attacker.greeted();
 }
 
-const refusedCount = (attacker: Attacker): number =>
+const rejectedCount = (attacker: Attacker): number =>
   [...attacker.resets().values()].filter((code) => code === enhanceYourCalm).length;
 
 function helloOf(change: object): object {
@@ -40,7 +40,7 @@ function clientOf(node: TestNode): Client {
   return client;
 }
 
-function refusalOf(client: Client, change: object): Promise<ServiceError> {
+function rejectionOf(client: Client, change: object): Promise<ServiceError> {
   const hello = helloOf(change);
   const request = AppendEntriesRequest.fromPartial({ hello, messages: [] });
   const stream = openStream(client, 'appendEntries');
@@ -57,7 +57,7 @@ describe('what strangers leave half done', () => {
     for (let stream = 1; stream < 24; stream += 2) {
       attacker.open(stream, '/cashe.raft.v1.Raft/RequestVote');
     }
-    await until(() => refusedCount(attacker) === 12, 'all to end');
+    await until(() => rejectedCount(attacker) === 12, 'all to end');
     const other = await attack(node);
     for (let stream = 1; stream < 12; stream += 2) {
       other.open(stream, '/cashe.raft.v1.Raft/InstallSnapshot');
@@ -66,7 +66,7 @@ describe('what strangers leave half done', () => {
         other.data(stream, part === 0 ? grpcMessage(bytes, 4_000_000) : bytes);
       }
     }
-    await until(() => refusedCount(other) >= 3, 'the bytes to be too many');
+    await until(() => rejectedCount(other) >= 3, 'the bytes to be too many');
     const { lines } = node.logger;
     expect(lines.filter((line) => line.includes('a stream of a peer was ended'))).toHaveLength(1);
   });
@@ -77,7 +77,7 @@ describe('the reasons given to strangers', () => {
     const node = await nodes.start(1);
     const client = clientOf(node);
     for (let index = 0; index < 100; index += 1) {
-      const error = await refusalOf(client, { clusterId: `cluster-${index}` });
+      const error = await rejectionOf(client, { clusterId: `cluster-${index}` });
       expect(error.code).toBe(status.FAILED_PRECONDITION);
     }
     const refused = node.logger.lines.filter((line) => line.includes('peer refused'));
@@ -95,7 +95,7 @@ describe('the reasons given to strangers', () => {
     ['versions', { protocolVersions: Array.from({ length: 50_000 }, (_, index) => index + 9) }],
   ])('quote the beginning only of %s', async (_what, change) => {
     const node = await nodes.start(1);
-    const error = await refusalOf(clientOf(node), change);
+    const error = await rejectionOf(clientOf(node), change);
     expect(error.code).toBe(status.FAILED_PRECONDITION);
     expect(error.details.length).toBeLessThan(400);
     for (const line of node.logger.lines) expect(line.length).toBeLessThan(500);

@@ -3,7 +3,7 @@
 // Method: the table of shared bounds, each made small and filled through the surface it belongs to.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type SharedBound, sharedBounds } from '@cashe/host';
+import { type SharedLimit, sharedLimits } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import * as group from './support/group-walks.js';
 import * as port from './support/port-walks.js';
@@ -11,16 +11,16 @@ import * as port from './support/port-walks.js';
 // Hundreds of connections and calls, on a machine that may be busy.
 
 /** The compiler asks for a row for each bound. */
-const walks: Record<SharedBound, () => Promise<void>> = { ...port, ...group };
+const walks: Record<SharedLimit, () => Promise<void>> = { ...port, ...group };
 
 describe('a greedy caller does not take from others', () => {
-  it.each(Object.entries(sharedBounds))('%s: %s', async (name) => {
-    await walks[name as SharedBound]();
+  it.each(Object.entries(sharedLimits))('%s: %s', async (name) => {
+    await walks[name as SharedLimit]();
   });
 });
 
 it('the documentation lists what callers share', () => {
   const text = readFileSync(join(__dirname, '../../../../docs/semantics.md'), 'utf8');
-  const listed = Object.values(sharedBounds).filter((what) => text.includes(`\n| ${what} |`));
-  expect(listed).toEqual(Object.values(sharedBounds));
+  const listed = Object.values(sharedLimits).filter((what) => text.includes(`\n| ${what} |`));
+  expect(listed).toEqual(Object.values(sharedLimits));
 });

@@ -23,7 +23,7 @@ afterEach(() => {
   port = undefined;
 });
 
-const refusedCount = (attacker: Attacker): number =>
+const rejectedCount = (attacker: Attacker): number =>
   [...attacker.resets().values()].filter((code) => code === enhanceYourCalm).length;
 
 async function storeValue(bytes: number): Promise<void> {
@@ -40,7 +40,7 @@ describe('answers that are not taken', () => {
     attacker.data(1, getRequest, endStream);
     attacker.open(3, methods.health);
     attacker.data(3, grpcMessage(Buffer.alloc(0)), endStream);
-    await until(() => refusedCount(attacker) === 2);
+    await until(() => rejectedCount(attacker) === 2);
     expect(await port.serves()).toBe(true);
   });
 
@@ -53,7 +53,7 @@ describe('answers that are not taken', () => {
       attacker.data(stream, getRequest, endStream);
     }
     // Ten times 256 KiB: three fit.
-    await until(() => refusedCount(attacker) === 7);
+    await until(() => rejectedCount(attacker) === 7);
     expect(await port.serves()).toBe(true);
   });
 
@@ -67,8 +67,8 @@ describe('answers that are not taken', () => {
       large.open(stream, methods.get);
       large.data(stream, getRequest, endStream);
     }
-    await until(() => refusedCount(large) === 3);
-    expect(refusedCount(small)).toBe(0);
+    await until(() => rejectedCount(large) === 3);
+    expect(rejectedCount(small)).toBe(0);
     expect(await port.serves()).toBe(true);
   });
 });
@@ -84,7 +84,7 @@ describe('a stream that is not read because its answers are not taken', () => {
     attacker.data(1, grpcMessage(Buffer.from([0x0a, 3, 0x0a, 1, 1])));
     const batch = Buffer.alloc(16 * kib - 5);
     for (let sent = 0; sent < 200; sent += 1) attacker.data(1, grpcMessage(batch));
-    await until(() => refusedCount(attacker) === 1);
+    await until(() => rejectedCount(attacker) === 1);
     expect(await port.serves()).toBe(true);
   });
 });

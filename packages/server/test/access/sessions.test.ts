@@ -26,7 +26,7 @@ afterAll(() => place.end());
 
 type Kind = SessionResponse['kind'];
 
-async function answerOf<K extends Kind>(
+async function responseOf<K extends Kind>(
   client: SessionClient,
   kind: K,
 ): Promise<Extract<SessionResponse, { kind: K }>> {
@@ -40,7 +40,7 @@ async function open(name: string): Promise<{ client: SessionClient; session: num
   const client = place.session(node, name);
   await client.greet();
   client.send({ kind: 'open', transmission: 1, group: 0, remainingMs: 5000 });
-  const { code, session } = await answerOf(client, 'session');
+  const { code, session } = await responseOf(client, 'session');
   expect(code).toBe(Code.OK);
   return { client, session };
 }
@@ -55,13 +55,13 @@ describe('a batch that is sent again', () => {
     const { client, session } = await open('app');
     const ops = setOps('app:once', Uint8Array.of(1));
     write(client, session, 1, ops);
-    const first = await answerOf(client, 'write');
+    const first = await responseOf(client, 'write');
     expect(first).toMatchObject({ code: Code.OK, outcome: Outcome.COMMITTED, exceptions: [] });
     await place.setPolicy(node, place.policies.of({ ...roles, app: roles.reader }));
     write(client, session, 1, ops);
-    expect(await answerOf(client, 'write')).toEqual(first);
+    expect(await responseOf(client, 'write')).toEqual(first);
     write(client, session, 2, setOps('app:twice', Uint8Array.of(1)));
-    const second = await answerOf(client, 'write');
+    const second = await responseOf(client, 'write');
     expect(second).toMatchObject({
       code: Code.PERMISSION_DENIED,
       outcome: Outcome.NOT_COMMITTED,
@@ -76,11 +76,11 @@ describe('a batch that is sent again', () => {
     encoder.add(opFor.delete('app:absent'));
     const ops = encoder.finish(new Uint8Array(8));
     write(client, session, 1, ops);
-    const first = await answerOf(client, 'write');
+    const first = await responseOf(client, 'write');
     expect(first.exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
     await place.setPolicy(node, place.policies.of({ ...roles, app: roles.reader }));
     write(client, session, 1, ops);
-    expect(await answerOf(client, 'write')).toEqual(first);
+    expect(await responseOf(client, 'write')).toEqual(first);
   });
 
   it('after the right was given stays denied: its answer is remembered', async () => {
@@ -93,12 +93,12 @@ describe('a batch that is sent again', () => {
     const ops = encoder.finish(new Uint8Array(8));
     write(client, session, 1, ops);
     const denial = { code: Code.OK, exceptions: [{ index: 1, code: Code.PERMISSION_DENIED }] };
-    expect(await answerOf(client, 'write')).toMatchObject(denial);
+    expect(await responseOf(client, 'write')).toMatchObject(denial);
     await place.setPolicy(node, place.policies.of(roles));
     write(client, session, 1, ops);
-    expect(await answerOf(client, 'write')).toMatchObject(denial);
+    expect(await responseOf(client, 'write')).toMatchObject(denial);
     client.read(200, getOps('app:never'));
-    expect(await answerOf(client, 'read')).toMatchObject({ results: [{ found: false }] });
+    expect(await responseOf(client, 'read')).toMatchObject({ results: [{ found: false }] });
   });
 });
 
@@ -106,25 +106,25 @@ describe('a session', () => {
   it('cannot be used, nor closed, by another principal', async () => {
     const { client, session } = await open('app');
     write(client, session, 1, setOps('app:mine', Uint8Array.of(1)));
-    await answerOf(client, 'write');
+    await responseOf(client, 'write');
     const stranger = place.session(node, 'other');
     await stranger.greet();
     write(stranger, session, 2, setOps('app:mine', Uint8Array.of(2)));
-    expect(await answerOf(stranger, 'write')).toMatchObject({
+    expect(await responseOf(stranger, 'write')).toMatchObject({
       code: Code.SESSION_CONFLICT,
       outcome: Outcome.NOT_COMMITTED,
     });
     stranger.send({ kind: 'close', transmission: 9, group: 0, session });
-    expect(await answerOf(stranger, 'session')).toMatchObject({ code: Code.SESSION_CONFLICT });
+    expect(await responseOf(stranger, 'session')).toMatchObject({ code: Code.SESSION_CONFLICT });
     write(client, session, 2, setOps('app:mine', Uint8Array.of(3)));
-    expect(await answerOf(client, 'write')).toMatchObject({ code: Code.OK, exceptions: [] });
+    expect(await responseOf(client, 'write')).toMatchObject({ code: Code.OK, exceptions: [] });
   });
 
   it('is opened for nobody who may write nothing', async () => {
     const client = place.session(node, 'reader');
     await client.greet();
     client.send({ kind: 'open', transmission: 1, group: 0, remainingMs: 5000 });
-    const refused = await answerOf(client, 'session');
+    const refused = await responseOf(client, 'session');
     expect(refused.code).toBe(Code.PERMISSION_DENIED);
     expect(refused.message).toContain('token/reader needs write on some prefix');
   });

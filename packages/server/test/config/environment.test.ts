@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { environmentConfig, variableOf } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load.js';
 import { optionNames } from '../../src/config/schema.js';
-import { flags, problemOf } from '../support/config.js';
+import { errorOf, flags } from '../support/config.js';
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -73,12 +73,12 @@ describe('a variable', () => {
     [{ CASHE_TLS_CERT: 'c' }, 'CASHE_TLS_CERT: needs tls.key and tls.ca too'],
     [{ CASHE_LISTEN_RAFT: '0.0.0.0:1' }, 'CASHE_LISTEN_RAFT: 0.0.0.0:1 is not loopback'],
   ] as const)('as in %j is refused', (variables, message) => {
-    expect(problemOf(() => load(variables))).toContain(`ConfigError: ${message}`);
+    expect(errorOf(() => load(variables))).toContain(`ConfigError: ${message}`);
   });
 
   it('is not read when it is too long to be a list', () => {
     const variables = { CASHE_CLUSTER_GENESIS: ' '.repeat(256 * 1024 + 1) };
-    expect(problemOf(() => load(variables))).toContain('has more than 262144 characters');
+    expect(errorOf(() => load(variables))).toContain('has more than 262144 characters');
   });
 });
 
@@ -86,7 +86,7 @@ describe('CASHE_CONFIG', () => {
   it('names the file when no flag does', () => {
     const { configFile } = environmentConfig({ DCACHE_CONFIG: 'cluster.yaml' });
     expect(configFile).toBe('cluster.yaml');
-    expect(problemOf(() => load({ CASHE_CONFIG: '/nowhere.yaml' }))).toContain('/nowhere.yaml:');
+    expect(errorOf(() => load({ CASHE_CONFIG: '/nowhere.yaml' }))).toContain('/nowhere.yaml:');
   });
 });
 

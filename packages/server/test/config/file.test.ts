@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ConfigError } from '../../src/config/errors.js';
 import { configBytesMax, parseConfig, readConfigFile } from '../../src/config/file.js';
 import { resolveOptions } from '../../src/config/resolve.js';
-import { flags, problemOf, resolve } from '../support/config.js';
+import { errorOf, flags, resolve } from '../support/config.js';
 
 const configs = join(__dirname, '../../../../configs');
 
@@ -73,9 +73,9 @@ describe("minicacher's later file, with one host for all ports", () => {
   });
 
   it('opens nothing beyond this machine unless that is allowed (R40)', () => {
-    expect(problemOf(() => read('0.0.0.0'))).toContain('x.yaml:1: node.bind_addr: 0.0.0.0');
+    expect(errorOf(() => read('0.0.0.0'))).toContain('x.yaml:1: node.bind_addr: 0.0.0.0');
     expect(read('::', 'listen: { insecure: true }\n')).toMatchObject({ listen: { host: '::' } });
-    expect(problemOf(() => read('a b'))).toContain('must be a host name or IP address, not "a b"');
+    expect(errorOf(() => read('a b'))).toContain('must be a host name or IP address, not "a b"');
   });
 });
 
@@ -96,7 +96,7 @@ describe('a file with a mistake is refused in one line', () => {
     ['node: *q\n', 'x.yaml:1: node: must be a map of keys to values'],
     ['cache:\n  capacity: 1\n  capacity: 2\n', 'x.yaml:3: Map keys must be unique'],
   ])('%j', (yaml, message) => {
-    const problem = problemOf(() => parseConfig(yaml, 'x.yaml'));
+    const problem = errorOf(() => parseConfig(yaml, 'x.yaml'));
     expect(problem.startsWith(`ConfigError: ${message}`)).toBe(true);
     expect(problem).not.toContain('\n');
   });
@@ -145,13 +145,13 @@ describe('a file with a mistake is refused in one line', () => {
       /^x\.yaml:6: cluster\.genesis\[2\]\.client: "0\.0\.0\.0:1" has no host that others/,
     ],
   ])('%j', (yaml, message) => {
-    const problem = problemOf(() => resolve({ 'node.id': 'a' }, yaml)).replace('ConfigError: ', '');
+    const problem = errorOf(() => resolve({ 'node.id': 'a' }, yaml)).replace('ConfigError: ', '');
     expect(problem).toMatch(message);
     expect(problem).not.toContain('\n');
   });
 
   it('also when a flag overrides the wrong value', () => {
-    const problem = problemOf(() => resolve({ 'cache.capacity': '5' }, 'cache:\n  capacity: x\n'));
+    const problem = errorOf(() => resolve({ 'cache.capacity': '5' }, 'cache:\n  capacity: x\n'));
     expect(problem).toContain('x.yaml:2: cache.capacity: must be an integer');
   });
 
@@ -162,7 +162,7 @@ describe('a file with a mistake is refused in one line', () => {
   });
 
   it('when a .json file is only YAML', () => {
-    expect(problemOf(() => parseConfig('{\n"log": {"level": "info",}}', 'x.json'))).toMatch(
+    expect(errorOf(() => parseConfig('{\n"log": {"level": "info",}}', 'x.json'))).toMatch(
       /^ConfigError: x\.json(:2)?: is not JSON: /,
     );
   });
@@ -177,25 +177,25 @@ describe('a file on disk', () => {
 
   it('that is missing, a directory or too large is refused by name', () => {
     const missing = join(directory, 'none.yaml');
-    expect(problemOf(() => readConfigFile(missing))).toBe(
+    expect(errorOf(() => readConfigFile(missing))).toBe(
       `ConfigError: ${missing}: cannot be read (ENOENT): no such file`,
     );
-    expect(problemOf(() => readConfigFile(directory))).toContain(
+    expect(errorOf(() => readConfigFile(directory))).toContain(
       'cannot be read (EISDIR): it is a directory',
     );
     const large = join(directory, 'large.yaml');
     writeFileSync(large, '#'.repeat(configBytesMax + 1));
-    expect(problemOf(() => readConfigFile(large))).toContain(`larger than ${configBytesMax} bytes`);
+    expect(errorOf(() => readConfigFile(large))).toContain(`larger than ${configBytesMax} bytes`);
   });
 
   it('that is empty is refused: whoever wrote it meant to state something', () => {
     const empty = 'ConfigError: x.yaml: is empty; state an option there, or name no file';
-    expect(problemOf(() => parseConfig('\n \n', 'x.yaml'))).toBe(empty);
+    expect(errorOf(() => parseConfig('\n \n', 'x.yaml'))).toBe(empty);
   });
 
   it('may have lines that end as on old Macs', () => {
     const yaml = '# Founders\rnode: { id: a }\rcach: 1\r';
-    expect(problemOf(() => parseConfig(yaml, 'x.yaml'))).toContain('x.yaml:3: cach: unknown');
+    expect(errorOf(() => parseConfig(yaml, 'x.yaml'))).toContain('x.yaml:3: cach: unknown');
   });
 
   it('may have only comments, and empty sections', () => {
@@ -225,12 +225,12 @@ raft: { port: 7000 }
     ['cluster:\n  join_addr: "h:1"\n  join: "h:1"', 'x.yaml:3: cluster.join: is another name of'],
     ['http: { rest: ":1", port: 1 }', 'x.yaml:1: http.port: is another name of http.rest'],
   ])('is refused under two of its names: %j', (yaml, message) => {
-    expect(problemOf(() => parseConfig(yaml, 'x.yaml'))).toContain(message);
+    expect(errorOf(() => parseConfig(yaml, 'x.yaml'))).toContain(message);
   });
 
   it('under another name is named so in what is wrong with it', () => {
     const bad = 'log:\n  level: loud\n  format: xml\nhttp: { port: x }\n';
-    expect(problemOf(() => resolve({}, bad))).toMatch(/x\.yaml:4: http\.port: "x" is not an addr/);
+    expect(errorOf(() => resolve({}, bad))).toMatch(/x\.yaml:4: http\.port: "x" is not an addr/);
   });
 });
 

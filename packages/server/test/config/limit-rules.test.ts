@@ -1,9 +1,9 @@
 // Goal: times and sizes that would make a node elect for ever, or stop for want of room, are
 // refused before it starts; the option that was stated is named.
 import { describe, expect, it } from '@jest/globals';
-import { tailProblem } from '../../src/config/limit-rules.js';
+import { tailError } from '../../src/config/limit-rules.js';
 import { type OptionKey, optionSpecs } from '../../src/config/schema.js';
-import { problemOf, resolve } from '../support/config.js';
+import { errorOf, resolve } from '../support/config.js';
 
 type Values = { readonly [K in OptionKey]?: unknown };
 
@@ -36,7 +36,7 @@ describe('options that do not fit together', () => {
     [{ 'logging.file': 'a', 'logging.error_file': 'a' }, 'logging.error_file: is logging.file'],
     [{ 'logging.file_bytes_max': 10 }, 'logging.file_bytes_max: must be a number of bytes from'],
   ])('%j are refused', (values, message) => {
-    expect(problemOf(() => resolve(values))).toContain(message);
+    expect(errorOf(() => resolve(values))).toContain(message);
   });
 
   it('are fine when all of them are moved', () => {
@@ -53,8 +53,8 @@ describe('options that do not fit together', () => {
   it('depend on the size of values where the memory tail is concerned', () => {
     const mib = 1024 * 1024;
     const sizes = { proposalBytesMax: 4 * mib, tailBytesMax: 9 * mib };
-    expect(tailProblem(sizes, mib)).toBeUndefined();
-    expect(tailProblem(sizes, 8 * mib)).toContain('raft.tail_bytes_max (9MiB) must hold');
+    expect(tailError(sizes, mib)).toBeUndefined();
+    expect(tailError(sizes, 8 * mib)).toContain('raft.tail_bytes_max (9MiB) must hold');
   });
 });
 

@@ -5,7 +5,7 @@ import { minicacheSource } from '../../src/config/minicache.js';
 import type { Resolved } from '../../src/config/resolve.js';
 import { resolveOptions } from '../../src/config/resolve.js';
 import { Tree } from '../../src/config/tree.js';
-import { type flags, problemOf, resolve } from '../support/config.js';
+import { errorOf, type flags, resolve } from '../support/config.js';
 
 const node = (id: string, host: string, restPort: number, grpcPort: number): string =>
   `        "${id}": {
@@ -166,12 +166,12 @@ describe('a mistake in it is told at its own key and line', () => {
     ['{\n"nodes": {"a": {}}}', 2, 'nodes.a.id: is missing'],
   ])('%#', (content, line, message) => {
     const run = (): unknown => read(content, { 'node.id': 'node0' });
-    expect(problemOf(run)).toContain(`nodes.json:${line}: ${message}`);
+    expect(errorOf(run)).toContain(`nodes.json:${line}: ${message}`);
   });
 
   it('also when what is wrong is that nothing protects the node', () => {
     const content = file(docker, settings(false, false));
-    expect(problemOf(() => read(content, { 'node.id': 'node1' }))).toMatch(
+    expect(errorOf(() => read(content, { 'node.id': 'node1' }))).toMatch(
       /nodes\.json:14: nodes\.node1\.grpc_port: cacheserver1:5005 is not loopback.*--insecure/,
     );
     const open = read(content, { 'node.id': 'node1', 'listen.insecure': true }).options;
@@ -181,7 +181,7 @@ describe('a mistake in it is told at its own key and line', () => {
 
 describe('a file of ours', () => {
   it('with `nodes` for `node` is not taken for one', () => {
-    expect(problemOf(() => parseConfig('nodes: { id: a }\n', 'x.yaml'))).toContain(
+    expect(errorOf(() => parseConfig('nodes: { id: a }\n', 'x.yaml'))).toContain(
       'x.yaml:1: nodes: unknown section; did you mean node?',
     );
   });

@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { effectiveSettings } from '../../src/config/effective.js';
 import { defaultGrpcLimits } from '../../src/frontends/grpc/limits.js';
 import { hostSettings } from '../../src/node/wiring/tuning.js';
-import { problemOf, resolve } from '../support/config.js';
+import { errorOf, resolve } from '../support/config.js';
 
 describe('without any flag', () => {
   it('a node is raft0 on :3000 and :4000, with its data in ./data/raft0', () => {
@@ -81,15 +81,15 @@ describe('a flag', () => {
     expect(resolve({ 'node.zone': 'Zürich 1' }).options.zone).toBe('Zürich 1');
     const wrong = /^ConfigError: --zone: must be at most 64 printable characters, not /;
     for (const zone of ['z'.repeat(65), 'a\tb', '\ud800']) {
-      expect(problemOf(() => resolve({ 'node.zone': zone }))).toMatch(wrong);
+      expect(errorOf(() => resolve({ 'node.zone': zone }))).toMatch(wrong);
     }
   });
 
   it('is named in what is wrong with it', () => {
-    expect(problemOf(() => resolve({ 'cache.capacity': 'many' }))).toMatch(
+    expect(errorOf(() => resolve({ 'cache.capacity': 'many' }))).toMatch(
       /^ConfigError: --capacity: must be an integer from 0 to \d+ or none, not "many"$/,
     );
-    expect(problemOf(() => resolve({ 'cluster.join_addr': 'x' }))).toMatch(
+    expect(errorOf(() => resolve({ 'cluster.join_addr': 'x' }))).toMatch(
       /--leaderaddr: "x" is not/,
     );
   });
@@ -122,7 +122,7 @@ describe('peer routes', () => {
     [['a=x:1', 'a=x:2'], /--peer-route: node a has two routes/],
     [['a/b=x:1'], /--peer-route: node id "a\/b" must be/],
   ])('%j are refused', (words, message) => {
-    expect(problemOf(() => resolve({ 'cluster.peer_routes': words }))).toMatch(message);
+    expect(errorOf(() => resolve({ 'cluster.peer_routes': words }))).toMatch(message);
   });
 });
 
@@ -152,7 +152,7 @@ describe('a founder', () => {
 
   it('beyond loopback needs --insecure while there is no TLS', () => {
     const given = { 'node.id': 'b' };
-    expect(problemOf(() => resolve(given, founders('10.0.0.1')))).toMatch(
+    expect(errorOf(() => resolve(given, founders('10.0.0.1')))).toMatch(
       /x\.yaml:4: cluster\.genesis\[1\]\.client: 10\.0\.0\.1:3200 is not loopback.*--insecure/,
     );
     const open = resolve({ ...given, 'listen.insecure': true }, founders('10.0.0.1')).options;
@@ -181,11 +181,11 @@ describe('a host beyond loopback', () => {
     ['listen.client', '[::]:3000', '--listenaddr'],
     ['listen.client', 'myhost:3000', '--listenaddr'],
   ])('%s=%s is refused without --insecure', (key, address, flag) => {
-    expect(problemOf(() => resolve({ [key]: address }))).toBe(
+    expect(errorOf(() => resolve({ [key]: address }))).toBe(
       `ConfigError: ${flag}: ${address} is not loopback, and without TLS whoever reaches it may ` +
         'read and write; use 127.0.0.1 or no host, turn TLS on, or allow it with --insecure',
     );
-    expect(problemOf(() => resolve({ [key]: address, 'listen.insecure': true }))).toBe(
+    expect(errorOf(() => resolve({ [key]: address, 'listen.insecure': true }))).toBe(
       'nothing was thrown',
     );
   });
@@ -196,7 +196,7 @@ describe('a way into the cluster', () => {
     [{ 'cluster.wait_for_join': true, 'cluster.join_addr': ':1' }, /--wait-for-join: contradicts/],
     [{ 'node.id': 'b', 'cluster.wait_for_join': true }, /--wait-for-join: .* names b as a founder/],
   ])('%j is refused: there is another one', (given, message) => {
-    expect(problemOf(() => resolve(given, founders('127.0.0.1')))).toMatch(message);
+    expect(errorOf(() => resolve(given, founders('127.0.0.1')))).toMatch(message);
   });
 
   it('may be to wait, also for a node that the founders do not name', () => {
@@ -247,7 +247,7 @@ describe('TLS', () => {
       '--client-auth: must be one of none, request, require',
     ],
   ])('%j is refused', (given, message) => {
-    expect(problemOf(() => resolve(given))).toContain(message);
+    expect(errorOf(() => resolve(given))).toContain(message);
   });
 });
 
@@ -274,7 +274,7 @@ describe('the HTTP surfaces', () => {
     [{ 'http.rest': ':1', 'listen.raft': ':1' }, '--restaddr: :1 is already listen.raft'],
     [{ 'listen.client': ':1', 'listen.raft': ':1' }, '--raftaddr: :1 is already listen.client'],
   ])('%j is refused', (given, message) => {
-    expect(problemOf(() => resolve(given))).toContain(message);
+    expect(errorOf(() => resolve(given))).toContain(message);
   });
 
   it('may all have port 0', () => {
@@ -308,7 +308,7 @@ describe('an access policy', () => {
     [policy('app', digest).replace('verb: read', 'verb: rad'), /must be one of read, write, admin/],
     [policy('app', digest).replace('role: app', 'rol: app'), /unknown key rol; did you mean role/],
   ])('with a mistake is refused: %j', (yaml, message) => {
-    expect(problemOf(() => resolve({}, yaml))).toMatch(message);
+    expect(errorOf(() => resolve({}, yaml))).toMatch(message);
   });
 });
 

@@ -1,7 +1,7 @@
 // Goal: a node that stops waits for another leader as long as there can be one, and no longer; one
 // that leaves knows that it has left.
 import { Code, FORMAT_VERSION, Outcome } from '@cashe/codec';
-import type { AdminAnswer, AdminCall, ReplicaAddress } from '@cashe/host';
+import type { AdminCall, AdminResponse, ReplicaAddress } from '@cashe/host';
 import type { ProgressStatus, RaftStatus, ReplicaId, TransferResult } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -116,7 +116,7 @@ describe('a node that leads nothing', () => {
 });
 
 describe('a node that leaves', () => {
-  const leaving = (answer: AdminAnswer, end: ExitReason): Promise<void> =>
+  const leaving = (answer: AdminResponse, end: ExitReason): Promise<void> =>
     leaveCluster({ admin: (_call, _who, _ms, done) => done(answer) }, 'n', Promise.resolve(end));
 
   it('has left when the answer was lost and it hears that it is gone', async () => {
@@ -185,7 +185,7 @@ describe('a node whose addresses or release changed', () => {
     async (recorded) => {
       const log = fakeLogger();
       const pauses = new HeldPauses();
-      const answers: AdminAnswer[] = [];
+      const answers: AdminResponse[] = [];
       const told: AdminCall[] = [];
       let wake = (): void => undefined;
       const calls = {
@@ -200,7 +200,7 @@ describe('a node whose addresses or release changed', () => {
           call: AdminCall,
           _who: object,
           _ms: number,
-          done: (answer: AdminAnswer) => void,
+          done: (answer: AdminResponse) => void,
         ) => {
           told.push(call);
           done(answers.shift() ?? refusal(Outcome.NOT_COMMITTED));
@@ -224,7 +224,7 @@ describe('a node whose addresses or release changed', () => {
   );
 });
 
-function refusal(outcome: Outcome): AdminAnswer {
+function refusal(outcome: Outcome): AdminResponse {
   const refused = { kind: 'admin', result: 'refused', code: Code.UNAVAILABLE, outcome } as const;
   return { ...refused, message: 'not reachable' };
 }

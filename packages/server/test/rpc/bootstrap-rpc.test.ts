@@ -1,9 +1,9 @@
 import { FoundRequest, FoundResponse, GenesisRecord } from '@cashe/proto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import {
-  decodeFoundAnswer,
+  decodeBootstrapResponse,
   decodeFoundRequest,
-  encodeFoundAnswer,
+  encodeBootstrapResponse,
   encodeFoundRequest,
 } from '../../src/rpc/bootstrap-rpc.js';
 import { FounderUnreachableError } from '../../src/rpc/index.js';
@@ -31,7 +31,7 @@ describe('founders', () => {
         return answer;
       },
     });
-    const got = await one.transport.askFounder(`127.0.0.1:${two.port}`, request, 2000);
+    const got = await one.transport.queryInitialMember(`127.0.0.1:${two.port}`, request, 2000);
     expect(asked).toEqual([request]);
     expect(got).toEqual(answer);
   });
@@ -40,7 +40,7 @@ describe('founders', () => {
     const one = await nodes.start(1, { attach: false });
     const two = await nodes.start(2, { attach: false });
     const ask = (address: string): Promise<unknown> =>
-      one.transport.askFounder(address, request, 2000);
+      one.transport.queryInitialMember(address, request, 2000);
     await expect(ask(`127.0.0.1:${two.port}`)).rejects.toThrow(FounderUnreachableError);
     await two.transport.stop(0);
     // The address is known to whoever asked: the reason does not repeat it.
@@ -52,12 +52,12 @@ describe('founders', () => {
   it('write what the generated code writes', () => {
     const record = GenesisRecord.decode(genesis);
     const wireRequest = FoundRequest.encode({ ...request, genesis: record }).finish();
-    const wireAnswer = FoundResponse.encode({ ...answer, genesis: record }).finish();
+    const wireResponse = FoundResponse.encode({ ...answer, genesis: record }).finish();
     expect(encodeFoundRequest(request).equals(wireRequest)).toBe(true);
-    expect(encodeFoundAnswer(answer).equals(wireAnswer)).toBe(true);
+    expect(encodeBootstrapResponse(answer).equals(wireResponse)).toBe(true);
     const bare = { ...request, genesis: undefined };
     expect(encodeFoundRequest(bare).equals(FoundRequest.encode(bare).finish())).toBe(true);
     expect(decodeFoundRequest(wireRequest)).toEqual(request);
-    expect(decodeFoundAnswer(wireAnswer)).toEqual(answer);
+    expect(decodeBootstrapResponse(wireResponse)).toEqual(answer);
   });
 });

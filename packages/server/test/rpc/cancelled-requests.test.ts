@@ -1,7 +1,7 @@
 // A node that forwarded a call tells the leader when the caller left; an older release, which would
 // end the stream over that, is not told (R33).
 
-import type { ForwardedAnswer, ForwardedCall } from '@cashe/host';
+import type { ForwardedCall, ForwardedResponse } from '@cashe/host';
 import {
   type AppendEntriesRequest,
   AppendEntriesResponse,
@@ -27,8 +27,8 @@ function leave(signal?: AbortSignal): ForwardedCall {
   return { kind: 'admin', call, origin: originOf('admin/x'), remainingMs: 60_000, signal };
 }
 
-function forward(from: TestNode, call: ForwardedCall): (ForwardedAnswer | undefined)[] {
-  const answers: (ForwardedAnswer | undefined)[] = [];
+function forward(from: TestNode, call: ForwardedCall): (ForwardedResponse | undefined)[] {
+  const answers: (ForwardedResponse | undefined)[] = [];
   from.transport.forward({ group: 0, replicaId: 2 }, call, (answer) => answers.push(answer));
   return answers;
 }

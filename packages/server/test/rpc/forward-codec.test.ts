@@ -7,13 +7,13 @@ import {
   initialSettings,
   Outcome,
 } from '@cashe/codec';
-import type { AdminAnswer, AdminCall } from '@cashe/host';
+import type { AdminCall, AdminResponse } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import {
   decodeAdminCall,
-  decodeForwardedAnswer,
-  encodeForwardedAnswer,
+  decodeForwardedResponse,
   encodeForwardedCall,
+  encodeForwardedResponse,
 } from '../../src/rpc/forward-codec.js';
 import { originOf } from '../support/origins.js';
 
@@ -40,10 +40,10 @@ function forwarded(call: AdminCall): AdminCall {
   return arrived.call;
 }
 
-function answered(answer: AdminAnswer): unknown {
-  const response = decodeForwardResponse(encodeForwardedAnswer(answer, 9));
+function answered(answer: AdminResponse): unknown {
+  const response = decodeForwardResponse(encodeForwardedResponse(answer, 9));
   if (response.kind === 'hello') throw new Error('a hello arrived');
-  const decoded = decodeForwardedAnswer(response);
+  const decoded = decodeForwardedResponse(response);
   expect(decoded.transmission).toBe(9);
   return decoded.answer;
 }
@@ -59,7 +59,7 @@ describe('a forwarded call about access or settings', () => {
     expect(forwarded(call)).toEqual(call);
   });
 
-  it.each<AdminAnswer>([
+  it.each<AdminResponse>([
     { kind: 'admin', result: 'access', policy, revision: 2 },
     { kind: 'admin', result: 'accessSet', revision: 4 },
     {

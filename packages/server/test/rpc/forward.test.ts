@@ -1,9 +1,9 @@
 import { Code, Consistency, Outcome } from '@cashe/codec';
 import type {
-  AdminAnswer,
   AdminCall,
-  ForwardedAnswer,
+  AdminResponse,
   ForwardedCall,
+  ForwardedResponse,
   MemberView,
   ReplicaPlace,
 } from '@cashe/host';
@@ -25,7 +25,7 @@ const writeCall: ForwardedCall = {
     ...{ remainingMs: 800, ops },
   },
 };
-const writeAnswer: ForwardedAnswer = {
+const writeResponse: ForwardedResponse = {
   kind: 'write',
   ...{ transmission: 0, code: Code.OK, outcome: Outcome.COMMITTED, message: '' },
   ...{
@@ -54,8 +54,8 @@ const closeCall: ForwardedCall = {
 };
 
 /** Sends a call from one to two and collects the answers. */
-function forward(one: TestNode, call: ForwardedCall): (ForwardedAnswer | undefined)[] {
-  const answers: (ForwardedAnswer | undefined)[] = [];
+function forward(one: TestNode, call: ForwardedCall): (ForwardedResponse | undefined)[] {
+  const answers: (ForwardedResponse | undefined)[] = [];
   one.transport.forward({ group: 0, replicaId: 2 }, call, (answer) => answers.push(answer));
   return answers;
 }
@@ -72,9 +72,9 @@ describe('a forwarded call (R30)', () => {
       transmission: 1,
     });
     expect(call.origin).toEqual(originOf('client/a'));
-    answer(writeAnswer);
+    answer(writeResponse);
     await until(() => answers.length === 1, 'the answer');
-    expect(answers).toEqual([{ ...writeAnswer, transmission: 900 }]);
+    expect(answers).toEqual([{ ...writeResponse, transmission: 900 }]);
   });
 
   it('may be a read, an open or a close, answered in any order', async () => {
@@ -150,11 +150,11 @@ describe('a forwarded call (R30)', () => {
       { code: Code.BUSY, outcome: Outcome.NOT_COMMITTED },
     ]);
     await until(() => two!.handler.forwarded.length === 2, 'the calls');
-    for (const { answer } of two!.handler.forwarded) answer(writeAnswer);
+    for (const { answer } of two!.handler.forwarded) answer(writeResponse);
     await until(() => first.length + second.length === 2, 'the answers');
     const third = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 3, 'the next call');
-    two!.handler.forwarded[2]!.answer(writeAnswer);
+    two!.handler.forwarded[2]!.answer(writeResponse);
     await until(() => third.length === 1, 'its answer');
   });
 });
@@ -177,7 +177,7 @@ describe('a forwarded admin call', () => {
   const replica: ReplicaPlace = {
     ...{ group: 2, nodeId: 'n1', replicaId: 70, role: 'learner', leaving: true, leader: false },
   };
-  const members: AdminAnswer = {
+  const members: AdminResponse = {
     ...{ kind: 'admin', result: 'members', members: [member] },
     replicas: [replica],
     ...{ slots: [512, 1, 1024, 2], splitting: 1 },
@@ -185,7 +185,7 @@ describe('a forwarded admin call', () => {
     progress: { replicasInPlace: 5, replicasWanted: 6, slotsMoved: 128, slotsToMove: 512 },
   };
 
-  it.each<[AdminCall, AdminAnswer]>([
+  it.each<[AdminCall, AdminResponse]>([
     [{ kind: 'listMembers' }, members],
     [add, { kind: 'admin', result: 'added', ...added }],
     [
@@ -234,7 +234,7 @@ describe('a forwarded admin call', () => {
   });
 
   /** Bytes come back as a Buffer. */
-  function plain(answer: AdminAnswer): object {
+  function plain(answer: AdminResponse): object {
     if (answer.result !== 'added') return answer;
     return { ...answer, genesisRecord: Buffer.from(answer.genesisRecord) };
   }

@@ -11,7 +11,7 @@ import { GrpcServer } from '../../src/frontends/grpc/grpc-server.js';
 import { defaultGrpcLimits, type GrpcLimits } from '../../src/frontends/grpc/limits.js';
 import { NodeConfiguration } from '../../src/frontends/grpc/node-configuration.js';
 import { Authenticator } from '../../src/frontends/shared/authenticate.js';
-import { createFront, type Front } from '../../src/frontends/shared/dispatcher.js';
+import { createDispatcher, type Dispatcher } from '../../src/frontends/shared/dispatcher.js';
 import { FakeCalls } from './fake-calls.js';
 
 export interface LogLine {
@@ -33,21 +33,24 @@ export function grpcServerOf(
   calls: FakeCalls,
   log: Logger,
   limits: Partial<GrpcLimits> = {},
-): { readonly server: GrpcServer; readonly front: Front } {
+): { readonly server: GrpcServer; readonly dispatcher: Dispatcher } {
   const configuration = new NodeConfiguration(
     { ...defaultGrpcLimits, ...limits },
     { level: 'info', set: undefined },
   );
   const authenticator = authenticatorOf(calls);
-  const front = createFront({ calls, limits: configuration.limits, authenticator });
-  return { server: new GrpcServer({ front, configuration, log, version: '1.2.3' }), front };
+  const dispatcher = createDispatcher({ calls, limits: configuration.limits, authenticator });
+  return {
+    server: new GrpcServer({ dispatcher, configuration, log, version: '1.2.3' }),
+    dispatcher,
+  };
 }
 
 /** A server over fake calls on a free port, with clients; `close` ends all of it. */
 export class ApiFixture {
   readonly calls: FakeCalls;
   readonly server: GrpcServer;
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly lines: LogLine[] = [];
   port = 0;
   readonly #clients: Client[] = [];
@@ -56,7 +59,7 @@ export class ApiFixture {
     this.calls = new FakeCalls();
     const made = grpcServerOf(this.calls, recordingLog(this.lines), limits);
     this.server = made.server;
-    this.front = made.front;
+    this.dispatcher = made.dispatcher;
   }
 
   static async start(limits: Partial<GrpcLimits> = {}): Promise<ApiFixture> {

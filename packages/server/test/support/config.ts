@@ -22,7 +22,7 @@ export function resolve(
 }
 
 /** The message of what is thrown. */
-export function problemOf(run: () => unknown): string {
+export function errorOf(run: () => unknown): string {
   try {
     run();
   } catch (error) {

@@ -24,9 +24,9 @@ import {
   type WriteBatch,
 } from '@cashe/codec';
 import type {
-  AdminAnswer,
   AdminCall,
-  BackupAnswer,
+  AdminResponse,
+  BackupResult,
   Calls,
   GroupView,
   HelloView,
@@ -92,7 +92,7 @@ export const place: ReplicaPlace = {
   ...{ role: 'voter', leaving: false, leader: true },
 };
 
-export const membersAnswer: AdminAnswer = {
+export const membersResponse: AdminResponse = {
   ...{ kind: 'admin', result: 'members' },
   ...{ members: [member], replicas: [place], waitsFor: ['raft1 is taking in a replica'] },
   ...{ slots: [], splitting: undefined },
@@ -127,9 +127,9 @@ export class FakeCalls implements Calls {
   readonly adminSignals: (AbortSignal | undefined)[] = [];
   readonly writes: WriteBatch[] = [];
   readonly reads: ReadBatch[] = [];
-  adminAnswer: AdminAnswer = membersAnswer;
+  adminResponse: AdminResponse = membersResponse;
   /** Instead of executing a write: its answer; undefined executes it. */
-  writeRefusal: Pick<WriteAnswer, 'code' | 'outcome' | 'message'> | undefined;
+  writeRejection: Pick<WriteAnswer, 'code' | 'outcome' | 'message'> | undefined;
   readRefusal: Pick<ReadAnswer, 'code' | 'message'> | undefined;
   /** Within the call, as refusals and stale reads are. */
   answersAtOnce = false;
@@ -173,7 +173,7 @@ export class FakeCalls implements Calls {
     this.#later(() => done(this.#executeRead(batch)));
   }
 
-  backup(_group: number, _origin: Origin, _ms: number, done: (answer: BackupAnswer) => void) {
+  backup(_group: number, _origin: Origin, _ms: number, done: (answer: BackupResult) => void) {
     done({ kind: 'refused', code: Code.UNAVAILABLE, message: 'there is nothing to save' });
     return () => undefined;
   }
@@ -198,13 +198,13 @@ export class FakeCalls implements Calls {
     call: AdminCall,
     { principal }: Origin,
     remainingMs: number,
-    done: (answer: AdminAnswer) => void,
+    done: (answer: AdminResponse) => void,
     signal?: AbortSignal,
   ): void {
     this.principals.add(principal);
     this.adminCalls.push({ call, remainingMs });
     this.adminSignals.push(signal);
-    this.#later(() => done(this.adminAnswer));
+    this.#later(() => done(this.adminResponse));
   }
 
   access(): AccessPolicy {
@@ -281,7 +281,7 @@ export class FakeCalls implements Calls {
   reset(): void {
     this.stored.clear();
     this.#revision = 0;
-    this.adminAnswer = membersAnswer;
+    this.adminResponse = membersResponse;
   }
 
   /** From now on nothing is answered until `release`. */
@@ -320,7 +320,7 @@ export class FakeCalls implements Calls {
   #executeWrite(batch: WriteBatch): WriteAnswer {
     const { transmission } = batch;
     const rest = { kind: 'write', transmission, firstRevision: 0, exceptions: [] } as const;
-    if (this.writeRefusal !== undefined) return { ...rest, ...this.writeRefusal };
+    if (this.writeRejection !== undefined) return { ...rest, ...this.writeRejection };
     const number = `${batch.session}/${batch.sequence}`;
     const known = this.#answers.get(number);
     if (known !== undefined) return { ...known, transmission };

@@ -70,7 +70,7 @@ export async function startObserved(count: number): Promise<ObservedNodes> {
   return all;
 }
 
-export interface Answer {
+export interface Reply {
   readonly status: number;
   readonly type: string;
   readonly body: string;
@@ -80,7 +80,7 @@ export function get(
   node: RunningNode,
   path: string,
   headers: Readonly<Record<string, string>> = {},
-): Promise<Answer> {
+): Promise<Reply> {
   return new Promise((done, reject) => {
     const url = `http://${node.metricsAddress ?? node.restAddress}${path}`;
     const call = request(url, { headers, agent: false }, (response) => {

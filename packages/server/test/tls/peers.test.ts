@@ -188,7 +188,7 @@ describe('nodes with TLS', () => {
     const told = { blank: true, joining: false, roomBytes: 0, zone: '' };
     const answer = { ...found, nodeId: 'n3', ...told };
     two.transport.serveFounders({ onFound: () => answer });
-    const asked = one.transport.askFounder(
+    const asked = one.transport.queryInitialMember(
       `127.0.0.1:${two.port}`,
       { ...found, nodeId: 'n1' },
       5_000,

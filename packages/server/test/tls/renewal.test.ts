@@ -4,7 +4,7 @@
 import { once } from 'node:events';
 import { connect as connectTls } from 'node:tls';
 import { Code, Outcome } from '@cashe/codec';
-import type { ForwardedAnswer, ForwardedCall } from '@cashe/host';
+import type { ForwardedCall, ForwardedResponse } from '@cashe/host';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { checkedPieces } from '../../src/net/tls-pieces.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
@@ -36,7 +36,7 @@ const write = (transmission: number): ForwardedCall => ({
   },
 });
 
-const done: ForwardedAnswer = {
+const done: ForwardedResponse = {
   kind: 'write',
   ...{ transmission: 0, code: Code.OK, outcome: Outcome.COMMITTED, message: '' },
   ...{ firstRevision: 1, exceptions: [] },
@@ -62,7 +62,7 @@ describe('a connection between nodes', () => {
     // is left by then, here there is.
     const limits = { connectionAgeMs: 1_000, keepaliveMs: 600_000 };
     const [one, two] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
-    const answers: (ForwardedAnswer | undefined)[] = [];
+    const answers: (ForwardedResponse | undefined)[] = [];
     const forward = (transmission: number): void =>
       one.transport.forward({ group: 0, replicaId: 2 }, write(transmission), (answer) =>
         answers.push(answer),

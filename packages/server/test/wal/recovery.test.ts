@@ -53,7 +53,7 @@ async function refusal(disk: MemoryDisk): Promise<StorageError> {
   return error;
 }
 
-async function expectRefusal(
+async function expectRejection(
   disk: MemoryDisk,
   kind: WalErrorKind,
   place: { readonly file: string; readonly offset: number },
@@ -178,14 +178,14 @@ describe('damage (R37)', () => {
     const disk = await threeBlocks();
     const { path, bytes } = segment(disk, 1);
     bytes.fill(0, 3 * PAGE_BYTES, 4 * PAGE_BYTES);
-    await expectRefusal(disk, 'corrupt', { file: path, offset: 3 * PAGE_BYTES });
+    await expectRejection(disk, 'corrupt', { file: path, offset: 3 * PAGE_BYTES });
   });
 
   it('of the first block of a segment in use is refused', async () => {
     const disk = await threeBlocks();
     const { path, bytes } = segment(disk, 1);
     bytes.fill(0, 0, PAGE_BYTES);
-    await expectRefusal(disk, 'corrupt', { file: path, offset: 0 });
+    await expectRejection(disk, 'corrupt', { file: path, offset: 0 });
   });
 
   it('of the last block before a later segment is refused', async () => {
@@ -198,14 +198,14 @@ describe('damage (R37)', () => {
     // Page 0: checkpoint, page 1: founding, pages 2 to 15: entries.
     const { bytes } = segment(disk, 1);
     bytes.fill(0, 15 * PAGE_BYTES, 16 * PAGE_BYTES);
-    await expectRefusal(disk, 'corrupt', { file: segment(disk, 2).path, offset: 0 });
+    await expectRejection(disk, 'corrupt', { file: segment(disk, 2).path, offset: 0 });
   });
 
   it('by a shorter segment file is refused', async () => {
     const disk = await threeBlocks();
     const { path, bytes } = segment(disk, 1);
     disk.put(path, bytes.slice(0, SEGMENT_BYTES - PAGE_BYTES));
-    await expectRefusal(disk, 'corrupt', { file: path, offset: SEGMENT_BYTES - PAGE_BYTES });
+    await expectRejection(disk, 'corrupt', { file: path, offset: SEGMENT_BYTES - PAGE_BYTES });
   });
 
   it('by a missing segment is refused', async () => {
@@ -216,7 +216,7 @@ describe('damage (R37)', () => {
     }
     await closeWal(wal);
     disk.remove(segment(disk, 2).path);
-    await expectRefusal(disk, 'corrupt', { file: '/data/wal', offset: 0 });
+    await expectRejection(disk, 'corrupt', { file: '/data/wal', offset: 0 });
   });
 
   it('by missing old segments that no snapshot covers is refused', async () => {
@@ -246,7 +246,7 @@ describe('damage (R37)', () => {
     }
     const { path } = segment(one, 2);
     one.put(path, segment(other, 2).bytes);
-    await expectRefusal(one, 'corrupt', { file: path, offset: 0 });
+    await expectRejection(one, 'corrupt', { file: path, offset: 0 });
   });
 
   it('by an empty log of a node with an identity is refused', async () => {
@@ -257,6 +257,6 @@ describe('damage (R37)', () => {
   it('by a strange file or a newer format is foreign', async () => {
     const disk = await threeBlocks();
     disk.put('wal/notes.txt', new Uint8Array(1));
-    await expectRefusal(disk, 'foreign', { file: 'wal/notes.txt', offset: 0 });
+    await expectRejection(disk, 'foreign', { file: 'wal/notes.txt', offset: 0 });
   });
 });

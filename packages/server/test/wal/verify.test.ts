@@ -131,7 +131,7 @@ async function fingerprint(path: string): Promise<string[]> {
   return Promise.all(all);
 }
 
-async function problemsOf(path: string): Promise<string> {
+async function errorsOf(path: string): Promise<string> {
   const { problems } = await verifyDirectory(path);
   return problems.join('\n');
 }
@@ -315,7 +315,7 @@ describe('entries whose checksums hold', () => {
   ];
 
   it.each(places)('%s: the block is named', async (_, change, line) => {
-    expect(await problemsOf(await killedNode(change))).toMatch(line);
+    expect(await errorsOf(await killedNode(change))).toMatch(line);
   });
 });
 
@@ -327,7 +327,7 @@ describe('a directory that cannot be judged', () => {
     await expect(verifyDirectory(directory)).rejects.toMatchObject({ kind: 'locked', message });
     expect(await readdir(directory)).toEqual(before);
     await storage.close();
-    expect(await problemsOf(directory)).toBe('');
+    expect(await errorsOf(directory)).toBe('');
   });
 
   it('is one that no node made, one that is missing, or a file', async () => {

@@ -3,7 +3,7 @@
  * counts the revisions; other groups are told of each, and one that comes late changes nothing.
  */
 import { type AccessPolicy, Code, type EntryCommand, validateAccessPolicy } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import { Hash64 } from '../digest/hash.js';
 
 type SetAccess = Extract<EntryCommand, { kind: 'setAccess' }>;
@@ -19,7 +19,7 @@ export class AccessTable {
     this.hash = hashPolicy(policy);
   }
 
-  apply({ policy, expectedRevision }: SetAccess, groupId: number): CommandAnswer {
+  apply({ policy, expectedRevision }: SetAccess, groupId: number): CommandResponse {
     if (groupId !== 0 && expectedRevision < this.revision) return commandDone;
     const problem = validateAccessPolicy(policy);
     if (problem !== undefined) return { code: Code.INVALID_ARGUMENT, message: problem };
@@ -41,7 +41,7 @@ export class AccessTable {
   }
 }
 
-function replacedBefore(revision: number, expected: number): CommandAnswer {
+function replacedBefore(revision: number, expected: number): CommandResponse {
   const message =
     `the policy is at revision ${revision}, not ${expected}: ` +
     'read it again, and change what is there now';

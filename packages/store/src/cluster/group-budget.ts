@@ -5,14 +5,14 @@
 import { deriveLimits, keyGroupCount, type Settings, SLOT_COUNT, settingRules } from '@cashe/codec';
 
 /** Of a cluster whose groups are as it was founded. */
-export function groupShare(settings: Settings, groupCount: number): Settings {
+export function groupBudget(settings: Settings, groupCount: number): Settings {
   if (groupCount === 1) return settings;
   const sharers = settings.groupsPerNode || keyGroupCount(groupCount);
   return partOf(settings, (total) => Math.floor(total / sharers));
 }
 
 /** Of a group that has room for so many slots, where groups were split. */
-export function slotShare(settings: Settings, groupCount: number, slots: number): Settings {
+export function slotBudget(settings: Settings, groupCount: number, slots: number): Settings {
   const perNode = slotsPerNode(settings, groupCount);
   return partOf(settings, (total) => Math.floor((total * Math.min(slots, perNode)) / perNode));
 }

@@ -3,8 +3,8 @@
  * by splits, with the slots of each (R41). What is under way with a slot only the groups' own logs
  * say; this table changes once all of a split has come about. Its state is replaced, never changed.
  */
-import { Code, type EntryCommand, foundedSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { Code, type EntryCommand, initialSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import type { Hash64 } from '../digest/hash.js';
 import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, SlotPart } from '../slots/types.js';
@@ -14,16 +14,16 @@ type SplitGroup = Extract<EntryCommand, { kind: 'splitGroup' }>;
 
 export class GroupTable {
   state: GroupsState;
-  readonly #foundedCount: number;
+  readonly #initialCount: number;
 
   constructor(groupCount: number) {
-    this.#foundedCount = groupCount;
-    const slots = foundedSlots(groupCount);
+    this.#initialCount = groupCount;
+    const slots = initialSlots(groupCount);
     this.state = { count: groupCount, slots, later: [], split: undefined };
   }
 
   get isAsFounded(): boolean {
-    return this.state.count === this.#foundedCount;
+    return this.state.count === this.#initialCount;
   }
 
   /** Answers with the replicas of the groups that begin; `index` is the entry's. */
@@ -31,7 +31,7 @@ export class GroupTable {
     { group, into, nodeUids }: SplitGroup,
     index: number,
     nodes: readonly NodeRecord[],
-  ): readonly PlacedReplica[] | CommandAnswer {
+  ): readonly PlacedReplica[] | CommandResponse {
     const { count, later, slots, split } = this.state;
     if (split !== undefined) return refused(`group ${split.group} is still being split`);
     const first = slots.indexOf(group);
@@ -66,7 +66,7 @@ export class GroupTable {
     );
   }
 
-  end(group: number): CommandAnswer {
+  end(group: number): CommandResponse {
     const { slots, split } = this.state;
     if (split?.group !== group) return refused(`group ${group} is not being split`);
     const map = slots.slice();
@@ -91,6 +91,6 @@ export class GroupTable {
   }
 }
 
-function refused(message: string): CommandAnswer {
+function refused(message: string): CommandResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }

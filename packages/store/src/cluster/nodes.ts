@@ -3,9 +3,9 @@
  * holds it (a seal) keeps what it was. Messages are part of answers: deterministic.
  */
 import { Code, type EntryCommand } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import { Hash64 } from '../digest/hash.js';
-import { BARRED_MAX, NODES_MAX } from '../limits.js';
+import { BANNED_MAX, NODES_MAX } from '../limits.js';
 import type { NodeRecord, StoreGenesis } from '../types.js';
 import { GroupTable } from './group-table.js';
 import { PlacementTable } from './placement.js';
@@ -35,7 +35,7 @@ export class NodeTable {
   }
 
   /** `index` and `formatVersion` are those of the entry. */
-  apply(command: NodeCommand, index: number, formatVersion: number): CommandAnswer {
+  apply(command: NodeCommand, index: number, formatVersion: number): CommandResponse {
     switch (command.kind) {
       case 'addNode':
         return this.add(command, index, formatVersion);
@@ -85,7 +85,7 @@ export class NodeTable {
   }
 
   /** A nodeUid that is known already is a retry, or a node that moved. */
-  private add(command: AddNode, index: number, formatVersion: number): CommandAnswer {
+  private add(command: AddNode, index: number, formatVersion: number): CommandResponse {
     const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = command;
     if (formatVersionMax < formatVersion) return tooOld(nodeId, formatVersionMax, formatVersion);
     const known = this.find(nodeUid);
@@ -97,7 +97,7 @@ export class NodeTable {
     if (this.records.some((node) => node.replicaId >= index)) return indexTaken(index);
     const namesake = this.records.find((node) => node.nodeId === nodeId);
     if (namesake !== undefined) return otherUid(namesake, nodeUid);
-    if (this.barred.includes(nodeId)) return barredId(nodeId);
+    if (this.barred.includes(nodeId)) return bannedId(nodeId);
     if (this.records.length >= NODES_MAX) {
       const message = `the cluster has ${NODES_MAX} nodes, the most there can be`;
       return { code: Code.RESOURCE_EXHAUSTED, message };
@@ -109,7 +109,7 @@ export class NodeTable {
   }
 
   /** What is absent, empty strings and 0 keep what is there; leaving cannot be taken back. */
-  private update(command: UpdateNode): CommandAnswer {
+  private update(command: UpdateNode): CommandResponse {
     const known = this.find(command.nodeUid);
     if (known === undefined) return unknownNode(command.nodeUid);
     if (command.leaving && !this.records.some((node) => node !== known && !node.leaving)) {
@@ -127,7 +127,7 @@ export class NodeTable {
     return commandDone;
   }
 
-  private remove(nodeUid: string): CommandAnswer {
+  private remove(nodeUid: string): CommandResponse {
     const known = this.find(nodeUid);
     if (known === undefined) return unknownNode(nodeUid);
     if (this.placement.replicas.some((replica) => replica.nodeUid === nodeUid)) {
@@ -139,9 +139,9 @@ export class NodeTable {
   }
 
   /** To bar a member changes nothing for it: only who is new is refused. */
-  private bar(nodeId: string, barred: boolean): CommandAnswer {
+  private bar(nodeId: string, barred: boolean): CommandResponse {
     if (this.barred.includes(nodeId) === barred) return commandDone;
-    if (barred && this.barred.length >= BARRED_MAX) return tooManyBarred();
+    if (barred && this.barred.length >= BANNED_MAX) return tooManyBanned();
     const others = this.barred.filter((id) => id !== nodeId);
     this.barred = barred ? [...others, nodeId] : others;
     return commandDone;
@@ -157,30 +157,30 @@ export class NodeTable {
 }
 
 /** Ids of nodes are indices of this log, and founders have 1 to n (R8): the leader sees to it. */
-function indexTaken(index: number): CommandAnswer {
+function indexTaken(index: number): CommandResponse {
   return { code: Code.BUSY, message: `${index} is already a replica id: ask again` };
 }
 
-function lastMember(nodeId: string): CommandAnswer {
+function lastMember(nodeId: string): CommandResponse {
   const message = `${nodeId} is the last member that stays: it cannot leave, only stop`;
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function unknownNode(nodeUid: string): CommandAnswer {
+function unknownNode(nodeUid: string): CommandResponse {
   return { code: Code.NOT_FOUND, message: `no node has the uid ${nodeUid}` };
 }
 
-function barredId(nodeId: string): CommandAnswer {
+function bannedId(nodeId: string): CommandResponse {
   const message = `node ${nodeId} was removed: an admin has to readmit it`;
   return { code: Code.PERMISSION_DENIED, message };
 }
 
-function tooManyBarred(): CommandAnswer {
-  const message = `${BARRED_MAX} ids of removed nodes are kept out, the most there can be`;
+function tooManyBanned(): CommandResponse {
+  const message = `${BANNED_MAX} ids of removed nodes are kept out, the most there can be`;
   return { code: Code.RESOURCE_EXHAUSTED, message };
 }
 
-function otherUid(namesake: NodeRecord, nodeUid: string): CommandAnswer {
+function otherUid(namesake: NodeRecord, nodeUid: string): CommandResponse {
   const { nodeId, nodeUid: knownUid } = namesake;
   const message =
     `node ${nodeId} is a member with the uid ${knownUid}, not ${nodeUid}: ` +
@@ -188,14 +188,14 @@ function otherUid(namesake: NodeRecord, nodeUid: string): CommandAnswer {
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function otherId(known: NodeRecord, nodeId: string): CommandAnswer {
+function otherId(known: NodeRecord, nodeId: string): CommandResponse {
   const message =
     `the node with the uid ${known.nodeUid} is a member as ${known.nodeId}, not ${nodeId}: ` +
     `start it as ${known.nodeId}, or remove ${known.nodeId} first`;
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function tooOld(nodeId: string, formatVersionMax: number, formatVersion: number): CommandAnswer {
+function tooOld(nodeId: string, formatVersionMax: number, formatVersion: number): CommandResponse {
   const message =
     `node ${nodeId} applies log formats up to ${formatVersionMax}, the cluster writes ` +
     `${formatVersion}: upgrade the node first`;

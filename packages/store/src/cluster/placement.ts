@@ -5,7 +5,7 @@
  * The list is replaced, never changed, so whoever holds it (a seal) keeps what it was.
  */
 import { Code, type EntryCommand } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import type { Hash64 } from '../digest/hash.js';
 import type { GroupsState } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
@@ -32,7 +32,7 @@ export class PlacementTable {
   }
 
   /** `index` is the entry's. */
-  apply(command: PlacementCommand, index: number, cluster: Cluster): CommandAnswer {
+  apply(command: PlacementCommand, index: number, cluster: Cluster): CommandResponse {
     return command.kind === 'dropReplica'
       ? this.drop(command)
       : this.place(command, index, cluster);
@@ -51,7 +51,7 @@ export class PlacementTable {
     { group, nodeUid, leaves }: PlaceReplica,
     index: number,
     { groups, records: nodes }: Cluster,
-  ): CommandAnswer {
+  ): CommandResponse {
     const { count, later } = groups.state;
     if (group < 1 || group >= count) return refused(`there is no group ${group} of keys`);
     if (nodeUid === '' && leaves === 0) return refused('nothing is to be placed or to leave');
@@ -81,7 +81,7 @@ export class PlacementTable {
   }
 
   /** Only what was asked to leave: nobody is removed for lack of information (R42). */
-  private drop({ group, replicaId }: DropReplica): CommandAnswer {
+  private drop({ group, replicaId }: DropReplica): CommandResponse {
     const known = this.replicas.find((one) => one.group === group && one.replicaId === replicaId);
     if (known === undefined) return unknownReplica(group, replicaId);
     if (!known.leaving) return refused(`replica ${replicaId} of group ${group} is not leaving`);
@@ -90,10 +90,10 @@ export class PlacementTable {
   }
 }
 
-function refused(message: string): CommandAnswer {
+function refused(message: string): CommandResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
-function unknownReplica(group: number, replicaId: number): CommandAnswer {
+function unknownReplica(group: number, replicaId: number): CommandResponse {
   return { code: Code.NOT_FOUND, message: `group ${group} has no replica ${replicaId}` };
 }

@@ -11,7 +11,7 @@ import {
   settingsInUse,
   validateSettings,
 } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import { Hash64 } from '../digest/hash.js';
 
 type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
@@ -27,7 +27,7 @@ export class SettingsTable {
     this.hash = hashSettings(settings);
   }
 
-  apply({ changes, revision }: ChangeSettings, groupId: number): CommandAnswer {
+  apply({ changes, revision }: ChangeSettings, groupId: number): CommandResponse {
     if (groupId !== 0 && revision <= this.revision) return commandDone;
     const settings = changedSettings(this.current, changes);
     const problem = validateSettings(settings);

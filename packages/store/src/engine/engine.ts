@@ -8,7 +8,7 @@ import { type ChangeKind, Code, type KeySpan, type Settings } from '@cashe/codec
 import type { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import { GHOSTS_PER_ENTRY_MAX, VALUES_MOVED_PER_ENTRY_MAX } from '../limits.js';
+import { PRE_IMAGES_PER_ENTRY_MAX, VALUES_MOVED_PER_ENTRY_MAX } from '../limits.js';
 import { KeyOrder } from '../order/key-order.js';
 import { recordBytes } from '../record-bytes.js';
 import type { KeyWatcher } from '../slots/types.js';
@@ -24,7 +24,7 @@ import { RecencyList } from './recency-list.js';
 import { RecordDigests } from './record-digests.js';
 import { Counter, NONE, Records } from './records.js';
 import { Tags } from './tags.js';
-import { LeaseRestart, later } from './ttl-restart.js';
+import { later, TtlRestart } from './ttl-restart.js';
 import { Victims } from './victims.js';
 import type { RestoredRecord, Write } from './written.js';
 
@@ -44,7 +44,7 @@ export class Engine {
   readonly locks: Locks;
   readonly digests: RecordDigests;
   readonly list: RecencyList;
-  readonly restart: LeaseRestart;
+  readonly restart: TtlRestart;
   readonly prefetch: Prefetch;
   readonly order: KeyOrder = new KeyOrder(this.records, this.pages);
   /** Hears of every change; undefined: nobody watches. */
@@ -67,7 +67,7 @@ export class Engine {
     this.locks = new Locks(this.capacity);
     this.digests = new RecordDigests(this.records, this.leases, this.tags, this.locks);
     this.list = new RecencyList(this.records, this.leases, this.tags, this.locks);
-    this.restart = new LeaseRestart(this.records, this.leases, this.list, this.digests);
+    this.restart = new TtlRestart(this.records, this.leases, this.list, this.digests);
     this.hashes = new KeyHashes(seed);
     this.prefetch = new Prefetch(this.hashes, this.index, this.records, this.pages);
     this.victims = new Victims(this.hashes, this.index, this.records, this.pages);
@@ -126,7 +126,7 @@ export class Engine {
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     const hasTtl = this.willExpire(isDue ? NONE : old, write);
     const countedBytes = dataBytes + this.tagBytes(isDue ? NONE : old, write);
-    if (write.lock && this.lockProblem(write) !== undefined) return Code.RESOURCE_EXHAUSTED;
+    if (write.lock && this.lockError(write) !== undefined) return Code.RESOURCE_EXHAUSTED;
     const isAdmitted = capacity.isEvicting
       ? write.lock || capacity.keeps(countedBytes, hasTtl)
       : capacity.admits(countedBytes, hasTtl, old === NONE ? 0 : this.bytesOf(old));
@@ -151,11 +151,11 @@ export class Engine {
   }
 
   /** Returns why the lock quota rejects the write of a lock, if it does. */
-  lockProblem(write: Write): string | undefined {
+  lockError(write: Write): string | undefined {
     const { keyStart, keyEnd, valueStart, valueEnd } = write;
     const tagBytes = this.tagBytes(this.find(write, this.nowMs), write);
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart + tagBytes;
-    return this.locks.quotaProblem(this.session, dataBytes, this.stored(write));
+    return this.locks.quotaError(this.session, dataBytes, this.stored(write));
   }
 
   delete(key: KeySpan, kind: ChangeKind = 'delete'): Code {
@@ -279,7 +279,7 @@ export class Engine {
   /** The bounded work that every entry does beside its ops (R34). */
   maintain(): void {
     if (this.restart.isUnderWay) this.restart.walk();
-    this.list.sweep(GHOSTS_PER_ENTRY_MAX);
+    this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
     if (this.isHolding && !this.list.isSealed && this.list.ghostCount === 0) {
       this.isHolding = false;
       this.pages.unhold();

@@ -67,7 +67,7 @@ export class Locks {
    * Returns why the quota rejects a lock of this size in place of the record `old`, if it does. A
    * renewal is always accepted, so that a lowered limit takes no lock from its holder.
    */
-  quotaProblem(holder: number, dataBytes: number, old: number): string | undefined {
+  quotaError(holder: number, dataBytes: number, old: number): string | undefined {
     const replaced = old === NONE ? undefined : this.byRecord.get(old);
     if (replaced !== undefined && dataBytes <= replaced.dataBytes) return undefined;
     const { lockQuota, lockUsage, settings } = this.capacity;

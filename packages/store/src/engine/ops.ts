@@ -46,7 +46,7 @@ export function executeWrite(engine: Engine, op: DecodedOp): Code {
     case 'invalidateTag':
       return engine.invalidateTag(op.key);
     default:
-      return refuseRead(op.kind);
+      return rejectRead(op.kind);
   }
 }
 
@@ -126,7 +126,7 @@ export function revisionOf(engine: Engine, op: DecodedOp | undefined): number {
 }
 
 /** What is due at `atMs` is absent. */
-export function answerRead(
+export function serveRead(
   engine: Engine,
   op: DecodedOp,
   atMs: number,
@@ -158,7 +158,7 @@ export function answerRead(
     case 'changes':
       return notAlone;
     default:
-      return refuseWrite(op.kind);
+      return rejectWrite(op.kind);
   }
 }
 
@@ -222,11 +222,11 @@ function decoded<Range>(decode: () => Range): Range | undefined {
 }
 
 /** The decoder lets no read into a batch of writes, and no transaction into another one. */
-function refuseRead(kind: ReadKind | 'transaction'): never {
+function rejectRead(kind: ReadKind | 'transaction'): never {
   throw new StateMachineError(`a ${kind} is no single write`);
 }
 
-function refuseWrite(_kind: WriteKind): ReadResult {
+function rejectWrite(_kind: WriteKind): ReadResult {
   return notARead;
 }
 

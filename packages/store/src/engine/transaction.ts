@@ -21,12 +21,12 @@ import { StateMachineError } from '../error.js';
 import { recordBytes } from '../record-bytes.js';
 import { noRoom, notACount } from '../sessions/results.js';
 import type { Engine } from './engine.js';
-import { answerRead, countedBy, countWrite, executeWrite, sumOf } from './ops.js';
+import { countedBy, countWrite, executeWrite, serveRead, sumOf } from './ops.js';
 import { Counter, NONE } from './records.js';
 import type { Write } from './written.js';
 
 /** Of one op among others. */
-export type OpAnswer = Omit<OpException, 'index'>;
+export type OpResponse = Omit<OpException, 'index'>;
 
 interface Refusal {
   readonly index: number;
@@ -34,11 +34,11 @@ interface Refusal {
   readonly why: string;
 }
 
-export function executeTransaction(engine: Engine, op: DecodedOp): OpAnswer {
+export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   const transaction = decodeTransaction(op);
   const succeeded = transaction.conditions.every((condition) => holds(engine, condition));
   const ops = succeeded ? transaction.ops : transaction.elseOps;
-  const refusal = refusalIn(engine, ops);
+  const refusal = rejectionIn(engine, ops);
   if (refusal !== undefined) return refused(succeeded, refusal);
   // What is only read must not be more recent than what is written: that could go instead.
   for (const step of ops) if (step.kind === 'get') engine.use(step);
@@ -51,7 +51,7 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpAnswer {
   return { code: Code.OK, message: '', revision: 0, result };
 }
 
-function refused(succeeded: boolean, { index, code, why }: Refusal): OpAnswer {
+function refused(succeeded: boolean, { index, code, why }: Refusal): OpResponse {
   const name = stepName(!succeeded, index);
   return { code, message: `${name}: ${why}; nothing was changed`, revision: 0 };
 }
@@ -70,7 +70,7 @@ function holds(engine: Engine, { exists, key, revision, value, version }: KeyCon
 }
 
 /** The first op that would be refused, when all before it were done. */
-function refusalIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undefined {
+function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undefined {
   const changes: Change[] = [];
   /** Bytes of the values written so far. */
   const written = new Map<string, number>();
@@ -154,7 +154,7 @@ export function valueBytesOf(engine: Engine, key: KeySpan): number {
 
 /** Nothing is refused any more. */
 function execute(engine: Engine, op: DecodedOp): StepResult {
-  if (op.kind === 'get') return { ...answerRead(engine, op, engine.nowMs), count: undefined };
+  if (op.kind === 'get') return { ...serveRead(engine, op, engine.nowMs), count: undefined };
   const code = executeWrite(engine, op);
   if (code !== Code.OK && code !== Code.NOT_FOUND) {
     throw new StateMachineError(`a transaction was begun although its ${op.kind} is refused`);

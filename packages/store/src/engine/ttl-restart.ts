@@ -13,7 +13,7 @@ import type { RecencyList } from './recency-list.js';
 import type { RecordDigests } from './record-digests.js';
 import { Counter, NONE, type Records } from './records.js';
 
-export class LeaseRestart {
+export class TtlRestart {
   atMs = 0;
   walked = 0;
   /** 0 while no restart is under way. */

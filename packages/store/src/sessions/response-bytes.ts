@@ -1,15 +1,15 @@
-import type { BatchAnswer } from '../types.js';
+import type { BatchResponse } from '../types.js';
 
 /** Logical cost of a session beside its owner's name; constants, as for records (R14, R18). */
 export const SESSION_OVERHEAD_BYTES = 128;
-const ANSWER_OVERHEAD_BYTES = 48;
+const RESPONSE_OVERHEAD_BYTES = 48;
 const EXCEPTION_OVERHEAD_BYTES = 16;
 const COUNTED_BYTES = 32;
 const PREVIOUS_OVERHEAD_BYTES = 96;
 
 /** Logical bytes of a remembered answer. */
-export function answerBytes(answer: BatchAnswer): number {
-  let bytes = ANSWER_OVERHEAD_BYTES;
+export function answerBytes(answer: BatchResponse): number {
+  let bytes = RESPONSE_OVERHEAD_BYTES;
   for (const exception of answer.exceptions) {
     bytes += EXCEPTION_OVERHEAD_BYTES + exception.message.length;
     if (exception.counted !== undefined) bytes += COUNTED_BYTES;

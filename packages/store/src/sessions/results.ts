@@ -1,5 +1,5 @@
 import { Code, type OpException } from '@cashe/codec';
-import type { BatchAnswer } from '../types.js';
+import type { BatchResponse } from '../types.js';
 
 /** What every batch of plain successes shares. */
 export const noExceptions: readonly OpException[] = Object.freeze([]);
@@ -28,6 +28,6 @@ export const noRoomForPrevious =
   'sessions remember too much for the value before it: await answers, or ask for fewer at once';
 
 /** The answer to a batch that was not executed. */
-export function refusalOf(code: Code): BatchAnswer {
+export function rejectionOf(code: Code): BatchResponse {
   return { code, firstRevision: 0, exceptions: noExceptions };
 }

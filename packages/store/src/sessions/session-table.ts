@@ -48,10 +48,10 @@ import { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { SESSIONS_EVICTED_PER_STEP_MAX } from '../limits.js';
 import { SealableList } from '../sealable-list.js';
-import type { BatchAnswer, NumberedBatch, SessionPosition, SessionWatcher } from '../types.js';
+import type { BatchResponse, NumberedBatch, SessionPosition, SessionWatcher } from '../types.js';
 import { answerBytes, mostWithPrevious, SESSION_OVERHEAD_BYTES } from './response-bytes.js';
-import { refusalOf } from './results.js';
-import { type RememberedBatch, Session } from './session.js';
+import { rejectionOf } from './results.js';
+import { type CachedBatch, Session } from './session.js';
 
 export class SessionTable {
   bytes = 0;
@@ -168,29 +168,29 @@ export class SessionTable {
    * What is certain of a batch without executing it: the answer that is remembered, or why it will
    * never be executed in this session; undefined: neither.
    */
-  settled(envelope: NumberedBatch): BatchAnswer | undefined {
+  settled(envelope: NumberedBatch): BatchResponse | undefined {
     const session = this.sessions.get(envelope.session);
-    return session === undefined ? refusalOf(Code.SESSION_UNKNOWN) : settledIn(session, envelope);
+    return session === undefined ? rejectionOf(Code.SESSION_UNKNOWN) : settledIn(session, envelope);
   }
 
   /** The answer to a batch that is not to be executed; undefined: execute, then `remember`. */
-  admit(envelope: BatchEnvelope, nowMs: number): BatchAnswer | undefined {
+  admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding } = envelope;
     const session = this.sessions.get(envelope.session);
-    if (session === undefined) return refusalOf(Code.SESSION_UNKNOWN);
+    if (session === undefined) return rejectionOf(Code.SESSION_UNKNOWN);
     const settled = settledIn(session, envelope);
     if (settled?.code === Code.OK) this.usedAgain(session, firstOutstanding, nowMs);
     if (settled !== undefined) return settled;
     const first = Math.max(session.firstOutstanding, firstOutstanding);
-    if (sequence >= first + this.settings.sessionWindow) return refusalOf(Code.TOO_MANY);
+    if (sequence >= first + this.settings.sessionWindow) return rejectionOf(Code.TOO_MANY);
     if (sequence > Math.max(session.appliedSequence + 1, first)) {
-      return refusalOf(Code.OUT_OF_ORDER);
+      return rejectionOf(Code.OUT_OF_ORDER);
     }
-    return this.makeRoom(session, first, nowMs) ? undefined : refusalOf(Code.RESOURCE_EXHAUSTED);
+    return this.makeRoom(session, first, nowMs) ? undefined : rejectionOf(Code.RESOURCE_EXHAUSTED);
   }
 
   /** Records that an admitted batch was executed. */
-  remember(envelope: BatchEnvelope, answer: BatchAnswer, nowMs: number): void {
+  remember(envelope: BatchEnvelope, answer: BatchResponse, nowMs: number): void {
     const found = this.sessions.get(envelope.session);
     if (found === undefined) throw new StateMachineError('an executed batch has no session');
     const bytesBefore = this.bytes;
@@ -203,7 +203,7 @@ export class SessionTable {
   }
 
   /** Adds a batch of a snapshot, or of `remember`, to the end of the session's run. */
-  addBatch(session: Session, sequence: number, crc: number, answer: BatchAnswer): void {
+  addBatch(session: Session, sequence: number, crc: number, answer: BatchResponse): void {
     const bytes = answerBytes(answer);
     const { high, low } = this.hashBatch(session.id, sequence, crc, answer);
     const batch = { crc, answer, bytes, digestHigh: high, digestLow: low };
@@ -315,13 +315,13 @@ export class SessionTable {
     else batches.splice(0, count);
   }
 
-  private dropBatch(batch: RememberedBatch): void {
+  private dropBatch(batch: CachedBatch): void {
     this.bytes -= batch.bytes;
     this.countNews(batch.answer, -1);
     this.sum.subtract(termOf(batch));
   }
 
-  private countNews({ exceptions }: BatchAnswer, sign: 1 | -1): void {
+  private countNews({ exceptions }: BatchResponse, sign: 1 | -1): void {
     for (const { code, counted, previous, result } of exceptions) {
       if (result !== undefined) this.transactions += sign;
       if (code === Code.CONDITION_FAILED) this.conditional += sign;
@@ -331,7 +331,7 @@ export class SessionTable {
     }
   }
 
-  private hashBatch(id: number, sequence: number, crc: number, answer: BatchAnswer): Hash64 {
+  private hashBatch(id: number, sequence: number, crc: number, answer: BatchResponse): Hash64 {
     const { hash } = this;
     hash.start(2);
     hash.integer(id);
@@ -361,18 +361,19 @@ export class SessionTable {
 }
 
 /** The rules of the header from the owner to the other CRC. */
-function settledIn(session: Session, envelope: NumberedBatch): BatchAnswer | undefined {
+function settledIn(session: Session, envelope: NumberedBatch): BatchResponse | undefined {
   const { sequence, firstOutstanding, crc, principal } = envelope;
-  if (session.owner !== principal) return refusalOf(Code.SESSION_CONFLICT);
-  if (sequence < Math.max(session.firstOutstanding, firstOutstanding)) return refusalOf(Code.STALE);
+  if (session.owner !== principal) return rejectionOf(Code.SESSION_CONFLICT);
+  if (sequence < Math.max(session.firstOutstanding, firstOutstanding))
+    return rejectionOf(Code.STALE);
   if (sequence > session.appliedSequence) return undefined;
   const offset = sequence - (session.appliedSequence - session.batches.length + 1);
   const batch = session.batches[offset];
   if (batch === undefined) throw new StateMachineError('an executed batch is not remembered');
-  return batch.crc === crc ? batch.answer : refusalOf(Code.SESSION_CONFLICT);
+  return batch.crc === crc ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);
 }
 
-function termOf(batch: RememberedBatch): Hashed {
+function termOf(batch: CachedBatch): Hashed {
   return { high: batch.digestHigh, low: batch.digestLow };
 }
 

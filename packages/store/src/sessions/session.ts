@@ -1,10 +1,10 @@
 import type { Linked } from '../sealable-list.js';
-import type { BatchAnswer } from '../types.js';
+import type { BatchResponse } from '../types.js';
 
 /** What is kept of one executed batch until its answer is acknowledged (R14). Never changed. */
-export interface RememberedBatch {
+export interface CachedBatch {
   readonly crc: number;
-  readonly answer: BatchAnswer;
+  readonly answer: BatchResponse;
   /** Logical bytes. */
   readonly bytes: number;
   readonly digestHigh: number;
@@ -24,7 +24,7 @@ export class Session implements Linked<Session> {
    * Invariant: one per sequence from firstOutstanding to appliedSequence, in order, without gaps
    * (see the header of session-table.ts).
    */
-  batches: RememberedBatch[] = [];
+  batches: CachedBatch[] = [];
   /** Cluster time of the last batch that was executed or answered again. */
   lastUsedMs = 0;
   stamp = 0;

@@ -9,8 +9,8 @@ import { Counter, NONE } from '../engine/records.js';
 import { StateMachineError } from '../error.js';
 import {
   GONE_KEYS_MAX,
-  KEYS_PER_PORTION_MAX,
-  PORTION_BYTES,
+  KEYS_PER_CHUNK_MAX,
+  MIGRATION_CHUNK_BYTES,
   VISITS_PER_STEP_MAX,
 } from '../limits.js';
 import type { KeyWalk, KeyWalkOptions, KeyWatcher } from './types.js';
@@ -67,17 +67,17 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   next(nowMs: number, visitsMax: number = VISITS_PER_STEP_MAX): Uint8Array | 'more' | 'end' {
     if (this.#gone.length > 0 && this.#writer !== undefined)
       return this.#finish(this.#writer, nowMs);
-    const writer = this.#writer ?? new MovedKeysWriter(PORTION_BYTES);
+    const writer = this.#writer ?? new MovedKeysWriter(MIGRATION_CHUNK_BYTES);
     this.#writer = writer;
     // All of them go before a key is looked at: it may be one that came again.
     let told = 0;
-    while (told < this.#gone.length && writer.length < PORTION_BYTES) {
+    while (told < this.#gone.length && writer.length < MIGRATION_CHUNK_BYTES) {
       writer.gone(this.#gone[told++]!);
     }
     this.#gone = this.#gone.slice(told);
     if (this.#gone.length > 0) return this.#finish(writer, nowMs);
     for (let visits = 0; visits < visitsMax; visits++) {
-      if (writer.length >= PORTION_BYTES || writer.count >= KEYS_PER_PORTION_MAX) {
+      if (writer.length >= MIGRATION_CHUNK_BYTES || writer.count >= KEYS_PER_CHUNK_MAX) {
         return this.#finish(writer, nowMs);
       }
       const record = this.#engine.list.nextCopied();

@@ -12,7 +12,7 @@ import {
   packSlots,
   type ReadResult,
 } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import type { Engine } from '../engine/engine.js';
 import { UNKNOWN_HOLDER } from '../engine/locks.js';
 import { later } from '../engine/ttl-restart.js';
@@ -25,7 +25,7 @@ type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
 export function moveKeys(
   { engine, slots }: { readonly engine: Engine; readonly slots: SlotTable },
   { attempt, keys: encoded, portion }: MoveKeys,
-): CommandAnswer {
+): CommandResponse {
   const { gone, keys, nowMs } = decodeMovedKeys(encoded);
   if (attempt === 0) {
     if (!slots.state.hasStrays) return notUnderWay;
@@ -60,7 +60,7 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
   };
 }
 
-const notUnderWay: CommandAnswer = {
+const notUnderWay: CommandResponse = {
   code: Code.ABORTED,
   message: 'the keys do not follow on what was moved before',
 };
@@ -71,7 +71,7 @@ export function elsewhere(group: number): ReadResult {
 }
 
 /** What a write for all groups is answered with: a page that only says whose the slots are. */
-export function slotsTold({ state }: Pick<SlotTable, 'state'>): Uint8Array {
+export function slotsPayload({ state }: Pick<SlotTable, 'state'>): Uint8Array {
   return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(state.map) });
 }
 

@@ -13,13 +13,13 @@
 import {
   Code,
   type EntryCommand,
-  foundedSlots,
+  initialSlots,
   type KeyPlace,
   packSlots,
   type SlotMap,
   slotOfKeyAt,
 } from '@cashe/codec';
-import { type CommandAnswer, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-answer.js';
 import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
 import type { SlotState, SlotsView } from './types.js';
@@ -36,7 +36,7 @@ export class SlotTable implements SlotsView {
   constructor({ groupId, groupCount }: Pick<StoreGenesis, 'groupId' | 'groupCount'>) {
     this.#own = groupId;
     this.#isNew = groupId >= groupCount;
-    const map = foundedSlots(groupCount);
+    const map = initialSlots(groupCount);
     const room = countOf(map, groupId);
     this.#state = { map, taking: undefined, giving: undefined, hasStrays: false, room };
   }
@@ -90,7 +90,7 @@ export class SlotTable implements SlotsView {
   }
 
   /** `index` is the entry's. */
-  apply(command: MoveSlots, index: number): CommandAnswer {
+  apply(command: MoveSlots, index: number): CommandResponse {
     const state = this.#after(command, index);
     if (state === undefined) {
       return { code: Code.ABORTED, message: `${command.step} does not follow on what was before` };

@@ -21,16 +21,16 @@ import {
   isUtf8,
   keyBytesOf,
   type OpException,
+  payloadOfCount,
   telling,
-  toldCount,
   writeException,
 } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { Counter, NONE } from '../engine/records.js';
 import type { InvalidTag } from '../engine/tags.js';
 import type { RestoredRecord } from '../engine/written.js';
-import { type RememberedBatch, Session } from '../sessions/session.js';
-import type { BatchAnswer, NodeRecord, PlacedReplica } from '../types.js';
+import { type CachedBatch, Session } from '../sessions/session.js';
+import type { BatchResponse, NodeRecord, PlacedReplica } from '../types.js';
 import type { SnapshotMessage } from './message-buffer.js';
 
 export type Writer = ReturnType<typeof createWriter>;
@@ -82,7 +82,7 @@ export function writeNode(writer: Writer, node: NodeRecord): void {
   writer.end();
 }
 
-export function writeBarred(writer: Writer, nodeId: string): void {
+export function writeBanned(writer: Writer, nodeId: string): void {
   writer.begin(SnapshotField.barred);
   writer.string(1, nodeId);
   writer.end();
@@ -110,7 +110,7 @@ export function readReplica(body: Uint8Array): PlacedReplica {
   return { group, nodeUid, replicaId, leaving };
 }
 
-export function readBarred(body: Uint8Array): string {
+export function readBanned(body: Uint8Array): string {
   const reader = createReader(body);
   let nodeId = '';
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -189,7 +189,7 @@ export function readSession(body: Uint8Array): RestoredSession {
   return { session, batchCount: numbers[7]! };
 }
 
-export function writeBatch(writer: Writer, batch: RememberedBatch): void {
+export function writeBatch(writer: Writer, batch: CachedBatch): void {
   const { answer, crc } = batch;
   writer.begin(SnapshotField.batch);
   writer.fixed32(1, crc);
@@ -199,7 +199,7 @@ export function writeBatch(writer: Writer, batch: RememberedBatch): void {
   writer.end();
 }
 
-export function readBatch(body: Uint8Array): { crc: number; answer: BatchAnswer } {
+export function readBatch(body: Uint8Array): { crc: number; answer: BatchResponse } {
   const reader = createReader(body);
   const exceptions: OpException[] = [];
   let code: Code = Code.UNSPECIFIED;
@@ -312,7 +312,7 @@ function readException(reader: Reader): OpException {
     else throw unknownField('exception', tag);
   }
   reader.leave(outer);
-  const counted = count === '' ? undefined : { count: toldCount(count), ttlMs };
+  const counted = count === '' ? undefined : { count: payloadOfCount(count), ttlMs };
   const previous = value && { value, revision: valueRevision };
   return telling({ index, code, message, revision }, { counted, previous, result });
 }

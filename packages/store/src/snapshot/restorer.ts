@@ -6,7 +6,7 @@ import { Store } from '../store.js';
 import type { Restorer, StateMachine } from '../types.js';
 import {
   type RestoredSession,
-  readBarred,
+  readBanned,
   readBatch,
   readInvalidTag,
   readNode,
@@ -108,7 +108,7 @@ class SnapshotRestorer implements Restorer {
         store.nodeTable.records = [...store.nodeTable.records, readNode(body)];
         return;
       case SnapshotField.barred:
-        store.nodeTable.barred = [...store.nodeTable.barred, readBarred(body)];
+        store.nodeTable.barred = [...store.nodeTable.barred, readBanned(body)];
         return;
       case SnapshotField.replica: {
         const { placement } = store.nodeTable;

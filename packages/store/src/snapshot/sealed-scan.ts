@@ -12,7 +12,7 @@ import type { Hashed } from '../digest/digest-sum.js';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
 import type { InvalidTag } from '../engine/tags.js';
-import type { RememberedBatch } from '../sessions/session.js';
+import type { CachedBatch } from '../sessions/session.js';
 import type { SessionTable } from '../sessions/session-table.js';
 import type { SlotTable } from '../slots/slot-table.js';
 import type { GroupsState, SlotState } from '../slots/types.js';
@@ -20,7 +20,7 @@ import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';
 import {
   type Writer,
   writeAccess,
-  writeBarred,
+  writeBanned,
   writeBatch,
   writeInvalidTag,
   writeNode,
@@ -67,7 +67,7 @@ export class SealedScan {
   private started = false;
   private sessionsDone = false;
   /** What is left of the session being written; a list of its own, since sessions change. */
-  private batches: readonly RememberedBatch[] = [];
+  private batches: readonly CachedBatch[] = [];
   private batchOffset = 0;
 
   constructor(source: SealSource) {
@@ -92,7 +92,7 @@ export class SealedScan {
       writeHeader(writer, this.header);
       writeAccess(writer, this.access);
       for (const node of this.nodes) writeNode(writer, node);
-      for (const nodeId of this.barred) writeBarred(writer, nodeId);
+      for (const nodeId of this.barred) writeBanned(writer, nodeId);
       for (const replica of this.placement) writeReplica(writer, replica);
       for (const tag of this.invalidTags) writeInvalidTag(writer, tag);
       if (this.slots !== undefined) writeSlots(writer, this.slots);

@@ -1,7 +1,7 @@
 /** R8, R25: nodes as group 0 records them. */
 import { Code, type EntryCommand, encodeEntry, openPolicy } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { BARRED_MAX, createStore, NODES_MAX } from '../../src/index.js';
+import { BANNED_MAX, createStore, NODES_MAX } from '../../src/index.js';
 import { Driver, defaultSettings, payloadOf, restore, scanAll, sealed } from '../support/driver.js';
 
 function add(nodeId: string, nodeUid: string, fields = {}): EntryCommand {
@@ -68,7 +68,7 @@ describe('ids of removed nodes (R25)', () => {
 
   it('are bounded in number', () => {
     const driver = new Driver();
-    for (let at = 0; at < BARRED_MAX; at++) driver.command(bar(`n${at}`));
+    for (let at = 0; at < BANNED_MAX; at++) driver.command(bar(`n${at}`));
     expect(driver.command(bar('more'))).toMatchObject({ code: Code.RESOURCE_EXHAUSTED });
     expect(driver.command(bar('n0')).code).toBe(Code.OK);
     driver.command(bar('n0', false));

@@ -12,7 +12,7 @@ import { holds } from '../support/holds.js';
 import { Model } from '../support/model.js';
 import { play, type Step, stepArbitrary } from '../support/script.js';
 
-interface Told {
+interface OpPayload {
   readonly changes: Change[];
   readonly observer: {
     wants(): 'withPrevious';
@@ -20,7 +20,7 @@ interface Told {
   };
 }
 
-function listener(): Told {
+function listener(): OpPayload {
   const changes: Change[] = [];
   return {
     changes,

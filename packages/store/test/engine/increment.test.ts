@@ -1,10 +1,10 @@
 // Goal: an increment counts in place, stops at its bounds, and is answered the same way again
 // (R13, R14).
-import { COUNT_MAX, COUNT_MIN, Code, formatOf, opFor, type StatedStep } from '@cashe/codec';
+import { COUNT_MAX, COUNT_MIN, Code, formatOf, type IncrementInput, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { batchOf, Driver, restore, sealed, setOp } from '../support/driver.js';
 
-function count(driver: Driver, step: StatedStep = {}, ttlMs?: number | null): unknown[] {
+function count(driver: Driver, step: IncrementInput = {}, ttlMs?: number | null): unknown[] {
   const { exceptions } = driver.write([opFor.increment('n', step, ttlMs)]);
   expect(exceptions).toHaveLength(1);
   const [{ code, counted } = { code: Code.UNSPECIFIED, counted: undefined }] = exceptions;

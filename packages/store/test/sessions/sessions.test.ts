@@ -1,7 +1,7 @@
 /** R14, one test per rule of the header of session-table.ts, and the bounds. */
 import { type BatchEnvelope, Code, type Op } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { type BatchAnswer, checkInvariants } from '../../src/index.js';
+import { type BatchResponse, checkInvariants } from '../../src/index.js';
 import { batchOf, Driver, setOp } from '../support/driver.js';
 
 const window = 4;
@@ -18,7 +18,7 @@ function send(
   firstOutstanding: number,
   fields: Partial<BatchEnvelope> = {},
   ops: readonly Op[] = [setOp(`key${sequence}`, 'v')],
-): BatchAnswer {
+): BatchResponse {
   const envelope = driver.envelope({ sequence, firstOutstanding, opCount: ops.length, ...fields });
   const answer = driver.entry({ envelopes: [envelope] }, [batchOf(ops)]).answers[0]!;
   checkInvariants(driver.machine);

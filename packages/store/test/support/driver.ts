@@ -18,7 +18,7 @@ import {
 } from '@cashe/codec';
 import {
   type AppliedEntry,
-  type BatchAnswer,
+  type BatchResponse,
   createRestorer,
   createStore,
   recordBytes,
@@ -141,7 +141,7 @@ export class Driver {
   write(
     ops: readonly Op[],
     fields: Partial<EntryHeader> & { readonly verdicts?: readonly Verdict[] } = {},
-  ): BatchAnswer {
+  ): BatchResponse {
     if (this.session === 0) this.session = this.open();
     this.sequence++;
     const { verdicts = [], ...header } = fields;
@@ -149,11 +149,11 @@ export class Driver {
     return this.entry({ ...header, envelopes: [envelope] }, [batchOf(ops)]).answers[0]!;
   }
 
-  set(key: string, value: string, ttlMs = 0, keepTtl = false): BatchAnswer {
+  set(key: string, value: string, ttlMs = 0, keepTtl = false): BatchResponse {
     return this.write([setOp(key, value, ttlMs, keepTtl)]);
   }
 
-  delete(key: string): BatchAnswer {
+  delete(key: string): BatchResponse {
     return this.write([opFor.delete(key)]);
   }
 

@@ -1,4 +1,4 @@
-import { Code, type Settings, type StatedFields, type StatedStep } from '@cashe/codec';
+import { Code, type IncrementInput, type ProvidedFields, type Settings } from '@cashe/codec';
 import { recordBytes } from '../../src/index.js';
 
 interface ModelRecord {
@@ -36,12 +36,12 @@ export type PlainOp =
   | { readonly kind: 'invalidateTag'; key: string }
   /** 0: no TTL. */
   | { readonly kind: 'touch'; key: string; ttlMs: number }
-  | { readonly kind: 'increment'; key: string; step: StatedStep; ttlMs: number };
+  | { readonly kind: 'increment'; key: string; step: IncrementInput; ttlMs: number };
 
 interface Telling {
   readonly returnPrevious?: boolean;
   /** At most one. */
-  readonly condition?: Pick<StatedFields, 'ifAbsent' | 'ifPresent' | 'ifRevision'> | undefined;
+  readonly condition?: Pick<ProvidedFields, 'ifAbsent' | 'ifPresent' | 'ifRevision'> | undefined;
 }
 
 const linkBytes = 24;
@@ -193,8 +193,8 @@ export class Model {
     for (const [key, record] of this.records) trial.records.set(key, { ...record });
     for (const { kind, key } of list) if (kind === 'get') trial.use(key);
     const codes = list.map((op) => (op.kind === 'get' ? Code.OK : trial.apply(op)));
-    const refusals: readonly Code[] = [Code.INVALID_ARGUMENT, Code.CONDITION_FAILED];
-    const refused = codes.find((code) => refusals.includes(code));
+    const rejections: readonly Code[] = [Code.INVALID_ARGUMENT, Code.CONDITION_FAILED];
+    const refused = codes.find((code) => rejections.includes(code));
     if (refused !== undefined) return refused;
     if (!this.hasRoom(list, trial)) return Code.RESOURCE_EXHAUSTED;
     this.revision++;

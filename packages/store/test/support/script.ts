@@ -5,7 +5,7 @@ import {
   provided,
   returningPrevious,
   slotOfKey,
-  stepProblem,
+  stepError,
   tagged as taggedOp,
 } from '@cashe/codec';
 import * as fc from 'fast-check';
@@ -48,7 +48,7 @@ const plainOp = fc.oneof(
     weight: 2,
     arbitrary: fc
       .tuple(key, fc.record({ by: count, initial: maybe, min: maybe, max: maybe }), fc.nat(30))
-      .filter(([, step]) => stepProblem(step) === undefined)
+      .filter(([, step]) => stepError(step) === undefined)
       .chain(([name, step, ttlMs]) =>
         fc.boolean().map((renewTtl) => {
           return { kind: 'increment' as const, key: name, ttlMs, step: { ...step, renewTtl } };

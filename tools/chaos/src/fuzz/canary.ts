@@ -13,7 +13,7 @@ export interface CanaryFigures {
 
 const laneCount = 8;
 const pauseMs = 25;
-const problemsMax = 20;
+const errorsMax = 20;
 /** What counts is that calls are answered; how long that takes on a busy machine is reported. */
 const timeoutMs = 20_000;
 
@@ -99,7 +99,7 @@ export class Canary {
   }
 
   #problem(text: string): void {
-    if (this.#problems.length < problemsMax) this.#problems.push(text);
+    if (this.#problems.length < errorsMax) this.#problems.push(text);
   }
 }
 

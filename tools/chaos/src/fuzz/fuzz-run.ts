@@ -95,7 +95,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzFig
       ...check.deaths,
       ...(tooMany === undefined ? [] : [tooMany]),
       ...problems,
-      ...check.logProblems(),
+      ...check.logErrors(),
       ...differing,
     ],
     defects: check.defects,

@@ -24,7 +24,7 @@ export type CallEnd =
   | { readonly kind: 'unsent' };
 
 /** The longest a deadline of the seeds lets a call take, and what a busy machine adds. */
-const answerMsMax = 30_000;
+const responseMsMax = 30_000;
 /** Calls that would go on for ever, or whose request never ends. */
 const leaveMs = 60;
 /** From there to the end of the stream, at most. */
@@ -89,7 +89,7 @@ function settled(stream: ClientHttp2Stream, input: CallInput): Promise<CallEnd> 
       stream.close(constants.NGHTTP2_CANCEL);
       setTimeout(resolve, goneMs, end);
     };
-    const timer = setTimeout(leave, input.owesStatus ? answerMsMax : leaveMs);
+    const timer = setTimeout(leave, input.owesStatus ? responseMsMax : leaveMs);
     stream.on('response', (headers) => {
       if (headers[':status'] === 200) end ??= statusOf(headers);
       else end ??= { kind: 'http', status: headers[':status'] ?? 0 };

@@ -77,7 +77,7 @@ export class NodeCheck {
     if (this.#before.length === 0) return { memory: [], problems };
     const back = async (): Promise<true | undefined> => {
       last = await this.#compare();
-      problems = last.flatMap(growthProblems);
+      problems = last.flatMap(growthErrors);
       return problems.length === 0 ? true : undefined;
     };
     await waitUntil('memory, sockets and timers to be back', settleMs, back).catch(() => undefined);
@@ -85,7 +85,7 @@ export class NodeCheck {
   }
 
   /** Lines that no input may cause: errors, and whatever Node prints by itself. */
-  logProblems(): string[] {
+  logErrors(): string[] {
     const minutes = (performance.now() - this.#startMs) / minuteMs;
     const bytesMax = logBytesMax + minutes * logBytesPerMinuteMax;
     return this.#cluster.nodes.flatMap(({ id }) => {
@@ -148,7 +148,7 @@ export class NodeCheck {
   }
 }
 
-function growthProblems({ node, before, after }: NodeMemory): string[] {
+function growthErrors({ node, before, after }: NodeMemory): string[] {
   const bounds = [
     ['heap bytes', after.heapUsedBytes - before.heapUsedBytes, heapGrowthMax],
     ['bytes outside the heap', after.externalBytes - before.externalBytes, externalGrowthMax],

@@ -26,7 +26,7 @@ const servername = 'localhost';
 const lingerMs = 60;
 /** A server that was told that nothing more comes mostly ends its side at once. */
 const halfClosedMs = 250;
-const answerCharactersMax = 400;
+const responseCharactersMax = 400;
 const internal = '"code":"INTERNAL"';
 
 export function bytesInput(random: SeededRandom, parts: readonly Buffer[]): BytesInput {
@@ -55,13 +55,13 @@ export function sendBytes(
       writeParts(socket, input, leave),
     );
     socket.on('data', (bytes: Buffer) => {
-      if (answer.length < answerCharactersMax) answer += bytes.toString('latin1');
+      if (answer.length < responseCharactersMax) answer += bytes.toString('latin1');
       isInternal ||= bytes.includes(internal);
     });
     socket.on('error', () => undefined); // 'close' follows.
     socket.on('close', () => {
       clearTimeout(timer);
-      resolve({ closedBy, answer: answer.slice(0, answerCharactersMax), isInternal });
+      resolve({ closedBy, answer: answer.slice(0, responseCharactersMax), isInternal });
     });
   });
 }

@@ -2,7 +2,7 @@
 import { GrpcPort } from './grpc-port.js';
 import { sendBytes } from './raw-port.js';
 import { type FuzzInput, inputOf, type Target } from './targets.js';
-import { nameOfEnd, problemOfBytes, problemOfCall } from './verdict.js';
+import { errorOfBytes, errorOfCall, nameOfEnd } from './verdict.js';
 
 export interface Finding {
   readonly index: number;
@@ -67,11 +67,11 @@ export class Sender {
     if (input.kind === 'bytes') {
       const end = await sendBytes(target.address, one.isBare ? undefined : target.tls, input);
       this.#count(`connection closed by ${end.closedBy}`);
-      this.#judge(index, one, problemOfBytes(end));
+      this.#judge(index, one, errorOfBytes(end));
     } else {
       const end = await (this.#ports.get(target) as GrpcPort).send(input);
       this.#count(nameOfEnd(end));
-      this.#judge(index, one, problemOfCall(end));
+      this.#judge(index, one, errorOfCall(end));
     }
   }
 

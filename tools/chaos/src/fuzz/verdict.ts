@@ -10,10 +10,10 @@ const internalErrorReset = 2;
 const specified: readonly RegExp[] = [/^Failed to decompress/, /^Invalid grpc-timeout value/];
 
 /** What is wrong with how the call ended; undefined when nothing is. */
-export function problemOfCall(end: CallEnd): string | undefined {
+export function errorOfCall(end: CallEnd): string | undefined {
   switch (end.kind) {
     case 'status':
-      return problemOfStatus(end);
+      return errorOfStatus(end);
     case 'http':
       return end.status >= 500 ? `HTTP status ${end.status}` : undefined;
     case 'reset':
@@ -27,7 +27,7 @@ export function problemOfCall(end: CallEnd): string | undefined {
   }
 }
 
-function problemOfStatus({ code, message, casheCode }: GrpcStatus): string | undefined {
+function errorOfStatus({ code, message, casheCode }: GrpcStatus): string | undefined {
   if (code === internalStatus) {
     const text = decodeURI(message);
     return specified.some((one) => one.test(text)) ? undefined : `INTERNAL: ${text}`;
@@ -40,7 +40,7 @@ function problemOfStatus({ code, message, casheCode }: GrpcStatus): string | und
 const typedStatuses: readonly string[] = ['501', '503', '505'];
 
 /** HTTP/1 answers are readable; those of HTTP/2 are looked at where calls are made. */
-export function problemOfBytes(end: BytesEnd): string | undefined {
+export function errorOfBytes(end: BytesEnd): string | undefined {
   if (end.isInternal) return `an answer was INTERNAL: ${end.answer}`;
   const status = /HTTP\/1\.[01] (5[0-9]{2})/.exec(end.answer)?.[1];
   if (status === undefined || typedStatuses.includes(status)) return undefined;

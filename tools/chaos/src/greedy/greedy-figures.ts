@@ -6,7 +6,7 @@ export interface GreedyFigures {
   readonly calls: number;
   readonly sessions: number;
   /** Ops whose refusals the cluster remembers, since they are never acknowledged. */
-  readonly refusedOps: number;
+  readonly rejectedOps: number;
   /** Times something was refused or ended, by gRPC status or code. */
-  readonly refusals: Readonly<Record<string, number>>;
+  readonly rejections: Readonly<Record<string, number>>;
 }

@@ -27,11 +27,11 @@ const againMs = 200;
 const [token = '', address = '', everyMs = ''] = process.argv.slice(2);
 const metadata = new Metadata();
 metadata.set('authorization', `Bearer ${token}`);
-const held = { streams: 0, calls: 0, sessions: 0, refusedOps: 0 };
-const refusals: Record<string, number> = {};
+const held = { streams: 0, calls: 0, sessions: 0, rejectedOps: 0 };
+const rejections: Record<string, number> = {};
 
 function refused(reason: string): void {
-  refusals[reason] = (refusals[reason] ?? 0) + 1;
+  rejections[reason] = (rejections[reason] ?? 0) + 1;
 }
 
 /** Each has a connection of its own. */
@@ -88,7 +88,7 @@ function holdCall(): void {
  * Deletes of keys that it may not touch: few bytes here, a refusal each to remember there. The
  * first one is allowed, since what is forbidden entirely is refused without being remembered.
  */
-function refusedOps(): Buffer {
+function rejectedOps(): Buffer {
   const ops = Array.from({ length: opsPerBatch }, (_, at) => {
     const kind = { $case: 'delete', value: { key: at === 0 ? 'greedy/x' : 'x' } } as const;
     const op = Buffer.from(Op.encode({ kind }).finish());
@@ -99,7 +99,7 @@ function refusedOps(): Buffer {
 
 /** Opens sessions and never closes them; the first and some later ones get refusals to remember. */
 async function takeSessions(): Promise<never> {
-  const ops = refusedOps();
+  const ops = rejectedOps();
   const [client] = connections(1);
   let stream: SessionStream | undefined;
   for (let count = 0; ; count += 1) {
@@ -120,7 +120,7 @@ async function fillSession(stream: SessionStream, session: number, ops: Buffer):
     stream.write(session, at + 1, ops),
   );
   for (const { code } of await Promise.all(batches)) {
-    if (code === 'OK') held.refusedOps += opsPerBatch;
+    if (code === 'OK') held.rejectedOps += opsPerBatch;
     else refused(code);
   }
 }
@@ -130,7 +130,7 @@ function pause(ms: number): Promise<void> {
 }
 
 function tell(): void {
-  const figures: GreedyFigures = { ...held, refusals };
+  const figures: GreedyFigures = { ...held, rejections };
   process.send?.(figures);
 }
 

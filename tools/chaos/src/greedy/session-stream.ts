@@ -10,7 +10,7 @@ import { type ClientDuplexStream, type Metadata, type StatusObject, status } fro
 
 type Request = NonNullable<SessionRequest['kind']>;
 
-interface Answer {
+interface Reply {
   readonly code: string;
   /** Of the session that was opened. */
   readonly session: number;
@@ -20,7 +20,7 @@ const remainingMs = 5_000;
 
 export class SessionStream {
   readonly #stream: ClientDuplexStream<SessionRequest, SessionResponse>;
-  readonly #waiting: Map<number, (answer: Answer) => void> = new Map();
+  readonly #waiting: Map<number, (answer: Reply) => void> = new Map();
   #transmission = 0;
   #hasEnded = false;
 
@@ -44,7 +44,7 @@ export class SessionStream {
     return this.#hasEnded;
   }
 
-  openSession(): Promise<Answer> {
+  openSession(): Promise<Reply> {
     return this.#ask((transmission) => ({
       $case: 'open',
       value: { transmission, group: 0, remainingMs },
@@ -52,7 +52,7 @@ export class SessionStream {
   }
 
   /** Never says that an earlier answer arrived: the cluster has to remember them all. */
-  write(session: number, sequence: number, ops: Buffer): Promise<Answer> {
+  write(session: number, sequence: number, ops: Buffer): Promise<Reply> {
     return this.#ask((transmission) => ({
       $case: 'write',
       value: {
@@ -68,7 +68,7 @@ export class SessionStream {
     }));
   }
 
-  #ask(request: (transmission: number) => Request): Promise<Answer> {
+  #ask(request: (transmission: number) => Request): Promise<Reply> {
     this.#transmission += 1;
     const transmission = this.#transmission;
     return new Promise((resolve) => {

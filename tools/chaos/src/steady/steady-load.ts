@@ -13,7 +13,7 @@ import { ResourceCheck, type ResourceGrowth } from './resources.js';
 export interface SteadyFigures {
   readonly seconds: number;
   readonly ops: number;
-  readonly newcomers: number;
+  readonly joiningNodes: number;
   readonly slowestMs: number;
   /** Since the load began; there is no reason for any election. */
   readonly elections: number;
@@ -42,13 +42,13 @@ const measurementsMin = 3;
 const statusMsMax = 30_000;
 /** A promise to the caller; what it took on a busy machine is told. */
 const timeoutMs = 10_000;
-const problemsMax = 50;
+const errorsMax = 50;
 
 export class SteadyLoad {
   readonly #cluster: ChaosCluster;
   readonly #problems: string[] = [];
   #ops = 0;
-  #newcomers = 0;
+  #joiningNodes = 0;
   #slowestMs = 0;
   #isStopping = false;
 
@@ -91,7 +91,7 @@ export class SteadyLoad {
     return {
       seconds: (performance.now() - startMs) / 1_000,
       ops: this.#ops,
-      newcomers: this.#newcomers,
+      joiningNodes: this.#joiningNodes,
       slowestMs: Math.round(this.#slowestMs),
       elections: after.term - before.term,
       evictions: after.evictions - before.evictions,
@@ -126,7 +126,7 @@ export class SteadyLoad {
     for (let count = 0; !this.#isStopping; count += 1) {
       const endpoint = endpoints[count % endpoints.length] ?? '';
       await this.#timed(() => visit(endpoint, count));
-      this.#newcomers += 1;
+      this.#joiningNodes += 1;
       await pause(newcomerEveryMs);
     }
   }
@@ -135,7 +135,7 @@ export class SteadyLoad {
     const startMs = performance.now();
     const problem = await call();
     this.#slowestMs = Math.max(this.#slowestMs, performance.now() - startMs);
-    if (problem !== undefined && this.#problems.length < problemsMax) this.#problems.push(problem);
+    if (problem !== undefined && this.#problems.length < errorsMax) this.#problems.push(problem);
   }
 }
 
@@ -157,7 +157,7 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)));
 }
 
-export function steadyProblems({ problems, growth }: SteadyFigures): string[] {
+export function steadyErrors({ problems, growth }: SteadyFigures): string[] {
   const grown = growth.filter(({ grew }) => grew);
   return [
     ...problems.map((text) => `steady load: ${text}`),

@@ -23,7 +23,7 @@ interface Edge {
  * without an answer have none: they did nothing and tell nothing.
  */
 export function spansOf(ops: readonly HistoryOp[]): Span[] {
-  const drafts = ops.filter(hasEffectOrAnswer).flatMap((op) => [opEdges(op), ...expiryEdges(op)]);
+  const drafts = ops.filter(hasEffectOrResponse).flatMap((op) => [opEdges(op), ...expiryEdges(op)]);
   const edges = drafts.flatMap(({ start, end }) => (end === undefined ? [start] : [start, end]));
   edges.sort((a, b) => a.ms - b.ms || a.rank - b.rank || a.order - b.order);
   const positions = new Map(edges.map((edge, position) => [edge, position]));
@@ -38,7 +38,7 @@ export function spansOf(ops: readonly HistoryOp[]): Span[] {
     .sort((a, b) => a.start - b.start);
 }
 
-function hasEffectOrAnswer({ kind, outcome }: HistoryOp): boolean {
+function hasEffectOrResponse({ kind, outcome }: HistoryOp): boolean {
   const isWrite = kind === 'set' || kind === 'delete';
   return isWrite ? outcome !== 'notCommitted' : outcome === 'ok';
 }

@@ -6,7 +6,7 @@ import {
   coreDefaults,
   createCore,
 } from '@cashe/client/core';
-import { type Op, opWith, type ReadResult, type Told } from '@cashe/codec';
+import { type Op, type OpPayload, opWith, type ReadResult } from '@cashe/codec';
 import type { Timer } from '../environment/virtual-time.js';
 import { OwnWrites } from '../invariants/own-writes.js';
 import type { World } from '../run/world.js';
@@ -118,7 +118,7 @@ export class RecordingCaller implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): void {
     this.settle(index, writtenAs(revision, found, isApplied, told));
   }
@@ -146,7 +146,7 @@ export function writtenAs(
   revision: number,
   found: boolean,
   isApplied: boolean,
-  told: Told | undefined,
+  told: OpPayload | undefined,
 ): Settled {
   const { value, revision: valueRevision = 0 } = told?.previous ?? {};
   const previous = value && { value: new TextDecoder().decode(value), revision: valueRevision };

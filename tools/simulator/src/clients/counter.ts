@@ -3,7 +3,7 @@
  * between the call and its return, and by nobody else's (R14).
  */
 import type { Caller, CasheError } from '@cashe/client/core';
-import { type Count, opFor, type StatedStep, type Told } from '@cashe/codec';
+import { type Count, type IncrementInput, type OpPayload, opFor } from '@cashe/codec';
 import { SeededRandom } from '../environment/random.js';
 import { type Ledger, TRANSACTION_PREFIX } from '../reference/ledger.js';
 import { SimulationFailure } from '../run/failure.js';
@@ -77,7 +77,7 @@ export class Counter {
     return this.#world.groups.all.map(({ ledger }) => ledger);
   }
 
-  #check({ from, isApplied, revision, step }: Answered, told: Told | undefined): void {
+  #check({ from, isApplied, revision, step }: Answered, told: OpPayload | undefined): void {
     const count = told?.counted?.count;
     if (count === undefined) {
       this.#fail('it was told no count');
@@ -106,7 +106,7 @@ export class Counter {
 }
 
 interface Answered {
-  readonly step: StatedStep;
+  readonly step: IncrementInput;
   readonly revision: number;
   readonly isApplied: boolean;
   readonly from: From;

@@ -2,7 +2,7 @@
  * What operators ask of the cluster. Some grant it all the time in the world and leave before it
  * answers, as whoever presses Ctrl-C does.
  */
-import type { AdminAnswer, AdminCall } from '@cashe/host';
+import type { AdminCall, AdminResponse } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from '../run/world.js';
@@ -23,7 +23,7 @@ interface OperatorCall {
 
 export function askAsOperator(
   { world, through, call, waitMs, random }: OperatorCall,
-  done: (answer: AdminAnswer) => void,
+  done: (answer: AdminResponse) => void,
 ): void {
   const { calls } = through;
   if (!random.chance(world.swarm.leaving)) {

@@ -96,7 +96,7 @@ export class Operator {
       const node = nodeOf(record, nodes);
       if (node?.isUp !== true || replicaIdIn(node, group) !== replicaId) return `${nodeId} is down`;
     }
-    const cordoned = cordonedProblem(status, records);
+    const cordoned = cordonedError(status, records);
     if (cordoned !== undefined) return cordoned;
     const { replicationFactor } = ledger.settings;
     const votes = (record: NodeRecord): boolean => {
@@ -200,7 +200,7 @@ function isAboveLimits(nodes: readonly SimulatedNode[], group: number): boolean 
 }
 
 /** What a cordoned member still does in a group that others could do (R46). */
-function cordonedProblem(
+function cordonedError(
   { configuration, replicaId }: Pick<RaftStatus, 'configuration' | 'replicaId'>,
   records: readonly NodeRecord[],
 ): string | undefined {

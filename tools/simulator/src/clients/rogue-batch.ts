@@ -18,7 +18,7 @@ export class RogueBatch {
   /** Transmissions that are not known to be refused. */
   #open = 0;
   #isSettled = false;
-  #isRefused = false;
+  #isRejected = false;
 
   constructor(recorder: Recorder, records: readonly CallRecord[], sending: Sending) {
     this.#recorder = recorder;
@@ -33,7 +33,7 @@ export class RogueBatch {
   }
 
   get mayBeSentAgain(): boolean {
-    return !this.#isRefused;
+    return !this.#isRejected;
   }
 
   transmitted(): void {
@@ -53,7 +53,7 @@ export class RogueBatch {
         return { outcome: 'notCommitted', code: `code ${exception}` };
       });
     } else if (this.#open === 0) {
-      this.#isRefused = true;
+      this.#isRejected = true;
       this.#settle(() => ({ outcome: 'notCommitted', code: `code ${code}` }));
     }
   }

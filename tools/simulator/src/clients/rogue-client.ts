@@ -165,10 +165,10 @@ export class RogueClient implements RunClient {
       this.#opening = 0;
       if (response.code === Code.OK) this.#session = response.session;
     }
-    if (response.kind === 'write') this.#onAnswer(response);
+    if (response.kind === 'write') this.#onResponse(response);
   }
 
-  #onAnswer(answer: WriteAnswer): void {
+  #onResponse(answer: WriteAnswer): void {
     const batch = this.#sent.get(answer.transmission);
     this.#sent.delete(answer.transmission);
     batch?.answered(answer);

@@ -9,8 +9,8 @@ import {
   encodeTransaction,
   type KeyCondition,
   type Op,
+  type OpPayload,
   opFor,
-  type Told,
   tagged,
 } from '@cashe/codec';
 import type { SeededRandom } from '../environment/random.js';
@@ -111,7 +111,7 @@ export class Transactor {
   }
 
   /** `from`: how far the groups were when it was called. */
-  #check(revision: number, told: Told | undefined, from: ReadonlyMap<Ledger, number>): void {
+  #check(revision: number, told: OpPayload | undefined, from: ReadonlyMap<Ledger, number>): void {
     const ledgers = this.#world.groups.all.map(({ ledger }) => ledger);
     const found = ledgers.flatMap((ledger) => {
       const done = ledger.transactionAt(revision);

@@ -107,7 +107,7 @@ export class UnaryClient implements RunClient {
     const { network, time } = this.#world;
     const node = this.#node();
     const caller = new RecordingCaller(this.#recorder, specs, waitMs, onDone);
-    const answers = new Answers(caller);
+    const answers = new Responses(caller);
     time.after(leavesAfterMs, () => answers.giveUp());
     if (network.isCut(this.name, node.nodeId)) return;
     const alive = node.alive();
@@ -116,7 +116,7 @@ export class UnaryClient implements RunClient {
     });
   }
 
-  #execute(node: SimulatedNode, caller: RecordingCaller, waitMs: number, answers: Answers): void {
+  #execute(node: SimulatedNode, caller: RecordingCaller, waitMs: number, answers: Responses): void {
     const { network, time } = this.#world;
     const back = (at: number, settled: Settled): void => {
       if (network.isCut(node.nodeId, this.name)) return;
@@ -155,7 +155,7 @@ export class UnaryClient implements RunClient {
 }
 
 /** What has come back of one call; the rest is unknown once its time is over. */
-class Answers {
+class Responses {
   readonly #caller: RecordingCaller;
   readonly #settled: Set<number> = new Set();
   /** Tells the node that nobody waits any more. */

@@ -30,7 +30,7 @@ interface Seen {
   comparedIndex: number;
 }
 
-export class Canon {
+export class CanonicalHistory {
   readonly #group: number;
   elections = 0;
   commitIndexMax = 0;

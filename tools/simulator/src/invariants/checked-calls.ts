@@ -65,12 +65,12 @@ export class CheckedCalls extends NodeCalls {
     super.forwarded(call, from, answered);
   }
 
-  #wait<Answer>(
+  #wait<Reply>(
     what: string,
     remainingMs: number,
-    done: (answer: Answer) => void,
+    done: (answer: Reply) => void,
     signal?: LeaveSignal,
-  ): (answer: Answer) => void {
+  ): (answer: Reply) => void {
     const wait = { what, deadlineMs: this.#clock.nowMs() + remainingMs, lateLooks: 0 };
     this.#waits.add(wait);
     const left = (): void => {

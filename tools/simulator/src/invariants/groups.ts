@@ -10,11 +10,11 @@ import { type Executed, Ledger } from '../reference/ledger.js';
 import { SlotsBetween } from '../reference/reference-slots.js';
 import type { ReferenceGenesis } from '../reference/reference-store.js';
 import { Removals } from '../reference/removals.js';
-import { Canon } from './canonical-history.js';
+import { CanonicalHistory } from './canonical-history.js';
 
 export interface WatchedGroup {
   readonly group: number;
-  readonly canon: Canon;
+  readonly canon: CanonicalHistory;
   readonly ledger: Ledger;
 }
 
@@ -22,7 +22,7 @@ export class Groups {
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
   /** With which the run begins; splits make more. */
-  readonly foundedCount: number;
+  readonly initialCount: number;
   readonly #genesis: Omit<ReferenceGenesis, 'group'>;
   readonly #removals: Removals;
   readonly #history: History;
@@ -39,7 +39,7 @@ export class Groups {
     this.#genesis = { ...genesis, between: new SlotsBetween() };
     this.#removals = new Removals(founders);
     this.#history = history;
-    this.foundedCount = genesis.groupCount;
+    this.initialCount = genesis.groupCount;
     this.meta = this.watch(0);
     this.watch(genesis.groupCount - 1);
   }
@@ -53,7 +53,7 @@ export class Groups {
   }
 
   get isSplit(): boolean {
-    return this.count > this.foundedCount;
+    return this.count > this.initialCount;
   }
 
   /** Some node has a replica of it. */
@@ -64,7 +64,7 @@ export class Groups {
       const ledger = new Ledger(next, shared);
       ledger.leases.clockErrorMs = () => this.clockErrorMs();
       ledger.leases.wallErrorMs = () => this.wallErrorMs();
-      this.#all.push({ group: next.group, canon: new Canon(next.group), ledger });
+      this.#all.push({ group: next.group, canon: new CanonicalHistory(next.group), ledger });
     }
     return this.#all[group] as WatchedGroup;
   }
@@ -90,7 +90,7 @@ export class Groups {
 
   /** Of the group that has it; where groups were split, of the first one that had it. */
   ledgerOf(key: string): Ledger {
-    return (this.at(groupOfKey(key, this.foundedCount)) ?? this.meta).ledger;
+    return (this.at(groupOfKey(key, this.initialCount)) ?? this.meta).ledger;
   }
 
   /** Whether the group has the settings and the permissions that operators intend (R11, R40). */

@@ -7,7 +7,7 @@ export const clientMutants: readonly Mutant[] = [
     breaks: 'a write that may have been executed is sent again in a new session',
     standsFor: 'B43, R15',
     test: 'makes an unknown outcome of what may have executed',
-    find: 'if (batch.isEveryTransmissionRefused) { batch.sequence = 0;',
+    find: 'if (batch.isEveryTransmissionRejected) { batch.sequence = 0;',
     put: 'if (batch.pending >= 0) { batch.sequence = 0;',
   },
   {
@@ -15,8 +15,8 @@ export const clientMutants: readonly Mutant[] = [
     breaks: 'a write without an answer is reported as not committed',
     standsFor: 'R29',
     test: 'that passes with an answer outstanding is an unknown outcome',
-    find: 'const isRefused = batch.isEveryTransmissionRefused;',
-    put: 'const isRefused = batch.pending >= 0;',
+    find: 'const isRejected = batch.isEveryTransmissionRejected;',
+    put: 'const isRejected = batch.pending >= 0;',
   },
   {
     name: 'abandoned-sent-again',

@@ -15,8 +15,8 @@ export const edgeMutants: readonly Mutant[] = [
     breaks: 'an operator may leave sessions so few bytes that no write is taken any more',
     standsFor: 'I16, R11',
     test: 'is refused where it would stop writes',
-    find: 'const problem = rangeProblem(name, value, askedMin, askedMax);',
-    put: 'const problem = rangeProblem(name, value, Math.min(min, askedMin), askedMax);',
+    find: 'const problem = rangeError(name, value, askedMin, askedMax);',
+    put: 'const problem = rangeError(name, value, Math.min(min, askedMin), askedMax);',
   },
   {
     name: 'denials-hide-changes',
@@ -71,8 +71,8 @@ export const edgeMutants: readonly Mutant[] = [
     breaks: 'settings are changed to more than a follower has room for',
     standsFor: 'I12',
     test: 'refuses limits that one of them has no room for, with its name',
-    find: 'return roomProblem(settings, [ownRoom, ...otherRooms()]);',
-    put: 'return roomProblem(settings, [ownRoom]);',
+    find: 'return memoryBudgetError(settings, [ownRoom, ...otherRooms()]);',
+    put: 'return memoryBudgetError(settings, [ownRoom]);',
   },
   {
     name: 'stop-awaits-sending',

@@ -158,8 +158,8 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'writes in the log of a leader that steps down are answered as not committed',
     standsFor: 'B22, R29',
     test: 'are unknown when leadership is lost, and only once',
-    find: 'writeAnswer(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message); this.#answerWrite',
-    put: 'writeAnswer(write, Code.BUSY, Outcome.NOT_COMMITTED, message); this.#answerWrite',
+    find: 'writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message); this.#answerWrite',
+    put: 'writeResponse(write, Code.BUSY, Outcome.NOT_COMMITTED, message); this.#answerWrite',
   },
   {
     name: 'forwarded-again',
@@ -198,8 +198,8 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'a leader that was replaced still refuses writes, by the policy that it has',
     standsFor: 'B6, R40',
     test: 'is never judged by a leader that was replaced and does not know it',
-    find: 'refuseForbidden(replica, shares, write); else',
-    put: 'done(refusalOf(replica.access.permit(write))); else',
+    find: 'rejectForbidden(replica, quotas, write); else',
+    put: 'done(rejectionOf(replica.access.permit(write))); else',
   },
   {
     name: 'policy-when-queued',

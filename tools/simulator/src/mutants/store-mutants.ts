@@ -79,15 +79,15 @@ export const storeMutants: readonly Mutant[] = [
     breaks: 'a retry with other bytes gets the answer of the first',
     standsFor: 'R14',
     test: 'is refused without any effect',
-    find: 'return batch.crc === crc ? batch.answer : refusalOf(Code.SESSION_CONFLICT);',
-    put: 'return crc >= 0 ? batch.answer : refusalOf(Code.SESSION_CONFLICT);',
+    find: 'return batch.crc === crc ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);',
+    put: 'return crc >= 0 ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);',
   },
   {
     name: 'removed-id-returns',
     breaks: 'the id of a removed node lets a new one in without an admin',
     standsFor: 'R25',
     test: 'are refused to new directories until they are readmitted',
-    find: 'if (this.barred.includes(nodeId)) return barredId(nodeId);',
+    find: 'if (this.barred.includes(nodeId)) return bannedId(nodeId);',
     put: '',
   },
   {

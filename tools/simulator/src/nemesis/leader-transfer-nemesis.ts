@@ -8,7 +8,7 @@ import { askAsOperator } from '../clients/operator-call.js';
 import { SeededRandom } from '../environment/random.js';
 import { currentLeader, replicaIdIn, replicaName } from '../node/members.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
-import type { HandoverFault } from '../run/swarm-timing.js';
+import type { LeaderTransferFault } from '../run/swarm-timing.js';
 import type { World } from '../run/world.js';
 
 const JOINERS_MAX = 4;
@@ -27,8 +27,8 @@ interface Moment {
   readonly random: SeededRandom;
 }
 
-export class HandoverNemesis {
-  readonly counts: Map<HandoverFault, number> = new Map();
+export class LeaderTransferNemesis {
+  readonly counts: Map<LeaderTransferFault, number> = new Map();
   readonly #world: World;
   /** One generator per fault, so that leaving one out changes no other's. */
   readonly #generators: SeededRandom;
@@ -72,7 +72,7 @@ export class HandoverNemesis {
     });
   }
 
-  #inject(kind: HandoverFault, moment: Moment, number: number): void {
+  #inject(kind: LeaderTransferFault, moment: Moment, number: number): void {
     const { group, leader } = moment;
     const laggard = this.#laggard(moment);
     this.#world.trace(() => {
@@ -116,7 +116,7 @@ export class HandoverNemesis {
     });
   }
 
-  #transferToAbsent(kind: HandoverFault, moment: Moment, node: SimulatedNode): void {
+  #transferToAbsent(kind: LeaderTransferFault, moment: Moment, node: SimulatedNode): void {
     const { network, nodes } = this.#world;
     const awayMs = moment.random.between(10, AWAY_MS_MAX);
     if (kind === 'transferToCrashed') {
@@ -136,7 +136,7 @@ export class HandoverNemesis {
   }
 
   /** Two nodes join; the moment one of them votes in the group is the worst. */
-  #growAnd(kind: HandoverFault, { group, leader, random }: Moment): void {
+  #growAnd(kind: LeaderTransferFault, { group, leader, random }: Moment): void {
     if (this.#joiners >= JOINERS_MAX) return;
     const joiners = [this.#world.addNode(), this.#world.addNode()];
     this.#joiners += joiners.length;

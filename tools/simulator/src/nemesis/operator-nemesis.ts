@@ -10,7 +10,7 @@ import {
   openPolicy,
   type SettingsChanges,
 } from '@cashe/codec';
-import type { AdminAnswer, AdminCall } from '@cashe/host';
+import type { AdminCall, AdminResponse } from '@cashe/host';
 import { recordBytes } from '@cashe/store';
 import { askAsOperator } from '../clients/operator-call.js';
 import { UNARY } from '../clients/principals.js';
@@ -86,7 +86,7 @@ export class OperatorNemesis {
    * R49: what was changed holds in every group once the operator is answered. One that a split
    * founds while the answer is on its way gets no slot before it has heard.
    */
-  #checkTold(answer: AdminAnswer): void {
+  #checkTold(answer: AdminResponse): void {
     for (const { group, ledger } of this.#world.groups.all) {
       const [told, known] =
         answer.result === 'accessSet'

@@ -1,7 +1,7 @@
 /** How a node without a cluster reaches founders and members: doubles of the network. */
 
 import { Code, FORMAT_VERSION } from '@cashe/codec';
-import type { AdminAnswer } from '@cashe/host';
+import type { AdminResponse } from '@cashe/host';
 import { type AdmissionPorts, type MemberClient, MemberRefusal } from '@cashe/server/simulation';
 import type { World } from '../run/world.js';
 import type { SimulatedNode } from './simulated-node.js';
@@ -15,29 +15,32 @@ const FINAL: ReadonlySet<Code> = new Set([
   Code.PERMISSION_DENIED,
 ]);
 
-type Serve<Answer> = (target: SimulatedNode, answer: (answer: Answer | Error) => void) => void;
+type Serve<Reply> = (
+  target: SimulatedNode,
+  answer: (answer: Reply | Error) => void,
+) => void;
 
 export function simAdmissionPorts(
   world: World,
   node: SimulatedNode,
   alive: () => boolean,
 ): AdmissionPorts {
-  const ask = <Answer>(
+  const ask = <Reply>(
     target: SimulatedNode | undefined,
     timeoutMs: number,
-    serve: Serve<Answer>,
-  ): Promise<Answer> => asked({ world, node, alive }, target, timeoutMs, serve);
+    serve: Serve<Reply>,
+  ): Promise<Reply> => asked({ world, node, alive }, target, timeoutMs, serve);
   return {
     terms: {
       settings: world.settings,
       access: world.access,
-      groupCount: world.groups.foundedCount,
+      groupCount: world.groups.initialCount,
     },
     randomBytes: (count) => node.random.bytes(count),
     serveFounders: (handler) => {
       node.founders = handler;
     },
-    askFounder: (address, request, timeoutMs) => {
+    queryInitialMember: (address, request, timeoutMs) => {
       const target = world.nodes.find(({ raftAddress }) => raftAddress === address);
       return ask(target, timeoutMs, (founder, answer) => {
         const handler = founder.founders;
@@ -52,11 +55,11 @@ export function simAdmissionPorts(
 function memberClient(
   nodes: readonly SimulatedNode[],
   address: string,
-  ask: <Answer>(
+  ask: <Reply>(
     target: SimulatedNode | undefined,
     timeoutMs: number,
-    serve: Serve<Answer>,
-  ) => Promise<Answer>,
+    serve: Serve<Reply>,
+  ) => Promise<Reply>,
 ): MemberClient {
   const target = nodes.find(({ clientAddress }) => clientAddress === address);
   const refused = (error: unknown): never => {
@@ -80,7 +83,7 @@ function memberClient(
 }
 
 function admittedOf(
-  answer: AdminAnswer,
+  answer: AdminResponse,
 ): Awaited<ReturnType<MemberClient['addMember']>> | MemberRefusal {
   if (answer.result === 'refused') {
     return new MemberRefusal(answer.message, FINAL.has(answer.code));
@@ -98,15 +101,15 @@ interface Caller {
 }
 
 /** One call over a connection of its own: answered once, refused, or lost until it times out. */
-function asked<Answer>(
+function asked<Reply>(
   { world, node, alive }: Caller,
   target: SimulatedNode | undefined,
   timeoutMs: number,
-  serve: Serve<Answer>,
-): Promise<Answer> {
+  serve: Serve<Reply>,
+): Promise<Reply> {
   return new Promise((resolve, reject) => {
     let isSettled = false;
-    const settle = (answer: Answer | Error): void => {
+    const settle = (answer: Reply | Error): void => {
       node.enter(() => {
         if (isSettled || !alive()) return;
         isSettled = true;
@@ -116,7 +119,7 @@ function asked<Answer>(
     };
     world.time.after(timeoutMs, () => settle(new Error('timed out')));
     const lost = (): void => undefined;
-    const reply = (answer: Answer | Error): void => {
+    const reply = (answer: Reply | Error): void => {
       if (target === undefined) settle(answer);
       else world.network.send(target.nodeId, node.nodeId, () => settle(answer), lost);
     };

@@ -13,19 +13,19 @@ import {
   Cluster,
   type Logger,
   noAudit,
+  Quotas,
   type Scheduler,
-  Shares,
 } from '@cashe/host';
 import {
   type Admission,
   type AdmissionContext,
   AdmissionError,
   admit,
+  BootstrapResponder,
   clusterIdentity,
   configurationCodec,
   defaultSessionLimits,
   existingAdmission,
-  FoundedAnswers,
   type FoundHandler,
   foundersHash,
   keepRecordCurrent,
@@ -64,7 +64,7 @@ export class SimNode implements SimulatedNode {
   readonly nodeId: string;
   readonly world: World;
   readonly random: SeededRandom;
-  load: Shares = new Shares('opBytes', () => defaultSessionLimits.totalBytesMax);
+  load: Quotas = new Quotas('opBytes', () => defaultSessionLimits.totalBytesMax);
   readonly clock: NodeClock;
   readonly diskFaults: DiskFaults;
   damagedBy: string | undefined;
@@ -218,13 +218,13 @@ export class SimNode implements SimulatedNode {
     const addresses = { clientAddress, raftAddress };
     const versions = { formatVersionMax: FORMAT_VERSION, roomBytes: 0, zone: '' };
     const identity = { nodeId, nodeUid, ...addresses, ...versions };
-    this.founders = new FoundedAnswers(
+    this.founders = new BootstrapResponder(
       identity,
       admission.genesis,
       foundersHash(world.founders, {
         settings: world.settings,
         access: world.access,
-        groupCount: world.groups.foundedCount,
+        groupCount: world.groups.initialCount,
       }),
     );
     this.isBooting = false;
@@ -293,7 +293,7 @@ export class SimNode implements SimulatedNode {
     this.clusterId = '';
     this.replicaId = 0;
     this.#loop.end();
-    this.load = new Shares('opBytes', () => defaultSessionLimits.totalBytesMax);
+    this.load = new Quotas('opBytes', () => defaultSessionLimits.totalBytesMax);
     this.generation += 1;
     this.diskFaults.processEnded();
     this.#disk = this.#disk.crash(survives);

@@ -1,6 +1,6 @@
 /** The doubled transport between nodes: messages, snapshots and forwarded calls. */
 import type {
-  ForwardedAnswer,
+  ForwardedResponse,
   PeerIdentity,
   PeerMessage,
   ReplicaAddress,
@@ -70,7 +70,7 @@ export class SimTransport implements Transport {
     for (const { group, message } of queue) {
       const to = { group, replicaId: message.to };
       const peer = this.#peers.get(to);
-      const target = (peer && this.#nodeAt(peer)) ?? this.#asker(group, message);
+      const target = (peer && this.#nodeAt(peer)) ?? this.#requester(group, message);
       if (target === undefined) continue;
       const lost = (): void => this.#lost(target, to);
       const arrive = (): void => {
@@ -124,7 +124,7 @@ export class SimTransport implements Transport {
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
-    done: (answer: ForwardedAnswer | undefined) => void,
+    done: (answer: ForwardedResponse | undefined) => void,
   ): void {
     const peer = this.#peers.get(to);
     const target = peer && this.#nodeAt(peer);
@@ -133,7 +133,7 @@ export class SimTransport implements Transport {
     const signal = call.kind === 'admin' ? call.signal : undefined;
     let isAnswered = false;
     let leave = (): void => undefined;
-    const settle = (answer: ForwardedAnswer | undefined): void => {
+    const settle = (answer: ForwardedResponse | undefined): void => {
       this.#node.enter(() => {
         if (isAnswered || !this.#alive()) return;
         isAnswered = true;
@@ -204,7 +204,7 @@ export class SimTransport implements Transport {
   }
 
   /** Answers go back the way the request came, also to a node that is no member (any more). */
-  #asker(group: number, { kind, to }: PeerMessage): SimulatedNode | undefined {
+  #requester(group: number, { kind, to }: PeerMessage): SimulatedNode | undefined {
     if (kind !== 'goneNotice' && !kind.endsWith('Response')) return undefined;
     return this.#world.nodes.find((node) => replicaIdIn(node, group) === to);
   }
@@ -212,7 +212,7 @@ export class SimTransport implements Transport {
   #lost(target: SimulatedNode, replica: ReplicaAddress): void {
     const world = this.#world;
     const { random } = this.#node;
-    const { lossReported, refusedNoticed } = world.swarm;
+    const { lossReported, rejectedNoticed } = world.swarm;
     if (!random.chance(lossReported)) return;
     world.time.after(random.between(0, NOTICE_MS_MAX), () => {
       this.#node.enter(() => {
@@ -220,7 +220,7 @@ export class SimTransport implements Transport {
         const host = this.#node.cluster?.host;
         host?.unreachable(replica);
         const isGone = !target.isUp && !world.network.isCut(this.#node.nodeId, target.nodeId);
-        if (isGone && refusedNoticed) host?.refused(replica);
+        if (isGone && rejectedNoticed) host?.refused(replica);
       });
     });
   }

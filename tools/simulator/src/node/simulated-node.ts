@@ -1,5 +1,5 @@
 import type { Scheduler as ClientScheduler } from '@cashe/client/core';
-import type { Cluster, Shares } from '@cashe/host';
+import type { Cluster, Quotas } from '@cashe/host';
 import type { FoundHandler } from '@cashe/server/simulation';
 import type { DamageKind } from '../environment/damage.js';
 import type { DiskFaults } from '../environment/disk-faults.js';
@@ -21,7 +21,7 @@ export interface SimulatedNode {
   /** Of the data directory as last opened; empty before. */
   readonly nodeUid: string;
   readonly random: SeededRandom;
-  readonly load: Shares;
+  readonly load: Quotas;
   /** Counts processes: what an earlier one started must not go on in a later one. */
   readonly generation: number;
   /** Belongs to a cluster and takes part. */

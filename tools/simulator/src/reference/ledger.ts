@@ -6,7 +6,7 @@
 
 import type { Previous, Settings } from '@cashe/codec';
 import type { Entry } from '@cashe/raft';
-import type { AppliedEntry, BatchAnswer, StateMachine } from '@cashe/store';
+import type { AppliedEntry, BatchResponse, StateMachine } from '@cashe/store';
 import type { History } from '../checker/history.js';
 import { replicaName } from '../node/members.js';
 import { SimulationFailure } from '../run/failure.js';
@@ -124,13 +124,13 @@ export class Ledger {
     const expected = this.#results.get(entry.index);
     if (expected === undefined || result === undefined) return;
     const where = `${replicaName(nodeId, this.group)}, entry ${entry.index}`;
-    checkAnswers(where, expected.answers, result.answers);
+    checkResponses(where, expected.answers, result.answers);
     const { command } = expected;
     if (command !== undefined && command !== result.command?.code) {
       refute(`${where}: the command was answered ${result.command?.code}, expected ${command}`);
     }
     checkCounts(where, expected.counts, store);
-    checkIntended(where, expected, store);
+    checkDesiredState(where, expected, store);
   }
 
   get settings(): Settings {
@@ -280,10 +280,10 @@ function countBefore(changes: readonly Effect[], revision: number): number {
   return low;
 }
 
-function checkAnswers(
+function checkResponses(
   where: string,
-  expected: readonly BatchAnswer[],
-  answers: readonly BatchAnswer[],
+  expected: readonly BatchResponse[],
+  answers: readonly BatchResponse[],
 ): void {
   for (const [at, one] of expected.entries()) {
     const other = answers[at];
@@ -322,7 +322,7 @@ function checkCounts(where: string, expected: ReferenceCounts, store: StateMachi
   }
 }
 
-function checkIntended(where: string, expected: ReferenceResult, store: StateMachine): void {
+function checkDesiredState(where: string, expected: ReferenceResult, store: StateMachine): void {
   const revision = store.accessRevision();
   if (revision !== expected.accessRevision) {
     refute(`${where}: access revision ${revision}, expected ${expected.accessRevision}`);

@@ -14,10 +14,10 @@ import {
 } from '@cashe/codec';
 import {
   EVICTIONS_PER_ENTRY_MAX,
+  LEGACY_ENTRY_BYTES,
   LOCKS_MAX,
   recordBytes,
   TTL_BYTES,
-  UNSTATED_ENTRY_BYTES,
 } from '@cashe/store';
 
 export interface ReferenceRecord {
@@ -161,7 +161,7 @@ export class ReferenceCache {
   get bytes(): number {
     const { entryBytes } = this.#settings;
     const bytes = this.#dataBytes + this.#tagBytes;
-    if (entryBytes === 0) return bytes + UNSTATED_ENTRY_BYTES * this.entries;
+    if (entryBytes === 0) return bytes + LEGACY_ENTRY_BYTES * this.entries;
     return bytes + entryBytes * this.entries + TTL_BYTES * this.#ttls;
   }
 

@@ -3,14 +3,14 @@
  * batch is kept by its number until its client has called it settled.
  */
 import { type BatchEnvelope, Code, type Settings } from '@cashe/codec';
-import { type BatchAnswer, SESSIONS_EVICTED_PER_STEP_MAX } from '@cashe/store';
+import { type BatchResponse, SESSIONS_EVICTED_PER_STEP_MAX } from '@cashe/store';
 
 interface ReferenceSession {
   readonly owner: string;
   firstOutstanding: number;
   appliedSequence: number;
   lastUsedMs: number;
-  readonly answers: Map<number, { readonly crc: number; readonly answer: BatchAnswer }>;
+  readonly answers: Map<number, { readonly crc: number; readonly answer: BatchResponse }>;
 }
 
 export class ReferenceSessions {
@@ -58,7 +58,7 @@ export class ReferenceSessions {
   }
 
   /** The answer to a batch that must not execute; undefined: it must. */
-  admit(envelope: BatchEnvelope, nowMs: number): BatchAnswer | undefined {
+  admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding, crc, principal } = envelope;
     const session = this.#sessions.get(envelope.session);
     if (session === undefined) return refusal(Code.SESSION_UNKNOWN);
@@ -76,7 +76,7 @@ export class ReferenceSessions {
     return isGap ? refusal(Code.OUT_OF_ORDER) : undefined;
   }
 
-  remember(envelope: BatchEnvelope, answer: BatchAnswer, nowMs: number): void {
+  remember(envelope: BatchEnvelope, answer: BatchResponse, nowMs: number): void {
     const session = this.#sessions.get(envelope.session);
     if (session === undefined) return;
     session.appliedSequence = envelope.sequence;
@@ -104,6 +104,6 @@ export class ReferenceSessions {
   }
 }
 
-function refusal(code: Code): BatchAnswer {
+function refusal(code: Code): BatchResponse {
   return { code, firstRevision: 0, exceptions: [] };
 }

@@ -7,7 +7,7 @@ import {
   Code,
   type EntryCommand,
   encodeScanPage,
-  foundedSlots,
+  initialSlots,
   packSlots,
   slotOfKey,
 } from '@cashe/codec';
@@ -61,7 +61,7 @@ export class ReferenceSlots {
   constructor(group: number, groupCount: number, between: SlotsBetween) {
     this.#group = group;
     this.#between = between;
-    this.#map = foundedSlots(groupCount);
+    this.#map = initialSlots(groupCount);
     this.room = this.#count();
     if (group >= groupCount) this.isAsFounded = false;
     for (const [slot, owner] of this.#map.entries()) if (owner === group) between.has(group, slot);

@@ -20,7 +20,7 @@ import {
   type Previous,
   type Settings,
 } from '@cashe/codec';
-import type { BatchAnswer } from '@cashe/store';
+import type { BatchResponse } from '@cashe/store';
 import { ReferenceAccess } from './reference-access.js';
 import { type Effect, ReferenceCache, type ReferenceRecord } from './reference-cache.js';
 import { ReferenceSessions } from './reference-sessions.js';
@@ -33,7 +33,7 @@ type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
 
 /** What one entry must have done, and what the group must count after it. */
 export interface ReferenceResult {
-  readonly answers: readonly BatchAnswer[];
+  readonly answers: readonly BatchResponse[];
   /** Code of a command; undefined for any other entry, and for commands about nodes. */
   readonly command: Code | undefined;
   readonly counts: ReferenceCounts;
@@ -215,7 +215,7 @@ export class ReferenceStore {
     return { count: countFrom(BigInt(value ?? 0)), ttlMs };
   }
 
-  #answer(envelope: BatchEnvelope, bytes: Uint8Array): BatchAnswer {
+  #answer(envelope: BatchEnvelope, bytes: Uint8Array): BatchResponse {
     const { nowMs } = this.#cache;
     const known = this.#sessions.admit(envelope, nowMs);
     if (known !== undefined) return known;

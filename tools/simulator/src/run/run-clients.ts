@@ -109,7 +109,7 @@ export class RunClients {
     probeFrom(0);
     return {
       isDone: () => answered.length === 2 * nodes.length * probed.length,
-      refused: () => answered.find(wasRefused)?.record,
+      refused: () => answered.find(wasRejected)?.record,
     };
   }
 }
@@ -131,7 +131,7 @@ interface Probed {
 }
 
 /** Who was asked to leave before the probe may have left during it: that is no refusal. */
-function wasRefused({ node, replicaId, record }: Probed): boolean {
+function wasRejected({ node, replicaId, record }: Probed): boolean {
   const isStill = node.isUp && node.replicaId === replicaId;
   return isStill && record.outcome !== 'committed' && record.code !== FULL;
 }

@@ -20,7 +20,7 @@ import {
   missingEntries,
 } from '../invariants/leader-stability.js';
 import { watchService } from '../invariants/service-check.js';
-import { HandoverNemesis } from '../nemesis/leader-transfer-nemesis.js';
+import { LeaderTransferNemesis } from '../nemesis/leader-transfer-nemesis.js';
 import { MembershipNemesis } from '../nemesis/membership-nemesis.js';
 import { Nemesis } from '../nemesis/nemesis.js';
 import { OperatorNemesis } from '../nemesis/operator-nemesis.js';
@@ -45,7 +45,7 @@ const FOUNDERS_ASK_MS = 5_000;
  * A write and a read through every single node: a pipeline of two appends of 1 KiB takes that long
  * to bring up a follower that was away.
  */
-const ANSWERS_WITHIN_MS = 15_000;
+const RESPONSES_WITHIN_MS = 15_000;
 const CONVERGENCE_WITHIN_MS = 20_000;
 /** In that time, while a follower is still behind. */
 const CAUGHT_UP_ENTRIES_MIN = 500;
@@ -87,7 +87,7 @@ export class Simulation implements World {
   readonly #nemesis: Nemesis;
   readonly #membership: MembershipNemesis;
   readonly #operators: OperatorNemesis;
-  readonly #handovers: HandoverNemesis;
+  readonly #handovers: LeaderTransferNemesis;
   readonly groups: Groups;
   #clients: RunClients | undefined;
   #undecided = 0;
@@ -123,7 +123,7 @@ export class Simulation implements World {
     this.#nemesis = new Nemesis(this, namesOf(this));
     this.#membership = new MembershipNemesis(this);
     this.#operators = new OperatorNemesis(this);
-    this.#handovers = new HandoverNemesis(this);
+    this.#handovers = new LeaderTransferNemesis(this);
     this.trace(() => `swarm ${JSON.stringify(this.swarm)}`);
   }
 
@@ -294,8 +294,8 @@ export class Simulation implements World {
 
   async #probe(clients: RunClients): Promise<void> {
     const members = runningMembers(this.nodes);
-    const probe = clients.probe(members, ANSWERS_WITHIN_MS);
-    const withinMs = 3 * members.length * ANSWERS_WITHIN_MS;
+    const probe = clients.probe(members, RESPONSES_WITHIN_MS);
+    const withinMs = 3 * members.length * RESPONSES_WITHIN_MS;
     await this.until(() => probe.isDone(), withinMs, 'answers through every node');
     const refused = probe.refused();
     if (refused !== undefined) throw new SimulationFailure('liveness', describe(refused));

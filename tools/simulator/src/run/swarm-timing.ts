@@ -15,7 +15,7 @@ export interface Pace {
   readonly racingReads: number;
 }
 
-const HANDOVER_FAULTS = [
+const LEADER_TRANSFER_FAULTS = [
   'transferToLaggard',
   'transferToCrashed',
   'transferToPaused',
@@ -25,12 +25,12 @@ const HANDOVER_FAULTS = [
   'stopAtPromotion',
 ] as const;
 
-export type HandoverFault = (typeof HANDOVER_FAULTS)[number];
+export type LeaderTransferFault = (typeof LEADER_TRANSFER_FAULTS)[number];
 
 export interface PacedSwarm {
   readonly pace: Pace;
   /** Empty: no operator acts at the worst moment. */
-  readonly handoverFaults: readonly HandoverFault[];
+  readonly handoverFaults: readonly LeaderTransferFault[];
   readonly handoverGapMs: number;
   readonly handoverSeed: number;
   /** Share of calls whose callers leave long before the deadline. */
@@ -78,7 +78,7 @@ export function pacedOf(
   const acts = random.chance(0.5);
   const swarm = {
     pace,
-    handoverFaults: HANDOVER_FAULTS.filter(() => random.chance(0.4) && acts),
+    handoverFaults: LEADER_TRANSFER_FAULTS.filter(() => random.chance(0.4) && acts),
     handoverGapMs: random.pick([500, 2_000]),
     handoverSeed: random.below(2 ** 32),
     leaving: random.pick([0, 0, 0.1, 0.5]),

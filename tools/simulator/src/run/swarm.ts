@@ -75,7 +75,7 @@ export interface Swarm extends WorkloadSwarm, PacedSwarm {
   readonly blockBytesMax: number;
   readonly walBytesMax: number;
   /** A refused connection is noticed and told to the host (R7). */
-  readonly refusedNoticed: boolean;
+  readonly rejectedNoticed: boolean;
   /** Share of losses that are reported to the sender's host. */
   readonly lossReported: number;
   /** Clients that hear of every change. */
@@ -111,7 +111,7 @@ export function swarmOf(random: SeededRandom): Swarm {
     driftMax: random.pick([1, 1.001, 1.1, 2]),
     ...membershipOf(random),
     safetyMs: random.pick([4_000, 8_000, 15_000]),
-    refusedNoticed: random.chance(0.5),
+    rejectedNoticed: random.chance(0.5),
     lossReported: random.pick([0, 0.5, 1]),
     ...storageOf(random, workload.valueBytes),
     ...workload,

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { checkExactlyOnce } from '../../src/checker/exactly-once.js';
 import type { HistoryOp, HistoryResult } from '../../src/checker/history.js';
 import { execute, randomOf } from './support/atomic-map.js';
-import { type Given, get, historyOf, lostSet, refusedSet, remove, set } from './support/given.js';
+import { type Given, get, historyOf, lostSet, rejectedSet, remove, set } from './support/given.js';
 
 function written(value: string, from: number, to: number, result: HistoryResult): Given {
   return set(value, from, to, { result });
@@ -69,7 +69,7 @@ describe('the exactly-once checker rejects', () => {
     [
       'a refused set that counts',
       'version',
-      [refusedSet('1', 0, 1), set('2', 2, 3), get('2', 4, 5, { version: 2 })],
+      [rejectedSet('1', 0, 1), set('2', 2, 3), get('2', 4, 5, { version: 2 })],
     ],
     ['an answer to a set with a version too high', 'version', [written('1', 0, 1, { version: 2 })]],
     [

@@ -33,14 +33,14 @@ const readOnly: AccessPolicy = {
 };
 
 type Call = Parameters<NonNullable<SimNode['calls']>['admin']>[0];
-type Answer = Parameters<Parameters<NonNullable<SimNode['calls']>['admin']>[3]>[0];
+type Reply = Parameters<Parameters<NonNullable<SimNode['calls']>['admin']>[3]>[0];
 
 function ask(
   scenario: Scenario,
   node: SimNode,
   call: Call,
   principal: string = OPERATOR.principal,
-): Promise<Answer> {
+): Promise<Reply> {
   return scenario.answer((done) =>
     node.calls?.admin(call, { principal, address: '' }, WAIT_MS, done),
   );

@@ -22,12 +22,12 @@ async function copy(scenario, node) {
 const statusOf = (node) => node.replica?.raft.status();
 
 function untilNamed({ simulation }, node) {
-  const isNamed = () => /rolled back/.test(node.cluster?.historyProblem ?? '');
+  const isNamed = () => /rolled back/.test(node.cluster?.historyError ?? '');
   return simulation.until(isNamed, WAIT_MS, 'the detection');
 }
 
 function untilHealed({ simulation }, node) {
-  return simulation.until(() => node.cluster.historyProblem === undefined, WAIT_MS, 'the repair');
+  return simulation.until(() => node.cluster.historyError === undefined, WAIT_MS, 'the repair');
 }
 
 describe('a node that is rolled back', () => {

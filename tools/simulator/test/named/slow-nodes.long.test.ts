@@ -1,7 +1,7 @@
 // R26, R31, R42, R45: nodes that need time for what they apply, and an operator who does not wait.
 // That nobody is removed unasked, that who votes or leads serves soon, that calls end in time and
 // that members are told as committed is checked all along (`service-check.ts`, `removals.ts`).
-import { type AdminAnswer, hostConfig } from '@cashe/host';
+import { type AdminResponse, hostConfig } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { OPERATOR } from '../../src/clients/principals.js';
 import { recordsAt } from '../../src/node/members.js';
@@ -48,8 +48,8 @@ async function fill(scenario: Scenario): Promise<void> {
   for (const record of await Promise.all(calls)) expect(record.outcome).toBe('committed');
 }
 
-function transfer(from: SimNode, nodeId: string, ms: number): AdminAnswer[] {
-  const answers: AdminAnswer[] = [];
+function transfer(from: SimNode, nodeId: string, ms: number): AdminResponse[] {
+  const answers: AdminResponse[] = [];
   const call = { kind: 'transferLeadership', group: 0, nodeId } as const;
   from.calls?.admin(call, OPERATOR, ms, (answer) => answers.push(answer));
   return answers;
@@ -137,7 +137,7 @@ describe('a call to a leader that cannot serve it', () => {
     const { time } = scenario.simulation;
     scenario.separate(leader, scenario.nodes);
     const startMs = time.nowMs;
-    const answer = await scenario.answer<AdminAnswer>((done) => {
+    const answer = await scenario.answer<AdminResponse>((done) => {
       leader.calls?.admin({ kind: 'listMembers' }, OPERATOR, 100, done);
     });
     expect(answer).toMatchObject({ result: 'refused' });

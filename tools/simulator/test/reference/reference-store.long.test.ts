@@ -15,11 +15,11 @@ import {
   OpsEncoder,
   openPolicy,
   opFor,
+  type ProvidedFields,
   provided,
   returningPrevious,
   type Settings,
   type SettingsChanges,
-  type StatedFields,
   tagged,
 } from '@cashe/codec';
 import { createStore, type StateMachine } from '@cashe/store';
@@ -136,7 +136,7 @@ function keyOf(key: number): string {
 }
 
 /** Revisions are small here: some of the conditions hold. */
-function conditionOf(condition: number): StatedFields {
+function conditionOf(condition: number): ProvidedFields {
   if (condition === 0) return { ifAbsent: true };
   if (condition === 1) return { ifPresent: true };
   return condition < 20 ? { ifRevision: condition } : {};

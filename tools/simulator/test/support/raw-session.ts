@@ -20,14 +20,14 @@ interface RawBatch {
   readonly group?: number;
 }
 
-type Answer = WriteAnswer | SessionAnswer;
+type Reply = WriteAnswer | SessionAnswer;
 
 export class RawSession {
   id = 0;
   readonly #world: World;
   readonly #name: string;
   readonly #links: Map<string, Link> = new Map();
-  readonly #waiting: Map<number, (answer: Answer) => void> = new Map();
+  readonly #waiting: Map<number, (answer: Reply) => void> = new Map();
   #transmission = 0;
 
   constructor(world: World, name: string) {

@@ -95,11 +95,13 @@ export class Scenario {
   }
 
   /** Runs until `ask` has its answer. */
-  async answer<Answer>(ask: (done: (answer: Answer) => void) => void): Promise<Answer> {
-    const answers: Answer[] = [];
+  async answer<Reply>(
+    ask: (done: (answer: Reply) => void) => void,
+  ): Promise<Reply> {
+    const answers: Reply[] = [];
     ask((answer) => answers.push(answer));
     await this.simulation.until(() => answers.length > 0, 2 * WAIT_MS, 'an answer');
-    return answers[0] as Answer;
+    return answers[0] as Reply;
   }
 
   /** Ends a process as a power loss does, and starts it again when asked. */

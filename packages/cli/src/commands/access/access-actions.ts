@@ -86,7 +86,7 @@ async function applyEdit(
     const { revision, policy } = await api.getAccess();
     const next = change(policy);
     if (isOpenPolicy(policy) && !mayRestrict) throw wouldRestrict();
-    refuseInvalid(next);
+    rejectInvalid(next);
     try {
       return await api.setAccess(next, revision);
     } catch (error) {
@@ -105,7 +105,7 @@ function wouldRestrict(): CommandError {
 }
 
 /** The node checks it too; here the message has no address in front. */
-function refuseInvalid(policy: AccessPolicy): void {
+function rejectInvalid(policy: AccessPolicy): void {
   const tokens = policy.tokens.map((token) =>
     token.sha256 === '' ? { ...token, sha256: tokenSha256(token.name) } : token,
   );

@@ -1,5 +1,5 @@
 /** An access policy as a file: the section `access` of a node's configuration, with a revision. */
-import { type AccessPolicy, checkJson, lineAt, TextInputError, yamlProblem } from '@cashe/codec';
+import { type AccessPolicy, checkJson, lineAt, TextInputError, yamlError } from '@cashe/codec';
 import { parseYaml, printableYaml } from '@cashe/server/config';
 import { type Document, isNode } from 'yaml';
 import { z } from 'zod';
@@ -68,7 +68,7 @@ function plainValue(document: Document): unknown {
   try {
     return document.toJS();
   } catch (error) {
-    throw new TextInputError(`is not YAML: ${yamlProblem((error as Error).message)}`);
+    throw new TextInputError(`is not YAML: ${yamlError((error as Error).message)}`);
   }
 }
 

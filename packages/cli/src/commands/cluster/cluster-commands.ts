@@ -6,7 +6,7 @@ import { withNode } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import type { Actions } from '../../program/actions.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
-import { answersOf, membersText } from './cluster-text.js';
+import { membersText, responsesOf } from './cluster-text.js';
 import { groupsJson, groupsText } from './groups-text.js';
 import { untilLeft } from './leave-progress.js';
 import { findOutages, localLayout, metaLayout } from './outages.js';
@@ -89,7 +89,7 @@ async function showGroups(
   io: Io,
   options: CallOptions & { readonly json: boolean },
 ): Promise<number> {
-  const answers = answersOf(await collectStatus(open, options));
+  const answers = responsesOf(await collectStatus(open, options));
   // ListMembers needs the meta group's leader.
   const isMetaDown = findOutages(answers, metaLayout(answers)).length > 0;
   const places = isMetaDown

@@ -52,7 +52,7 @@ export function statusText(
   return `${start}\n\n${isShort ? nodesTable(reports) : replicasTable(reports)}`;
 }
 
-export function answersOf(reports: readonly NodeReport[]): readonly StatusResponse[] {
+export function responsesOf(reports: readonly NodeReport[]): readonly StatusResponse[] {
   return reports.flatMap(({ answer }) => ('error' in answer ? [] : [answer]));
 }
 
@@ -126,7 +126,7 @@ function groupCells(report: NodeReport, group: GroupStatus): string[] {
 }
 
 function summary(reports: readonly NodeReport[]): string {
-  const answers = answersOf(reports);
+  const answers = responsesOf(reports);
   const best = answers.find((one) => one.waitingFor === '') ?? answers[0];
   const lines: string[] = [];
   if (best !== undefined) {

@@ -10,7 +10,7 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 /** Not every change is told: how far a replica is, for instance. */
 const LOOK_EVERY_MS = 1_000;
 /** A node that is silent holds up each look for as long. */
-const ANSWER_MS = 1_000;
+const RESPONSE_MS = 1_000;
 
 export class ClusterWatch {
   readonly #open: OpenCluster;
@@ -39,7 +39,7 @@ export class ClusterWatch {
 
   /** Rejects when nobody answers, or when somebody refuses. */
   async look<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
-    const timeoutMs = Math.min(this.#options.timeoutMs, ANSWER_MS);
+    const timeoutMs = Math.min(this.#options.timeoutMs, RESPONSE_MS);
     const failures: string[] = [];
     const { endpoints } = this.#options;
     for (const endpoint of new Set([this.#answering, ...endpoints, ...this.#known])) {

@@ -1,5 +1,5 @@
 /** Finds groups that cannot serve, and says which keys that makes unavailable. */
-import { foundedSlots, SLOT_COUNT, unpackSlots } from '@cashe/codec';
+import { initialSlots, SLOT_COUNT, unpackSlots } from '@cashe/codec';
 import { MemberRole, ReplicaPlace, Role, type StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -51,7 +51,7 @@ export function localLayout(open: OpenCluster, options: CallOptions): Promise<La
 /** The first and last slot of each group, by group number; undefined for a group without slots. */
 export function slotRanges(layout: Layout): (readonly [number, number] | undefined)[] {
   const count = Math.max(0, ...layout.replicas.map(({ group }) => group + 1));
-  const slots = layout.slots.length === 0 ? foundedSlots(count) : unpackSlots(layout.slots);
+  const slots = layout.slots.length === 0 ? initialSlots(count) : unpackSlots(layout.slots);
   return Array.from({ length: count }, (_, group) => {
     const first = slots.indexOf(group);
     return first < 0 ? undefined : [first, slots.lastIndexOf(group)];

@@ -25,7 +25,7 @@ export async function membersBetweenSplits(
     for (;;) {
       const members = await watch
         .look((through, via) => withNode(through, via, (api) => api.listMembers()))
-        .catch(unlessRefused);
+        .catch(unlessRejected);
       if (members !== undefined && members.splitting === undefined) return members;
       const news = members === undefined ? told : lineOf(members);
       if (news !== told) {
@@ -44,7 +44,7 @@ export async function membersBetweenSplits(
 }
 
 /** Nobody may answer for a moment, as while another node takes the lead. */
-function unlessRefused(error: unknown): undefined {
+function unlessRejected(error: unknown): undefined {
   if (error instanceof CommandError && error.exitCode === exitCodes.unavailable) return undefined;
   throw error;
 }

@@ -7,10 +7,10 @@ import type { Io } from '../../io/io.js';
 import { Screen } from '../../io/screen.js';
 import { exitCodes } from '../../program/exit-codes.js';
 import {
-  answersOf,
   hasSeveralGroups,
   leaderOf,
   type NodeReport,
+  responsesOf,
   statusText,
 } from './cluster-text.js';
 import { ClusterWatch } from './cluster-watch.js';
@@ -155,7 +155,7 @@ async function outagesOf(
   options: CallOptions,
   reports: readonly NodeReport[],
 ): Promise<Outage[]> {
-  const answers = answersOf(reports);
+  const answers = responsesOf(reports);
   if (!hasSeveralGroups(reports)) return findOutages(answers, metaLayout(answers));
   const replicas = answers.flatMap(({ groups }) => groups);
   const led = new Set(
@@ -178,11 +178,11 @@ async function textOf(
   if (outages.length > 0) {
     return statusText(reports, { moves: outagesText(outages), showsReplicas: options.replicas });
   }
-  const isLeaving = answersOf(reports).some(({ members }) => members.some((one) => one.leaving));
+  const isLeaving = responsesOf(reports).some(({ members }) => members.some((one) => one.leaving));
   const moves =
     hasSeveralGroups(reports) || isLeaving
       ? await whatMoves(open, options, reports)
-      : snapshotsText(answersOf(reports));
+      : snapshotsText(responsesOf(reports));
   return statusText(reports, { moves, showsReplicas: options.replicas });
 }
 
@@ -192,7 +192,7 @@ async function whatMoves(
   options: CallOptions,
   reports: readonly NodeReport[],
 ): Promise<string> {
-  const answers = answersOf(reports);
+  const answers = responsesOf(reports);
   if (leaderOf(answers) === undefined) return 'no leader tells what is still to move';
   try {
     return movesText(answers, await withNode(open, options, (api) => api.listMembers()));
@@ -202,7 +202,7 @@ async function whatMoves(
 }
 
 function isHealthy(reports: readonly NodeReport[]): boolean {
-  const answers = answersOf(reports);
+  const answers = responsesOf(reports);
   const serving = answers.filter((answer) => answer.waitingFor === '');
   return serving.length === reports.length && leaderOf(answers) !== undefined;
 }

@@ -3,7 +3,7 @@ import { type Count, countOfText } from '@cashe/codec';
 import { InvalidArgumentError } from 'commander';
 
 const names = ['by', 'initial', 'min', 'max'] as const;
-export type StatedCounts = { readonly [N in (typeof names)[number]]?: Count | undefined };
+export type CounterInput = { readonly [N in (typeof names)[number]]?: Count | undefined };
 interface Bounds<N> {
   readonly initial: N | undefined;
   readonly min: N | undefined;
@@ -17,13 +17,13 @@ export function countWord(word: string): Count {
 }
 
 /** Whether some are beyond what numbers are exact to. */
-export function isBig(stated: StatedCounts): boolean {
+export function isBig(stated: CounterInput): boolean {
   return names.some((name) => typeof stated[name] === 'bigint');
 }
 
 export function boundsAs<N>(
   as: (count: Count) => N,
-  { initial, max, min }: StatedCounts,
+  { initial, max, min }: CounterInput,
 ): Bounds<N> {
   const shown = (count: Count | undefined): N | undefined =>
     count === undefined ? undefined : as(count);

@@ -9,13 +9,13 @@ import {
 } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
 import { exitCodes } from '../../program/exit-codes.js';
-import { boundsAs, countToJson, countWord, isBig, type StatedCounts } from './counters.js';
+import { boundsAs, type CounterInput, countToJson, countWord, isBig } from './counters.js';
 import { type OpenKv, type TtlFlag, ttlMsOf, ttlOption, withKv } from './kv-commands.js';
 
 /** What the command does; resolves to the exit code. */
 export type IncrementActions = ReturnType<typeof incrementActions>;
 
-interface StepFlags extends StatedCounts {
+interface StepFlags extends CounterInput {
   readonly renewTtl?: boolean;
   readonly ttlMs?: number | null | undefined;
   readonly json?: boolean;

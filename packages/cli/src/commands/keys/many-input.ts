@@ -1,6 +1,6 @@
 /** Validates all entries of a multi-key command before any is sent, and names those that fail. */
 import type { CasheError } from '@cashe/client';
-import { didYouMean, quoted, tagsProblem, validateKey } from '@cashe/codec';
+import { didYouMean, quoted, tagsError, validateKey } from '@cashe/codec';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
@@ -50,14 +50,14 @@ export function checkSetEntries(input: unknown, io: Io): readonly string[] {
     Array.isArray(item) && item.length === 2 ? { key: item[0], value: item[1] } : item,
   );
   return checkAll(entries, io, 'written', (entry) =>
-    isObject(entry) ? setProblem(entry) : 'expected { "key", "value" } or [key, value]',
+    isObject(entry) ? setError(entry) : 'expected { "key", "value" } or [key, value]',
   );
 }
 
 /** Accepts keys and `{ key, ifRevision }`; `action` is "read" or "deleted". Returns the keys. */
 export function checkKeys(items: readonly unknown[], io: Io, action: string): readonly string[] {
   const entries = items.map((item) => (isObject(item) ? item : { key: item }));
-  return checkAll(entries, io, action, (entry) => fieldsProblem(entry, deleteFields));
+  return checkAll(entries, io, action, (entry) => fieldsError(entry, deleteFields));
 }
 
 /** Awaits a multi-key call. If only some keys fail, lists them and says what the rest did. */
@@ -93,11 +93,11 @@ function checkAll<T>(
   entries: readonly T[],
   io: Io,
   action: string,
-  problemOf: (entry: T) => string | undefined,
+  errorOf: (entry: T) => string | undefined,
 ): readonly string[] {
   const keys = entries.map((entry) => (isObject(entry) ? entry['key'] : undefined));
   const failures = entries.flatMap((entry, at) => {
-    const problem = problemOf(entry);
+    const problem = errorOf(entry);
     return problem === undefined ? [] : [`${entryName(at, keys[at])}: ${problem}`];
   });
   if (failures.length === 0) return keys.map(String);
@@ -107,8 +107,8 @@ function checkAll<T>(
   throw new CommandError(exitCodes.refused, `INVALID_ARGUMENT: ${summary}`);
 }
 
-function setProblem(entry: Fields): string | undefined {
-  const problem = fieldsProblem(entry, setFields);
+function setError(entry: Fields): string | undefined {
+  const problem = fieldsError(entry, setFields);
   if (problem !== undefined) return problem;
   const { value, ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision } = entry;
   if (typeof value !== 'string') return 'value must be a string in double quotes';
@@ -119,7 +119,7 @@ function setProblem(entry: Fields): string | undefined {
     : undefined;
 }
 
-function fieldsProblem(
+function fieldsError(
   { key, ...fields }: Fields,
   checks: ReadonlyMap<string, Check>,
 ): string | undefined {
@@ -139,7 +139,7 @@ function checkTags(value: unknown): string | undefined {
   if (!Array.isArray(value) || value.some((tag) => typeof tag !== 'string')) {
     return 'must be a list of strings';
   }
-  const problem = tagsProblem(value);
+  const problem = tagsError(value);
   return problem === undefined ? undefined : `are invalid: ${problem}`;
 }
 

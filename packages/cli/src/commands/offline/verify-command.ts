@@ -6,7 +6,7 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { verificationText } from './verify-text.js';
 
 /** Damage of a hopeless disk is not listed to the end. */
-const PROBLEM_LINES_MAX = 100;
+const ERROR_LINES_MAX = 100;
 
 /** `verify` throws when the directory cannot be judged: in use, not a node's, not readable. */
 export function verifyActions(
@@ -22,8 +22,8 @@ export function verifyActions(
       });
       await io.write(verificationText(found));
       const { problems } = found;
-      for (const problem of problems.slice(0, PROBLEM_LINES_MAX)) io.complain(`cashe: ${problem}`);
-      const untold = problems.length - PROBLEM_LINES_MAX;
+      for (const problem of problems.slice(0, ERROR_LINES_MAX)) io.complain(`cashe: ${problem}`);
+      const untold = problems.length - ERROR_LINES_MAX;
       if (untold > 0) io.complain(`cashe: and ${untold} more`);
       return problems.length === 0 ? exitCodes.ok : exitCodes.negative;
     },

@@ -45,7 +45,8 @@ describe('raft-cache', () => {
     async (port) => {
       const { options, warnings } = await load(
         '--local-id=node-2 --raft-addr=localhost:8082 --raft-dir=temp2/ --max-pool=3 ' +
-          `--leader-addr=localhost:${port} --port=:8001 --leader-api-endpoint=http://localhost:8000`,
+          `--leader-addr=localhost:${port} --port=:8001 ` +
+ '--leader-api-endpoint=http://localhost:8000',
       );
       expect(options).toMatchObject({
         id: 'node-2',

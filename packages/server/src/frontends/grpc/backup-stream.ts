@@ -5,7 +5,7 @@ import type { BackupEntry, BackupRequest, BackupResponse } from '@cashe/proto';
 import type { SavedEntry } from '@cashe/store';
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import type { Relay, RelaySink } from '../../wire/relay.js';
-import type { Front } from '../shared/dispatcher.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 import { hostFailure, notInCluster } from '../shared/failure.js';
 import type { PrincipalOf } from './principal.js';
 import type { Received } from './received.js';
@@ -15,7 +15,7 @@ import type { StreamGuard } from './stream-guard.js';
 export type BackupCall = ServerWritableStream<Received<BackupRequest>, BackupResponse>;
 
 interface BackupOptions {
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly backups: StreamGuard;
   readonly principalOf: PrincipalOf;
   readonly relay: Relay | undefined;
@@ -25,7 +25,7 @@ interface BackupOptions {
 const OPEN_MS = 600_000;
 
 export function streamBackup(call: BackupCall, options: BackupOptions): void {
-  const { front, backups, principalOf, relay } = options;
+  const { dispatcher, backups, principalOf, relay } = options;
   const sink: RelaySink = {
     write: (response, written) => {
       if (response.$case === 'backup') call.write(response.value, written);
@@ -37,12 +37,12 @@ export function streamBackup(call: BackupCall, options: BackupOptions): void {
   if (!caller.ok) sink.end(toStatus(caller.failure));
   else if (!call.request.ok) sink.end(toStatus(call.request.failure));
   else if (backups.take(call))
-    serveBackup(front, call.request.value.group, caller.origin, sink, relay);
+    serveBackup(dispatcher, call.request.value.group, caller.origin, sink, relay);
 }
 
 /** Streams the backup if this node leads the group, and otherwise relays the leader's. */
 export function serveBackup(
-  { calls }: Front,
+  { calls }: Dispatcher,
   group: number,
   origin: Origin,
   sink: RelaySink,

@@ -48,12 +48,12 @@ import {
   removeMemberCall,
   setAccessCall,
   splitGroupCall,
-  throwRefusal,
+  throwRejection,
   transferCall,
 } from '../shared/admin-calls.js';
-import type { Front } from '../shared/dispatcher.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 import { invalidArgument, shown } from '../shared/failure.js';
-import { watchProblem, watchTopology } from '../shared/topology-watch.js';
+import { watchError, watchTopology } from '../shared/topology-watch.js';
 import { type BackupCall, streamBackup } from './backup-stream.js';
 import { leaderMessage, statusResponse, topologyResponse } from './cluster-views.js';
 import type { NodeConfiguration } from './node-configuration.js';
@@ -65,7 +65,7 @@ import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
 interface ClusterServiceOptions {
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly unary: ServedMethods;
   readonly watches: StreamGuard;
   readonly backups: StreamGuard;
@@ -128,7 +128,7 @@ export class ClusterService {
   }
 
   readonly #status: UnaryHandler<StatusRequest, StatusResponse> = async ({ nodeId }, call) => {
-    const { front, relay, version } = this.#options;
+    const { dispatcher, relay, version } = this.#options;
     const node = call.status();
     if (nodeId && nodeId !== node.nodeId && relay !== undefined) {
       if (!node.members.some((member) => member.nodeId === nodeId)) {
@@ -136,7 +136,7 @@ export class ClusterService {
       }
       return relayedStatus(relay, nodeId, call.origin);
     }
-    return statusResponse({ node, limits: front.calls.hello()?.limits, version });
+    return statusResponse({ node, limits: dispatcher.calls.hello()?.limits, version });
   };
 
   readonly #listMembers: UnaryHandler<ListMembersRequest, ListMembersResponse> = async (
@@ -208,7 +208,10 @@ export class ClusterService {
     TransferLeadershipRequest,
     TransferLeadershipResponse
   > = async (request, call) => {
-    const leader = await call.ask(transferCall(request, this.#options.front.calls), 'transferred');
+    const leader = await call.ask(
+      transferCall(request, this.#options.dispatcher.calls),
+      'transferred',
+    );
     return { leader: leaderMessage(leader) };
   };
 
@@ -251,27 +254,27 @@ export class ClusterService {
     request,
     { origin },
   ) => {
-    const { configuration, front } = this.#options;
-    const { calls } = front;
-    throwRefusal(calls.checkNodeAdmin(origin, 'configureNode', configuration.changes(request)));
+    const { configuration, dispatcher } = this.#options;
+    const { calls } = dispatcher;
+    throwRejection(calls.checkNodeAdmin(origin, 'configureNode', configuration.changes(request)));
     configuration.change(request);
     return configuration.view(calls.status().nodeId);
   };
 
   #watchTopology(call: WatchCall): void {
-    const { front, watches, principalOf } = this.#options;
+    const { dispatcher, watches, principalOf } = this.#options;
     const caller = principalOf(call);
     if (!caller.ok) {
       call.emit('error', toStatus(caller.failure));
       return;
     }
-    const problem = call.request.ok ? watchProblem(front, caller) : call.request.failure;
+    const problem = call.request.ok ? watchError(dispatcher, caller) : call.request.failure;
     if (problem !== undefined) {
       call.emit('error', toStatus(problem));
       return;
     }
     if (!watches.take(call)) return;
-    const stop = watchTopology(front, caller, {
+    const stop = watchTopology(dispatcher, caller, {
       send: (topology, taken) => {
         if (!call.writableEnded) call.write(topologyResponse(topology), taken);
       },

@@ -9,11 +9,11 @@ import { type ListeningPort, listen } from '../../net/listener.js';
 import { quietly } from '../../net/quietly.js';
 import { RejectionLog } from '../../net/rejections.js';
 import type { PortTls } from '../../net/tls-acceptor.js';
-import { TrafficGuard, type TrafficRefusal } from '../../net/traffic-guard.js';
+import { TrafficGuard, type TrafficRejection } from '../../net/traffic-guard.js';
 import { realScheduler } from '../../real-time.js';
 import { packageVersion } from '../../version.js';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
-import type { Front } from '../shared/dispatcher.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
 import { ClusterService } from './cluster-service.js';
 import { Health } from './health.js';
@@ -30,7 +30,7 @@ import { UnaryStreams } from './unary-streams.js';
 import { WatchService, watchMethod } from './watch-service.js';
 
 interface GrpcServerOptions {
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   /** Its limits are those of the front, too. */
   readonly configuration: NodeConfiguration;
   readonly log: Logger;
@@ -57,7 +57,7 @@ const backupStreamsMax = 4;
 export class GrpcServer {
   /** Serves the calls that other members relay to this node. */
   readonly serveRelayed: RelayHandler;
-  readonly #front: Front;
+  readonly #dispatcher: Dispatcher;
   readonly #limits: GrpcLimits;
   readonly #log: Logger;
   readonly #tls: PortTls | undefined;
@@ -72,19 +72,19 @@ export class GrpcServer {
   #drained: Promise<void> | undefined;
 
   constructor(options: GrpcServerOptions) {
-    const { front, configuration, log, version = packageVersion() } = options;
-    const { calls, authenticator, reporters } = front;
+    const { dispatcher, configuration, log, version = packageVersion() } = options;
+    const { calls, authenticator, reporters } = dispatcher;
     const { limits } = configuration;
-    this.#front = front;
+    this.#dispatcher = dispatcher;
     this.#limits = limits;
     this.#log = log;
     this.#tls = options.tls;
     const originOf = callOrigins(this.#originOf);
     const principalOf = callPrincipals(authenticator, originOf);
     this.#server = new Server(serverOptions(limits));
-    const unary = new ServedMethods({ front, principalOf, log });
+    const unary = new ServedMethods({ dispatcher, principalOf, log });
     const scheduler = realScheduler;
-    this.#sessions = new SessionService({ front, limits, scheduler, principalOf });
+    this.#sessions = new SessionService({ dispatcher, limits, scheduler, principalOf });
     this.#health = new Health(calls);
     const guard = (name: string): StreamGuard =>
       new StreamGuard(name, () => limits.watchStreamsMax, originOf, reporters);
@@ -98,7 +98,7 @@ export class GrpcServer {
     this.#guards = [watches, topology, backups, health, reflection];
     const kv = new KvService({
       ...{ limits, unary, sessions: this.#sessions },
-      watches: new WatchService({ front, watches, principalOf }),
+      watches: new WatchService({ dispatcher, watches, principalOf }),
     });
     kv.addToServer(this.#server);
     this.#unaryStreams = new UnaryStreams({
@@ -110,9 +110,9 @@ export class GrpcServer {
       log,
     });
     const streams = { watches: topology, backups };
-    const cluster = { front, unary, ...streams, configuration, version, principalOf };
+    const cluster = { dispatcher, unary, ...streams, configuration, version, principalOf };
     new ClusterService({ ...cluster, relay: options.relay }).addToServer(this.#server);
-    this.serveRelayed = relayHandler(front, version, backupStreamsMax);
+    this.serveRelayed = relayHandler(dispatcher, version, backupStreamsMax);
     this.#health.addToServer(this.#server, health);
     addReflection(this.#server, reflection);
     // A changed policy is told as a changed topology is.
@@ -126,7 +126,7 @@ export class GrpcServer {
   async bind(addresses: readonly HostPort[]): Promise<number> {
     const limits = this.#limits;
     const { connectionsMax, windowBytes } = limits;
-    const rejections = new RejectionLog(this.#log, 'client', this.#front.reporters);
+    const rejections = new RejectionLog(this.#log, 'client', this.#dispatcher.reporters);
     this.#listener = await listen({
       server: this.#server,
       tls: this.#tls,
@@ -136,7 +136,7 @@ export class GrpcServer {
       onRejected: (rejection) => rejections.note(rejection),
       onAged: (connection) => this.#retire(connection),
       onRefused: (address) => {
-        this.#front.reporters?.refused('connections');
+        this.#dispatcher.reporters?.refused('connections');
         this.#log.warn('a connection was refused', { address, connectionsMax });
       },
     });
@@ -153,7 +153,7 @@ export class GrpcServer {
   }
 
   #guardTraffic(): void {
-    const tell = quietly((reason: TrafficRefusal) => {
+    const tell = quietly((reason: TrafficRejection) => {
       this.#log.warn('a stream was ended', { reason });
     });
     const guard = new TrafficGuard({
@@ -166,7 +166,7 @@ export class GrpcServer {
         HealthService.watch.path,
       ],
       onRefused: (reason) => {
-        this.#front.reporters?.refused(reason);
+        this.#dispatcher.reporters?.refused(reason);
         tell(reason);
       },
       serve: (stream, headers) => this.#unaryStreams.serve(stream, headers),
@@ -182,8 +182,8 @@ export class GrpcServer {
     const guarded = this.#guards.map(({ name, count }) => ({ kind: name, count }));
     return {
       connections: this.#listener?.connectionCount ?? 0,
-      unaryCalls: this.#front.openCount,
-      opsBytes: this.#front.load.total,
+      unaryCalls: this.#dispatcher.openCount,
+      opsBytes: this.#dispatcher.load.total,
       streams: [{ kind: 'session', count: this.#sessions.count }, ...guarded],
     };
   }
@@ -210,7 +210,9 @@ export class GrpcServer {
     this.#server.forceShutdown();
     this.#listener?.destroy();
     // What the node's own sessions still have to say is bounded by their cores' own time limit.
-    this.#front.close().catch((error: unknown) => this.#log.error('closing failed', { error }));
+    this.#dispatcher
+      .close()
+      .catch((error: unknown) => this.#log.error('closing failed', { error }));
   }
 
   async #drain(deadlineMs: number): Promise<void> {
@@ -223,13 +225,13 @@ export class GrpcServer {
       // Tells clients to connect elsewhere; ends when the calls they have here are over.
       this.#server.tryShutdown(() => resolve('closed'));
     });
-    const calls = new Promise<void>((resolve) => this.#front.onIdle(resolve));
-    const session = calls.then(() => this.#front.close());
+    const calls = new Promise<void>((resolve) => this.#dispatcher.onIdle(resolve));
+    const session = calls.then(() => this.#dispatcher.close());
     const end = await Promise.race([Promise.all([connections, session]), deadline]);
     cancel();
     if (end !== 'deadline') return;
     this.#log.warn('calls were still in flight at the end of the drain time', { deadlineMs });
-    this.#front.endAll(stopped);
+    this.#dispatcher.endAll(stopped);
     // The answers leave the process with this turn's writes.
     await new Promise((resolve) => setImmediate(resolve));
     this.forceClose();

@@ -3,7 +3,7 @@
 import type { Calls } from '@cashe/host';
 import type { handleServerStreamingCall, handleUnaryCall, Server } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
-import { refuseMalformed } from './library-requests.js';
+import { rejectMalformed } from './library-requests.js';
 import { toStatus } from './status.js';
 import { guardStreams, type ServiceHost, type StreamGuard } from './stream-guard.js';
 
@@ -26,7 +26,7 @@ export class Health {
   }
 
   addToServer(server: Server, guard: StreamGuard): void {
-    this.#health.addToServer(onlyKnownServices(guardStreams(refuseMalformed(server), guard)));
+    this.#health.addToServer(onlyKnownServices(guardStreams(rejectMalformed(server), guard)));
   }
 
   /** The node is stopping: nobody should start anything here. */

@@ -9,9 +9,9 @@ import {
   createReader,
   DecodedOp,
   decodeTransaction,
+  type IncrementInput,
   opFor,
   readStep,
-  type StatedStep,
   type Transaction,
   type WireReader,
 } from '@cashe/codec';
@@ -147,7 +147,7 @@ export function decodeSet(bytes: Uint8Array): SetRequest {
 
 /** The generated step has numbers, which are not exact for each count. */
 interface ExactIncrement extends Omit<IncrementRequest, 'step'> {
-  readonly step: StatedStep;
+  readonly step: IncrementInput;
 }
 
 /** What it has in common with a set has the same field numbers; the step is where the value is. */

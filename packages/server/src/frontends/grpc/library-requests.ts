@@ -8,7 +8,7 @@ import { toStatus } from './status.js';
 import type { ServiceHost } from './stream-guard.js';
 
 /** Adds a library's service so that its handlers see only requests that could be decoded. */
-export function refuseMalformed(server: ServiceHost): ServiceHost {
+export function rejectMalformed(server: ServiceHost): ServiceHost {
   return {
     addService: (definition, implementation) => {
       const receiving: Record<string, ServiceDefinition[string]> = {};

@@ -5,7 +5,7 @@ import { descriptorSetBase64 } from '@cashe/proto';
 import type { Server } from '@grpc/grpc-js';
 import type { EnumTypeDefinition } from '@grpc/proto-loader';
 import { ReflectionService } from '@grpc/reflection';
-import { refuseMalformed } from './library-requests.js';
+import { rejectMalformed } from './library-requests.js';
 import { guardStreams, type StreamGuard } from './stream-guard.js';
 
 const services = ['cashe.v1.KV', 'cashe.v1.Cluster', 'grpc.health.v1.Health'];
@@ -21,7 +21,7 @@ export function addReflection(server: Server, guard: StreamGuard): void {
     fileDescriptorProtos: fileDescriptors(),
   };
   new ReflectionService({ all }, { services }).addToServer(
-    guardStreams(refuseMalformed(server), guard),
+    guardStreams(rejectMalformed(server), guard),
   );
 }
 

@@ -2,8 +2,8 @@
 import type { Origin } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
-import { throwRefusal } from '../shared/admin-calls.js';
-import type { Front } from '../shared/dispatcher.js';
+import { throwRejection } from '../shared/admin-calls.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
 import { serveBackup } from './backup-stream.js';
 import { statusResponse } from './cluster-views.js';
@@ -31,13 +31,17 @@ export function relayedStatus(
 }
 
 /** Checks the caller's permissions again, against the policy that this node has applied. */
-export function relayHandler(front: Front, version: string, backupsMax: number): RelayHandler {
-  const { calls } = front;
+export function relayHandler(
+  dispatcher: Dispatcher,
+  version: string,
+  backupsMax: number,
+): RelayHandler {
+  const { calls } = dispatcher;
   let backups = 0;
   return (call, origin, sink) => {
     try {
       if (call.$case === 'status') {
-        throwRefusal(calls.checkView(origin, 'status'));
+        throwRejection(calls.checkView(origin, 'status'));
         const value = statusResponse({
           node: calls.status(),
           limits: calls.hello()?.limits,
@@ -52,7 +56,7 @@ export function relayHandler(front: Front, version: string, backupsMax: number):
         sink.onClosed(() => {
           backups -= 1;
         });
-        serveBackup(front, call.value.group, origin, sink, undefined);
+        serveBackup(dispatcher, call.value.group, origin, sink, undefined);
       }
     } catch (error) {
       const failure = failureOf(error);

@@ -7,7 +7,7 @@ import type {
   StatusObject,
 } from '@grpc/grpc-js';
 import type { Authentication } from '../shared/authenticate.js';
-import type { Front, ServedCall, Verb } from '../shared/dispatcher.js';
+import type { Dispatcher, ServedCall, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
 import type { PrincipalOf } from './principal.js';
 import type { Received } from './received.js';
@@ -32,7 +32,7 @@ export interface CallHead {
 export type ServeBytes = (bytes: Buffer, call: CallHead) => Promise<Uint8Array | StatusObject>;
 
 interface ServedMethodsOptions {
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly principalOf: PrincipalOf;
   readonly log: Logger;
 }
@@ -85,17 +85,17 @@ export class ServedMethods {
     { caller, ...head }: CallHead,
     handler: UnaryHandler<Request, Response>,
   ): Promise<Response> {
-    const { front } = this.#options;
+    const { dispatcher } = this.#options;
     if (!caller.ok) {
-      front.reporters?.refused('unauthenticated');
+      dispatcher.reporters?.refused('unauthenticated');
       throw new CallError(caller.failure);
     }
     if (!request.ok) {
-      front.reporters?.refused('malformed');
+      dispatcher.reporters?.refused('malformed');
       throw new CallError(request.failure);
     }
     const received = { ...head, verb, origin: caller.origin };
-    return front.serve('unary', received, (served) => handler(request.value, served));
+    return dispatcher.serve('unary', received, (served) => handler(request.value, served));
   }
 
   #statusOf(error: unknown, verb: Verb): StatusObject {

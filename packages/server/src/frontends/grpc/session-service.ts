@@ -10,13 +10,13 @@ import {
   type SessionRequest,
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
-import { type Calls, Shares } from '@cashe/host';
+import { type Calls, Quotas } from '@cashe/host';
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerDuplexStream } from '@grpc/grpc-js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
-import type { Front } from '../shared/dispatcher.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 import { mayBeOldClient } from '../shared/old-clients.js';
 import { SessionStream } from '../shared/session-stream.js';
 import type { GrpcLimits } from './limits.js';
@@ -43,7 +43,7 @@ function servesOnly(): never {
 }
 
 interface SessionServiceOptions {
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly limits: GrpcLimits;
   readonly scheduler: Scheduler;
   readonly principalOf: PrincipalOf;
@@ -59,13 +59,13 @@ export class SessionService {
   readonly #options: SessionServiceOptions;
   readonly #streams = new Map<SessionStream, Opened>();
   readonly #observer: BatchObserver | undefined;
-  readonly #shares: Shares;
+  readonly #quotas: Quotas;
   #isDraining = false;
 
   constructor(options: SessionServiceOptions) {
     this.#options = options;
-    this.#shares = new Shares('sessionStreams', () => options.limits.sessionStreamsMax);
-    const { reporters, tracing } = options.front;
+    this.#quotas = new Quotas('sessionStreams', () => options.limits.sessionStreamsMax);
+    const { reporters, tracing } = options.dispatcher;
     const reporter = reporters?.calls('session');
     const observed = reporter !== undefined || tracing !== undefined;
     this.#observer = observed ? new BatchObserver(reporter, tracing) : undefined;
@@ -77,8 +77,8 @@ export class SessionService {
   }
 
   handle(call: SessionCall): void {
-    const { front, limits, scheduler, principalOf } = this.#options;
-    const { calls, load, reporters } = front;
+    const { dispatcher, limits, scheduler, principalOf } = this.#options;
+    const { calls, load, reporters } = dispatcher;
     const caller = principalOf(call);
     if (!caller.ok) {
       reporters?.refused('unauthenticated');
@@ -86,9 +86,9 @@ export class SessionService {
       return;
     }
     const { origin } = caller;
-    if (!this.#shares.take(origin, 1)) {
+    if (!this.#quotas.take(origin, 1)) {
       reporters?.refused('streams');
-      const message = this.#shares.refusal;
+      const message = this.#quotas.refusal;
       const failure = { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message } as const;
       call.emit('error', toStatus(failure));
       return;
@@ -113,11 +113,11 @@ export class SessionService {
       scheduler,
       sink,
       observer: this.#observer,
-      refusals: reporters,
+      rejections: reporters,
       isOldClient: mayBeOldClient(call.metadata.get('user-agent').join(' ')),
       onClosed: () => {
         this.#streams.delete(stream);
-        this.#shares.give(origin, 1);
+        this.#quotas.give(origin, 1);
       },
     });
     this.#streams.set(stream, { connection: connectionOf(call), caller });

@@ -80,10 +80,10 @@ export class GrpcSessionSink implements SessionSink {
 
   #encode(response: SessionResponse): Buffer {
     const bytes = encodeSessionResponse(response);
-    if (bytes.length <= largeAnswerBytesMin || response.kind !== 'read') return bufferOf(bytes);
+    if (bytes.length <= largeResponseBytesMin || response.kind !== 'read') return bufferOf(bytes);
     const bytesMax = this.#options.messageBytesMax();
     if (bytes.length <= bytesMax) return bufferOf(bytes);
-    return bufferOf(encodeSessionResponse(boundedAnswer(response, bytesMax)));
+    return bufferOf(encodeSessionResponse(boundedResponse(response, bytesMax)));
   }
 
   #taken(bytes: number): void {
@@ -121,7 +121,7 @@ export class GrpcSessionSink implements SessionSink {
 /** What leaves together is taken together: beyond this a slow client shows each step it makes. */
 const togetherBytesMax = 128 * 1024;
 /** Every message limit is larger (R20). */
-const largeAnswerBytesMin = 4 * 1024 * 1024;
+const largeResponseBytesMin = 4 * 1024 * 1024;
 
 function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -135,7 +135,7 @@ const noValue = new Uint8Array(0);
  * again. Hosts already keep answers within the limit of their own settings; this one holds the
  * wire's, whoever answered.
  */
-export function boundedAnswer(answer: ReadAnswer, bytesMax: number): ReadAnswer {
+export function boundedResponse(answer: ReadAnswer, bytesMax: number): ReadAnswer {
   let bytes = resultOverheadBytes + answer.message.length * utf8BytesPerUnitMax;
   const results = answer.results.map((result) => {
     bytes += bytesOf(result);

@@ -1,7 +1,7 @@
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import type { Server } from '@grpc/grpc-js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
-import type { RefusalReporter } from '../../telemetry/metrics/reporters.js';
+import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import type { CallFailure } from '../shared/failure.js';
 import type { StreamingCall } from './grpc-types.js';
 import type { OriginOf } from './principal.js';
@@ -13,22 +13,22 @@ import { toStatus } from './status.js';
  */
 export class StreamGuard {
   readonly name: string;
-  readonly #refusals: RefusalReporter | undefined;
+  readonly #rejections: RejectionReporter | undefined;
   readonly #originOf: OriginOf;
   readonly #open = new Set<StreamingCall>();
-  readonly #shares: Shares;
+  readonly #quotas: Quotas;
 
   /** `streamsMax` is asked each time: the bound may change while the node runs. */
   constructor(
     name: string,
     streamsMax: () => number,
     originOf: OriginOf,
-    refusals?: RefusalReporter,
+    rejections?: RejectionReporter,
   ) {
     this.name = name;
     this.#originOf = originOf;
-    this.#shares = new Shares('watchStreams', streamsMax);
-    this.#refusals = refusals;
+    this.#quotas = new Quotas('watchStreams', streamsMax);
+    this.#rejections = rejections;
   }
 
   get count(): number {
@@ -38,9 +38,9 @@ export class StreamGuard {
   /** False when the call was refused and ended. */
   take(call: StreamingCall): boolean {
     const origin = this.#originOf(call);
-    if (!this.#shares.take(origin, 1)) {
-      const message = this.#shares.refusal;
-      this.#refusals?.refused('streams');
+    if (!this.#quotas.take(origin, 1)) {
+      const message = this.#quotas.refusal;
+      this.#rejections?.refused('streams');
       end(call, { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message });
       return false;
     }
@@ -48,7 +48,7 @@ export class StreamGuard {
     // Emitted by grpc-js however the call ends.
     call.once('cancelled', () => {
       this.#open.delete(call);
-      this.#shares.give(origin, 1);
+      this.#quotas.give(origin, 1);
     });
     return true;
   }

@@ -90,7 +90,7 @@ class RequestBytes {
   readonly #messageBytesMax: number;
   readonly #chunks: Buffer[] = [];
   #bytes = 0;
-  #isRefused = false;
+  #isRejected = false;
 
   constructor(messageBytesMax: number) {
     this.#messageBytesMax = messageBytesMax;
@@ -98,21 +98,21 @@ class RequestBytes {
 
   /** False once when they are, or are to become, too many; what comes after that is dropped. */
   take(chunk: Buffer): boolean {
-    if (this.#isRefused) return true;
+    if (this.#isRejected) return true;
     const hadPrefix = this.#bytes >= prefixBytes;
     this.#bytes += chunk.length;
     this.#chunks.push(chunk);
     const isTooLong =
       !hadPrefix && this.#bytes >= prefixBytes && this.#announced() > this.#bytesMax;
     if (!isTooLong && this.#bytes <= this.#bytesMax) return true;
-    this.#isRefused = true;
+    this.#isRejected = true;
     this.#chunks.length = 0;
     return false;
   }
 
   /** undefined when they are anything but one message, uncompressed. */
   message(): Buffer | undefined {
-    if (this.#isRefused || this.#bytes < prefixBytes) return undefined;
+    if (this.#isRejected || this.#bytes < prefixBytes) return undefined;
     if (this.#announced() !== this.#bytes) return undefined;
     // A copy: what came in one packet with others would be kept with them.
     const bytes = Buffer.concat(this.#chunks, this.#bytes);

@@ -2,7 +2,7 @@
 import { decodeWatchQuery, type WatchQuery } from '@cashe/codec';
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
-import type { Front } from '../shared/dispatcher.js';
+import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import type { PrincipalOf } from './principal.js';
@@ -26,7 +26,7 @@ export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {
 };
 
 interface WatchServiceOptions {
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly watches: StreamGuard;
   readonly principalOf: PrincipalOf;
 }
@@ -39,7 +39,7 @@ export class WatchService {
   }
 
   handle(call: WatchCall): void {
-    const { front, principalOf, watches } = this.#options;
+    const { dispatcher, principalOf, watches } = this.#options;
     const end = (failure: CallFailure): void => {
       call.emit('error', toStatus(failure));
     };
@@ -47,7 +47,7 @@ export class WatchService {
     if (!caller.ok) end(caller.failure);
     else if (!call.request.ok) end(call.request.failure);
     else if (watches.take(call)) {
-      const stop = watchKeys(front, caller, call.request.value, {
+      const stop = watchKeys(dispatcher, caller, call.request.value, {
         send: (part, taken) => {
           // The callback comes when the connection has taken it.
           if (call.writableEnded) taken();

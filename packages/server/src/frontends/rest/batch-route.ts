@@ -21,7 +21,7 @@ import type { RouteParts } from './parts.js';
 import { previousJson, previousSchema, returnPrevious } from './previous.js';
 import {
   body,
-  jsonAnswer,
+  jsonResponse,
   objectOf,
   otherErrors,
   outcomeHeader,
@@ -224,7 +224,7 @@ const batchSchema = {
     },
   },
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'A result per op, in their order.',
       objectOf({ results: { type: 'array', items: resultSchema } }),
       outcomeHeader,

@@ -3,16 +3,16 @@ import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { promisify } from 'node:util';
 import { checkJson, decodeText, TextInputError } from '@cashe/codec';
-import type { Shares } from '@cashe/host';
+import type { Quotas } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { PIECE_BYTES } from '../../net/message-progress.js';
 import { invalidArgument, refused } from '../shared/failure.js';
-import { refusedByHttp } from './status.js';
+import { rejectedByHttp } from './status.js';
 
 /** Of bodies that are being received. */
 export interface BodyBudget {
-  readonly shares: Shares;
+  readonly quotas: Quotas;
   /** Who is charged. */
   readonly originOf: OriginOfConnection;
 }
@@ -54,11 +54,11 @@ function anyContentType(scope: FastifyInstance): void {
 }
 
 /** What the head alone says against the body. */
-function refusalOf({ headers }: IncomingMessage, bytesMax: number): Error | undefined {
+function rejectionOf({ headers }: IncomingMessage, bytesMax: number): Error | undefined {
   const encoding = headers['content-encoding'];
   // A stored encoding would have to be told to readers; there is no place to keep it.
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
-    return refusedByHttp('UNSUPPORTED_MEDIA_TYPE', 'bodies are taken without Content-Encoding');
+    return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', 'bodies are taken without Content-Encoding');
   }
   return Number(headers['content-length'] ?? 0) > bytesMax ? tooLarge(bytesMax) : undefined;
 }
@@ -76,12 +76,12 @@ function readBody(
   done: (failure: Error | null, body: Buffer) => void,
 ): void {
   const limit = options.bytesMax();
-  const refusal = refusalOf(stream, limit);
+  const refusal = rejectionOf(stream, limit);
   if (refusal !== undefined) {
     done(refusal, noBody);
     return;
   }
-  const { shares, originOf } = options.budget;
+  const { quotas, originOf } = options.budget;
   const origin = originOf(stream.socket);
   const chunks: Buffer[] = [];
   let bytes = 0;
@@ -89,7 +89,7 @@ function readBody(
   const end = (failure?: Error): void => {
     if (isOver) return;
     isOver = true;
-    shares.give(origin, bytes + chunks.length * PIECE_BYTES);
+    quotas.give(origin, bytes + chunks.length * PIECE_BYTES);
     if (failure === undefined) {
       done(null, chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, bytes));
       return;
@@ -101,8 +101,8 @@ function readBody(
   const take = (chunk: Buffer): void => {
     if (bytes + chunk.length > limit) {
       end(tooLarge(limit));
-    } else if (!shares.take(origin, chunk.length + PIECE_BYTES)) {
-      end(refused('RESOURCE_EXHAUSTED', `${shares.refusal}: wait, or use another node`));
+    } else if (!quotas.take(origin, chunk.length + PIECE_BYTES)) {
+      end(refused('RESOURCE_EXHAUSTED', `${quotas.refusal}: wait, or use another node`));
     } else {
       bytes += chunk.length;
       chunks.push(chunk);

@@ -2,7 +2,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import {
   cordonCall,
-  expectAnswer,
+  expectResponse,
   moveReplicaCall,
   readmitMemberCall,
   removeMemberCall,
@@ -80,8 +80,8 @@ class ClusterRoutes {
   ): Promise<unknown> => {
     const { node_id: nodeId, raft_address: raftAddress } = request.body as AddBody;
     requireAddress('raft_address', raftAddress);
-    const answer = await this.#node.addByAddress({ nodeId, raftAddress }, call.asker());
-    const { clusterId, replicaId, members } = expectAnswer(answer, 'added');
+    const answer = await this.#node.addByAddress({ nodeId, raftAddress }, call.requester());
+    const { clusterId, replicaId, members } = expectResponse(answer, 'added');
     reply.header('cashe-outcome', 'committed');
     return { cluster_id: clusterId, replica_id: replicaId, members: members.map(memberJson) };
   };
@@ -146,7 +146,7 @@ class ClusterRoutes {
     call: ServedCall,
   ): Promise<unknown> => {
     const { group = 0, node_id = '' } = request.body as TransferBody;
-    const order = transferCall({ group, nodeId: node_id }, this.#node.front.calls);
+    const order = transferCall({ group, nodeId: node_id }, this.#node.dispatcher.calls);
     const { term, nodeId, clientAddress } = await call.ask(order, 'transferred');
     reply.header('cashe-outcome', 'committed');
     return { group, term, node_id: nodeId, client_address: clientAddress };

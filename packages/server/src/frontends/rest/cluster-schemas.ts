@@ -2,8 +2,8 @@
 import { ADDRESS_BYTES_MAX, SLOT_COUNT } from '@cashe/codec';
 import {
   body,
-  errorAnswer,
-  jsonAnswer,
+  errorResponse,
+  jsonResponse,
   named,
   nodeId,
   objectOf,
@@ -116,8 +116,8 @@ function cordonParts(done: string): Schema {
     params: objectOf({ id: nodeId }),
     body: body({}, []),
     response: {
-      200: jsonAnswer(done, objectOf({ node_id: text }), outcomeHeader),
-      404: errorAnswer('No member has this id (NOT_FOUND).'),
+      200: jsonResponse(done, objectOf({ node_id: text }), outcomeHeader),
+      404: errorResponse('No member has this id (NOT_FOUND).'),
       ...otherErrors,
     },
   };
@@ -142,7 +142,7 @@ export const clusterSchemas: ClusterSchemas = {
     summary: 'The node that is asked, as it sees the cluster',
     querystring: timeoutQuery,
     response: {
-      200: jsonAnswer(
+      200: jsonResponse(
         'Status; `cache` once the node belongs to a cluster.',
         objectOf({ ...statusParts, cache }, Object.keys(statusParts)),
       ),
@@ -154,7 +154,7 @@ export const clusterSchemas: ClusterSchemas = {
     summary: 'The members, and which node has replicas of which group, as the leader knows them',
     querystring: timeoutQuery,
     response: {
-      200: jsonAnswer('Members.', objectOf({ ...places, progress }, Object.keys(places))),
+      200: jsonResponse('Members.', objectOf({ ...places, progress }, Object.keys(places))),
       ...otherErrors,
     },
   },
@@ -177,7 +177,7 @@ export const clusterSchemas: ClusterSchemas = {
       ['node_id', 'raft_address'],
     ),
     response: {
-      200: jsonAnswer(
+      200: jsonResponse(
         'It is a member.',
         objectOf({ cluster_id: text, replica_id: integer, members }),
         outcomeHeader,
@@ -194,8 +194,8 @@ export const clusterSchemas: ClusterSchemas = {
     querystring: removalQuery,
     params: objectOf({ id: nodeId }),
     response: {
-      200: jsonAnswer('Removed.', objectOf({ node_id: text }), outcomeHeader),
-      404: errorAnswer('No member has this id (NOT_FOUND).'),
+      200: jsonResponse('Removed.', objectOf({ node_id: text }), outcomeHeader),
+      404: errorResponse('No member has this id (NOT_FOUND).'),
       ...otherErrors,
     },
   },
@@ -206,8 +206,8 @@ export const clusterSchemas: ClusterSchemas = {
     params: objectOf({ id: nodeId }),
     body: body({}, []),
     response: {
-      200: jsonAnswer('The id may be used again.', objectOf({ node_id: text }), outcomeHeader),
-      404: errorAnswer('No node with this id was removed (NOT_FOUND).'),
+      200: jsonResponse('The id may be used again.', objectOf({ node_id: text }), outcomeHeader),
+      404: errorResponse('No node with this id was removed (NOT_FOUND).'),
       ...otherErrors,
     },
   },
@@ -233,12 +233,12 @@ export const clusterSchemas: ClusterSchemas = {
     querystring: timeoutQuery,
     body: body({ group: groupFrom(1), from: nodeId, to: nodeId }, ['group', 'from', 'to']),
     response: {
-      200: jsonAnswer(
+      200: jsonResponse(
         'It is on its way.',
         objectOf({ group: integer, from: text, to: text }),
         outcomeHeader,
       ),
-      404: errorAnswer('No member has this id (NOT_FOUND).'),
+      404: errorResponse('No member has this id (NOT_FOUND).'),
       ...otherErrors,
     },
   },
@@ -251,7 +251,7 @@ export const clusterSchemas: ClusterSchemas = {
     querystring: timeoutQuery,
     body: body({ group: groupFrom(0), into: groupFrom(2) }, ['group']),
     response: {
-      200: jsonAnswer(
+      200: jsonResponse(
         'The new groups.',
         objectOf({ group: integer, groups: { type: 'array', items: integer } }),
         outcomeHeader,
@@ -265,12 +265,12 @@ export const clusterSchemas: ClusterSchemas = {
     querystring: timeoutQuery,
     body: body({ group: groupFrom(0), node_id: nodeId }, []),
     response: {
-      200: jsonAnswer(
+      200: jsonResponse(
         'Who leads now.',
         objectOf({ group: integer, term: integer, node_id: text, client_address: text }),
         outcomeHeader,
       ),
-      409: errorAnswer('The voter did not take over, or could not (ABORTED): who led leads on.'),
+      409: errorResponse('The voter did not take over, or could not (ABORTED): who led leads on.'),
       ...otherErrors,
     },
   },

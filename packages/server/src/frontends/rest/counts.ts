@@ -2,7 +2,7 @@
  * Counts in JSON: programs round numbers beyond 2^53 - 1 without a word, so those are text. Who
  * states text is answered with text.
  */
-import { type Count, countOfText, INTEGER_MAX, type StatedStep } from '@cashe/codec';
+import { type Count, countOfText, INTEGER_MAX, type IncrementInput } from '@cashe/codec';
 import { invalidArgument } from '../shared/failure.js';
 import type { Schema } from './schemas.js';
 
@@ -12,7 +12,7 @@ type Name = (typeof names)[number];
 export type JsonCounts = { readonly [N in Name]?: number | string };
 
 /** `place` comes before what is wrong. */
-export function countsOf(stated: JsonCounts, place = ''): Pick<StatedStep, Name> {
+export function countsOf(stated: JsonCounts, place = ''): Pick<IncrementInput, Name> {
   const countAs = (name: Name): Count | undefined => {
     const value = stated[name];
     if (typeof value !== 'string') return value;

@@ -4,7 +4,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { setAccessCall } from '../shared/admin-calls.js';
 import type { ServedCall } from '../shared/dispatcher.js';
 import { takeJsonBodies } from './body.js';
-import { intendedSchemas } from './desired-state-schemas.js';
+import { desiredStateSchemas } from './desired-state-schemas.js';
 import type { RouteParts } from './parts.js';
 import { changesOf, settingsJson } from './settings-json.js';
 
@@ -17,10 +17,12 @@ interface PolicyJson {
   readonly tokens: readonly { readonly name: string; readonly sha256?: string }[];
 }
 
-export function addIntendedRoutes(scope: FastifyInstance, options: RouteParts): void {
+export function addDesiredStateRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { served, limits, budget } = options;
   takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
-  const schemaOf = (verb: keyof typeof intendedSchemas) => ({ schema: intendedSchemas[verb] });
+  const schemaOf = (verb: keyof typeof desiredStateSchemas) => ({
+    schema: desiredStateSchemas[verb],
+  });
   const settings = '/cluster/settings';
   scope.get(settings, schemaOf('getSettings'), served.handle('getSettings', getSettings));
   scope.patch(

@@ -2,8 +2,8 @@
 import { changeableSettings, settingNames } from '@cashe/codec';
 import {
   body,
-  errorAnswer,
-  jsonAnswer,
+  errorResponse,
+  jsonResponse,
   named,
   objectOf,
   otherErrors,
@@ -49,19 +49,19 @@ const policyOf = (tokens: Schema): Schema =>
     'tokens',
   ]);
 
-interface IntendedSchemas {
+interface DesiredStateSchemas {
   readonly getSettings: Schema;
   readonly changeSettings: Schema;
   readonly getAccess: Schema;
   readonly setAccess: Schema;
 }
 
-export const intendedSchemas: IntendedSchemas = {
+export const desiredStateSchemas: DesiredStateSchemas = {
   getSettings: {
     operationId: 'getSettings',
     summary: 'The replicated settings',
     querystring: timeoutQuery,
-    response: { 200: jsonAnswer('Settings.', settings), ...otherErrors },
+    response: { 200: jsonResponse('Settings.', settings), ...otherErrors },
   },
   changeSettings: {
     operationId: 'changeSettings',
@@ -69,7 +69,7 @@ export const intendedSchemas: IntendedSchemas = {
     querystring: timeoutQuery,
     body: body(settingSchemas(changeableSettings), []),
     response: {
-      200: jsonAnswer('The settings now.', settings, outcomeHeader),
+      200: jsonResponse('The settings now.', settings, outcomeHeader),
       ...otherErrors,
     },
   },
@@ -78,7 +78,7 @@ export const intendedSchemas: IntendedSchemas = {
     summary: 'The access policy, without the hashes of its tokens',
     querystring: timeoutQuery,
     response: {
-      200: jsonAnswer(
+      200: jsonResponse(
         'Policy.',
         objectOf({ policy: policyOf(body({ name: text }, ['name'])), revision }),
       ),
@@ -97,8 +97,8 @@ export const intendedSchemas: IntendedSchemas = {
       ['policy', 'expected_revision'],
     ),
     response: {
-      200: jsonAnswer('In force.', objectOf({ revision }), outcomeHeader),
-      409: errorAnswer('Another revision is in force (ABORTED): read it again.'),
+      200: jsonResponse('In force.', objectOf({ revision }), outcomeHeader),
+      409: errorResponse('Another revision is in force (ABORTED): read it again.'),
       ...otherErrors,
     },
   },

@@ -3,7 +3,7 @@
 import type { Logger } from '@cashe/host';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { failureOf, invalidArgument, refused, shown } from '../shared/failure.js';
-import { type HttpFailure, publicFailure, refusedByHttp } from './status.js';
+import { type HttpFailure, publicFailure, rejectedByHttp } from './status.js';
 
 /** When a refused client may try again, unless the refusal says. */
 const retryAfterMs = 1_000;
@@ -21,11 +21,11 @@ export function addErrorReplies(
     const allowed = app.supportedMethods.filter((method) => app.findRoute({ url: path, method }));
     if (allowed.length === 0) {
       const hint = notFoundHint?.(path) ?? '';
-      throw refusedByHttp('UNKNOWN_ROUTE', `nothing is at ${shown(path)}${hint}`);
+      throw rejectedByHttp('UNKNOWN_ROUTE', `nothing is at ${shown(path)}${hint}`);
     }
     reply.header('allow', allowed.join(', '));
     const message = `${request.method} is not served at ${shown(path)}`;
-    throw refusedByHttp('METHOD_NOT_ALLOWED', message, { allow: allowed });
+    throw rejectedByHttp('METHOD_NOT_ALLOWED', message, { allow: allowed });
   });
 }
 
@@ -86,7 +86,7 @@ function failureOfFastify(error: unknown): HttpFailure | undefined {
   }
   if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') {
     const allowed = 'this request takes application/json';
-    return refusedByHttp('UNSUPPORTED_MEDIA_TYPE', allowed).failure;
+    return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', allowed).failure;
   }
   if (statusCode >= 500 || statusCode < 400) return undefined;
   return invalidArgument(message).failure;

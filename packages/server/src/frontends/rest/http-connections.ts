@@ -44,7 +44,7 @@ export class HttpConnections {
       const message = 'this is no proxy';
       // Node hands the socket over without a listener; who asked may be gone.
       socket.on('error', () => undefined);
-      socket.end(rawAnswer({ code: 'UNIMPLEMENTED', outcome: 'notCommitted', message }));
+      socket.end(rawResponse({ code: 'UNIMPLEMENTED', outcome: 'notCommitted', message }));
     });
   }
 
@@ -62,7 +62,7 @@ export class HttpConnections {
   }
 
   /** Whether the answer is to say `Connection: close`; never while another one is owed after it. */
-  isLastAnswer(request: IncomingMessage): boolean {
+  isLastResponse(request: IncomingMessage): boolean {
     const { requestCount, openedMs, isEnding, owed } = this.#of(request.socket);
     if (owed.at(-1)?.req !== request) return false;
     const { requestsPerConnectionMax, connectionAgeMsMax } = this.#limits;
@@ -107,7 +107,7 @@ export class HttpConnections {
       return;
     }
     const mayAnswer = connection.owed.length <= 1 && first?.headersSent !== true;
-    if (mayAnswer) socket.end(rawAnswer(clientFailure(code, error.message)));
+    if (mayAnswer) socket.end(rawResponse(clientFailure(code, error.message)));
     else socket.destroy();
   }
 
@@ -151,7 +151,7 @@ function clientFailure(code: string, reason: string): HttpFailure {
 }
 
 /** There is no request that fastify could answer: the same form, by hand. */
-function rawAnswer(failure: HttpFailure): string {
+function rawResponse(failure: HttpFailure): string {
   const { status, code, outcome } = publicFailure(failure);
   const body = JSON.stringify(errorBody(failure));
   return [

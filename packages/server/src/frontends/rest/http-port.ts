@@ -7,7 +7,7 @@ import { createServer, type Server, type ServerOptions, type ServerResponse } fr
 import { createServer as createTlsServer } from 'node:https';
 import type { Server as NetServer, Socket } from 'node:net';
 import { countOfText } from '@cashe/codec';
-import { type Logger, Shares } from '@cashe/host';
+import { type Logger, Quotas } from '@cashe/host';
 import { type FastifyInstance, fastify } from 'fastify';
 import type { HostPort } from '../../net/address.js';
 import { originOfSocket, remoteOf } from '../../net/connection-origins.js';
@@ -17,7 +17,7 @@ import { RejectionLog } from '../../net/rejections.js';
 import { RevocationGuard, revokedText } from '../../net/revocation-guard.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
-import type { RefusalReporter } from '../../telemetry/metrics/reporters.js';
+import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { BrowserGuard, type BrowserPolicy } from './browser-guard.js';
 import { addErrorReplies, badPath } from './error-replies.js';
@@ -38,7 +38,7 @@ interface HttpPortOptions {
   readonly browsers?: BrowserPolicy | undefined;
   /** Appended to the 404 message for a path without a route. */
   readonly notFoundHint?: ((path: string) => string) | undefined;
-  readonly reporters?: RefusalReporter | undefined;
+  readonly reporters?: RejectionReporter | undefined;
   /** Adds the routes. */
   register(app: FastifyInstance): void;
 }
@@ -55,7 +55,7 @@ export class HttpPort {
   readonly #server: Server;
   readonly #connections: HttpConnections;
   readonly #app: FastifyInstance;
-  readonly #output: Shares;
+  readonly #output: Quotas;
   readonly #unsubscribe: () => void;
   readonly #revocations: RevocationGuard | undefined;
   readonly #guard: HttpsGuard | undefined;
@@ -66,7 +66,7 @@ export class HttpPort {
   private constructor(options: HttpPortOptions) {
     this.#options = options;
     this.#connections = new HttpConnections(options.limits);
-    this.#output = new Shares('answerBytes', () => options.limits.outputBytesMax);
+    this.#output = new Quotas('answerBytes', () => options.limits.outputBytesMax);
     const { server, unsubscribe } = createHttpServer(options);
     this.#server = server;
     this.#unsubscribe = unsubscribe;
@@ -146,7 +146,7 @@ export class HttpPort {
       }
     });
     this.#app.addHook('onSend', (request, reply, payload, done) => {
-      if (connections.isLastAnswer(request.raw)) reply.header('connection', 'close');
+      if (connections.isLastResponse(request.raw)) reply.header('connection', 'close');
       // Without it, a cache may reuse a response for as long as it guesses (RFC 9111, 4.2.2).
       if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-store');
       if (this.#mayHold(payload, reply.raw)) done();

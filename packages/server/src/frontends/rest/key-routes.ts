@@ -13,10 +13,10 @@ import {
   passesIfNoneMatch,
   writeConditionally,
 } from './preconditions.js';
-import { etagOf, previousJson, previousSchema, refuseHeaders, returnPrevious } from './previous.js';
+import { etagOf, previousJson, previousSchema, rejectHeaders, returnPrevious } from './previous.js';
 import {
-  errorAnswer,
-  jsonAnswer,
+  errorResponse,
+  jsonResponse,
   keyParams,
   objectOf,
   otherErrors,
@@ -27,7 +27,7 @@ import {
   timeout,
   ttl,
 } from './schemas.js';
-import { refusedByHttp } from './status.js';
+import { rejectedByHttp } from './status.js';
 import { addTtlRoutes } from './ttl-routes.js';
 
 interface KeyParams {
@@ -48,7 +48,7 @@ interface StepQuery extends PutQuery, JsonCounts {
 export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { node, served, budget } = options;
   const bytesMax = (): number => {
-    return node.front.calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
+    return node.dispatcher.calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
   };
   takeRawBodies(scope, { budget, bytesMax });
   const url = '/keys/:key';
@@ -86,7 +86,7 @@ async function putKey(
   reply: FastifyReply,
   call: ServedCall,
 ): Promise<unknown> {
-  refuseHeaders(request.headers, ['content-range']);
+  rejectHeaders(request.headers, ['content-range']);
   const query = request.query as PutQuery;
   const stated = {
     kind: 'set',
@@ -175,7 +175,7 @@ function answerHit(request: FastifyRequest, reply: FastifyReply, result: ReadRes
   if (result.ttlMs !== undefined) reply.header('cashe-ttl-ms', result.ttlMs);
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
   if (!passesIfMatch(ifMatch, result.revision)) {
-    throw refusedByHttp(
+    throw rejectedByHttp(
       'PRECONDITION_FAILED',
       `the value is ${etag}, which If-Match does not name`,
     );
@@ -196,7 +196,7 @@ function conditionFailed(
   if (revision > 0) reply.header('etag', etagOf(revision));
   const there = revision > 0 ? `the value there is ${etagOf(revision)}` : 'there is no such key';
   const message = `nothing was written: ${there}`;
-  return refusedByHttp('PRECONDITION_FAILED', message, previousJson(previous));
+  return rejectedByHttp('PRECONDITION_FAILED', message, previousJson(previous));
 }
 
 const hitHeaders = {
@@ -218,8 +218,8 @@ const getSchema = {
       content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
     },
     304: { description: 'It is the one that If-None-Match names.', headers: hitHeaders },
-    404: errorAnswer('The key does not exist (NOT_FOUND).'),
-    412: errorAnswer('It is not the one that If-Match names (PRECONDITION_FAILED).'),
+    404: errorResponse('The key does not exist (NOT_FOUND).'),
+    412: errorResponse('It is not the one that If-Match names (PRECONDITION_FAILED).'),
     ...otherErrors,
   },
 };
@@ -259,12 +259,12 @@ const putSchema = {
   params: keyParams,
   querystring: putQuery,
   response: {
-    200: jsonAnswer('Written.', objectOf({ revision, previous: previousSchema }, ['revision']), {
+    200: jsonResponse('Written.', objectOf({ revision, previous: previousSchema }, ['revision']), {
       ...outcomeHeader,
       ETag: hitHeaders.ETag,
     }),
-    412: errorAnswer('The condition does not hold; ETag names the value there.'),
-    413: errorAnswer('The key or the value is larger than its limit (TOO_LARGE).'),
+    412: errorResponse('The condition does not hold; ETag names the value there.'),
+    413: errorResponse('The key or the value is larger than its limit (TOO_LARGE).'),
     ...otherErrors,
   },
 };
@@ -276,7 +276,7 @@ const deleteSchema = {
   params: keyParams,
   querystring: query({ timeout, return_previous: returnPrevious }),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'Removed, or was not there.',
       objectOf({ found: { type: 'boolean' }, revision, previous: previousSchema }, [
         'found',
@@ -284,7 +284,7 @@ const deleteSchema = {
       ]),
       outcomeHeader,
     ),
-    412: errorAnswer('The condition does not hold; ETag names the value there.'),
+    412: errorResponse('The condition does not hold; ETag names the value there.'),
     ...otherErrors,
   },
 };
@@ -308,7 +308,7 @@ const incrementSchema = {
     renew_ttl: { type: 'boolean', description: 'The same for a key that exists.' },
   }),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'Counted, or out of bounds.',
       objectOf(
         {

@@ -6,7 +6,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { etagOf } from './previous.js';
-import { refusedByHttp } from './status.js';
+import { rejectedByHttp } from './status.js';
 
 /** What the store can check atomically with a write. */
 interface StoreCondition {
@@ -83,7 +83,7 @@ function simpleCondition(headers: IncomingHttpHeaders): StoreCondition | undefin
   return Number.isSafeInteger(revision) ? { ifRevision: revision } : undefined;
 }
 
-/** A malformed If-None-Match would match nothing, and so allow the write it was meant to prevent. */
+/** A malformed If-None-Match would match nothing, and allow the write it should prevent. */
 function requireTagList(name: string, header: string | undefined): void {
   if (header === undefined || header === '*') return;
   if (/^[\s,]*$/.test(header.replace(entityTags, '')) && tagsOf(header).length > 0) return;
@@ -105,6 +105,6 @@ export function rejectUnsupportedPreconditions(scope: FastifyInstance): void {
       return;
     }
     const message = `${header} is supported only for reads, and for PUT and DELETE of a key`;
-    done(refusedByHttp('UNIMPLEMENTED', message, { header }));
+    done(rejectedByHttp('UNIMPLEMENTED', message, { header }));
   });
 }

@@ -2,7 +2,7 @@
 import type { Previous } from '@cashe/codec';
 import type { FastifyRequest } from 'fastify';
 import { objectOf, type Schema } from './schemas.js';
-import { refusedByHttp } from './status.js';
+import { rejectedByHttp } from './status.js';
 
 /** Nothing where there was no such key, or nobody asked. */
 export function previousJson(previous: Previous | undefined): {
@@ -33,8 +33,8 @@ export function etagOf(revision: number): string {
 }
 
 /** Ignoring one would do what the caller wanted to prevent. */
-export function refuseHeaders(headers: FastifyRequest['headers'], names: readonly string[]): void {
+export function rejectHeaders(headers: FastifyRequest['headers'], names: readonly string[]): void {
   const given = names.find((name) => headers[name] !== undefined);
   if (given === undefined) return;
-  throw refusedByHttp('UNIMPLEMENTED', `writes do not take ${given}`, { header: given });
+  throw rejectedByHttp('UNIMPLEMENTED', `writes do not take ${given}`, { header: given });
 }

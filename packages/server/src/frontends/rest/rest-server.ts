@@ -1,12 +1,12 @@
 /** The REST surface of a node: what its port serves, and how it begins and ends. */
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { addBatchRoute } from './batch-route.js';
 import type { BrowserPolicy } from './browser-guard.js';
 import { addClusterRoutes } from './cluster-routes.js';
 import { addCompatRoutes, compatHint } from './compat/routes.js';
-import { addIntendedRoutes } from './desired-state-routes.js';
+import { addDesiredStateRoutes } from './desired-state-routes.js';
 import { HttpPort, type HttpTls } from './http-port.js';
 import { addKeyRoutes } from './key-routes.js';
 import type { HttpLimits, RestLimits } from './limits.js';
@@ -35,7 +35,7 @@ export function createRestServer(options: RestServerOptions): Promise<HttpPort> 
   const { node, httpLimits, tls, register } = options;
   return HttpPort.create({
     log: node.log,
-    reporters: node.front.reporters,
+    reporters: node.dispatcher.reporters,
     limits: httpLimits,
     tls,
     browsers: options.browsers,
@@ -50,9 +50,9 @@ export function createRestServer(options: RestServerOptions): Promise<HttpPort> 
 function addRest(app: FastifyInstance, options: RestServerOptions): void {
   const { node, limits, httpLimits, compat } = options;
   const originOf = connectionOrigins();
-  const served = new ServedRoutes(node.front, originOf);
-  const shares = new Shares('uploadBytes', () => httpLimits.uploadBytesMax);
-  const budget = { shares, originOf };
+  const served = new ServedRoutes(node.dispatcher, originOf);
+  const quotas = new Quotas('uploadBytes', () => httpLimits.uploadBytesMax);
+  const budget = { quotas, originOf };
   const parts = { node, served, limits, budget };
   const v1 = scope((app) => {
     addOpenApi(app);
@@ -65,7 +65,7 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     app.register(scope((batch) => addBatchRoute(batch, parts)));
     app.register(scope((atomic) => addTransactionRoutes(atomic, parts)));
     app.register(scope((cluster) => addClusterRoutes(cluster, parts)));
-    app.register(scope((intended) => addIntendedRoutes(intended, parts)));
+    app.register(scope((intended) => addDesiredStateRoutes(intended, parts)));
     app.register(scope(addOpenApiRoute));
   });
   app.register(v1, { prefix: '/v1' });

@@ -9,7 +9,7 @@ import {
 import type { FastifyInstance } from 'fastify';
 import { clearOf, readOf } from '../shared/ops.js';
 import type { RouteParts } from './parts.js';
-import { jsonAnswer, objectOf, otherErrors, outcomeHeader, query, timeout } from './schemas.js';
+import { jsonResponse, objectOf, otherErrors, outcomeHeader, query, timeout } from './schemas.js';
 
 interface ScanQuery {
   readonly prefix?: string;
@@ -95,7 +95,7 @@ const clearSchema = {
     next: { ...text, description: 'The `next` of the portion before.' },
   }),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'One portion.',
       objectOf(
         {
@@ -127,7 +127,7 @@ const countSchema = {
     },
   }),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'One page.',
       objectOf(
         {
@@ -165,7 +165,7 @@ const scanSchema = {
     },
   }),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'One page.',
       objectOf(
         {

@@ -85,7 +85,7 @@ const errorBody: Schema = {
   },
 };
 
-export function errorAnswer(description: string): Schema {
+export function errorResponse(description: string): Schema {
   return {
     description,
     headers: outcomeHeader,
@@ -93,9 +93,9 @@ export function errorAnswer(description: string): Schema {
   };
 }
 
-export const otherErrors: Schema = { default: errorAnswer('Any other error.') };
+export const otherErrors: Schema = { default: errorResponse('Any other error.') };
 
-export function jsonAnswer(description: string, schema: Schema, headers: Schema = {}): Schema {
+export function jsonResponse(description: string, schema: Schema, headers: Schema = {}): Schema {
   const content = { 'application/json': { schema } };
   return { description, headers, content };
 }

@@ -2,7 +2,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import type { Authenticated } from '../shared/authenticate.js';
-import type { Front, ServedCall, Verb } from '../shared/dispatcher.js';
+import type { Dispatcher, ServedCall, Verb } from '../shared/dispatcher.js';
 import { CallError, invalidArgument } from '../shared/failure.js';
 
 type Work = (request: FastifyRequest, reply: FastifyReply, call: ServedCall) => Promise<unknown>;
@@ -20,11 +20,11 @@ interface Caller {
 }
 
 export class ServedRoutes {
-  readonly #front: Front;
+  readonly #dispatcher: Dispatcher;
   readonly #originOf: OriginOfConnection;
 
-  constructor(front: Front, originOf: OriginOfConnection) {
-    this.#front = front;
+  constructor(dispatcher: Dispatcher, originOf: OriginOfConnection) {
+    this.#dispatcher = dispatcher;
     this.#originOf = originOf;
   }
 
@@ -35,13 +35,13 @@ export class ServedRoutes {
     scope.addHook('onRequest', (request: ServedRequest, _reply, done) => {
       const { headers, raw } = request;
       const connection = this.#originOf(raw.socket);
-      const found = this.#front.authenticator.authenticate(connection, headers.authorization);
+      const found = this.#dispatcher.authenticator.authenticate(connection, headers.authorization);
       if (found.ok) {
         request.caller = { authenticated: found, arrivedMs: performance.now() };
         done();
         return;
       }
-      this.#front.reporters?.refused('unauthenticated');
+      this.#dispatcher.reporters?.refused('unauthenticated');
       done(new CallError(found.failure));
     });
   }
@@ -65,7 +65,7 @@ export class ServedRoutes {
         traceparent: request.headers['traceparent'],
         onCancelled: (listener: () => void) => onCancelled(reply, listener),
       };
-      return this.#front.serve('rest', received, (call) => work(request, reply, call));
+      return this.#dispatcher.serve('rest', received, (call) => work(request, reply, call));
     };
   }
 }

@@ -22,7 +22,7 @@ type HttpCode =
 export type HttpFailure = CallFailure<FailureCode | HttpCode>;
 
 /** The request was refused for a reason that only HTTP has, before anything was done. */
-export function refusedByHttp(
+export function rejectedByHttp(
   code: HttpCode,
   message: string,
   details?: HttpFailure['details'],

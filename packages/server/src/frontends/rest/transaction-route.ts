@@ -19,8 +19,8 @@ import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
 import type { RouteParts } from './parts.js';
 import {
   body,
-  errorAnswer,
-  jsonAnswer,
+  errorResponse,
+  jsonResponse,
   objectOf,
   otherErrors,
   outcomeHeader,
@@ -164,7 +164,7 @@ const transactionSchema = {
     [],
   ),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'Done, with a result per op.',
       objectOf({
         succeeded: flag('Whether all conditions held, so that `then` was done.'),
@@ -173,7 +173,7 @@ const transactionSchema = {
       }),
       outcomeHeader,
     ),
-    412: errorAnswer('The sum of an increment is out of its bounds; nothing was changed.'),
+    412: errorResponse('The sum of an increment is out of its bounds; nothing was changed.'),
     ...otherErrors,
   },
 };
@@ -188,7 +188,7 @@ const invalidateSchema = {
   },
   querystring: timeoutQuery,
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'None of them is there any more.',
       objectOf({ tag: { type: 'string' } }),
       outcomeHeader,

@@ -6,8 +6,8 @@ import { invalidArgument, refused } from '../shared/failure.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
 import { etagOf } from './previous.js';
 import {
-  errorAnswer,
-  jsonAnswer,
+  errorResponse,
+  jsonResponse,
   keyParams,
   objectOf,
   otherErrors,
@@ -92,14 +92,14 @@ const ttlSchema = {
   params: keyParams,
   querystring: readQuery,
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'It exists.',
       objectOf(
         { ttl_ms: { type: 'integer', description: 'Time left; absent: it does not expire.' } },
         [],
       ),
     ),
-    404: errorAnswer('The key does not exist (NOT_FOUND).'),
+    404: errorResponse('The key does not exist (NOT_FOUND).'),
     ...otherErrors,
   },
 };
@@ -115,7 +115,7 @@ const touchSchema = {
     no_ttl: { type: 'boolean', description: 'The key does not expire.' },
   }),
   response: {
-    200: jsonAnswer(
+    200: jsonResponse(
       'Changed, or was not there.',
       objectOf({ found: { type: 'boolean' }, revision }),
       outcomeHeader,
@@ -139,7 +139,7 @@ const getAndTouchSchema = {
       },
       content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
     },
-    404: errorAnswer('The key does not exist (NOT_FOUND).'),
+    404: errorResponse('The key does not exist (NOT_FOUND).'),
     ...otherErrors,
   },
 };

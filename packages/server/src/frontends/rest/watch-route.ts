@@ -9,7 +9,7 @@ import {
   type WatchPart,
   type WatchQuery,
 } from '@cashe/codec';
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Authenticated } from '../shared/authenticate.js';
 import { CallError, invalidArgument, refused } from '../shared/failure.js';
@@ -32,7 +32,7 @@ interface WatchParameters {
 const retryMs = 1_000;
 
 export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: RouteParts): void {
-  const streams = new Shares('watchStreams', () => limits.watchesMax);
+  const streams = new Quotas('watchStreams', () => limits.watchesMax);
   scope.setErrorHandler((error, request, reply) => {
     const failure = failureOfRequest(error, request, node.log);
     if (isEventSource(request) && isTemporary(failure)) sendRetry(request, reply, failure);
@@ -42,13 +42,13 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
     const caller = served.callerOf(request);
     const asked = queryOf(request);
     if (!streams.take(caller.origin, 1)) {
-      node.front.reporters?.refused('streams');
+      node.dispatcher.reporters?.refused('streams');
       throw refused('RESOURCE_EXHAUSTED', `${streams.refusal}: use another node`);
     }
     const events = new PassThrough();
     events.once('close', () => streams.give(caller.origin, 1));
     try {
-      await begin({ events, caller, asked, reply }, node.front);
+      await begin({ events, caller, asked, reply }, node.dispatcher);
     } catch (error) {
       events.destroy();
       throw error;
@@ -94,12 +94,12 @@ interface Beginning {
 /** Resolves once the watch stands; before that a failure still has a status to be told by. */
 function begin(
   { asked, caller, events, reply }: Beginning,
-  front: RouteParts['node']['front'],
+  dispatcher: RouteParts['node']['dispatcher'],
 ): Promise<void> {
   const positions = new Map<number, GroupPosition>();
   reply.type('text/event-stream').header('cache-control', 'no-store');
   return new Promise((resolve, reject) => {
-    const stop = watchKeys(front, caller, asked, {
+    const stop = watchKeys(dispatcher, caller, asked, {
       send: (part, taken) => {
         if (positions.size === 0) events.write(`retry: ${retryMs}\n\n`);
         events.write(eventsOf(decodeWatchPart(part), positions), () => taken());

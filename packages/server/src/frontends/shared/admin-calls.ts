@@ -8,7 +8,7 @@ import {
   accessPolicyBytes,
   Outcome,
 } from '@cashe/codec';
-import type { AccessRefusal, AdminAnswer, AdminCall, Calls } from '@cashe/host';
+import type { AccessRejection, AdminCall, AdminResponse, Calls } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import { isNodeId, isUid, isZone, nodeIdAllowed, zoneAllowed } from '../../wire/ids.js';
 import { CallError, hostFailure, invalidArgument, shown } from './failure.js';
@@ -92,16 +92,16 @@ export function setAccessCall({
   return { kind: 'setAccess', policy, expectedRevision };
 }
 
-export type AdminAnswerOf<Result extends AdminAnswer['result']> = Extract<
-  AdminAnswer,
+export type AdminResponseOf<Result extends AdminResponse['result']> = Extract<
+  AdminResponse,
   { result: Result }
 >;
 
 /** The answer to what was asked; a refusal is thrown with its reason. */
-export function expectAnswer<Result extends AdminAnswer['result']>(
-  answer: AdminAnswer,
+export function expectResponse<Result extends AdminResponse['result']>(
+  answer: AdminResponse,
   expected: Result,
-): AdminAnswerOf<Result> {
+): AdminResponseOf<Result> {
   if (answer.result === 'refused') {
     throw new CallError(hostFailure(answer.code, answer.outcome, answer.message));
   }
@@ -109,14 +109,14 @@ export function expectAnswer<Result extends AdminAnswer['result']>(
   return answer;
 }
 
-function isResult<Result extends AdminAnswer['result']>(
-  answer: AdminAnswer,
+function isResult<Result extends AdminResponse['result']>(
+  answer: AdminResponse,
   result: Result,
-): answer is AdminAnswerOf<Result> {
+): answer is AdminResponseOf<Result> {
   return answer.result === result;
 }
 
-export function throwRefusal(refusal: AccessRefusal | undefined): void {
+export function throwRejection(refusal: AccessRejection | undefined): void {
   if (refusal === undefined) return;
   throw new CallError(hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message));
 }

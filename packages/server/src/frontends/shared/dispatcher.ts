@@ -5,17 +5,23 @@
  */
 import type { CallTrace } from '@cashe/client/core';
 import { type Op, type OpKind, type Origin, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
-import { type AdminAnswer, type AdminCall, type Asker, type Calls, Shares } from '@cashe/host';
+import {
+  type AdminCall,
+  type AdminResponse,
+  type Calls,
+  Quotas,
+  type Requester,
+} from '@cashe/host';
 import { realClock } from '../../real-time.js';
-import type { Reporters, Surface } from '../../telemetry/metrics/reporters.js';
+import type { Frontend, Reporters } from '../../telemetry/metrics/reporters.js';
 import type { Tracing } from '../../telemetry/tracing/tracing.js';
-import { type AdminAnswerOf, expectAnswer, throwRefusal } from './admin-calls.js';
+import { type AdminResponseOf, expectResponse, throwRejection } from './admin-calls.js';
 import type { Authenticator } from './authenticate.js';
 import { CallError, type CallFailure, failureOf, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
 import { piecesOf, type SettledOp } from './ops.js';
-import { createOwnSessions, type OpRunOptions, type OwnSessions } from './proxy-sessions.js';
+import { createOwnSessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
 import { runWithin } from './response-size.js';
 
 /** Calls for keys, questions about the cluster, and changes of it, which wait for catch-up. */
@@ -59,40 +65,40 @@ interface ReceivedCall {
   readonly onCancelled: (listener: () => void) => void;
 }
 
-interface FrontOptions {
+interface DispatcherOptions {
   readonly calls: Calls;
   /** Read anew at each call: they may change while the node runs. */
   readonly limits: CallLimits;
   readonly authenticator: Authenticator;
-  readonly sessions: Pick<OwnSessions, 'run' | 'close'>;
+  readonly sessions: Pick<ProxySessions, 'run' | 'close'>;
   /** Bytes of ops in flight over all Session streams, the node's own among them. */
-  readonly load: Shares;
+  readonly load: Quotas;
   readonly reporters?: Reporters | undefined;
   readonly tracing?: Tracing | undefined;
 }
 
-export class Front {
+export class Dispatcher {
   readonly calls: Calls;
   readonly authenticator: Authenticator;
-  readonly load: Shares;
+  readonly load: Quotas;
   /** What watchers have not taken. */
-  readonly untaken: Shares;
+  readonly untaken: Quotas;
   readonly reporters: Reporters | undefined;
   readonly tracing: Tracing | undefined;
-  readonly #options: FrontOptions;
-  readonly #shares: Shares;
+  readonly #options: DispatcherOptions;
+  readonly #quotas: Quotas;
   readonly #open = new OpenCalls();
   #idleListener: (() => void) | undefined;
 
-  constructor(options: FrontOptions) {
+  constructor(options: DispatcherOptions) {
     this.#options = options;
     this.calls = options.calls;
     this.authenticator = options.authenticator;
     this.load = options.load;
     this.reporters = options.reporters;
     this.tracing = options.tracing;
-    this.untaken = new Shares('untakenBytes', () => options.limits.untakenBytesMax);
-    this.#shares = new Shares('unaryCalls', () => options.limits.unaryCallsMax);
+    this.untaken = new Quotas('untakenBytes', () => options.limits.untakenBytesMax);
+    this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
   }
 
   /** Calls without an answer. */
@@ -101,15 +107,15 @@ export class Front {
   }
 
   /** Rejects with what the call failed with: `failureOf` reads it. */
-  async serve<Answer>(
-    surface: Surface,
+  async serve<Reply>(
+    surface: Frontend,
     received: ReceivedCall,
-    work: (call: ServedCall) => Promise<Answer>,
-  ): Promise<Answer> {
+    work: (call: ServedCall) => Promise<Reply>,
+  ): Promise<Reply> {
     const { verb, origin, leftMs, traceparent } = received;
-    if (!this.#shares.take(origin, 1)) {
+    if (!this.#quotas.take(origin, 1)) {
       this.reporters?.refused('calls');
-      throw refused('RESOURCE_EXHAUSTED', `${this.#shares.refusal}: wait, or use another node`);
+      throw refused('RESOURCE_EXHAUSTED', `${this.#quotas.refusal}: wait, or use another node`);
     }
     const startedMs = realClock.nowMs();
     const span = this.tracing?.received(`${surface}.${verb}`, traceparent, {});
@@ -122,7 +128,7 @@ export class Front {
     let open: OpenCall | undefined;
     let code = 'OK';
     try {
-      return await new Promise<Answer>((resolve, reject) => {
+      return await new Promise<Reply>((resolve, reject) => {
         open = this.#open.add(reject);
         work(call).then(resolve, reject);
       });
@@ -131,7 +137,7 @@ export class Front {
       throw error;
     } finally {
       if (open !== undefined) this.#open.remove(open);
-      this.#shares.give(origin, 1);
+      this.#quotas.give(origin, 1);
       span?.end(code);
       this.reporters?.calls(surface).answered(verb, code, realClock.nowMs() - startedMs);
       this.#maybeIdle();
@@ -182,13 +188,13 @@ export class ServedCall {
   readonly #remainingMs: number;
   readonly #deadlineMs: number;
   readonly #trace: CallTrace | undefined;
-  readonly #node: Pick<FrontOptions, 'calls' | 'sessions'>;
+  readonly #node: Pick<DispatcherOptions, 'calls' | 'sessions'>;
 
   constructor(
     received: ReceivedCall,
     remainingMs: number,
     trace: CallTrace | undefined,
-    node: Pick<FrontOptions, 'calls' | 'sessions'>,
+    node: Pick<DispatcherOptions, 'calls' | 'sessions'>,
   ) {
     this.origin = received.origin;
     this.#received = received;
@@ -234,21 +240,21 @@ export class ServedCall {
   }
 
   /** Asks the host, which forwards to the leader; a refusal is thrown with its reason. */
-  async ask<Result extends AdminAnswer['result']>(
+  async ask<Result extends AdminResponse['result']>(
     call: AdminCall,
     expected: Result,
-  ): Promise<AdminAnswerOf<Result>> {
+  ): Promise<AdminResponseOf<Result>> {
     const { calls } = this.#node;
     if (calls.hello() === undefined) throw new CallError(notInCluster(calls));
-    const { origin, remainingMs, signal } = this.asker();
-    const answer = await new Promise<AdminAnswer>((resolve) => {
+    const { origin, remainingMs, signal } = this.requester();
+    const answer = await new Promise<AdminResponse>((resolve) => {
       calls.admin(call, origin, remainingMs, resolve, signal);
     });
-    return expectAnswer(answer, expected);
+    return expectResponse(answer, expected);
   }
 
   /** The caller, for what asks the host itself. */
-  asker(): Asker {
+  requester(): Requester {
     const caller = new AbortController();
     this.#received.onCancelled(() => caller.abort());
     return { origin: this.origin, remainingMs: this.#remainingMs, signal: caller.signal };
@@ -257,18 +263,18 @@ export class ServedCall {
   /** What this node knows of itself and the cluster, if the caller may see it. */
   status(): ReturnType<Calls['status']> {
     const { calls } = this.#node;
-    throwRefusal(calls.checkView(this.origin, 'status'));
+    throwRejection(calls.checkView(this.origin, 'status'));
     return calls.status();
   }
 }
 
-interface NodeFrontOptions extends Omit<FrontOptions, 'sessions' | 'load'> {
+interface NodeDispatcherOptions extends Omit<DispatcherOptions, 'sessions' | 'load'> {
   readonly limits: CallLimits & SessionLimits;
 }
 
-export function createFront(options: NodeFrontOptions): Front {
-  const { calls, limits, reporters: refusals } = options;
-  const load = new Shares('opBytes', () => limits.totalBytesMax);
-  const sessions = createOwnSessions({ calls, limits, load, refusals });
-  return new Front({ ...options, load, sessions });
+export function createDispatcher(options: NodeDispatcherOptions): Dispatcher {
+  const { calls, limits, reporters: rejections } = options;
+  const load = new Quotas('opBytes', () => limits.totalBytesMax);
+  const sessions = createOwnSessions({ calls, limits, load, rejections });
+  return new Dispatcher({ ...options, load, sessions });
 }

@@ -3,7 +3,7 @@ import { type Code, type GapReason, Outcome, validateKey, type WatchQuery } from
 import { Watch } from '@cashe/host';
 import { realClock, realScheduler } from '../../real-time.js';
 import type { Authenticated } from './authenticate.js';
-import type { Front } from './dispatcher.js';
+import type { Dispatcher } from './dispatcher.js';
 import { type CallFailure, hostFailure, notInCluster } from './failure.js';
 
 interface KeyWatchSink {
@@ -15,18 +15,18 @@ interface KeyWatchSink {
 
 /** Returns how to stop it, once the watcher is gone. */
 export function watchKeys(
-  front: Front,
+  dispatcher: Dispatcher,
   caller: Authenticated,
   query: WatchQuery,
   sink: KeyWatchSink,
 ): () => void {
-  const { authenticator, calls, reporters, untaken } = front;
+  const { authenticator, calls, reporters, untaken } = dispatcher;
   const hello = calls.hello();
   if (hello === undefined) {
     sink.end(notInCluster(calls));
     return () => undefined;
   }
-  const problem = problemOf(query, hello.clusterId);
+  const problem = errorOf(query, hello.clusterId);
   if (problem !== undefined) {
     sink.end(problem);
     return () => undefined;
@@ -58,7 +58,7 @@ export function watchKeys(
   return () => watch.stop();
 }
 
-function problemOf(query: WatchQuery, ownClusterId: string): CallFailure | undefined {
+function errorOf(query: WatchQuery, ownClusterId: string): CallFailure | undefined {
   const { clusterId = '', end = '', prefix, start = '' } = query;
   if (clusterId !== '' && clusterId !== ownClusterId) {
     const message = `CLUSTER_MISMATCH: this node belongs to cluster ${ownClusterId}`;

@@ -11,7 +11,7 @@ import type {
   Scheduler,
 } from '@cashe/client/core';
 import type { Origin, SessionResponse } from '@cashe/codec';
-import type { Calls, Shares } from '@cashe/host';
+import type { Calls, Quotas } from '@cashe/host';
 import type { CallFailure } from './failure.js';
 import type { SessionLimits } from './limits.js';
 import { type SessionSink, SessionStream } from './session-stream.js';
@@ -20,7 +20,7 @@ interface LocalConnectorOptions {
   readonly calls: Calls;
   readonly origin: Origin;
   readonly limits: SessionLimits;
-  readonly load: Shares;
+  readonly load: Quotas;
   readonly scheduler: Scheduler;
 }
 

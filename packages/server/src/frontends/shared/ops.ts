@@ -6,25 +6,25 @@ import {
   type Counted,
   decodeClearRange,
   encodeStep,
+  type IncrementInput,
   isWrite,
   type Op,
   type OpField,
   type OpKind,
+  type OpPayload,
   opFields,
   opFor,
   opRule,
   opWith,
+  type ProvidedFields,
   type ReadResult,
-  type StatedFields,
-  type StatedStep,
-  stepProblem,
-  type Told,
-  tagsProblem,
+  stepError,
+  tagsError,
 } from '@cashe/codec';
 import { type CallFailure, failureOfOp, invalidArgument } from './failure.js';
 
 /** An op as a caller states it; which fields a kind takes is checked here. */
-interface StatedOp extends StatedFields {
+interface OpInput extends ProvidedFields {
   readonly kind: OpKind;
   readonly key: string;
 }
@@ -42,7 +42,7 @@ const fields = Object.keys(opFields) as OpField[];
 const expiries: readonly OpField[] = ['ttlMs', 'keepTtl', 'noTtl'];
 const conditionFields: readonly OpField[] = ['ifAbsent', 'ifPresent', 'ifRevision'];
 
-export function opOf(stated: StatedOp, place: Place = {}): Op {
+export function opOf(stated: OpInput, place: Place = {}): Op {
   const { kind, key, value, ttlMs } = stated;
   const { prefix = '', details, ttlName = 'ttl_ms' } = place;
   const bad = (message: string): Error => invalidArgument(`${prefix}${message}`, details);
@@ -68,8 +68,8 @@ export function opOf(stated: StatedOp, place: Place = {}): Op {
   if (stated.ifRevision !== undefined && stated.ifRevision < 1 && !isNew) {
     throw bad(`if_revision is ${stated.ifRevision}; 1 to 2^53 - 1 is allowed`);
   }
-  const tagProblem = tagsProblem(stated.tags ?? []);
-  if (tagProblem !== undefined) throw bad(tagProblem);
+  const tagError = tagsError(stated.tags ?? []);
+  if (tagError !== undefined) throw bad(tagError);
   return opWith(kind, key, isNew ? { ...stated, ifAbsent: true } : stated);
 }
 
@@ -106,7 +106,7 @@ export type SettledOp =
       readonly found: boolean;
       /** False: its condition did not hold; the revision is that of the value there. */
       readonly isApplied: boolean;
-    } & Told)
+    } & OpPayload)
   | { readonly kind: 'read'; readonly result: ReadResult; readonly ageMs: number }
   | { readonly kind: 'failed'; readonly error: CasheError };
 
@@ -137,11 +137,11 @@ export function countedOf(op: SettledOp | undefined): Counted & Written {
 /** The op of a stated step; throws what is wrong with that. */
 export function incrementOf(
   key: string,
-  step: StatedStep,
-  stated: Pick<StatedFields, 'ttlMs' | 'noTtl'>,
+  step: IncrementInput,
+  stated: Pick<ProvidedFields, 'ttlMs' | 'noTtl'>,
   place: Place = {},
 ): Op {
-  const problem = stepProblem(step);
+  const problem = stepError(step);
   const { details, prefix = '' } = place;
   if (problem !== undefined) throw invalidArgument(`${prefix}${problem}`, details);
   return opOf({ kind: 'increment', key, value: encodeStep(step), ...stated }, place);

@@ -11,10 +11,10 @@ import {
   coreDefaults,
   createCore,
 } from '@cashe/client/core';
-import type { Op, Origin, ReadResult, Told } from '@cashe/codec';
-import { type Calls, Shares } from '@cashe/host';
+import type { Op, OpPayload, Origin, ReadResult } from '@cashe/codec';
+import { type Calls, Quotas } from '@cashe/host';
 import { realClock, realRandom, realScheduler } from '../../real-time.js';
-import type { RefusalReporter } from '../../telemetry/metrics/reporters.js';
+import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import { CallError, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { localConnector } from './local-link.js';
@@ -29,17 +29,17 @@ interface OwnSessionsOptions {
   readonly calls: Calls;
   readonly limits: OwnSessionLimits;
   readonly createCore: (principal: string) => Core;
-  readonly refusals: RefusalReporter | undefined;
+  readonly rejections: RejectionReporter | undefined;
 }
 
-export class OwnSessions {
+export class ProxySessions {
   readonly #options: OwnSessionsOptions;
   /** By principal, the one that called last at the end. */
   readonly #cores = new Map<string, Core>();
   /** Made room for others, and give their sessions back; as many as there may be open ones. */
   readonly #closing = new Set<Core>();
   /** So that no core is ever full, which all callers of its principal would suffer from. */
-  readonly #callBytes = new Shares('callBytes', () => coreDefaults.waitingBytesMax);
+  readonly #callBytes = new Quotas('callBytes', () => coreDefaults.waitingBytesMax);
   #lastPrincipal = '';
   #lastCore: Core | undefined;
   #closed: Promise<void> | undefined;
@@ -72,7 +72,7 @@ export class OwnSessions {
     const core = this.core(origin.principal);
     const bytes = ops.reduce((sum, op) => sum + OP_BYTES + op.value.length, 0);
     if (!this.#callBytes.take(origin, bytes)) {
-      this.#options.refusals?.refused('bytesInFlight');
+      this.#options.rejections?.refused('bytesInFlight');
       const message = `${this.#callBytes.refusal}: wait, or use another node`;
       throw refused('RESOURCE_EXHAUSTED', message);
     }
@@ -86,9 +86,9 @@ export class OwnSessions {
   }
 
   #create(principal: string): Core {
-    const { limits, createCore, refusals } = this.#options;
+    const { limits, createCore, rejections } = this.#options;
     if (this.#cores.size >= limits.ownSessionPrincipalsMax && !this.#makeRoom()) {
-      refusals?.refused('principals');
+      rejections?.refused('principals');
       const { ownSessionPrincipalsMax } = limits;
       throw refused(
         'RESOURCE_EXHAUSTED',
@@ -124,19 +124,19 @@ export class OwnSessions {
 interface NodeSessionsOptions {
   readonly calls: Calls;
   readonly limits: OwnSessionLimits & SessionLimits;
-  readonly load: Shares;
-  readonly refusals?: RefusalReporter | undefined;
+  readonly load: Quotas;
+  readonly rejections?: RejectionReporter | undefined;
 }
 
-export function createOwnSessions(options: NodeSessionsOptions): OwnSessions {
-  const { calls, limits, load, refusals } = options;
+export function createOwnSessions(options: NodeSessionsOptions): ProxySessions {
+  const { calls, limits, load, rejections } = options;
   const scheduler = realScheduler;
   const connectorFor = (principal: string) =>
     localConnector({ calls, origin: { principal, address: '' }, limits, load, scheduler });
-  return new OwnSessions({
+  return new ProxySessions({
     calls,
     limits,
-    refusals,
+    rejections,
     createCore: (principal) => {
       const connector = connectorFor(principal);
       const ports = { clock: realClock, scheduler, random: realRandom, connector };
@@ -206,7 +206,7 @@ class OpsCaller implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: Told | undefined,
+    told: OpPayload | undefined,
   ): void {
     const written = { kind: 'written', revision, found, isApplied } as const;
     this.#settle(index, told === undefined ? written : { ...written, ...toldBy(told) });
@@ -227,7 +227,7 @@ class OpsCaller implements Caller {
   }
 }
 
-function toldBy({ counted, previous, result }: Told): Told {
+function toldBy({ counted, previous, result }: OpPayload): OpPayload {
   if (previous !== undefined) return { previous };
   if (result !== undefined) return { result };
   return counted === undefined ? {} : { counted };

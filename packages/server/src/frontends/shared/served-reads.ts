@@ -16,17 +16,17 @@ export class ServedReads {
   /** Of their ops. */
   #bytes = 0;
   /** What an answer is expected to take, by those before it. */
-  #answerBytes: number;
+  #responseBytes: number;
 
   constructor(limits: ReadLimits) {
     this.#limits = limits;
-    this.#answerBytes = limits.readAnswersBytesMax / limits.readsInFlightMax;
+    this.#responseBytes = limits.readAnswersBytesMax / limits.readsInFlightMax;
   }
 
   hasRoom(bytes: number): boolean {
     const { readsInFlightMax, readBytesMax, readAnswersBytesMax } = this.#limits;
     if (this.#count === 0) return true;
-    if ((this.#count + 1) * this.#answerBytes > readAnswersBytesMax) return false;
+    if ((this.#count + 1) * this.#responseBytes > readAnswersBytesMax) return false;
     return this.#count < readsInFlightMax || this.#bytes + bytes <= readBytesMax;
   }
 
@@ -38,6 +38,6 @@ export class ServedReads {
   ended(bytes: number, answerBytes: number): void {
     this.#count -= 1;
     this.#bytes -= bytes;
-    this.#answerBytes = Math.max(answerBytes, this.#answerBytes * memory);
+    this.#responseBytes = Math.max(answerBytes, this.#responseBytes * memory);
   }
 }

@@ -15,8 +15,8 @@ import {
   type SessionRequest,
   type SessionResponse,
 } from '@cashe/codec';
-import type { Calls, HelloView, Shares } from '@cashe/host';
-import type { RefusalReason, RefusalReporter } from '../../telemetry/metrics/reporters.js';
+import type { Calls, HelloView, Quotas } from '@cashe/host';
+import type { RefusalReason, RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
@@ -41,12 +41,12 @@ interface SessionStreamOptions {
   readonly origin: Origin;
   readonly limits: SessionLimits;
   /** Bytes of ops in flight over all streams of this node. */
-  readonly load: Shares;
+  readonly load: Quotas;
   readonly scheduler: Scheduler;
   readonly sink: SessionSink;
   /** Absent for the node's own sessions: their calls are counted where they come in. */
   readonly observer?: BatchObserver | undefined;
-  readonly refusals?: RefusalReporter | undefined;
+  readonly rejections?: RejectionReporter | undefined;
   /** The client may be unable to follow a split. */
   readonly isOldClient?: boolean;
   /** Called once, when the stream is over for whatever reason. */
@@ -115,21 +115,21 @@ export class SessionStream {
 
   /** The node is stopping: refuse what comes, answer what is in flight, then end. */
   drain(): void {
-    this.#endAfterAnswers({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: stopping });
+    this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: stopping });
   }
 
   /** The connection has become too old: answer what is in flight, then end. */
   retire(): void {
-    this.#endAfterAnswers({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: tooOld });
+    this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: tooOld });
   }
 
   /** The client's credentials count no longer: answer what is in flight, then end, saying why. */
   revoke(message: string): void {
     const refusal = Code.PERMISSION_DENIED;
-    this.#endAfterAnswers({ code: 'UNAUTHENTICATED', refusal, message });
+    this.#endAfterResponses({ code: 'UNAUTHENTICATED', refusal, message });
   }
 
-  #endAfterAnswers(ending: Ending): void {
+  #endAfterResponses(ending: Ending): void {
     this.#ending ??= ending;
     this.#isEnding = true;
     this.#maybeEnd();
@@ -264,14 +264,14 @@ export class SessionStream {
       this.#waitingReads.shift();
       this.#servedReads.begun(bytesOf(read.batch));
       calls.read(read.batch, origin, (answer) => {
-        this.#answerRead(read, answer);
+        this.#serveRead(read, answer);
         this.#startReads();
       });
     }
     this.#isStartingReads = false;
   }
 
-  #answerRead({ batch, answer }: WaitingRead, response: SessionResponse): void {
+  #serveRead({ batch, answer }: WaitingRead, response: SessionResponse): void {
     const { limits, sink } = this.#options;
     const before = sink.bufferedBytes;
     // More of them are large than was expected: no reason to end the stream of who reads them.
@@ -313,7 +313,7 @@ export class SessionStream {
   }
 
   #refused(reason: RefusalReason): void {
-    this.#options.refusals?.refused(reason);
+    this.#options.rejections?.refused(reason);
   }
 
   #maybeEnd(): void {

@@ -5,7 +5,7 @@
 import { Outcome } from '@cashe/codec';
 import type { TopologyView } from '@cashe/host';
 import type { Authenticated } from './authenticate.js';
-import type { Front } from './dispatcher.js';
+import type { Dispatcher } from './dispatcher.js';
 import { type CallFailure, hostFailure, notInCluster } from './failure.js';
 
 interface TopologySink {
@@ -16,19 +16,23 @@ interface TopologySink {
 }
 
 /** Why nobody, or not this caller, can watch here; undefined: `watchTopology` may be called. */
-export function watchProblem(front: Front, caller: Authenticated): CallFailure | undefined {
-  const denied = denial(front, caller);
-  if (denied !== undefined || front.calls.hello() !== undefined) return denied;
-  return notInCluster(front.calls);
+export function watchError(dispatcher: Dispatcher, caller: Authenticated): CallFailure | undefined {
+  const denied = denial(dispatcher, caller);
+  if (denied !== undefined || dispatcher.calls.hello() !== undefined) return denied;
+  return notInCluster(dispatcher.calls);
 }
 
 /** Returns how to stop it, once the watcher is gone. */
-export function watchTopology(front: Front, caller: Authenticated, sink: TopologySink): () => void {
-  const { calls } = front;
+export function watchTopology(
+  dispatcher: Dispatcher,
+  caller: Authenticated,
+  sink: TopologySink,
+): () => void {
+  const { calls } = dispatcher;
   let isSending = false;
   let isOutdated = false;
   const send = (): void => {
-    const denied = denial(front, caller);
+    const denied = denial(dispatcher, caller);
     if (denied !== undefined) {
       stop();
       sink.end(denied);
@@ -47,7 +51,10 @@ export function watchTopology(front: Front, caller: Authenticated, sink: Topolog
   return stop;
 }
 
-function denial({ calls, authenticator }: Front, caller: Authenticated): CallFailure | undefined {
+function denial(
+  { calls, authenticator }: Dispatcher,
+  caller: Authenticated,
+): CallFailure | undefined {
   const refusal = calls.checkView(caller.origin, 'watchTopology');
   if (refusal === undefined) return authenticator.revocation(caller);
   return hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message);

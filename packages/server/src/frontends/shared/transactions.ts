@@ -6,15 +6,15 @@ import {
   opFor,
   type Transaction,
   type TransactionResult,
-  tagsProblem,
-  transactionProblem,
+  tagsError,
+  transactionError,
 } from '@cashe/codec';
 import { invalidArgument } from './failure.js';
 import { type SettledOp, writtenOf } from './ops.js';
 
 /** Throws what is wrong with it. */
 export function transactionOp(stated: Transaction): Op {
-  const problem = transactionProblem(stated);
+  const problem = transactionError(stated);
   if (problem !== undefined) throw invalidArgument(problem);
   const [first] = [...stated.conditions, ...stated.ops, ...stated.elseOps];
   return opFor.transaction(first?.key ?? '', encodeTransaction(stated));
@@ -29,7 +29,7 @@ export function transactionResultOf(settled: SettledOp | undefined): Transaction
 
 /** Throws what is wrong with the tag. */
 export function invalidationOp(tag: string): Op {
-  const problem = tagsProblem([tag]);
+  const problem = tagsError([tag]);
   if (problem !== undefined) throw invalidArgument(problem);
   return opFor.invalidateTag(tag);
 }

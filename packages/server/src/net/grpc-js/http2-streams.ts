@@ -46,7 +46,7 @@ export function serveLiveStreams(
     if (!take(stream, headers[':path'])) return;
     const encoding = headers['grpc-encoding'];
     if (encoding !== undefined && encoding !== IDENTITY) {
-      refuseEncoding(stream, String(encoding));
+      rejectEncoding(stream, String(encoding));
       return;
     }
     if (untimedPaths.has(headers[':path'] ?? '')) delete headers['grpc-timeout'];
@@ -75,7 +75,7 @@ function tellEncodings(stream: ServerHttp2Stream): void {
  * before anybody asked who sends it. Refused as gRPC's compression specification says, with what
  * is accepted.
  */
-function refuseEncoding(stream: ServerHttp2Stream, encoding: string): void {
+function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
   stream.on('error', () => undefined); // The client's doing; the stream ends anyway.
   const message = `messages are taken uncompressed, not with ${encoding.slice(0, SHOWN_MAX)}`;
   const head = { ':status': 200, 'content-type': 'application/grpc' };

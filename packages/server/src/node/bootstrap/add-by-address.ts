@@ -4,7 +4,7 @@
  * there: admission is idempotent, and the node keeps what it was handed before it answers.
  */
 import { Code, Outcome } from '@cashe/codec';
-import type { AdminAnswer, AdminCall, Asker, Calls, LeaveSignal } from '@cashe/host';
+import type { AdminCall, AdminResponse, Calls, LeaveSignal, Requester } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import {
   type Admitting,
@@ -46,8 +46,8 @@ type AddMember = Extract<AdminCall, { kind: 'addMember' }>;
 export async function addByAddress(
   ports: AddingPorts,
   added: Added,
-  { origin, remainingMs, signal }: Asker,
-): Promise<AdminAnswer> {
+  { origin, remainingMs, signal }: Requester,
+): Promise<AdminResponse> {
   const { calls } = ports;
   const deadlineMs = ports.nowMs() + remainingMs;
   const hello = calls.hello();
@@ -68,11 +68,11 @@ export async function addByAddress(
   if (typeof found === 'string') {
     return refused(Code.UNAVAILABLE, `no node answers at ${raftAddress} (${found})`);
   }
-  const problem = refusalOf(found, added, hello.clusterId);
+  const problem = rejectionOf(found, added, hello.clusterId);
   if (problem !== undefined) return problem;
   const leftMs = Math.max(0, deadlineMs - ports.nowMs());
   const call = addMemberCall(found, hello.clusterId);
-  const answer = await new Promise<AdminAnswer>((resolve) => {
+  const answer = await new Promise<AdminResponse>((resolve) => {
     calls.admin(call, origin, leftMs, resolve, signal);
   });
   if (answer.result !== 'added' || found.clusterId === hello.clusterId) return answer;
@@ -90,9 +90,13 @@ function addMemberCall(found: Introduced, clusterId: string): AddMember {
 }
 
 /** Why the node that answered is not admitted; undefined: it may be. */
-function refusalOf(found: Introduced, added: Added, clusterId: string): AdminAnswer | undefined {
+function rejectionOf(
+  found: Introduced,
+  added: Added,
+  clusterId: string,
+): AdminResponse | undefined {
   const { nodeId, raftAddress } = added;
-  const bad = (message: string): AdminAnswer => refused(Code.INVALID_ARGUMENT, message);
+  const bad = (message: string): AdminResponse => refused(Code.INVALID_ARGUMENT, message);
   if (found.nodeId !== nodeId) return bad(`${raftAddress} is node ${found.nodeId}, not ${nodeId}`);
   if (!isUid(found.nodeUid)) return bad(`${raftAddress} has no nodeUid`);
   for (const address of [found.clientAddress, found.raftAddress]) {
@@ -139,11 +143,11 @@ async function answered<T>(call: Promise<T>): Promise<T | string> {
   }
 }
 
-function refused(code: Code, message: string): AdminAnswer {
+function refused(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 
-function notTold(nodeId: string, reason: string): AdminAnswer {
+function notTold(nodeId: string, reason: string): AdminResponse {
   const message = `the cluster admitted node ${nodeId}, which could not be told (${reason})`;
   const code = Code.UNAVAILABLE;
   const outcome = Outcome.UNKNOWN;

@@ -1,11 +1,11 @@
 /** How a node gets into a cluster (R25): it is in one already, founds one, or joins one. */
 
 import type { NodeOptions } from '../../config/options.js';
-import type { FoundAnswer, FoundHandler, FoundRequest } from '../../rpc/index.js';
+import type { BootstrapResponse, FoundHandler, FoundRequest } from '../../rpc/index.js';
 import type { Storage } from '../wiring/storage.js';
 import { type Admission, type AdmissionContext, AdmissionError } from './admission.js';
-import { Founding } from './bootstrap.js';
-import { recordProblem } from './directory-owner.js';
+import { Bootstrap } from './bootstrap.js';
+import { recordError } from './directory-owner.js';
 import { join, type MemberClient } from './join.js';
 import type { GenesisTerms, Identity } from './records.js';
 import { WaitingForJoin } from './waiting-for-join.js';
@@ -19,7 +19,11 @@ export interface AdmissionPorts {
   readonly terms: GenesisTerms;
   readonly randomBytes: (count: number) => Uint8Array;
   serveFounders(handler: FoundHandler): void;
-  askFounder(address: string, request: FoundRequest, timeoutMs: number): Promise<FoundAnswer>;
+  queryInitialMember(
+    address: string,
+    request: FoundRequest,
+    timeoutMs: number,
+  ): Promise<BootstrapResponse>;
   /**
    * Given when the node is to wait until it is added: members that ask are told so from now on.
    */
@@ -36,7 +40,7 @@ export function existingAdmission(
   const genesis = storage.genesis();
   const identity = storage.identity();
   if (genesis === undefined || identity === undefined) return undefined;
-  const mixed = recordProblem({ genesis, identity }, storage.nodeUid);
+  const mixed = recordError({ genesis, identity }, storage.nodeUid);
   if (mixed !== undefined) throw new AdmissionError(`${options.dataDir}: ${mixed}`);
   if (identity.nodeId !== options.id) {
     throw new AdmissionError(
@@ -83,12 +87,12 @@ export async function admit(
     client: context.clientAddress,
     raft: context.raftAddress,
   };
-  const founding = new Founding(context, {
+  const founding = new Bootstrap(context, {
     founders: options.founders ?? [own],
     terms: ports.terms,
     randomBytes: ports.randomBytes,
     persist: (admission) => storage.admit(admission),
-    ask: (address, request, timeoutMs) => ports.askFounder(address, request, timeoutMs),
+    ask: (address, request, timeoutMs) => ports.queryInitialMember(address, request, timeoutMs),
   });
   ports.serveFounders(founding);
   const result = await founding.run();

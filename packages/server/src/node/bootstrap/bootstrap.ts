@@ -4,10 +4,10 @@
  * adopts it, however late; who is not joins as a new node.
  */
 import { createHash } from 'node:crypto';
-import { type Room, roomProblem } from '@cashe/host';
+import { memoryBudgetError, type Room } from '@cashe/host';
 import type { Founder } from '../../config/options.js';
 import type {
-  FoundAnswer,
+  BootstrapResponse,
   FoundHandler,
   FoundRequest,
   LocalIdentity,
@@ -29,19 +29,19 @@ const ROUND_MS = 200;
 /** Between rounds, however many ask: a node that is flooded must not flood the others. */
 const ROUND_MS_MIN = 20;
 
-type FoundingResult =
+type BootstrapResult =
   | { readonly kind: 'founded'; readonly admission: Admission }
   /** A cluster exists that does not know this node: join it through these client addresses. */
   | { readonly kind: 'join'; readonly addresses: readonly string[] }
   | { readonly kind: 'stopped' };
 
-interface FoundingOptions {
+interface BootstrapOptions {
   readonly founders: readonly Founder[];
   readonly terms: GenesisTerms;
   readonly randomBytes: (count: number) => Uint8Array;
   /** Makes the record durable here before anybody else hears of it. */
   persist(admission: Admission): Promise<void>;
-  ask(address: string, request: FoundRequest, timeoutMs: number): Promise<FoundAnswer>;
+  ask(address: string, request: FoundRequest, timeoutMs: number): Promise<BootstrapResponse>;
 }
 
 /** What the founders must agree on. */
@@ -55,17 +55,17 @@ export function foundersHash(founders: readonly Founder[], terms: GenesisTerms):
 }
 
 /** What the genesis record says of a founder that no file does. */
-type Told = Pick<FoundAnswer, 'nodeUid' | 'zone'>;
+type OpPayload = Pick<BootstrapResponse, 'nodeUid' | 'zone'>;
 
 /** A founder and what it answered, or why it did not. */
 type Asked =
-  | { readonly founder: Founder; readonly answer: FoundAnswer }
+  | { readonly founder: Founder; readonly answer: BootstrapResponse }
   | { readonly founder: Founder; readonly problem: string };
 
 /** One founder's part; also answers the others' questions. */
-export class Founding implements FoundHandler {
+export class Bootstrap implements FoundHandler {
   readonly #context: AdmissionContext;
-  readonly #options: FoundingOptions;
+  readonly #options: BootstrapOptions;
   readonly #hash: string;
   readonly #others: readonly Founder[];
   #genesis: Genesis | undefined;
@@ -80,14 +80,14 @@ export class Founding implements FoundHandler {
   /** The client address of a recovered node whose cluster this node belonged to. */
   #recoveredAt: string | undefined;
 
-  constructor(context: AdmissionContext, options: FoundingOptions) {
+  constructor(context: AdmissionContext, options: BootstrapOptions) {
     this.#context = context;
     this.#options = options;
     this.#hash = foundersHash(options.founders, options.terms);
     this.#others = options.founders.filter((founder) => founder.id !== context.nodeId);
   }
 
-  onFound(request: FoundRequest): FoundAnswer {
+  onFound(request: FoundRequest): BootstrapResponse {
     this.#learn(request);
     const { nodeId, nodeUid } = this.#context;
     return {
@@ -102,7 +102,7 @@ export class Founding implements FoundHandler {
     };
   }
 
-  async run(): Promise<FoundingResult> {
+  async run(): Promise<BootstrapResult> {
     const { signal } = this.#context;
     while (!signal.aborted) {
       this.#news = new AbortController();
@@ -123,7 +123,7 @@ export class Founding implements FoundHandler {
     if (this.#offered !== undefined || !this.#heard.has(nodeUid)) this.#news.abort();
   }
 
-  async #round(): Promise<FoundingResult | undefined> {
+  async #round(): Promise<BootstrapResult | undefined> {
     const asked = await this.#askAll();
     if (this.#recoveredAt !== undefined) return { kind: 'join', addresses: [this.#recoveredAt] };
     if (this.#offered !== undefined) return this.#adopt(this.#offered);
@@ -169,12 +169,12 @@ export class Founding implements FoundHandler {
 
   /** All founders in the order of the file, once all are up, blank and agree. */
   #foundNodes(asked: readonly Asked[]): FoundNode[] | undefined {
-    const problem = this.#problemOf(asked);
+    const problem = this.#errorOf(asked);
     if (problem !== undefined) {
       this.#context.waitFor(problem);
       return undefined;
     }
-    const told = new Map<string, Told>([[this.#context.nodeId, this.#context]]);
+    const told = new Map<string, OpPayload>([[this.#context.nodeId, this.#context]]);
     for (const one of asked) if ('answer' in one) told.set(one.founder.id, one.answer);
     return this.#options.founders.map(({ id, client, raft }) => {
       const { nodeUid, zone } = told.get(id) ?? { nodeUid: '', zone: '' };
@@ -183,7 +183,7 @@ export class Founding implements FoundHandler {
   }
 
   /** What is waited for; undefined: nothing. */
-  #problemOf(asked: readonly Asked[]): string | undefined {
+  #errorOf(asked: readonly Asked[]): string | undefined {
     const silent: string[] = [];
     for (const one of asked) {
       const { id, raft } = one.founder;
@@ -209,10 +209,10 @@ export class Founding implements FoundHandler {
     return [this.#context, ...others];
   }
 
-  async #found(nodes: readonly FoundNode[], rooms: readonly Room[]): Promise<FoundingResult> {
+  async #found(nodes: readonly FoundNode[], rooms: readonly Room[]): Promise<BootstrapResult> {
     const { terms, randomBytes } = this.#options;
     const fitting = fittingTerms(terms, rooms);
-    const problem = roomProblem(fitting.settings, rooms);
+    const problem = memoryBudgetError(fitting.settings, rooms);
     if (problem !== undefined) throw new AdmissionError(problem);
     const genesis = readGenesis(newGenesisRecord(nodes, fitting, randomBytes));
     const result = await this.#adopt(genesis);
@@ -225,7 +225,7 @@ export class Founding implements FoundHandler {
     return result;
   }
 
-  async #adopt(genesis: Genesis): Promise<FoundingResult> {
+  async #adopt(genesis: Genesis): Promise<BootstrapResult> {
     const { nodeId } = this.#context;
     const replicaId = this.#ownRecord(genesis)?.replicaId ?? 0;
     const identity = { nodeId, replicaId, members: genesis.founders };
@@ -252,8 +252,8 @@ export class Founding implements FoundHandler {
 }
 
 /** Answers founders that are late or started anew, once this node belongs to a cluster. */
-export class FoundedAnswers implements FoundHandler {
-  readonly #answer: FoundAnswer;
+export class BootstrapResponder implements FoundHandler {
+  readonly #answer: BootstrapResponse;
   readonly #onRecovery: ((notice: RecoveryNotice) => void) | undefined;
 
   constructor(
@@ -267,7 +267,7 @@ export class FoundedAnswers implements FoundHandler {
     this.#answer = { nodeId, nodeUid, ...record, roomBytes, zone };
   }
 
-  onFound({ recovery }: FoundRequest): FoundAnswer {
+  onFound({ recovery }: FoundRequest): BootstrapResponse {
     if (recovery?.toNodeId === this.#answer.nodeId) this.#onRecovery?.(recovery);
     return this.#answer;
   }

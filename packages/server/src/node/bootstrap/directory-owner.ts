@@ -9,10 +9,7 @@ export function mixedFiles(what: string): string {
 }
 
 /** Compares `identity` with `node-uid` and `genesis`; undefined if they belong together. */
-export function recordProblem(
-  { genesis, identity }: Admission,
-  nodeUid: string,
-): string | undefined {
+export function recordError({ genesis, identity }: Admission, nodeUid: string): string | undefined {
   const { nodeId, replicaId, members } = identity;
   const own = members.find((member) => member.replicaId === replicaId);
   if (own !== undefined && own.nodeUid !== nodeUid) {
@@ -31,10 +28,7 @@ export function recordProblem(
 }
 
 /** Compares the log of the meta group with `identity`; undefined if they belong together. */
-export function logProblem(
-  { identity }: Admission,
-  meta: GroupLog | undefined,
-): string | undefined {
+export function logError({ identity }: Admission, meta: GroupLog | undefined): string | undefined {
   if (meta === undefined || meta.replicaId === identity.replicaId) return undefined;
   const { nodeId, replicaId } = identity;
   return mixedFiles(

@@ -6,7 +6,7 @@
  */
 import type { GroupView, Logger } from '@cashe/host';
 import type { NodeRecord } from '@cashe/store';
-import type { FoundAnswer, RecoveryNotice } from '../../rpc/index.js';
+import type { BootstrapResponse, RecoveryNotice } from '../../rpc/index.js';
 import { HISTORY_STEP } from '../offline/single-voter.js';
 import { type Admission, type Pausing, pause } from './admission.js';
 import { readGenesis } from './records.js';
@@ -23,7 +23,7 @@ interface FormerMemberPorts {
   readonly pausing: Pausing;
   members(): readonly NodeRecord[];
   /** Sends the recovery notice; rejects if nobody responds. */
-  notify(member: NodeRecord): Promise<FoundAnswer>;
+  notify(member: NodeRecord): Promise<BootstrapResponse>;
 }
 
 /** Whether this node was recovered: a replica id is an index of the history it was admitted in. */
@@ -46,7 +46,7 @@ export function notifyFormerMembers(admission: Admission, ports: FormerMemberPor
     for (let round = 0; round < ROUNDS_MAX && isMissing(member); round += 1) {
       if (pausing.signal.aborted) return;
       const answer = await ports.notify(member).catch(() => undefined);
-      const problem = answer && problemOf(member, answer, genesis.clusterId);
+      const problem = answer && errorOf(member, answer, genesis.clusterId);
       if (problem !== undefined && problem !== reported && isMissing(member)) {
         log.error(problem, { nodeId: member.nodeId, address: member.raftAddress });
         reported = problem;
@@ -57,7 +57,11 @@ export function notifyFormerMembers(admission: Admission, ports: FormerMemberPor
   for (const member of identity.members) void follow(member);
 }
 
-function problemOf(member: NodeRecord, answer: FoundAnswer, clusterId: string): string | undefined {
+function errorOf(
+  member: NodeRecord,
+  answer: BootstrapResponse,
+  clusterId: string,
+): string | undefined {
   if (answer.nodeId !== member.nodeId || answer.genesis === undefined) return undefined;
   const remedy = 'restart it on an empty data directory with --leaderaddr set to this node';
   if (answer.nodeUid === member.nodeUid) {

@@ -144,7 +144,7 @@ type AddMemberDone = Extract<
 function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
   return new Promise((resolve, reject) => {
     const stream = client.watchTopology({}, new Metadata(), { deadline: Date.now() + PLACES_MS });
-    stream.on('error', (error: ServiceError) => reject(refusalOf(error)));
+    stream.on('error', (error: ServiceError) => reject(rejectionOf(error)));
     stream.once('data', (first: WatchTopologyResponse) => {
       resolve(first);
       stream.cancel();
@@ -153,21 +153,21 @@ function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
 }
 
 /** Rejects with a MemberRefusal. */
-function asked<Answer>(
+function asked<Reply>(
   call: (
     options: Partial<CallOptions>,
-    done: (error: ServiceError | null, answer: Answer) => void,
+    done: (error: ServiceError | null, answer: Reply) => void,
   ) => void,
-): Promise<Answer> {
+): Promise<Reply> {
   return new Promise((resolve, reject) => {
     call({ deadline: Date.now() + CALL_MS }, (error, answer) => {
       if (error === null) resolve(answer);
-      else reject(refusalOf(error));
+      else reject(rejectionOf(error));
     });
   });
 }
 
-function refusalOf({ details, code }: ServiceError): MemberRefusal {
+function rejectionOf({ details, code }: ServiceError): MemberRefusal {
   if (!/Protocol error/.test(details)) {
     return new MemberRefusal(plainReason(details), FINAL.has(code));
   }

@@ -7,7 +7,7 @@ import { parseAddress } from '../../net/address.js';
 
 const ASK_MS = 5_000;
 /** What a member says of itself and its cluster is far smaller. */
-const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 
 const status = z.object({ client_address: z.string() });
 
@@ -33,7 +33,7 @@ async function textOf({ body }: Response): Promise<string> {
   let bytes = 0;
   for await (const part of body ?? []) {
     bytes += part.byteLength;
-    if (bytes > ANSWER_BYTES_MAX) throw new Error('this is no answer of a member');
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error('this is no answer of a member');
     parts.push(part);
   }
   return Buffer.concat(parts).toString();

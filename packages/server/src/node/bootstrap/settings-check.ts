@@ -3,7 +3,7 @@
  * Where an existing one has something else, that counts, and the operator is told.
  */
 
-import { type AdminAnswer, byNode, type Calls, type Logger } from '@cashe/host';
+import { type AdminResponse, byNode, type Calls, type Logger } from '@cashe/host';
 import type { GivenSettings } from '../../config/options.js';
 import { type Pausing, pause } from './admission.js';
 import { settingDifferences } from './records.js';
@@ -27,7 +27,7 @@ export function checkSettings(
     if (isAsking) return;
     isAsking = true;
     while (calls.serving() && !pausing.signal.aborted) {
-      const answer = await leadersAnswer(calls, id);
+      const answer = await leadersResponse(calls, id);
       if (answer.result === 'settings') {
         stop();
         for (const difference of settingDifferences(settings, answer.settings)) {
@@ -45,7 +45,7 @@ export function checkSettings(
   });
 }
 
-function leadersAnswer(calls: Pick<Calls, 'admin'>, id: string): Promise<AdminAnswer> {
+function leadersResponse(calls: Pick<Calls, 'admin'>, id: string): Promise<AdminResponse> {
   return new Promise((resolve) => {
     calls.admin({ kind: 'getSettings' }, byNode(id), ASK_MS, resolve);
   });

@@ -57,7 +57,7 @@ export class WaitingForJoin {
   }
 
   /** Why it would not join the cluster that asks; empty: nothing speaks against it. */
-  problemWith({ genesisRecord }: Introducing): string {
+  errorWith({ genesisRecord }: Introducing): string {
     const genesis = genesisOf(genesisRecord);
     return typeof genesis === 'string' ? genesis : '';
   }
@@ -117,7 +117,7 @@ export class Introductions implements IntroductionHandler {
     const clusterId = this.#member();
     const isWaiting = clusterId === '' && this.#waiting !== undefined;
     const isMeant = isWaiting && request.nodeId === nodeId;
-    const problem = isMeant ? (this.#waiting?.problemWith(request) ?? '') : '';
+    const problem = isMeant ? (this.#waiting?.errorWith(request) ?? '') : '';
     const addresses = { clientAddress, raftAddress };
     const formatVersionMax = FORMAT_VERSION;
     const state = { clusterId, waiting: isWaiting, problem };

@@ -5,7 +5,7 @@ import type { PeerMaterial } from '../../rpc/index.js';
 import { type MemberView, memberAt, type PlacesView } from '../bootstrap/member-client.js';
 
 /** A machine that is gone does not even refuse; one that is busy is not to be taken for gone. */
-const ANSWER_MS = 10_000;
+const RESPONSE_MS = 10_000;
 
 export interface AskedMember {
   readonly nodeId: string;
@@ -20,7 +20,7 @@ export interface AskedMember {
   readonly answer: string;
 }
 
-interface Asker {
+interface Requester {
   readonly self: NodeRecord;
   /** Those of groups of keys that it has. */
   readonly replicas: PlacesView['replicas'];
@@ -32,23 +32,23 @@ interface Asker {
  * them.
  */
 export async function askMembers(
-  asker: Asker,
+  requester: Requester,
   members: readonly NodeRecord[],
 ): Promise<AskedMember[]> {
-  const { self } = asker;
-  const known = await Promise.all(members.map((member) => ask(member, asker)));
+  const { self } = requester;
+  const known = await Promise.all(members.map((member) => ask(member, requester)));
   const newer = new Map<string, NodeRecord>();
   for (const member of known.flatMap(({ knows }) => knows)) newer.set(member.nodeUid, member);
   for (const { nodeUid } of [self, ...members]) newer.delete(nodeUid);
-  const others = await Promise.all([...newer.values()].map((member) => ask(member, asker)));
+  const others = await Promise.all([...newer.values()].map((member) => ask(member, requester)));
   return [...known, ...others].map(({ knows: _, ...member }) => member);
 }
 
-interface Answer extends AskedMember {
+interface Reply extends AskedMember {
   readonly knows: readonly NodeRecord[];
 }
 
-async function ask(member: NodeRecord, { replicas, material }: Asker): Promise<Answer> {
+async function ask(member: NodeRecord, { replicas, material }: Requester): Promise<Reply> {
   const { nodeId, clientAddress } = member;
   const who = { nodeId, clientAddress };
   const dead = { ...who, isAlive: false, groups: [], movedAway: [], knows: [] };
@@ -86,8 +86,8 @@ interface Running extends Answering {
 async function whatRunsAt(address: string, material: PeerMaterial): Promise<Running> {
   const client = memberAt(address, material);
   const asked = new Promise<Answering>((resolve, reject) => {
-    const timer = realScheduler.after(ANSWER_MS, () =>
-      reject(new Error(`silent for ${ANSWER_MS / 1000} s`)),
+    const timer = realScheduler.after(RESPONSE_MS, () =>
+      reject(new Error(`silent for ${RESPONSE_MS / 1000} s`)),
     );
     const both = async (): Promise<Answering> => {
       const nodeUid = await client.nodeUid();

@@ -207,7 +207,9 @@ async function reportOf(
     isAlone: isAlone && lost.length === 0,
     groups: found.map((one) => groupReport(survivor, one)),
     refusal:
-      (isWhole ? refusalOf(nodeId, members, undefined) : partRefusalOf(nodeId, members, found)) ??
+      (isWhole
+        ? rejectionOf(nodeId, members, undefined)
+        : partRejectionOf(nodeId, members, found)) ??
       (plan.isLossAccepted ? undefined : lossOf(nodeId, lostGroups)),
   };
 }
@@ -279,7 +281,7 @@ function groupReport(
  * A member that lives has a copy of its own, and perhaps a majority with this node. `groups`: only
  * who has one of these counts; undefined: everybody.
  */
-function refusalOf(
+function rejectionOf(
   nodeId: string,
   members: readonly AskedMember[],
   groups: readonly number[] | undefined,
@@ -299,13 +301,13 @@ function refusalOf(
 }
 
 /** A replica that the cluster has let go is deleted as soon as its node runs again (R44). */
-function partRefusalOf(
+function partRejectionOf(
   nodeId: string,
   members: readonly AskedMember[],
   found: readonly Found[],
 ): string | undefined {
   const groups = found.map(({ group }) => group.log.group);
-  const alive = refusalOf(nodeId, members, groups);
+  const alive = rejectionOf(nodeId, members, groups);
   const gone = groups.find((group) => members.some(({ movedAway }) => movedAway.includes(group)));
   if (alive !== undefined || gone === undefined) return alive;
   return (

@@ -23,7 +23,7 @@ import {
   type SegmentView,
   StorageError,
 } from '../../wal/index.js';
-import { logProblem, recordProblem } from '../bootstrap/directory-owner.js';
+import { logError, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';
 
 /** Entries read from the log at a time. */
@@ -109,7 +109,7 @@ class Verifier {
     if (genesis !== undefined && identity !== undefined && nodeUid !== undefined && !removed) {
       const admission = { genesis, identity };
       const meta = storage.groupLogs.find(({ group }) => group === 0);
-      const mixed = recordProblem(admission, nodeUid) ?? logProblem(admission, meta);
+      const mixed = recordError(admission, nodeUid) ?? logError(admission, meta);
       if (mixed !== undefined) this.#problems.push(`${path}: ${mixed}`);
     }
     const snapshots = await this.#snapshots();
@@ -273,7 +273,7 @@ async function checkEntries(
     if (entries.length === 0) throw new Error(`group ${log.group} has no entry ${next}`);
     for (const entry of entries) {
       at(next);
-      const problem = entryProblem(entry, next, term, log);
+      const problem = entryError(entry, next, term, log);
       if (problem !== undefined) {
         throw new Error(`group ${log.group}, entry ${next}: ${problem}`);
       }
@@ -285,7 +285,7 @@ async function checkEntries(
 }
 
 /** What is wrong with `entry`, which follows one of `termBefore`. */
-function entryProblem(
+function entryError(
   entry: Entry,
   index: LogIndex,
   termBefore: Term,

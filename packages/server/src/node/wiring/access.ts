@@ -6,7 +6,7 @@ import { Authenticator } from '../../frontends/shared/authenticate.js';
 import { realClock, realScheduler } from '../../real-time.js';
 import { AuditLog } from '../../telemetry/audit-log.js';
 import { auditSinkOf } from '../../telemetry/log.js';
-import type { RefusalReporter } from '../../telemetry/metrics/reporters.js';
+import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 
 export interface NodeAccess {
   /** Shared by every surface. */
@@ -20,10 +20,10 @@ export function createAccess(
   { tls, audit: level }: Pick<NodeOptions, 'tls' | 'audit'>,
   calls: Pick<Calls, 'access'>,
   log: Logger,
-  refusals: RefusalReporter | undefined,
+  rejections: RejectionReporter | undefined,
 ): NodeAccess {
   const ports = { sink: auditSinkOf(log), clock: realClock, scheduler: realScheduler };
-  const audit = new AuditLog({ level, ...ports, refusals });
+  const audit = new AuditLog({ level, ...ports, rejections });
   return {
     authenticator: new Authenticator({ policy: () => calls.access(), audit }),
     ports: { tlsOn: tls !== undefined, audit },

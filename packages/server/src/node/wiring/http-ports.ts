@@ -2,7 +2,7 @@
 
 import type { Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
-import type { Front } from '../../frontends/shared/dispatcher.js';
+import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import { realClock, realScheduler } from '../../real-time.js';
 import type { PeerTransport } from '../../rpc/index.js';
@@ -15,7 +15,7 @@ import type { Observation } from './telemetry.js';
 interface HttpPortsOptions {
   readonly options: Pick<NodeOptions, 'http' | 'insecure' | 'limits' | 'peerRoutes'>;
   readonly log: Logger;
-  readonly front: Front;
+  readonly dispatcher: Dispatcher;
   readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt'>;
   readonly observation: Observation;
   /** undefined: no TLS. */
@@ -88,11 +88,11 @@ async function openMetrics(ports: HttpPortsOptions): Promise<MetricsPort | undef
 async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> {
   const { options, material, transport, genesisRecord, signal } = ports;
   const { http, insecure, peerRoutes } = options;
-  const { log, front, observation } = ports;
+  const { log, dispatcher, observation } = ports;
   if (http.rest === undefined) return undefined;
   const { openRestPort } = await import('./rest.js');
   const adding = {
-    calls: front.calls,
+    calls: dispatcher.calls,
     genesisRecord,
     signal,
     scheduler: realScheduler,
@@ -102,15 +102,15 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     admit: transport.admitAt.bind(transport),
   };
   return await openRestPort({
-    ...{ http, log, front, observation },
+    ...{ http, log, dispatcher, observation },
     listen: http.rest,
     open: insecure || material !== undefined,
     heldBytesMax: options.limits.traffic.totalBytesMax,
     tls: material && { material, clientAuth: http.clientAuth },
     version: packageVersion(),
-    addByAddress: ({ nodeId, raftAddress }, asker) => {
+    addByAddress: ({ nodeId, raftAddress }, requester) => {
       const address = peerRoutes.get(nodeId) ?? raftAddress;
-      return addByAddress(adding, { nodeId, raftAddress: address }, asker);
+      return addByAddress(adding, { nodeId, raftAddress: address }, requester);
     },
   });
 }

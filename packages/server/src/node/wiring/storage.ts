@@ -5,7 +5,7 @@ import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
 import { realClock, realScheduler } from '../../real-time.js';
 import { type FileWal, type OpenedStorage, openStorage, syncWorkerUrl } from '../../wal/index.js';
 import { type Admission, AdmissionError } from '../bootstrap/admission.js';
-import { logProblem, mixedFiles } from '../bootstrap/directory-owner.js';
+import { logError, mixedFiles } from '../bootstrap/directory-owner.js';
 import {
   decodeIdentity,
   encodeIdentity,
@@ -128,7 +128,7 @@ export class Storage {
   /** The log of an admitted node. Throws an AdmissionError if the files are of different nodes. */
   async log(admission: Admission): Promise<OpenLog> {
     const wal = await this.#openWal(admission.genesis.settings.valueBytesMax, true);
-    const problem = logProblem(admission, wal.groupLog(0));
+    const problem = logError(admission, wal.groupLog(0));
     if (problem !== undefined) throw new AdmissionError(problem);
     const owner = (await this.#opened.claimLog?.()) ?? this.nodeUid;
     if (owner !== this.nodeUid) {

@@ -2,7 +2,7 @@
 import type { GapReason } from '@cashe/codec';
 import type { Counter, Histogram } from 'prom-client';
 import { countBuckets, type Instruments, secondsBuckets } from './instruments.js';
-import type { CallReporter, RefusalReason, Reporters, Surface } from './reporters.js';
+import type { CallReporter, Frontend, RefusalReason, Reporters } from './reporters.js';
 
 /** Values of one label; more than the public verbs and codes there are. */
 const labelValuesMax = 64;
@@ -14,7 +14,7 @@ export class CallMetrics implements Reporters {
   readonly #refused: Counter;
   readonly #batchOps: Histogram;
   readonly #gaps: Counter;
-  readonly #bySurface: ReadonlyMap<Surface, SurfaceCalls>;
+  readonly #bySurface: ReadonlyMap<Frontend, FrontendCalls>;
 
   constructor(instruments: Instruments) {
     this.#durations = instruments.histogram(
@@ -42,17 +42,17 @@ export class CallMetrics implements Reporters {
       'Times that a watcher was told that it missed changes',
       ['reason'],
     );
-    const surfaces: readonly Surface[] = ['session', 'unary', 'rest'];
+    const surfaces: readonly Frontend[] = ['session', 'unary', 'rest'];
     this.#bySurface = new Map(
       surfaces.map((surface) => [
         surface,
-        new SurfaceCalls(surface, this.#durations, this.#failures),
+        new FrontendCalls(surface, this.#durations, this.#failures),
       ]),
     );
   }
 
-  calls(surface: Surface): CallReporter {
-    return this.#bySurface.get(surface) as SurfaceCalls;
+  calls(surface: Frontend): CallReporter {
+    return this.#bySurface.get(surface) as FrontendCalls;
   }
 
   refused(reason: RefusalReason): void {
@@ -69,14 +69,14 @@ export class CallMetrics implements Reporters {
 }
 
 /** Keeps the bound series of each verb: one look-up and one observe per call. */
-class SurfaceCalls implements CallReporter {
-  readonly #surface: Surface;
+class FrontendCalls implements CallReporter {
+  readonly #surface: Frontend;
   readonly #durations: Histogram;
   readonly #failures: Counter;
   readonly #verbs = new Map<string, Verb>();
   readonly #codes = new Set<string>();
 
-  constructor(surface: Surface, durations: Histogram, failures: Counter) {
+  constructor(surface: Frontend, durations: Histogram, failures: Counter) {
     this.#surface = surface;
     this.#durations = durations;
     this.#failures = failures;

@@ -35,7 +35,7 @@ export function readinessChecks(sources: NodeSources, wallMs: number): readonly 
     { name: 'applied', problem: everyGroup(condition, applied) },
     { name: 'staying', problem: staying(sources) },
   ];
-  const certificate = certificateProblem(sources, wallMs);
+  const certificate = certificateError(sources, wallMs);
   if (certificate !== undefined) checks.push({ name: 'certificate', ...certificate });
   return checks;
 }
@@ -45,7 +45,7 @@ function membership(
   condition: HostCondition | undefined,
 ): string | undefined {
   if (condition?.isNew === true) return 'has joined, and waits for its replica of group 0';
-  if (condition?.historyProblem !== undefined) return `waits for ${condition.historyProblem}`;
+  if (condition?.historyError !== undefined) return `waits for ${condition.historyError}`;
   if (condition !== undefined) return undefined;
   const { waitingFor } = sources.view();
   return waitingFor === '' ? 'not in a cluster yet' : `waits for ${waitingFor}`;
@@ -111,7 +111,7 @@ function staying(sources: NodeSources): string | undefined {
   }
 }
 
-function certificateProblem(
+function certificateError(
   sources: NodeSources,
   wallMs: number,
 ): { readonly problem: string | undefined } | undefined {

@@ -5,7 +5,7 @@
 import type { GapReason } from '@cashe/codec';
 
 /** Where a call came in. */
-export type Surface = 'session' | 'unary' | 'rest';
+export type Frontend = 'session' | 'unary' | 'rest';
 
 export interface CallReporter {
   /**
@@ -34,13 +34,13 @@ export type RefusalReason =
   | 'principals'
   | 'draining';
 
-export interface RefusalReporter {
+export interface RejectionReporter {
   refused(reason: RefusalReason): void;
 }
 
 /** What is handed to the surfaces; `metrics.ts` implements it. */
-export interface Reporters extends RefusalReporter {
-  calls(surface: Surface): CallReporter;
+export interface Reporters extends RejectionReporter {
+  calls(surface: Frontend): CallReporter;
   /** A watcher was told that changes are missing. */
   missed(reason: GapReason): void;
 }

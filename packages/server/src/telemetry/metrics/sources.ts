@@ -8,7 +8,7 @@ interface PeerView {
 }
 
 /** What the client port carries now. */
-interface SurfaceLoad {
+interface FrontendLoad {
   readonly connections: number;
   readonly streams: readonly { readonly kind: string; readonly count: number }[];
   /** Calls without a session: unary and REST. */
@@ -30,7 +30,7 @@ export interface NodeSources {
   peers(): readonly PeerView[];
   /** Messages to peers that were not delivered, by reason. */
   drops(): Readonly<Record<string, number>>;
-  load(): SurfaceLoad;
+  load(): FrontendLoad;
   /** Open connections of the HTTP ports there are. */
   httpConnections(): readonly { readonly port: string; readonly count: number }[];
   /** The certificate new handshakes get; undefined without TLS. */

@@ -3,12 +3,12 @@
  * and one on the leader, sampled entries one on each follower.
  */
 import { Code, codeName, type ReadBatch, type WriteBatch } from '@cashe/codec';
-import type { ForwardedAnswer, ForwardedCall, Transport } from '@cashe/host';
+import type { ForwardedCall, ForwardedResponse, Transport } from '@cashe/host';
 import type { AppendSpans, ReplicatedTraces } from './replication-spans.js';
 import type { Tracing } from './tracing.js';
 
 type BatchCall = Extract<ForwardedCall, { readonly kind: 'write' | 'read' }>;
-type Done = (answer: ForwardedAnswer | undefined) => void;
+type Done = (answer: ForwardedResponse | undefined) => void;
 
 interface Spans {
   readonly tracing: Tracing;
@@ -43,8 +43,8 @@ export function tracedTransport(transport: Transport, spans: Spans): Transport {
 export function tracedForwarded(
   tracing: Tracing,
   call: ForwardedCall,
-  answer: (answer: ForwardedAnswer) => void,
-  serve: (call: ForwardedCall, answer: (answer: ForwardedAnswer) => void) => void,
+  answer: (answer: ForwardedResponse) => void,
+  serve: (call: ForwardedCall, answer: (answer: ForwardedResponse) => void) => void,
 ): void {
   const span = tracing.received(`forwarded.${call.kind}`, traceparentOf(call), {});
   if (span === undefined) {
@@ -64,7 +64,7 @@ function ending(span: { end(code: string): void }, done: Done): Done {
   };
 }
 
-function codeOf(answer: ForwardedAnswer): string {
+function codeOf(answer: ForwardedResponse): string {
   if (!('code' in answer) || answer.code === Code.OK) return 'OK';
   return codeName(answer.code);
 }

@@ -1,11 +1,11 @@
 /** The bounds of a group's leader: somebody greedy fills them, somebody honest calls (R35). */
 
 import { Code } from '@cashe/codec';
-import { type AdminAnswer, type AdminCall, Shares } from '@cashe/host';
+import { type AdminCall, type AdminResponse, Quotas } from '@cashe/host';
 import { expect } from '@jest/globals';
 import {
   BOUND,
-  fillAnswers,
+  fillResponses,
   misses,
   type Place,
   place,
@@ -83,8 +83,8 @@ export async function clusterWaits(): Promise<void> {
   const leader = await sim.waitForLeader();
   const [lost, needed] = sim.nodes.filter((node) => node !== leader);
   lost?.crash();
-  const remove = (principal: string, nodeId = ''): AdminAnswer[] => {
-    const answers: AdminAnswer[] = [];
+  const remove = (principal: string, nodeId = ''): AdminResponse[] => {
+    const answers: AdminResponse[] = [];
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     leader.calls?.admin(call, originOf(principal), 20_000, (answer) => answers.push(answer));
     return answers;
@@ -119,7 +119,7 @@ export async function sessions(): Promise<void> {
 export async function sessionBytes(): Promise<void> {
   const here = await place(undefined, { sessionBytesMax: BOUND * 1024 });
   const { leader, greedy } = here;
-  const sequence = await fillAnswers(greedy, leader);
+  const sequence = await fillResponses(greedy, leader);
   await succeeds(here);
   // What it was told is remembered, and settling it makes room again.
   const again = await greedy.write(leader, misses, { sequence: 1, firstOutstanding: 1 });
@@ -152,7 +152,7 @@ export async function changeBytes(): Promise<void> {
 /** Takes nothing of what it is told, while the other one takes all. */
 export async function untakenBytes(): Promise<void> {
   const { greedy, honest, leader, sim } = await place({});
-  const untaken = new Shares('untakenBytes', () => BOUND * 1024);
+  const untaken = new Quotas('untakenBytes', () => BOUND * 1024);
   for (let count = 0; count < BOUND / 4; count += 1) {
     const watcher = new Watcher(sim, { prefix: 'greedy' }, originOf('client/greedy'));
     watcher.untaken = untaken;

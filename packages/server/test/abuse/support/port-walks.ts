@@ -4,7 +4,7 @@ import { type IncomingMessage, request } from 'node:http';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, Socket } from 'node:net';
 import { Code, type Op, Outcome, opFor, type SessionResponse } from '@cashe/codec';
-import { type ForwardedCall, Shares } from '@cashe/host';
+import { type ForwardedCall, Quotas } from '@cashe/host';
 import { HealthClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { expect } from '@jest/globals';
@@ -65,7 +65,7 @@ async function expectServed(port: AttackedPort, from?: string): Promise<void> {
   for (const _ of TIMES) expect(await get(port, from)).toBe('0');
 }
 
-const refusedCount = (attacker: Attacker): number =>
+const rejectedCount = (attacker: Attacker): number =>
   [...attacker.resets().values()].filter((code) => code === enhanceYourCalm).length;
 
 type Walk = (port: AttackedPort) => Promise<void>;
@@ -95,7 +95,7 @@ export function portStreams(): Promise<void> {
   return attacked({ streamsMax: BOUND, refusalsPerConnectionMax: BOUND }, {}, async (port) => {
     const attacker = await port.attacker();
     for (let index = 0; index < BOUND; index += 1) attacker.open(odd(index), methods.get);
-    await until(() => refusedCount(attacker) > 0);
+    await until(() => rejectedCount(attacker) > 0);
     await expectServed(port);
   });
 }
@@ -115,13 +115,17 @@ export function portBytes(): Promise<void> {
 
 export function unaryCalls(): Promise<void> {
   return attacked({}, { unaryCallsMax: BOUND }, async (port) => {
-    const { front } = port.fixture;
+    const { dispatcher } = port.fixture;
     const origin = originOf('client/greedy');
     const call = { verb: 'get', origin, leftMs: undefined, traceparent: undefined } as const;
     const onCancelled = (): void => undefined;
-    for (let before = -1; before < front.openCount; ) {
-      before = front.openCount;
-      const served = front.serve('unary', { ...call, onCancelled }, () => new Promise(() => {}));
+    for (let before = -1; before < dispatcher.openCount; ) {
+      before = dispatcher.openCount;
+      const served = dispatcher.serve(
+        'unary',
+        { ...call, onCancelled },
+        () => new Promise(() => {}),
+      );
       served.catch((error: unknown) => expect(String(error)).toContain('your share'));
     }
     await expectServed(port);
@@ -132,7 +136,7 @@ export function callBytes(): Promise<void> {
   return attacked({}, {}, async (port) => {
     const { calls } = port.fixture;
     const limits = defaultGrpcLimits;
-    const load = new Shares('opBytes', () => limits.totalBytesMax);
+    const load = new Quotas('opBytes', () => limits.totalBytesMax);
     const sessions = createOwnSessions({ calls, limits, load });
     const options = {
       deadlineMs: performance.now() + 30_000,

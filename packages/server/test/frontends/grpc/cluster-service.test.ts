@@ -127,7 +127,7 @@ describe('members', () => {
   });
 
   it('are added and removed with the arguments and the deadline of the call', async () => {
-    fixture.calls.adminAnswer = {
+    fixture.calls.adminResponse = {
       kind: 'admin',
       result: 'added',
       clusterId,
@@ -143,11 +143,11 @@ describe('members', () => {
       genesisRecord: Buffer.from([1, 2]),
       members: [],
     });
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'removed' };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'removed' };
     await answer((done) => cluster.removeMember({ nodeId: 'raft1', replace: true }, done));
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'readmitted' };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'readmitted' };
     await answer((done) => cluster.readmitMember({ nodeId: 'raft1' }, done));
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'cordonSet' };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'cordonSet' };
     await answer((done) => cluster.cordonMember({ nodeId: 'raft1' }, done));
     await answer((done) => cluster.uncordonMember({ nodeId: 'raft1' }, done));
     const [add, remove, readmit, ...cordons] = fixture.calls.adminCalls;
@@ -178,7 +178,7 @@ describe('members', () => {
   });
 
   it('are refused with the reason of the host', async () => {
-    fixture.calls.adminAnswer = {
+    fixture.calls.adminResponse = {
       kind: 'admin',
       result: 'refused',
       code: Code.ABORTED,
@@ -222,7 +222,7 @@ describe('TransferLeadership', () => {
   it('names the leader reached', async () => {
     const { group, term, nodeId, clientAddress } = leader;
     const reached = { group, term, nodeId, clientAddress };
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'transferred', ...reached };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'transferred', ...reached };
     const response = await answer((done) =>
       cluster.transferLeadership({ group: 0, nodeId: '' }, done),
     );

@@ -217,7 +217,7 @@ describe('failures (R29)', () => {
 
   it('of a write that every transmission refused are not committed', async () => {
     const outcome = Outcome.NOT_COMMITTED;
-    fixture.calls.writeRefusal = { code: Code.RESOURCE_EXHAUSTED, outcome, message: 'full' };
+    fixture.calls.writeRejection = { code: Code.RESOURCE_EXHAUSTED, outcome, message: 'full' };
     const error = await failure((done) => kv.set(set('k'), done));
     expectError(error, status.RESOURCE_EXHAUSTED, 'RESOURCE_EXHAUSTED', 'not_committed');
     expect(error.details).toContain('full');
@@ -228,11 +228,11 @@ describe('failures (R29)', () => {
     fixture.calls.hold();
     const done = answer<{ revision: number }>((callback) => kv.set(set('once'), callback));
     await fixture.calls.held();
-    fixture.calls.writeRefusal = { code: Code.UNKNOWN_OUTCOME, outcome, message: 'stepped down' };
+    fixture.calls.writeRejection = { code: Code.UNKNOWN_OUTCOME, outcome, message: 'stepped down' };
     fixture.calls.release();
     fixture.calls.hold();
     await fixture.calls.held();
-    fixture.calls.writeRefusal = undefined;
+    fixture.calls.writeRejection = undefined;
     fixture.calls.release();
     await done;
     expect(fixture.calls.stored.get('once')?.version).toBe(1);

@@ -20,7 +20,7 @@ describe('a client that may be unable to follow a split', () => {
       await client.greet();
       expect(fixture.calls.oldClients).toBe(1);
       const outcome = Outcome.NOT_COMMITTED;
-      fixture.calls.writeRefusal = { code: Code.WRONG_GROUP, outcome, message: '' };
+      fixture.calls.writeRejection = { code: Code.WRONG_GROUP, outcome, message: '' };
       client.write(1);
       expect((await client.messages.next()).message).toContain('upgrade @cashe/client');
     } finally {

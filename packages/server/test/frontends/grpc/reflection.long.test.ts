@@ -128,7 +128,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
   it('calls the methods that change members', async () => {
     const members = fixture.calls.topologyView.members;
     const added = { replicaId: 7, genesisRecord: new Uint8Array([1]), members, clusterId };
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'added', ...added };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'added', ...added };
     const request = {
       nodeId: 'raft1',
       nodeUid: 'a'.repeat(32),
@@ -138,7 +138,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
     };
     const add = await curl(version, '/cashe.v1.Cluster/AddMember', '-d', JSON.stringify(request));
     expect(JSON.parse(add.stdout)).toMatchObject({ replicaId: '7', genesisRecord: 'AQ==' });
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'removed' };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'removed' };
     const remove = await curl(
       version,
       '/cashe.v1.Cluster/RemoveMember',
@@ -147,7 +147,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
     );
     expect(JSON.parse(remove.stdout)).toEqual({});
     const reached = { group: 0, term: 4, nodeId: 'raft1', clientAddress: '10.0.0.1:3000' };
-    fixture.calls.adminAnswer = { kind: 'admin', result: 'transferred', ...reached };
+    fixture.calls.adminResponse = { kind: 'admin', result: 'transferred', ...reached };
     const transfer = await curl(version, '/cashe.v1.Cluster/TransferLeadership', '-d', '{}');
     expect(JSON.parse(transfer.stdout)).toMatchObject({ leader: { nodeId: 'raft1', term: '4' } });
     fixture.calls.reset();

@@ -30,7 +30,7 @@ function framed(message: Uint8Array, flag = 0, length = message.length): Buffer 
   return Buffer.concat([prefix, message]);
 }
 
-interface Answer {
+interface Reply {
   readonly code: unknown;
   readonly body: Buffer;
 }
@@ -41,7 +41,7 @@ function open(method: string, headers: object = {}): ClientHttp2Stream {
   return session.request({ ...fixed, ...headers });
 }
 
-async function answerOf(stream: ClientHttp2Stream): Promise<Answer> {
+async function responseOf(stream: ClientHttp2Stream): Promise<Reply> {
   let code: unknown;
   const chunks: Buffer[] = [];
   for (const event of ['response', 'trailers']) {
@@ -52,10 +52,10 @@ async function answerOf(stream: ClientHttp2Stream): Promise<Answer> {
   return { code: Number(code), body: Buffer.concat(chunks) };
 }
 
-function ask(method: string, body: Buffer, headers: object = {}): Promise<Answer> {
+function ask(method: string, body: Buffer, headers: object = {}): Promise<Reply> {
   const stream = open(method, headers);
   stream.end(body);
-  return answerOf(stream);
+  return responseOf(stream);
 }
 
 describe('a unary call', () => {
@@ -63,7 +63,7 @@ describe('a unary call', () => {
     const stream = open('Set', { 'grpc-timeout': '10S' });
     for (const byte of framed(set)) stream.write(Buffer.of(byte));
     stream.end();
-    expect((await answerOf(stream)).code).toBe(status.OK);
+    expect((await responseOf(stream)).code).toBe(status.OK);
     const { code, body } = await ask(
       'Get',
       framed(GetRequest.encode({ key: 'k', consistency: 0 }).finish()),
@@ -88,7 +88,7 @@ describe('a unary call', () => {
   it('is refused by its first bytes when its message is too long', async () => {
     const stream = open('Set');
     stream.write(framed(set, 0, 0xffff_ffff));
-    expect((await answerOf(stream)).code).toBe(status.RESOURCE_EXHAUSTED);
+    expect((await responseOf(stream)).code).toBe(status.RESOURCE_EXHAUSTED);
   });
 
   it('with a time that cannot be read is an error, not a call without one', async () => {

@@ -2,7 +2,7 @@
 // Method: a real node founds a cluster; real blank nodes wait to be added.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { type Answer, ask, post, RestNodes } from './support/rest-nodes.js';
+import { ask, type Reply, post, RestNodes } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 afterEach(() => nodes.stopAll());
@@ -55,7 +55,7 @@ async function stepDown(leader: RunningNode, others: readonly RunningNode[]): Pr
     const refused = await post(other, '/stepdown', {});
     expect([refused.status, refused.json]).toEqual([400, { error: 'this node is not the leader' }]);
   }
-  let stepped: Answer;
+  let stepped: Reply;
   do stepped = await post(leader, '/stepdown', {});
   while (stepped.status === 400);
   expect([stepped.status, stepped.json]).toEqual([

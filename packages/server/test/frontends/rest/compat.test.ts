@@ -2,7 +2,7 @@
 // Method: each of their routes, with status codes and bodies, on one real node and on three.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { type Answer, ask, RestNodes } from './support/rest-nodes.js';
+import { ask, type Reply, RestNodes } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 let node: RunningNode;
@@ -14,7 +14,7 @@ afterAll(() => nodes.stopAll());
 
 /** As `curl -d` sends it, with a Content-Type that is not JSON's. */
 const form = { 'content-type': 'application/x-www-form-urlencoded' };
-const send = (path: string, body: unknown, to = node): Promise<Answer> =>
+const send = (path: string, body: unknown, to = node): Promise<Reply> =>
   ask(to, 'POST', path, { headers: form, body: JSON.stringify(body) });
 
 describe('raft-cache', () => {

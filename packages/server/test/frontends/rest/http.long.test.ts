@@ -102,7 +102,7 @@ describe('a connection', () => {
       raw.socket.pause();
       raw.send(get('/v1/keys/a'));
     }
-    await until(() => rest.ran.length === 10 && rest.front.openCount === 0);
+    await until(() => rest.ran.length === 10 && rest.dispatcher.openCount === 0);
     expect((await askUrl(rest.url('/v1/keys/a'), 'GET')).status).toBe(429);
     for (const raw of raws) raw.socket.destroy();
     await until(async () => (await askUrl(rest.url('/v1/keys/a'), 'GET')).status === 200);
@@ -270,7 +270,7 @@ describe('a call', () => {
     await until(() => rest.ran.length === 1);
     raw.socket.destroy();
     await cancelled.passed;
-    await until(() => rest.front.openCount === 0);
+    await until(() => rest.dispatcher.openCount === 0);
   });
 
   it('beyond the bound of calls is refused', async () => {
@@ -357,11 +357,11 @@ describe('a port that stops', () => {
     rest.run = () => new Promise(() => undefined);
     const raw = await rest.connect();
     raw.send(put('/v1/keys/a', 'x'));
-    await until(() => rest.front.openCount === 1);
+    await until(() => rest.dispatcher.openCount === 1);
     const message = 'this node stopped before the answer was there';
-    rest.front.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message });
+    rest.dispatcher.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message });
     expect(errorOf((await raw.answers(1))[0])).toEqual([503, 'UNAVAILABLE', 'unknown']);
-    expect(rest.front.openCount).toBe(0);
+    expect(rest.dispatcher.openCount).toBe(0);
   });
 
   it('ends connections that never do by themselves', async () => {

@@ -10,7 +10,7 @@ import { encodeTransactionResult } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type PublicCode, publicCodes } from '../../../src/frontends/rest/status.js';
 import { failed, RestFixture } from './support/rest-fixture.js';
-import { type Answer, askUrl } from './support/rest-nodes.js';
+import { askUrl, type Reply } from './support/rest-nodes.js';
 
 const root = join(__dirname, '../../../../..');
 const committed = join(root, 'docs/openapi.json');
@@ -132,7 +132,7 @@ const json = (body: unknown): RequestInit => ({
 });
 const key = '/v1/keys/{key}';
 const hits: Prepare = (fixture) => {
-  fixture.calls.adminAnswer = {
+  fixture.calls.adminResponse = {
     ...{ kind: 'admin', result: 'transferred', group: 0, term: 4 },
     ...{ nodeId: 'raft1', clientAddress: '127.0.0.1:3001' },
   };
@@ -194,38 +194,38 @@ const notAsWanted: Prepare = (fixture) => {
 };
 const noMember: Prepare = (fixture) => {
   const message = 'no member has the id x';
-  fixture.calls.adminAnswer = { kind: 'admin', result: 'refused', code: 2, outcome: 2, message };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'refused', code: 2, outcome: 2, message };
 };
 const settingsAre: Prepare = ({ calls }) => {
   const { settings } = calls.status();
   if (settings === undefined) throw new Error('the fake has settings');
-  calls.adminAnswer = { kind: 'admin', result: 'settings', settings, revision: 1 };
+  calls.adminResponse = { kind: 'admin', result: 'settings', settings, revision: 1 };
 };
 const accessIs: Prepare = ({ calls }) => {
   const policy = { roles: [], bindings: [], tokens: [{ name: 't', sha256: '' }] };
-  calls.adminAnswer = { kind: 'admin', result: 'access', policy, revision: 1 };
+  calls.adminResponse = { kind: 'admin', result: 'access', policy, revision: 1 };
 };
 const accessSet: Prepare = ({ calls }) => {
-  calls.adminAnswer = { kind: 'admin', result: 'accessSet', revision: 2 };
+  calls.adminResponse = { kind: 'admin', result: 'accessSet', revision: 2 };
 };
 const accessMoved: Prepare = ({ calls }) => {
   const message = 'the policy was replaced';
-  calls.adminAnswer = { kind: 'admin', result: 'refused', code: 17, outcome: 2, message };
+  calls.adminResponse = { kind: 'admin', result: 'refused', code: 17, outcome: 2, message };
 };
 const readmitted: Prepare = (fixture) => {
-  fixture.calls.adminAnswer = { kind: 'admin', result: 'readmitted' };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'readmitted' };
 };
 const replicaMoving: Prepare = (fixture) => {
-  fixture.calls.adminAnswer = { kind: 'admin', result: 'replicaMoving' };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'replicaMoving' };
 };
 const splitting: Prepare = (fixture) => {
-  fixture.calls.adminAnswer = { kind: 'admin', result: 'splitting', groups: [1, 2] };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'splitting', groups: [1, 2] };
 };
 const cordonSet: Prepare = (fixture) => {
-  fixture.calls.adminAnswer = { kind: 'admin', result: 'cordonSet' };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'cordonSet' };
 };
 const removed: Prepare = (fixture) => {
-  fixture.calls.adminAnswer = { kind: 'admin', result: 'removed' };
+  fixture.calls.adminResponse = { kind: 'admin', result: 'removed' };
 };
 
 const readmission = '/v1/cluster/members/{id}/readmit';
@@ -308,14 +308,14 @@ describe('every error code', () => {
     expect(answer.headers.has('cashe-outcome')).toBe(true);
   });
 
-  const ask = (method: string, path: string, init: RequestInit = {}): Promise<Answer> =>
+  const ask = (method: string, path: string, init: RequestInit = {}): Promise<Reply> =>
     askUrl(rest.url(path), method, init);
-  const failing = (code: Parameters<typeof failed>[0]) => (): Promise<Answer> => {
+  const failing = (code: Parameters<typeof failed>[0]) => (): Promise<Reply> => {
     rest.run = async () => [failed(code, code === 'UNKNOWN_OUTCOME' ? 'unknown' : undefined)];
     return ask('DELETE', '/v1/keys/k');
   };
 
-  const provoke: Readonly<Record<PublicCode, () => Promise<Answer>>> = {
+  const provoke: Readonly<Record<PublicCode, () => Promise<Reply>>> = {
     INVALID_ARGUMENT: () => ask('GET', '/v1/keys/k?timeout=0'),
     UNAUTHENTICATED: () => {
       rest.principal = { code: 'UNAUTHENTICATED', outcome: 'notCommitted', message: 'who?' };
@@ -339,7 +339,7 @@ describe('every error code', () => {
       };
       return ask('GET', '/get/k');
     },
-    REQUEST_TIMEOUT: () => rawAnswer('GET /v1/keys/k HTTP/1.1\r\nHost: x\r\n', 100),
+    REQUEST_TIMEOUT: () => rawResponse('GET /v1/keys/k HTTP/1.1\r\nHost: x\r\n', 100),
     ABORTED: failing('ABORTED'),
     CLUSTER_MISMATCH: failing('CLUSTER_MISMATCH'),
     PRECONDITION_FAILED: () => ask('GET', '/v1/keys/k', { headers: { 'if-match': '"0"' } }),
@@ -358,7 +358,7 @@ describe('every error code', () => {
   };
 
   /** What a request that never arrives whole is sent, in the form of an answer. */
-  async function rawAnswer(request: string, headTimeoutMs: number): Promise<Answer> {
+  async function rawResponse(request: string, headTimeoutMs: number): Promise<Reply> {
     await rest.stop();
     await rest.start({ headTimeoutMs, requestTimeoutMs: headTimeoutMs });
     const raw = await rest.connect();

@@ -67,14 +67,14 @@ interface Asked {
   readonly agent?: Agent;
 }
 
-interface Told {
+interface OpPayload {
   readonly status: number;
   readonly headers: Readonly<Record<string, unknown>>;
   readonly text: string;
   readonly serial: string;
 }
 
-function ask({ method = 'GET', path, body, pair, headers = {} }: Asked): Promise<Told> {
+function ask({ method = 'GET', path, body, pair, headers = {} }: Asked): Promise<OpPayload> {
   const url = `https://${node.restAddress}${path}`;
   return new Promise((resolve, reject) => {
     const options = { ...pair, ca: ca.cert, method, headers, agent: false as const };
@@ -92,7 +92,7 @@ function ask({ method = 'GET', path, body, pair, headers = {} }: Asked): Promise
   });
 }
 
-const put = (path: string, more: Partial<Asked> = {}): Promise<Told> =>
+const put = (path: string, more: Partial<Asked> = {}): Promise<OpPayload> =>
   ask({ method: 'PUT', path: `/v1/keys/${path}`, body: 'v', ...more });
 
 describe('REST with TLS', () => {
@@ -149,7 +149,7 @@ describe('REST with TLS', () => {
   });
 
   it('leaves members to admins, and dials nobody for others', async () => {
-    const add = (pair: TestPair): Promise<Told> =>
+    const add = (pair: TestPair): Promise<OpPayload> =>
       ask({
         method: 'POST',
         path: '/v1/cluster/members',
@@ -169,7 +169,7 @@ describe('REST with TLS', () => {
       waitForJoin: true,
       tls: { cert, key, ca: caFile, clientAuth: 'request' },
     });
-    const add = (pair: TestPair): Promise<Told> =>
+    const add = (pair: TestPair): Promise<OpPayload> =>
       ask({
         method: 'POST',
         path: '/join',
@@ -191,7 +191,7 @@ describe('REST with TLS', () => {
     const pair = ca.admin('root');
     const read = await ask({ path: '/v1/cluster/access', pair });
     const { policy, revision } = JSON.parse(read.text) as { policy: unknown; revision: number };
-    const write = (expected: number): Promise<Told> =>
+    const write = (expected: number): Promise<OpPayload> =>
       ask({
         method: 'PUT',
         path: '/v1/cluster/access',

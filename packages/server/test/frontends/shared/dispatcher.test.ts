@@ -6,8 +6,8 @@ import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { removeMemberCall } from '../../../src/frontends/shared/admin-calls.js';
 import { Authenticator } from '../../../src/frontends/shared/authenticate.js';
 import {
-  createFront,
-  type Front,
+  createDispatcher,
+  type Dispatcher,
   type ServedCall,
   type Verb,
 } from '../../../src/frontends/shared/dispatcher.js';
@@ -17,7 +17,7 @@ import { FakeCalls } from '../../support/fake-calls.js';
 import { originOf } from '../../support/origins.js';
 
 let calls: FakeCalls;
-let front: Front;
+let dispatcher: Dispatcher;
 /** Of the next call. */
 let leftMs: number | undefined;
 let leave: () => void;
@@ -25,14 +25,18 @@ let leave: () => void;
 function start(unaryCallsMax: number): void {
   calls = new FakeCalls();
   const authenticator = new Authenticator({ policy: () => calls.access(), audit: noAudit });
-  front = createFront({ calls, limits: { ...defaultGrpcLimits, unaryCallsMax }, authenticator });
+  dispatcher = createDispatcher({
+    calls,
+    limits: { ...defaultGrpcLimits, unaryCallsMax },
+    authenticator,
+  });
   leftMs = undefined;
 }
 
 beforeEach(() => start(100));
 afterEach(() => {
   calls.release();
-  return front.close();
+  return dispatcher.close();
 });
 
 /** The surface: `get KEY`, `set KEY VALUE`, `removeMember ID`. */
@@ -62,7 +66,11 @@ async function ask(line: string): Promise<string> {
     },
   };
   try {
-    return await front.serve('unary', received, (call) => verbs[verb]?.(call) as Promise<string>);
+    return await dispatcher.serve(
+      'unary',
+      received,
+      (call) => verbs[verb]?.(call) as Promise<string>,
+    );
   } catch (error) {
     const failure = failureOf(error);
     if (failure === undefined) throw error;
@@ -96,22 +104,22 @@ describe('a surface that only reads and writes lines', () => {
     let remainingMs: number | undefined;
     const received = { verb: verb as Verb, origin: originOf('client/lines'), leftMs };
     const rest = { traceparent: undefined, onCancelled: () => undefined };
-    await front.serve('unary', { ...received, ...rest }, async (call) => {
-      ({ remainingMs } = call.asker());
+    await dispatcher.serve('unary', { ...received, ...rest }, async (call) => {
+      ({ remainingMs } = call.requester());
     });
     expect(remainingMs).toBe(expected);
   });
 
   it('is told when there are too many calls, and when the node ends them', async () => {
-    await front.close();
+    await dispatcher.close();
     start(1);
     calls.hold();
     const held = ask('get a');
     await calls.held();
     expect(await ask('get b')).toMatch(/^RESOURCE_EXHAUSTED not_committed: at most 1 /);
-    expect(front.openCount).toBe(1);
-    const idle = new Promise<void>((resolve) => front.onIdle(resolve));
-    front.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message: 'over' });
+    expect(dispatcher.openCount).toBe(1);
+    const idle = new Promise<void>((resolve) => dispatcher.onIdle(resolve));
+    dispatcher.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message: 'over' });
     expect(await held).toBe('UNAVAILABLE unknown: over');
     await idle;
   });
@@ -123,7 +131,7 @@ describe('a surface that only reads and writes lines', () => {
     expect(calls.adminSignals[0]?.aborted).toBe(false);
     leave();
     expect(calls.adminSignals[0]?.aborted).toBe(true);
-    calls.adminAnswer = { kind: 'admin', result: 'removed' };
+    calls.adminResponse = { kind: 'admin', result: 'removed' };
     calls.release();
     expect(await held).toBe('removed');
   });

@@ -2,19 +2,19 @@
 
 import type { Caller, Core } from '@cashe/client/core';
 import { opFor } from '@cashe/codec';
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { CallError } from '../../../src/frontends/shared/failure.js';
 import {
   createOwnSessions,
-  type OwnSessions,
+  type ProxySessions,
   runOps,
 } from '../../../src/frontends/shared/proxy-sessions.js';
 import { until } from '../../support/api-fixture.js';
 import { FakeCalls } from '../../support/fake-calls.js';
 
-const open: { readonly sessions: OwnSessions; readonly calls: FakeCalls }[] = [];
+const open: { readonly sessions: ProxySessions; readonly calls: FakeCalls }[] = [];
 afterEach(async () => {
   for (const { sessions, calls } of open.splice(0)) {
     calls.release();
@@ -22,13 +22,13 @@ afterEach(async () => {
   }
 });
 
-function start(ownSessionPrincipalsMax: number): { sessions: OwnSessions; calls: FakeCalls } {
+function start(ownSessionPrincipalsMax: number): { sessions: ProxySessions; calls: FakeCalls } {
   const calls = new FakeCalls();
   const limits = { ...defaultGrpcLimits, ownSessionPrincipalsMax };
   const sessions = createOwnSessions({
     calls,
     limits,
-    load: new Shares('opBytes', () => limits.totalBytesMax),
+    load: new Quotas('opBytes', () => limits.totalBytesMax),
   });
   open.push({ sessions, calls });
   return { sessions, calls };
@@ -41,7 +41,7 @@ const set = (core: Core, key: string): ReturnType<typeof runOps> =>
     onCancelled: () => undefined,
   });
 
-function refusalOf(run: () => unknown): string | undefined {
+function rejectionOf(run: () => unknown): string | undefined {
   try {
     run();
     return undefined;
@@ -91,8 +91,8 @@ describe('sessions of calls that bring none', () => {
     calls.hold();
     const busy = [set(sessions.core('client/a'), 'a'), set(sessions.core('client/b'), 'b')];
     await until(() => calls.heldCount === 2);
-    expect(refusalOf(() => sessions.core('client/c'))).toBe('RESOURCE_EXHAUSTED');
-    expect(refusalOf(() => sessions.core('client/a'))).toBeUndefined();
+    expect(rejectionOf(() => sessions.core('client/c'))).toBe('RESOURCE_EXHAUSTED');
+    expect(rejectionOf(() => sessions.core('client/a'))).toBeUndefined();
     calls.release();
     await Promise.all(busy);
     await set(sessions.core('client/c'), 'c');
@@ -103,12 +103,12 @@ describe('sessions of calls that bring none', () => {
     const { sessions, calls } = start(2);
     const { helloView } = calls;
     calls.helloView = undefined;
-    expect(refusalOf(() => sessions.core('client/a'))).toBe('UNAVAILABLE');
+    expect(rejectionOf(() => sessions.core('client/a'))).toBe('UNAVAILABLE');
     calls.helloView = helloView;
     const core = sessions.core('client/a');
     await set(core, 'a');
     await sessions.close();
-    expect(refusalOf(() => sessions.core('client/a'))).toBe('UNAVAILABLE');
+    expect(rejectionOf(() => sessions.core('client/a'))).toBe('UNAVAILABLE');
     const refused: string[] = [];
     const caller: Caller = {
       deadlineMs: performance.now() + 1000,

@@ -2,9 +2,9 @@
 
 import type { Scheduler } from '@cashe/client/core';
 import { Code, type SessionRequest, type SessionResponse } from '@cashe/codec';
-import { Shares } from '@cashe/host';
+import { Quotas } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
-import { boundedAnswer } from '../../../src/frontends/grpc/session-sink.js';
+import { boundedResponse } from '../../../src/frontends/grpc/session-sink.js';
 import type { CallFailure } from '../../../src/frontends/shared/failure.js';
 import { defaultSessionLimits, type SessionLimits } from '../../../src/frontends/shared/limits.js';
 import { localConnector } from '../../../src/frontends/shared/local-link.js';
@@ -49,7 +49,7 @@ function manualScheduler(): Scheduler & { readonly timers: Set<() => void> } {
 function start(limits: Partial<SessionLimits> = {}) {
   const calls = new FakeCalls();
   const sink = new Sink();
-  const load = new Shares(
+  const load = new Quotas(
     'opBytes',
     () => limits.totalBytesMax ?? defaultSessionLimits.totalBytesMax,
   );
@@ -219,7 +219,7 @@ describe('an answer larger than a message', () => {
     const result = { found: true, revision: 1, version: 1, ttlMs: undefined, message: '' };
     const results = new Array(5).fill({ ...result, value, code: Code.UNSPECIFIED });
     const rest = { transmission: 1, code: Code.OK, message: '', revision: 1, ageMs: 0 };
-    const bounded = boundedAnswer({ kind: 'read', ...rest, results }, 3500);
+    const bounded = boundedResponse({ kind: 'read', ...rest, results }, 3500);
     const { UNSPECIFIED: ok, RETRY: again } = Code;
     expect(bounded.results.map(({ code }) => code)).toEqual([ok, ok, ok, again, again]);
   });
@@ -233,7 +233,7 @@ describe('the link of a node to itself', () => {
       calls,
       origin: anonymous,
       limits: defaultSessionLimits,
-      load: new Shares('opBytes', () => defaultSessionLimits.totalBytesMax),
+      load: new Quotas('opBytes', () => defaultSessionLimits.totalBytesMax),
       scheduler: manualScheduler(),
     });
     const link = connector.connect('here', {
@@ -265,7 +265,7 @@ describe('the link of a node to itself', () => {
       calls,
       origin: anonymous,
       limits,
-      load: new Shares('opBytes', () => defaultSessionLimits.totalBytesMax),
+      load: new Quotas('opBytes', () => defaultSessionLimits.totalBytesMax),
       scheduler,
     };
     const link = localConnector(options).connect('here', {

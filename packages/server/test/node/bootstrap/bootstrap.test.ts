@@ -5,10 +5,10 @@ import { openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Founder } from '../../../src/config/options.js';
 import type { AdmissionContext } from '../../../src/node/bootstrap/admission.js';
-import { Founding, foundersHash } from '../../../src/node/bootstrap/bootstrap.js';
+import { Bootstrap, foundersHash } from '../../../src/node/bootstrap/bootstrap.js';
 import { genesisTerms, newGenesisRecord } from '../../../src/node/bootstrap/records.js';
 import { realScheduler } from '../../../src/real-time.js';
-import type { FoundAnswer, FoundRequest } from '../../../src/rpc/index.js';
+import type { BootstrapResponse, FoundRequest } from '../../../src/rpc/index.js';
 
 const founders: readonly Founder[] = ['n1', 'n2', 'n3'].map((id, index) => ({
   id,
@@ -38,10 +38,10 @@ class Lone {
   readonly waits: string[] = [];
   readonly persisted: string[] = [];
   readonly stop: AbortController = new AbortController();
-  answers = new Map<string, FoundAnswer | string>();
+  answers = new Map<string, BootstrapResponse | string>();
   /** How long answers take. */
   slowMs = 0;
-  readonly founding: Founding;
+  readonly founding: Bootstrap;
 
   constructor(nodeId: string, own = terms) {
     const context: AdmissionContext = {
@@ -56,7 +56,7 @@ class Lone {
       scheduler: realScheduler,
       random: Math.random,
     };
-    this.founding = new Founding(context, {
+    this.founding = new Bootstrap(context, {
       founders,
       terms: own,
       randomBytes,
@@ -71,7 +71,7 @@ class Lone {
     });
   }
 
-  #ask(address: string, request: FoundRequest): Promise<FoundAnswer> {
+  #ask(address: string, request: FoundRequest): Promise<BootstrapResponse> {
     const id = founders.find((founder) => founder.raft === address)?.id ?? '';
     (request.genesis === undefined ? this.asked : this.handedOver).push(id);
     const answer = this.answers.get(id);
@@ -80,7 +80,7 @@ class Lone {
   }
 }
 
-function blank(id: string): FoundAnswer {
+function blank(id: string): BootstrapResponse {
   const rest = {
     blank: true,
     foundersHash: foundersHash(founders, terms),
@@ -127,7 +127,7 @@ describe('a founder (R25)', () => {
 
   it('that is asked by one it could not reach asks back at once', async () => {
     const one = new Lone('n1');
-    one.answers = new Map<string, FoundAnswer | string>([
+    one.answers = new Map<string, BootstrapResponse | string>([
       ['n2', blank('n2')],
       ['n3', 'connection refused'],
     ]);
@@ -206,7 +206,7 @@ describe('a founder (R25)', () => {
 
   it('adopts it at once between two rounds', async () => {
     const two = new Lone('n2');
-    two.answers = new Map<string, FoundAnswer | string>([
+    two.answers = new Map<string, BootstrapResponse | string>([
       ['n1', blank('n1')],
       ['n3', 'connection refused'],
     ]);

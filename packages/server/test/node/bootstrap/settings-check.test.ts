@@ -1,19 +1,19 @@
 // Goal: a node that starts with stated settings compares them with the leader's, however long that
 // takes, and neither spins nor goes on when it is stopped.
 import { Code, initialSettings, Outcome } from '@cashe/codec';
-import type { AdminAnswer } from '@cashe/host';
+import type { AdminResponse } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import type { GivenSettings } from '../../../src/config/options.js';
 import { checkSettings } from '../../../src/node/bootstrap/settings-check.js';
 import { HeldPauses, settled } from '../../support/held-pauses.js';
 
-const settings: AdminAnswer = {
+const settings: AdminResponse = {
   kind: 'admin',
   result: 'settings',
   revision: 1,
   settings: { ...initialSettings, entriesMax: 500 },
 };
-const refused: AdminAnswer = {
+const refused: AdminResponse = {
   kind: 'admin',
   result: 'refused',
   code: Code.UNAVAILABLE,
@@ -27,7 +27,7 @@ const different = expect.stringMatching(/^--capacity .* is 7, but the cluster ha
 class Check {
   readonly told: string[] = [];
   /** What the leader is asked gets these answers, one after the other, at once. */
-  answers: AdminAnswer[] = [];
+  answers: AdminResponse[] = [];
   asked = 0;
   readonly pauses: HeldPauses = new HeldPauses();
   #isServing = false;

@@ -124,7 +124,7 @@ describe('adding a node by its address', () => {
   beforeEach(() => {
     calls = new FakeCalls();
     const answer = { clusterId, replicaId: 2, genesisRecord, members: [member] };
-    calls.adminAnswer = { kind: 'admin', result: 'added', ...answer };
+    calls.adminResponse = { kind: 'admin', result: 'added', ...answer };
     found = waits;
     admit = () => Promise.resolve();
   });

@@ -1,8 +1,8 @@
 /** Real transports on loopback ports, with a host that only writes down what it is told. */
 
 import {
-  type ForwardedAnswer,
   type ForwardedCall,
+  type ForwardedResponse,
   type ForwardingNode,
   type Logger,
   type PeerIdentity,
@@ -78,7 +78,7 @@ export class RecordingHandler implements PeerHandler {
   readonly forwarded: {
     readonly call: ForwardedCall;
     readonly from: ForwardingNode;
-    readonly answer: (answer: ForwardedAnswer) => void;
+    readonly answer: (answer: ForwardedResponse) => void;
   }[] = [];
   takeSnapshot: (group: number, message: InstallSnapshotRequest) => SnapshotSink | undefined = () =>
     undefined;
@@ -102,7 +102,7 @@ export class RecordingHandler implements PeerHandler {
   onForwarded(
     call: ForwardedCall,
     from: ForwardingNode,
-    answer: (answer: ForwardedAnswer) => void,
+    answer: (answer: ForwardedResponse) => void,
   ): void {
     this.forwarded.push({ call, from, answer });
   }

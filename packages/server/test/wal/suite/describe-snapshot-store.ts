@@ -114,7 +114,7 @@ class StoreBench {
     return { file, path, image, bytes };
   }
 
-  async expectRefusal(image: DiskImage, file: string, label: string): Promise<void> {
+  async expectRejection(image: DiskImage, file: string, label: string): Promise<void> {
     await this.medium.load(image);
     const store = await this.open(this.medium.root, 2);
     const outcome = await readSnapshot(store, file).catch((error: unknown) => error);
@@ -180,7 +180,7 @@ function describeDamage(it: BenchTest<StoreBench>): void {
             const damaged = bytes.slice();
             damaged[at] = (damaged[at] ?? 0) ^ (1 << bit);
             const label = `bit ${bit} of byte ${at}`;
-            await bench.expectRefusal(withFile(image, path, damaged), file, label);
+            await bench.expectRejection(withFile(image, path, damaged), file, label);
           }
         }
       },
@@ -191,14 +191,14 @@ function describeDamage(it: BenchTest<StoreBench>): void {
       const { file, path, image, bytes } = await bench.written();
       for (let at = 0; at < bytes.length; at += 1) {
         const cut = withFile(image, path, bytes.slice(0, at));
-        await bench.expectRefusal(cut, file, `cut at byte ${at}`);
+        await bench.expectRejection(cut, file, `cut at byte ${at}`);
       }
       const longer = new Uint8Array(bytes.length + 1);
       longer.set(bytes);
-      await bench.expectRefusal(withFile(image, path, longer), file, 'a byte more');
+      await bench.expectRejection(withFile(image, path, longer), file, 'a byte more');
       const without = new Map(image);
       without.delete(path);
-      await bench.expectRefusal(without, file, 'no file');
+      await bench.expectRejection(without, file, 'no file');
     });
   });
 }

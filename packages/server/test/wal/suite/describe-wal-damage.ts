@@ -46,7 +46,7 @@ export function describeWalDamage(it: BenchTest<WalBench>): void {
           const expected = at < range.to ? 'dropped' : 'harmless';
           if (outcome !== expected) expect([at, outcome]).toEqual([at, expected]);
           const cut = withFile(after.image, range.path, whole.slice(0, at));
-          await expectCutRefused(bench, cut, range.path, at);
+          await expectCutRejected(bench, cut, range.path, at);
         }
       },
       TIMEOUT_MS,
@@ -70,7 +70,7 @@ function* flips(
 }
 
 /** No crash makes a file shorter than it was synced: entries may be missing (R37). */
-async function expectCutRefused(
+async function expectCutRejected(
   bench: WalBench,
   image: DiskImage,
   path: string,

@@ -28,7 +28,7 @@ export function lostSet(value: string, from: number, ttl?: TtlBounds): Given {
   return { kind: 'set', value, ttl, from, to: Number.POSITIVE_INFINITY, outcome: 'unknown' };
 }
 
-export function refusedSet(value: string, from: number, to: number): Given {
+export function rejectedSet(value: string, from: number, to: number): Given {
   return { kind: 'set', value, from, to, outcome: 'notCommitted' };
 }
 

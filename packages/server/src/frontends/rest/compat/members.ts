@@ -1,7 +1,7 @@
 /** Adding and removing nodes the way the replaced systems do: by id and raft address. */
 import type { FastifyReply } from 'fastify';
 import { isNodeId, nodeIdAllowed } from '../../../wire/ids.js';
-import { expectAnswer, requireAddress } from '../../shared/admin-calls.js';
+import { expectResponse, requireAddress } from '../../shared/admin-calls.js';
 import type { ServedCall } from '../../shared/dispatcher.js';
 import { invalidArgument } from '../../shared/failure.js';
 import type { RestNode } from '../parts.js';
@@ -20,7 +20,7 @@ export async function addNode(
 ): Promise<void> {
   requireNodeId(idField, nodeId);
   requireAddress('addr', raftAddress);
-  expectAnswer(await node.addByAddress({ nodeId, raftAddress }, call.asker()), 'added');
+  expectResponse(await node.addByAddress({ nodeId, raftAddress }, call.requester()), 'added');
   reply.header('cashe-outcome', 'committed');
 }
 

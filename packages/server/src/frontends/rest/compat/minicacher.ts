@@ -12,8 +12,8 @@ export function addMinicacherRoutes(scope: FastifyInstance, options: RouteParts)
   addMemberRoutes(scope, options);
   const { node, served } = options;
   const health = served.handle('health', async (_request, reply) => {
-    const leader = leaderOf(node.front.calls.status());
-    const isServing = node.front.calls.serving();
+    const leader = leaderOf(node.dispatcher.calls.status());
+    const isServing = node.dispatcher.calls.serving();
     reply.code(isServing ? 200 : 503);
     return {
       status: isServing ? 'healthy' : 'unhealthy',
@@ -71,7 +71,7 @@ function addMemberRoutes(scope: FastifyInstance, { node, served }: RouteParts): 
   });
   scope.post('/leave', leave);
   const stepDown = served.handle('transferLeadership', async (_request, reply, call) => {
-    if (!leaderOf(node.front.calls.status()).isHere) {
+    if (!leaderOf(node.dispatcher.calls.status()).isHere) {
       throw invalidArgument('this node is not the leader');
     }
     const order = { kind: 'transferLeadership', group: 0, nodeId: '' } as const;

@@ -15,7 +15,7 @@ const compatPaths = /^\/(api\/v1\/(key|node)|store|join|leave|stepdown|health|pu
 /** For the 404 response of a node that runs without these routes. */
 export function compatHint(path: string): string {
   if (!compatPaths.test(path)) return '';
-  return '; start the node with --compat to serve the routes of raft-cache, minicacher and minicache';
+  return '; start the node with --compat for the routes of raft-cache, minicacher and minicache';
 }
 
 export function addCompatRoutes(scope: FastifyInstance, options: RouteParts): void {

@@ -5,7 +5,7 @@ import type { ServedCall } from '../../shared/dispatcher.js';
 import { invalidArgument } from '../../shared/failure.js';
 import { readOf, writtenOf } from '../../shared/ops.js';
 import { parseJson } from '../body.js';
-import { refusedByHttp } from '../status.js';
+import { rejectedByHttp } from '../status.js';
 
 /** The body, which has to be a JSON object. */
 export function bodyOf(request: FastifyRequest): Readonly<Record<string, unknown>> {
@@ -44,7 +44,7 @@ export async function readText(call: ServedCall, key: string): Promise<string | 
     // A byte order mark is part of the value.
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(value);
   } catch {
-    throw refusedByHttp('NOT_ACCEPTABLE', 'the value is not text: read it at /v1/keys/{key}');
+    throw rejectedByHttp('NOT_ACCEPTABLE', 'the value is not text: read it at /v1/keys/{key}');
   }
 }
 

@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net';
 import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/client/core';
 import { type Op, type Origin, opRule, type ReadResult } from '@cashe/codec';
-import { type AdminAnswer, noAudit, Shares } from '@cashe/host';
+import { type AdminResponse, noAudit, Quotas } from '@cashe/host';
 import type { HttpPort } from '../../../../src/frontends/rest/http-port.js';
 import {
   defaultHttpLimits,
@@ -15,7 +15,7 @@ import {
   type Authentication,
   Authenticator,
 } from '../../../../src/frontends/shared/authenticate.js';
-import { Front } from '../../../../src/frontends/shared/dispatcher.js';
+import { Dispatcher } from '../../../../src/frontends/shared/dispatcher.js';
 import type { CallFailure } from '../../../../src/frontends/shared/failure.js';
 import { defaultCallLimits } from '../../../../src/frontends/shared/limits.js';
 import type { SettledOp } from '../../../../src/frontends/shared/ops.js';
@@ -43,7 +43,7 @@ export class RestFixture {
   #server: HttpPort | undefined;
   #port = 0;
 
-  readonly front: Front = this.#newFront();
+  readonly dispatcher: Dispatcher = this.#newFront();
 
   async start(limits: Partial<HttpLimits & RestLimits> = {}, compat = false): Promise<void> {
     const log = (message: string): void => {
@@ -51,7 +51,7 @@ export class RestFixture {
     };
     this.#server = await createRestServer({
       node: {
-        front: this.front,
+        dispatcher: this.dispatcher,
         log: { error: log, warn: log, info: log, debug: log },
         version: '1.2.3',
         addByAddress: () => Promise.resolve(added),
@@ -87,10 +87,10 @@ export class RestFixture {
     this.#server = undefined;
   }
 
-  #newFront(): Front {
+  #newFront(): Dispatcher {
     const { calls } = this;
     const unaryCallsMax = (): number => this.unaryCallsMax;
-    return new Front({
+    return new Dispatcher({
       calls,
       limits: {
         ...defaultCallLimits,
@@ -99,7 +99,7 @@ export class RestFixture {
         },
       },
       authenticator: new HeldAuthenticator(this),
-      load: new Shares('opBytes', () => Number.POSITIVE_INFINITY),
+      load: new Quotas('opBytes', () => Number.POSITIVE_INFINITY),
       sessions: {
         run: (_origin, ops, options) => {
           this.ran.push({ ops, options, remainingMs: options.deadlineMs - performance.now() });
@@ -128,7 +128,7 @@ class HeldAuthenticator extends Authenticator {
   }
 }
 
-const added: AdminAnswer = {
+const added: AdminResponse = {
   kind: 'admin',
   result: 'added',
   clusterId,
@@ -185,8 +185,8 @@ export class RawConnection {
 
   /** Resolves once `count` answers have begun and the last of them is whole. */
   async answers(count: number): Promise<readonly string[]> {
-    await this.#until(() => wholeAnswers(this.received).length >= count);
-    return wholeAnswers(this.received);
+    await this.#until(() => wholeResponses(this.received).length >= count);
+    return wholeResponses(this.received);
   }
 
   async closed(): Promise<void> {
@@ -203,7 +203,7 @@ export class RawConnection {
   }
 }
 
-function wholeAnswers(text: string): readonly string[] {
+function wholeResponses(text: string): readonly string[] {
   const answers: string[] = [];
   for (let at = 0; at < text.length; ) {
     const headEnd = text.indexOf('\r\n\r\n', at);

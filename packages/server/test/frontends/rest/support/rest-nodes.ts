@@ -74,7 +74,7 @@ export function urlOf(node: RunningNode, path: string): string {
   return `http://${node.restAddress}${path}`;
 }
 
-export interface Answer {
+export interface Reply {
   readonly status: number;
   readonly headers: Headers;
   readonly bytes: Buffer;
@@ -88,7 +88,7 @@ export async function ask(
   method: string,
   path: string,
   init: Omit<RequestInit, 'method'> = {},
-): Promise<Answer> {
+): Promise<Reply> {
   return await askUrl(urlOf(node, path), method, init);
 }
 
@@ -96,7 +96,7 @@ export async function askUrl(
   url: string,
   method: string,
   init: Omit<RequestInit, 'method'> = {},
-): Promise<Answer> {
+): Promise<Reply> {
   const response = await fetch(url, { ...init, method });
   const bytes = Buffer.from(await response.arrayBuffer());
   const text = bytes.toString();
@@ -105,7 +105,7 @@ export async function askUrl(
   return { status: response.status, headers: response.headers, bytes, text, json };
 }
 
-export async function post(node: RunningNode, path: string, body: unknown): Promise<Answer> {
+export async function post(node: RunningNode, path: string, body: unknown): Promise<Reply> {
   const headers = { 'content-type': 'application/json' };
   return await ask(node, 'POST', path, { headers, body: JSON.stringify(body) });
 }
