@@ -142,7 +142,10 @@ describe('a node whose id is taken', () => {
   it('is refused with the way out while the other lives', async () => {
     const { client, raft, dataDir } = hand.place('spare');
     const refused = hand.run(
-      ...[`--id=${id}`, `--listenaddr=${client}`, `--raftaddr=${raft}`, `--data-dir=${dataDir}`],
+      `--id=${id}`,
+      `--listenaddr=${client}`,
+      `--raftaddr=${raft}`,
+      `--data-dir=${dataDir}`,
       `--leaderaddr=${hand.place(id).client}`,
     );
     expect(await refused.fails()).toEqual({

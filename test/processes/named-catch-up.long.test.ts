@@ -29,8 +29,10 @@ beforeAll(async () => {
     config: isFull ? {} : { raft: smallMemory },
   });
   writer = await Writer.connect(cluster.endpoints, {
-    ...{ inFlight: 1_000, isFullLoad: true },
-    ...{ keyCount, valueBytes },
+    inFlight: 1_000,
+    isFullLoad: true,
+    keyCount,
+    valueBytes,
   });
 });
 afterAll(async () => {

@@ -39,7 +39,8 @@ function start(id: string, ...args: readonly string[]): ServerProcess {
 const kill = (id: string): Promise<void> => nodes.get(id)?.kill() ?? Promise.resolve();
 
 const recovery = (...args: readonly string[]): readonly string[] => [
-  ...['recover', `--data-dir=${hand.place('raft0').dataDir}`],
+  'recover',
+  `--data-dir=${hand.place('raft0').dataDir}`,
   ...args,
 ];
 const recover = (...args: readonly string[]): Promise<Ran> => cashe(recovery(...args));
@@ -96,7 +97,10 @@ describe('a cluster of three, with several groups', () => {
     expect(await done.exited).toEqual({ code: 0, signal: null });
     expect(done.stdout).toContain('is the only voter');
     expect(await done.logged('audit')).toMatchObject({
-      ...{ audit: true, action: 'recover', target: 'raft0', outcome: 'done' },
+      audit: true,
+      action: 'recover',
+      target: 'raft0',
+      outcome: 'done',
       changes: { 'voters of group 1': { from: [...ids], to: ['raft0'] } },
     });
     expect(await recover('--yes')).toMatchObject({

@@ -204,8 +204,14 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
     expect(of('cashe-outcome')).toEqual(Array(8).fill('not_committed'));
     const [invalid, large] = ['INVALID_ARGUMENT', 'TOO_LARGE'];
     expect(of('cashe-code')).toEqual([
-      ...[invalid, large, large, invalid],
-      ...[invalid, invalid, invalid, invalid],
+      invalid,
+      large,
+      large,
+      invalid,
+      invalid,
+      invalid,
+      invalid,
+      invalid,
     ]);
     // The receive limit of gRPC itself.
     const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(16 * mib) });
@@ -234,8 +240,13 @@ describe('the SDK', () => {
         codeOf(cashe.setMany(Array.from({ length: 3_000 }, (_, i) => [`m${i}`, 'v'] as const))),
       ]),
     ).toEqual([
-      ...['INVALID_ARGUMENT', 'TOO_LARGE', 'INVALID_ARGUMENT', 'TOO_LARGE', 'OK'],
-      ...['INVALID_ARGUMENT', 'OK'],
+      'INVALID_ARGUMENT',
+      'TOO_LARGE',
+      'INVALID_ARGUMENT',
+      'TOO_LARGE',
+      'OK',
+      'INVALID_ARGUMENT',
+      'OK',
     ]);
   });
 });

@@ -17,8 +17,18 @@ const tested = [...range(1, 20), ...range(24, 31), 'R37', 'R38', 'R50', 'R51'];
 /** Figure 2 and the sections it condenses; what the divergence page says Cashe follows. */
 const paper = ['5.1', '5.2', '5.3', '5.4.1', '5.4.2', '5.5', '6', '7', '8', 'Figure 3'];
 const thesis = [
-  ...['3.10', '4.1', '4.2.1', '4.2.2', '4.2.3', '4.3', '5.1', '6.2', '6.3', '6.4'],
-  ...['9.6', '10.2.1'],
+  '3.10',
+  '4.1',
+  '4.2.1',
+  '4.2.2',
+  '4.2.3',
+  '4.3',
+  '5.1',
+  '6.2',
+  '6.3',
+  '6.4',
+  '9.6',
+  '10.2.1',
 ].map((section) => `thesis ${section}`);
 
 /** Each rule's number and whether it says that it is not built. */

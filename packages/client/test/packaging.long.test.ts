@@ -160,8 +160,13 @@ describe('the packed client', () => {
     const source = join(root, 'packages/testing/test/support/consumer.ts');
     cpSync(source, join(project, `consumer.${ending}`));
     const compilerOptions = {
-      ...{ strict: true, noEmit: true, skipLibCheck: false, types: ['node'] },
-      ...{ target: 'es2023', lib: ['es2023'], module: 'nodenext' },
+      strict: true,
+      noEmit: true,
+      skipLibCheck: false,
+      types: ['node'],
+      target: 'es2023',
+      lib: ['es2023'],
+      module: 'nodenext',
     };
     const config = { compilerOptions, files: [`consumer.${ending}`] };
     writeFileSync(join(project, 'tsconfig.json'), JSON.stringify(config));

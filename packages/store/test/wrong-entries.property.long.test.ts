@@ -62,7 +62,11 @@ const transaction = fc
     return opFor.transaction(conditions[0]?.key ?? '', bytes);
   });
 const op = fc.oneof(
-  ...[set, increment, touch, remove, transaction],
+  set,
+  increment,
+  touch,
+  remove,
+  transaction,
   key.map((one) => opFor.set(one, new Uint8Array(1), 0, true)),
   fc.tuple(set, fc.uniqueArray(name.filter(Boolean))).map(([one, tags]) => tagged(one, tags)),
   name.filter(Boolean).map((one) => opFor.invalidateTag(one)),
@@ -73,8 +77,12 @@ const op = fc.oneof(
   remove.map(ofClear),
 );
 const batch = fc.record({
-  ...{ session: strange, sequence: strange, firstOutstanding: strange, crc: fc.nat(1) },
-  ...{ principal: name, ops: fc.array(op, { minLength: 1, maxLength: 3 }) },
+  session: strange,
+  sequence: strange,
+  firstOutstanding: strange,
+  crc: fc.nat(1),
+  principal: name,
+  ops: fc.array(op, { minLength: 1, maxLength: 3 }),
 });
 const addresses = { nodeUid: name, clientAddress: name, raftAddress: name };
 const settingsChanges = fc.record(
@@ -90,19 +98,27 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
   fc.record({ kind: fc.constant('openSession' as const), owner: fc.constant('client/one') }),
   fc.record({ kind: fc.constant('closeSession' as const), session: strange, principal: name }),
   fc.record({
-    ...{ kind: fc.constant('addNode' as const), nodeId: name, ...addresses },
-    ...{ formatVersionMax: word, zone: name },
+    kind: fc.constant('addNode' as const),
+    nodeId: name,
+    ...addresses,
+    formatVersionMax: word,
+    zone: name,
   }),
   fc.record({
-    ...{ kind: fc.constant('updateNode' as const), ...addresses, formatVersionMax: word },
-    ...{ leaving: fc.boolean(), cordoned: fc.option(fc.boolean(), { nil: undefined }) },
+    kind: fc.constant('updateNode' as const),
+    ...addresses,
+    formatVersionMax: word,
+    leaving: fc.boolean(),
+    cordoned: fc.option(fc.boolean(), { nil: undefined }),
     zone: fc.option(name, { nil: undefined }),
   }),
   fc.record({ kind: fc.constant('removeNode' as const), nodeUid: name }),
   fc.record({ kind: fc.constant('barNode' as const), nodeId: name, barred: fc.boolean() }),
   fc.record({
-    ...{ kind: fc.constant('placeReplica' as const), group: fc.nat(3) },
-    ...{ nodeUid: name, leaves: fc.nat(9) },
+    kind: fc.constant('placeReplica' as const),
+    group: fc.nat(3),
+    nodeUid: name,
+    leaves: fc.nat(9),
   }),
   fc.record({ kind: fc.constant('dropReplica' as const), group: fc.nat(3), replicaId: fc.nat(9) }),
   fc.record({
@@ -113,9 +129,12 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
 );
 const entry = fc
   .record({
-    ...{ clusterTimeMs: strange, restartLeases: fc.boolean() },
-    ...{ recencyHints: fc.array(key.map(keySpanOf), { maxLength: 2 }), command },
-    ...{ batches: fc.array(batch, { maxLength: 2 }), isCommand: fc.boolean() },
+    clusterTimeMs: strange,
+    restartLeases: fc.boolean(),
+    recencyHints: fc.array(key.map(keySpanOf), { maxLength: 2 }),
+    command,
+    batches: fc.array(batch, { maxLength: 2 }),
+    isCommand: fc.boolean(),
   })
   .map(({ batches, isCommand, command: one, ...header }) => {
     if (isCommand)

@@ -5,10 +5,33 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
 const odd: readonly unknown[] = [
-  ...[undefined, null, 5, Number.NaN, 'text', '', Symbol('s'), 10n, () => 1],
-  ...[{}, [], [null], [5], [['a']], { a: null }, { key: 5 }, Object.create(null)],
-  ...[{ then: [null] }, { then: 5 }, { then: [{ get: 5 }] }, { if: [null] }, { tags: [5] }],
-  ...[{ ttlMs: {} }, { ifRevision: 'x' }, { min: {} }, { after: 'x' }, { signal: 5 }],
+  undefined,
+  null,
+  5,
+  Number.NaN,
+  'text',
+  '',
+  Symbol('s'),
+  10n,
+  () => 1,
+  {},
+  [],
+  [null],
+  [5],
+  [['a']],
+  { a: null },
+  { key: 5 },
+  Object.create(null),
+  { then: [null] },
+  { then: 5 },
+  { then: [{ get: 5 }] },
+  { if: [null] },
+  { tags: [5] },
+  { ttlMs: {} },
+  { ifRevision: 'x' },
+  { min: {} },
+  { after: 'x' },
+  { signal: 5 },
 ];
 /** Those wait for others, run what they are given, or end the client. */
 const left = ['constructor', 'close', 'elect', 'lock', 'withLock', 'followElected', 'onStatus'];

@@ -23,7 +23,13 @@ const cpuFrom = 7;
 const delayFrom = 11;
 /** Rows come one by one, so the columns cannot wait for the widest cell. */
 const widest = [
-  ...['unary', '1048576', 'callers', '1,000,000', '10,000.00', '10,000.00', '10,000.00'],
+  'unary',
+  '1048576',
+  'callers',
+  '1,000,000',
+  '10,000.00',
+  '10,000.00',
+  '10,000.00',
   ...Array<string>(head.length - cpuFrom).fill('follower'),
 ];
 

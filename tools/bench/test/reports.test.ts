@@ -79,7 +79,12 @@ describe('the bench', () => {
   it('prints rows whose columns are under their names', () => {
     const share = { name: 'n0', role: 'leader', cpuMicrosPerOp: 1.25, loopDelayMaxMs: 3 } as const;
     const median = {
-      ...{ ops: 9, seconds: 1, opsPerSecond: 61_234, p50Ms: 1, p99Ms: 2.5, maxMs: 30 },
+      ops: 9,
+      seconds: 1,
+      opsPerSecond: 61_234,
+      p50Ms: 1,
+      p99Ms: 2.5,
+      maxMs: 30,
       quotas: Array.from({ length: 4 }, () => ({ ...share, rssBytes: 1 })),
     };
     const one = { op: 'set', valueBytes: 64, callers: 1_000, median, runs: [median] } as const;

@@ -256,7 +256,8 @@ describe('the client commands', () => {
     [
       ['watch', '--prefix=p', '--json', '--after=0.5.1', '--limit=2'],
       [
-        ...['watch', undefined],
+        'watch',
+        undefined,
         { ...defaults, prefix: 'p', previous: false, json: true, after: '0.5.1', limit: 2 },
       ],
     ],

@@ -33,8 +33,13 @@ export function decodeTopology(bytes: Uint8Array): Topology {
 /** A cashe.v1.Member. */
 function readMember(reader: WireReader): MemberStatus {
   const member: Mutable<MemberStatus> = {
-    ...{ nodeId: '', nodeUid: '', clientAddress: '', role: 'none' },
-    ...{ leaving: false, cordoned: false, zone: '' },
+    nodeId: '',
+    nodeUid: '',
+    clientAddress: '',
+    role: 'none',
+    leaving: false,
+    cordoned: false,
+    zone: '',
   };
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -68,7 +73,11 @@ function readLeader(reader: WireReader): LeaderStatus {
 /** A cashe.v1.ReplicaPlace. */
 function readReplica(reader: WireReader): ReplicaStatus {
   const replica: Mutable<ReplicaStatus> = {
-    ...{ group: 0, nodeId: '', role: 'none', leaving: false, leader: false },
+    group: 0,
+    nodeId: '',
+    role: 'none',
+    leaving: false,
+    leader: false,
   };
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {

@@ -54,7 +54,9 @@ describe('a slot that went to another group (R41)', () => {
     expect(node.of('read')).toMatchObject([{ group: 1, session: 8, afterSequence: 1 }]);
     answerWrite(node, node.of('write')[3]!, Code.OK, { firstRevision: 5 });
     expect([first, second, third].map(({ summary }) => summary)).toEqual([
-      ...['written 5', 'written 6', 'written 7'],
+      'written 5',
+      'written 6',
+      'written 7',
     ]);
     expect(read.summary).toBe('pending');
     harness.set('a', '4');

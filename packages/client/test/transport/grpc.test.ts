@@ -82,7 +82,12 @@ it('a topology is read as the generated code writes it', () => {
     clusterId: 'c',
     appliedIndex: 9,
     members: members.map(({ nodeId, nodeUid, clientAddress, leaving, cordoned, zone }) => ({
-      ...{ nodeId, nodeUid, clientAddress, leaving, cordoned, zone },
+      nodeId,
+      nodeUid,
+      clientAddress,
+      leaving,
+      cordoned,
+      zone,
       role: 'voter',
     })),
     leaders: [

@@ -134,7 +134,8 @@ const opRules: {
   readonly [Kind in OpKind]: OpRule & { does: Kind extends WriteKind ? 'write' : 'read' };
 } = {
   set: {
-    ...{ tag: 0x0a, does: 'write' },
+    tag: 0x0a,
+    does: 'write',
     takes: [
       ...(['value', 'ttlMs', 'keepTtl', 'noTtl'] as const),
       ...(['ifAbsent', 'ifPresent', 'ifRevision', 'returnPrevious', 'lock', 'tags'] as const),
@@ -142,21 +143,37 @@ const opRules: {
     isStep: true,
   },
   delete: {
-    ...{ tag: 0x12, does: 'write', takes: ['ifRevision', 'returnPrevious', 'clearing'] },
-    ...{ needsKey: true, isStep: true },
+    tag: 0x12,
+    does: 'write',
+    takes: ['ifRevision', 'returnPrevious', 'clearing'],
+    needsKey: true,
+    isStep: true,
   },
   touch: {
-    ...{ tag: 0x2a, does: 'write', format: 5 },
-    ...{ takes: ['ttlMs', 'noTtl'], needsKey: true, needsTtl: true, isStep: true },
+    tag: 0x2a,
+    does: 'write',
+    format: 5,
+    takes: ['ttlMs', 'noTtl'],
+    needsKey: true,
+    needsTtl: true,
+    isStep: true,
   },
   /** As a touch, answered with the value. */
   getAndTouch: {
-    ...{ tag: 0x42, does: 'write', format: PREVIOUS_FORMAT },
-    ...{ takes: ['ttlMs', 'noTtl'], needsKey: true, needsTtl: true },
+    tag: 0x42,
+    does: 'write',
+    format: PREVIOUS_FORMAT,
+    takes: ['ttlMs', 'noTtl'],
+    needsKey: true,
+    needsTtl: true,
   },
   increment: {
-    ...{ tag: 0x3a, does: 'write', format: INCREMENT_FORMAT },
-    ...{ takes: ['value', 'ttlMs', 'noTtl'], isCount: true, isStep: true },
+    tag: 0x3a,
+    does: 'write',
+    format: INCREMENT_FORMAT,
+    takes: ['value', 'ttlMs', 'noTtl'],
+    isCount: true,
+    isStep: true,
   },
   // Its key is the first one, and its value a Transaction.
   transaction: { tag: 0x6a, does: 'write', format: TRANSACTION_FORMAT, takes: ['value'] },

@@ -20,8 +20,14 @@ import {
 
 const written = '0a2108016a1d0a190805108380808080201802200528073009380b4081808080201003';
 const changes: SettingsChanges = {
-  ...{ entriesMax: 5, bytesMax: 2 ** 40 + 3, eviction: 'noeviction', replicationFactor: 5 },
-  ...{ sessionsMax: 7, sessionWindow: 9, sessionBytesMax: 11, sessionIdleMs: 2 ** 33 + 1 },
+  entriesMax: 5,
+  bytesMax: 2 ** 40 + 3,
+  eviction: 'noeviction',
+  replicationFactor: 5,
+  sessionsMax: 7,
+  sessionWindow: 9,
+  sessionBytesMax: 11,
+  sessionIdleMs: 2 ** 33 + 1,
 };
 
 describe('a change of settings', () => {

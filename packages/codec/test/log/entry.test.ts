@@ -170,7 +170,11 @@ const envelope = {
 };
 const update = {
   kind: 'updateNode' as const,
-  ...{ nodeUid: 'u', clientAddress: '', raftAddress: '', formatVersionMax: 0, leaving: false },
+  nodeUid: 'u',
+  clientAddress: '',
+  raftAddress: '',
+  formatVersionMax: 0,
+  leaving: false,
 };
 const verdict = (index: number): { index: number; code: Code } => ({ index, code: Code.OK });
 

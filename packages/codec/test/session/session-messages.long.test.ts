@@ -88,8 +88,22 @@ describe('messages from a newer peer', () => {
   const unknown = [
     ...numberField(20, 2n ** 64n - 1n),
     ...textField(21, 'x'),
-    ...[0xb1, 1, 1, 2, 3, 4, 5, 6, 7, 8],
-    ...[0xbd, 1, 1, 2, 3, 4],
+    0xb1,
+    1,
+    1,
+    2,
+    3,
+    4,
+    5,
+    6,
+    7,
+    8,
+    0xbd,
+    1,
+    1,
+    2,
+    3,
+    4,
   ];
   it.each([1, 2, 3, 4, 5])('are read without the fields nobody knows here (kind %d)', (field) => {
     const with_ = bytesOf(unknown, bytesField(field, unknown), unknown);

@@ -240,7 +240,10 @@ export const writeResponse: fc.Arbitrary<WriteAnswer> = fc.record({
   exceptions: fc.array(
     fc.record(
       {
-        ...{ index: uint32, code, message: text, revision: uint64 },
+        index: uint32,
+        code,
+        message: text,
+        revision: uint64,
         counted: fc.record({ count: fc.oneof(count, int64), ttlMs: optional(uint64) }),
         previous: fc.record({ value: bytes, revision: uint64 }),
       },
@@ -361,8 +364,11 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
   fc.record({ kind: kind('openSession'), owner: text }),
   fc.record({ kind: kind('closeSession'), session: uint64, principal: text }),
   fc.record({
-    ...{ kind: kind('addNode'), nodeId: text, ...addresses },
-    ...{ formatVersionMax: uint32, zone: text },
+    kind: kind('addNode'),
+    nodeId: text,
+    ...addresses,
+    formatVersionMax: uint32,
+    zone: text,
   }),
   fc.record({
     kind: kind('updateNode'),
@@ -377,7 +383,9 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
   fc.record({ kind: kind('placeReplica'), group: uint32, nodeUid: text, leaves: uint64 }),
   fc.record({ kind: kind('dropReplica'), group: uint32, replicaId: uint64 }),
   fc.record({
-    ...{ kind: kind('splitGroup'), group: uint32, into: uint32 },
+    kind: kind('splitGroup'),
+    group: uint32,
+    into: uint32,
     nodeUids: fc.array(text, { maxLength: 3 }),
   }),
   fc.record({
@@ -389,9 +397,13 @@ const command: fc.Arbitrary<EntryCommand> = fc.oneof(
   }),
   fc.record({ kind: kind('endSplit'), group: uint32 }),
   fc.record({
-    ...{ kind: kind('moveSlots'), group: uint32, first: fc.nat(512) },
+    kind: kind('moveSlots'),
+    group: uint32,
+    first: fc.nat(512),
     step: fc.constantFrom('take', 'open', 'drop', 'give', 'keep', 'gone', 'clean'),
-    ...{ end: fc.integer({ min: 512, max: 1024 }), attempt: uint64, portions: uint64 },
+    end: fc.integer({ min: 512, max: 1024 }),
+    attempt: uint64,
+    portions: uint64,
     revision: uint64,
   }),
   fc.record({ kind: kind('moveKeys'), attempt: uint64, portion: uint64, keys: movedKeys }),

@@ -413,7 +413,9 @@ export class Cluster {
     const voters = able.filter(({ learner }) => !learner);
     const others = voters.map(({ replicaId }) => ({ replicaId, nodeUid: uidOf(replicaId) ?? '' }));
     const moves = handedOver({
-      ...{ split, placement: store.placement(), selfUid: this.#identity.nodeUid },
+      split,
+      placement: store.placement(),
+      selfUid: this.#identity.nodeUid,
       votersOf: (other) => this.#notices.of(other)?.configuration.voters,
       leaderUid: uidOf(this.#leadership(group).leaderId),
       source: leading?.leads ? { slots: leading.store.slots.state, able: others } : undefined,

@@ -58,7 +58,11 @@ export class LocalReplicas {
         continue;
       }
       const booted = await bootReplica(log, {
-        ...{ wal, snapshots, scheduler, configurationCodec, onApplied },
+        wal,
+        snapshots,
+        scheduler,
+        configurationCodec,
+        onApplied,
         tailBytesMax: config.tailBytesMax,
         readBytesMax: config.applyingBytesMax,
         changeBytesMax: config.changeBytesMax,
@@ -178,7 +182,13 @@ export class LocalReplicas {
     const seed = Math.floor(random() * 0x1_0000_0000);
     const raft = new Raft({ ...config, replicaId, configurationCodec, seed }, restored);
     const replica = new Replica({
-      ...{ group, replicaId, raft, store, stamp, marker, history },
+      group,
+      replicaId,
+      raft,
+      store,
+      stamp,
+      marker,
+      history,
       clusterClock: new ClusterClock(),
       context: { ...this.#host.context, config },
       snapshotPorts: { wal, snapshots, scheduler, slot: this.#slot, jitter: random() },

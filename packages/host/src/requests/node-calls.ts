@@ -267,7 +267,8 @@ export class NodeCalls implements Calls {
   ): void {
     const { clock, scheduler } = this.#ports;
     const ports = {
-      ...{ clock, scheduler },
+      clock,
+      scheduler,
       isLasting: (code: Code) => this.#isStopped || !this.#isRetryable(code),
       ask: (leftMs: number, answered: (answer: AdminResponse) => void) =>
         this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, answered),

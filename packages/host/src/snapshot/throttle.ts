@@ -53,7 +53,9 @@ function throttledWriter(writer: SnapshotWriter, rests: Rests): SnapshotWriter {
 function throttledReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
   const { bytes, group, meta } = reader;
   return {
-    ...{ bytes, group, meta },
+    bytes,
+    group,
+    meta,
     read: (done) =>
       reader.read((error, chunk) => rests.after(chunk?.length ?? 0, () => done(error, chunk))),
     close: (done) => reader.close(done),

@@ -27,7 +27,10 @@ const RECALL_MS = 10_000;
 export const RECALLED_CHANGES_MAX = 16_384;
 
 const everything: FeedRange = {
-  ...{ prefix: '', isKey: false, start: '', end: '' },
+  prefix: '',
+  isKey: false,
+  start: '',
+  end: '',
   previousValues: true,
 };
 const node: Origin = { principal: 'node', address: '' };

@@ -6,8 +6,15 @@ import { changesOf } from '../../src/access/audited-changes.js';
 
 const settings: Settings = { ...initialSettings, entriesMax: 10, bytesMax: 1000 };
 const node: NodeRecord = {
-  ...{ nodeId: 'n1', nodeUid: 'u1', clientAddress: 'a:1', raftAddress: 'a:2' },
-  ...{ replicaId: 1, formatVersionMax: 1, leaving: false, cordoned: false, zone: '' },
+  nodeId: 'n1',
+  nodeUid: 'u1',
+  clientAddress: 'a:1',
+  raftAddress: 'a:2',
+  replicaId: 1,
+  formatVersionMax: 1,
+  leaving: false,
+  cordoned: false,
+  zone: '',
 };
 
 function stateWith(access: AccessPolicy) {

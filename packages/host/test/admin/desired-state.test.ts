@@ -35,7 +35,12 @@ class Double implements StateReplica {
     this.group = group;
     const settings = initialSettings;
     this.store = createStore({
-      ...{ groupId: group, groupCount: 1, hashSeed: 1, settings, nodes, access: openPolicy },
+      groupId: group,
+      groupCount: 1,
+      hashSeed: 1,
+      settings,
+      nodes,
+      access: openPolicy,
     });
   }
 
@@ -55,8 +60,12 @@ class Double implements StateReplica {
     for (const { command, done } of this.queued.splice(0)) {
       const header = {
         formatVersion: FORMAT_VERSION,
-        ...{ clusterTimeMs: 0, restartLeases: false, envelopes: [], recencyHints: [] },
-        ...{ digest: undefined, command },
+        clusterTimeMs: 0,
+        restartLeases: false,
+        envelopes: [],
+        recencyHints: [],
+        digest: undefined,
+        command,
       };
       const index = this.store.appliedIndex + 1;
       const { command: answer } = this.store.apply(
@@ -106,8 +115,15 @@ describe('settings that a member does not know yet', () => {
   const changes = { entriesMax: 7, defaultTtlMs: 1000 };
   const call = { kind: 'changeSettings', changes } as const;
   const older = {
-    ...{ nodeId: 'old', nodeUid: 'u', clientAddress: '', raftAddress: '', replicaId: 3 },
-    ...{ formatVersionMax: 2, leaving: false, cordoned: false, zone: '' },
+    nodeId: 'old',
+    nodeUid: 'u',
+    clientAddress: '',
+    raftAddress: '',
+    replicaId: 3,
+    formatVersionMax: 2,
+    leaving: false,
+    cordoned: false,
+    zone: '',
   };
 
   it('are refused with its name, and nothing is logged (R12)', () => {

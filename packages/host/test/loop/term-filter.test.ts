@@ -42,7 +42,12 @@ describe('a group that is sent absurd terms', () => {
     const configuration = { voters: [9], votersOutgoing: [], learners: [], replicaIdMax: 9 };
     const snapshot = { lastIncludedIndex: 5, lastIncludedTerm: 1, configuration };
     const install: InstallSnapshotRequest = {
-      ...{ kind: 'installSnapshotRequest', from: 9, to: 1, term: huge, clusterTime: 0, snapshot },
+      kind: 'installSnapshotRequest',
+      from: 9,
+      to: 1,
+      term: huge,
+      clusterTime: 0,
+      snapshot,
     };
     const attack = (): void => {
       for (const { cluster, replicaId: to } of sim.nodes) {

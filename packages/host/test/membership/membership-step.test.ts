@@ -6,13 +6,23 @@ import { nextMembershipStep } from '../../src/membership/membership.js';
 type View = Parameters<typeof nextMembershipStep>[0];
 
 const node = (replicaId: number, leaving = false) => ({
-  ...{ replicaId, leaving, nodeId: `n${replicaId}`, nodeUid: `u${replicaId}` },
-  ...{ clientAddress: '', raftAddress: '', cordoned: false, zone: '', formatVersionMax: 1 },
+  replicaId,
+  leaving,
+  nodeId: `n${replicaId}`,
+  nodeUid: `u${replicaId}`,
+  clientAddress: '',
+  raftAddress: '',
+  cordoned: false,
+  zone: '',
+  formatVersionMax: 1,
 });
 
 it('a learner that the core would refuse is not chosen while another may vote', () => {
   const configuration = {
-    ...{ voters: [1, 2, 3], votersOutgoing: [], learners: [4, 5], replicaIdMax: 5 },
+    voters: [1, 2, 3],
+    votersOutgoing: [],
+    learners: [4, 5],
+    replicaIdMax: 5,
   };
   const peers = [2, 3, 4, 5].map((replicaId) => ({ replicaId, state: 'replicate' }));
   const raft = {

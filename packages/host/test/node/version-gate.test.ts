@@ -14,8 +14,15 @@ const later = DecodedOp.of(opFor.set('b', value, 0, false, true));
 
 function members(...formats: readonly number[]): NodeRecord[] {
   return formats.map((formatVersionMax, at) => ({
-    ...{ nodeId: `n${at}`, nodeUid: '', clientAddress: '', raftAddress: '' },
-    ...{ replicaId: at + 1, formatVersionMax, leaving: false, cordoned: false, zone: '' },
+    nodeId: `n${at}`,
+    nodeUid: '',
+    clientAddress: '',
+    raftAddress: '',
+    replicaId: at + 1,
+    formatVersionMax,
+    leaving: false,
+    cordoned: false,
+    zone: '',
   }));
 }
 
@@ -39,9 +46,15 @@ it('gives an entry the oldest format that has its ops', () => {
     const batch = { ...numbers, group: 0, remainingMs: 1, ops: new Uint8Array(20) };
     writes.push({
       batch: { kind: 'write', ...batch },
-      ...{ origin: anonymous, ops: [known], verdicts: [], format, weight: 1 },
-      ...{ crc: 0, deadlineMs: 1 },
-      ...{ done: () => undefined, released: () => undefined },
+      origin: anonymous,
+      ops: [known],
+      verdicts: [],
+      format,
+      weight: 1,
+      crc: 0,
+      deadlineMs: 1,
+      done: () => undefined,
+      released: () => undefined,
     });
     const stamp = { clusterTimeMs: 0, restartLeases: false, recencyHints: [], digest: undefined };
     const limits = deriveLimits(1024 * 1024);

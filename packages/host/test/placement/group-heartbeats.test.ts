@@ -15,7 +15,10 @@ describe('notices of groups (R43)', () => {
   it('tell of a new leader and of new members, and of nothing twice', () => {
     const told: string[] = [];
     const notices = new GroupHeartbeats({
-      ...{ nowMs: () => 0, self: 2, others: () => [], send: () => undefined },
+      nowMs: () => 0,
+      self: 2,
+      others: () => [],
+      send: () => undefined,
       onLeader: (group) => told.push(`leader of ${group}`),
       onConfiguration: () => told.push('members'),
     });

@@ -66,7 +66,9 @@ async function until(sim: HostCluster, done: () => boolean, what: string): Promi
 describe('a full cluster that evicts nothing (R48)', () => {
   it('grows and shrinks through a loss of power, and keeps all it has', async () => {
     const sim = await HostCluster.start({
-      ...{ groups: GROUPS.length, joiners: 2, walBytesMax: 8 * SEGMENT_BYTES },
+      groups: GROUPS.length,
+      joiners: 2,
+      walBytesMax: 8 * SEGMENT_BYTES,
       settings: { eviction: 'noeviction', entriesMax: ENTRIES_MAX },
     });
     const load = new Load(sim);

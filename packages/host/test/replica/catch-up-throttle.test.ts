@@ -10,11 +10,19 @@ import { CommittedEntries } from '../../src/replica/committed-entries.js';
 const config = hostConfig({ applyStepMs: 4, learnerBytesMax: 100, learnerTicksMax: 6_000 });
 const base = { from: 1, to: 2, term: 1, clusterTime: 0 };
 const append: PeerMessage = {
-  ...{ ...base, kind: 'appendEntriesRequest', leaderCommit: 0, entries: [] },
-  ...{ prevLogIndex: 0, prevLogTerm: 0 },
+  ...base,
+  kind: 'appendEntriesRequest',
+  leaderCommit: 0,
+  entries: [],
+  prevLogIndex: 0,
+  prevLogTerm: 0,
 };
 const heartbeat: PeerMessage = {
-  ...{ ...base, kind: 'heartbeatRequest', leaderCommit: 0, commitIndex: 0, readRound: 0 },
+  ...base,
+  kind: 'heartbeatRequest',
+  leaderCommit: 0,
+  commitIndex: 0,
+  readRound: 0,
 };
 
 class Replaying {

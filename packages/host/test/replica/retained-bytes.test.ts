@@ -56,8 +56,14 @@ function entriesOfFollower(): Entry[] {
         group: 0,
         message: {
           kind: 'appendEntriesRequest',
-          ...{ from: 1, to: 2, term: 1, prevLogIndex: entry.index - 1, prevLogTerm: 1 },
-          ...{ leaderCommit: 0, clusterTime: 0, entries: [entry] },
+          from: 1,
+          to: 2,
+          term: 1,
+          prevLogIndex: entry.index - 1,
+          prevLogTerm: 1,
+          leaderCommit: 0,
+          clusterTime: 0,
+          entries: [entry],
         },
       },
     ]);

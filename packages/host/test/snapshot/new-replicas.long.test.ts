@@ -177,8 +177,11 @@ describe('a node that has joined, and has nothing of group 0 yet (R49)', () => {
     await sim.time.run(500);
     const calls = joiner.calls!;
     const asked = (): unknown[] => [
-      ...[calls.serving(), calls.access(), joiner.cluster?.condition().isNew],
-      ...[calls.checkView(anonymous, 'status'), calls.checkNodeAdmin(anonymous, 'configureNode')],
+      calls.serving(),
+      calls.access(),
+      joiner.cluster?.condition().isNew,
+      calls.checkView(anonymous, 'status'),
+      calls.checkNodeAdmin(anonymous, 'configureNode'),
     ];
     const refused = { code: Code.UNAVAILABLE };
     expect(asked()).toMatchObject([false, undefined, true, refused, refused]);

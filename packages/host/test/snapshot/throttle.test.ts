@@ -30,7 +30,9 @@ function slowFiles(time: VirtualTime, { chunkMs, pacedUntilMs = Infinity }: Case
       }),
     open: (_file, done) =>
       done(undefined, {
-        ...{ bytes, meta, group: 0 },
+        bytes,
+        meta,
+        group: 0,
         read: (read) => {
           if (left-- === 0) read(undefined, undefined);
           else after(chunkMs, () => read(undefined, new Uint8Array(CHUNK_BYTES)));

@@ -83,7 +83,8 @@ function replay(watcher: Watcher): Map<string, string> {
   for (const { key: bytes, kind, previousRevision, revision, value } of watcher.changes) {
     const key = Buffer.from(bytes).toString();
     expect([key, revision, previousRevision]).toEqual([
-      ...[key, revision],
+      key,
+      revision,
       state.get(key)?.revision ?? 0,
     ]);
     if (kind === 'set') state.set(key, { value: Buffer.from(value).toString(), revision });

@@ -37,8 +37,13 @@ describe('a watch (R23)', () => {
     await client.write(leader, [set('a3', 'w'), opFor.delete('a3')]);
     await watcher.until(7);
     expect(watcher.texts).toEqual([
-      ...['set a1=x', 'set a1=y', 'expire a1'],
-      ...['set a2=z', 'evict a2', 'set a3=w', 'delete a3'],
+      'set a1=x',
+      'set a1=y',
+      'expire a1',
+      'set a2=z',
+      'evict a2',
+      'set a3=w',
+      'delete a3',
     ]);
     const [first, second, expired] = watcher.changes;
     expect(first).toMatchObject({ previousRevision: 0, previousValue: undefined, version: 1 });

@@ -263,7 +263,12 @@ export class NodeRuntime implements RunningNode {
     this.#storage.prepareLog();
     const { nodeId, nodeUid, clientAddress, raftAddress, roomBytes, zone } = this.#addresses;
     const context: AdmissionContext = {
-      ...{ nodeId, nodeUid, clientAddress, raftAddress, roomBytes, zone },
+      nodeId,
+      nodeUid,
+      clientAddress,
+      raftAddress,
+      roomBytes,
+      zone,
       waitFor: (what) => this.#waitFor(what),
       ...this.#pausing,
     };

@@ -37,8 +37,12 @@ function decodeGroupState(bytes: Uint8Array): GroupState {
     group,
     leaderId: leader,
     configuration: fromGroupConfiguration(configuration),
-    ...{ caughtUp, accessRevision, settingsRevision, isWithinLimits },
-    ...{ slots: rest.slots, isMovingSlots: rest.movingSlots },
+    caughtUp,
+    accessRevision,
+    settingsRevision,
+    isWithinLimits,
+    slots: rest.slots,
+    isMovingSlots: rest.movingSlots,
   };
 }
 

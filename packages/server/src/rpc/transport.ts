@@ -254,7 +254,12 @@ export class PeerTransport implements Transport {
     const { nodeId } = node.peer;
     const hello = this.#hellos.hello(nodeId);
     const sender = new SnapshotSender(this.#options, {
-      ...{ nodeId, target, hello, group, message, source },
+      nodeId,
+      target,
+      hello,
+      group,
+      message,
+      source,
       done: (answer) => {
         this.#senders.delete(sender);
         if (answer !== undefined) this.#handler()?.onMessage(group, answer);

@@ -41,17 +41,22 @@ export function membersMessage(answer: MembersResponse): ListMembersResponse {
     replicas: replicas.map(placeMessage),
     waitsFor: [...waitsFor],
     slots: [...slots],
-    ...{ splitting, progress },
+    splitting,
+    progress,
   };
 }
 
 export function membersOf(message: ListMembersResponse): MembersResponse {
   const { members, progress, replicas, slots, splitting, waitsFor } = message;
   return {
-    ...{ kind: 'admin', result: 'members' },
+    kind: 'admin',
+    result: 'members',
     members: members.map(memberOf),
     replicas: replicas.map(placeOf),
-    ...{ slots, splitting, waitsFor, progress },
+    slots,
+    splitting,
+    waitsFor,
+    progress,
   };
 }
 

@@ -27,7 +27,9 @@ afterEach(async () => {
 
 function call(session: ClientHttp2Session, path: string, encoding: string): ClientHttp2Stream {
   const stream = session.request({
-    ...{ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' },
+    ':method': 'POST',
+    ':path': path,
+    'content-type': 'application/grpc',
     'grpc-encoding': encoding,
   });
   stream.on('error', () => undefined);

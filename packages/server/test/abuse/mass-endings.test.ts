@@ -25,7 +25,9 @@ it.each([100, Infinity])(
     const endedIn: number[] = [0];
     let opened = 0;
     new TrafficGuard({
-      ...{ limits, streamingPaths: new Set<string>(), watchPaths: [] },
+      limits,
+      streamingPaths: new Set<string>(),
+      watchPaths: [],
       originOf: () => originOf('client/greedy'),
       onRefused: () => undefined,
       serve: (stream) => {

@@ -28,8 +28,14 @@ const rejectedCount = (attacker: Attacker): number =>
 function helloOf(change: object): object {
   return {
     protocolVersions: [1],
-    ...{ clusterId: 'c1', nodeId: 'n7', nodeUid: 'uid-7', settingsHash: 0 },
-    ...{ clientAddress: '', raftAddress: '', toNodeId: 'n1', formatVersionMax: 1 },
+    clusterId: 'c1',
+    nodeId: 'n7',
+    nodeUid: 'uid-7',
+    settingsHash: 0,
+    clientAddress: '',
+    raftAddress: '',
+    toNodeId: 'n1',
+    formatVersionMax: 1,
     ...change,
   };
 }

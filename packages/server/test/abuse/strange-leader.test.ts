@@ -60,8 +60,14 @@ type Kind = GroupMessage['kind'];
 function say(clusterId: string, term: number, kind: Kind): Promise<ServiceError> {
   const hello = {
     protocolVersions: [1],
-    ...{ clusterId, nodeId: 'n9', nodeUid: 'f'.repeat(32), settingsHash: 0 },
-    ...{ clientAddress: '', raftAddress: '', toNodeId: 'one', formatVersionMax: 1 },
+    clusterId,
+    nodeId: 'n9',
+    nodeUid: 'f'.repeat(32),
+    settingsHash: 0,
+    clientAddress: '',
+    raftAddress: '',
+    toNodeId: 'one',
+    formatVersionMax: 1,
   };
   const messages = [{ group: 0, from: 77, to: 1, term, kind }];
   const request = AppendEntriesRequest.fromPartial({ hello, messages });
@@ -90,8 +96,12 @@ describe('a node that hears a leader nobody knows', () => {
     const { lastIndex, term } = group;
     const entry = { term: term + 1, kind: EntryKind.NORMAL, data: Buffer.from('value') };
     const value = {
-      ...{ prevLogIndex: lastIndex, prevLogTerm: term, leaderCommit: lastIndex + 1 },
-      ...{ entries: [entry], clusterTimeMs: 0, traces: [] },
+      prevLogIndex: lastIndex,
+      prevLogTerm: term,
+      leaderCommit: lastIndex + 1,
+      entries: [entry],
+      clusterTimeMs: 0,
+      traces: [],
     };
     const error = await say(clusterId, term + 1, { $case: 'appendRequest', value });
     expect(error.details).toMatch(/^malformed: entry: tag 118/);

@@ -85,9 +85,15 @@ async function watchCode(stream: ClientReadableStream<unknown>): Promise<string>
 async function outcomes(who: Who, id: string, metadata = new Metadata()): Promise<string> {
   const [kv, its] = [place.kv(node, channel(who)), cluster(who)];
   const joining = {
-    ...{ nodeId: id, nodeUid: 'f'.repeat(32), clientAddress: 'x:1', raftAddress: 'x:2' },
-    ...{ formatVersionMax: FORMAT_VERSION, clusterId: 'e'.repeat(32), rejoin: false },
-    ...{ roomBytes: 0, zone: '' },
+    nodeId: id,
+    nodeUid: 'f'.repeat(32),
+    clientAddress: 'x:1',
+    raftAddress: 'x:2',
+    formatVersionMax: FORMAT_VERSION,
+    clusterId: 'e'.repeat(32),
+    rejoin: false,
+    roomBytes: 0,
+    zone: '',
   };
   const codes = await Promise.all([
     grpcCode(answer((done) => kv.get({ key: 'app:1', consistency: 0 }, metadata, done))),

@@ -72,8 +72,13 @@ async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promis
   const stream = raft.forward();
   const answers = new Messages(stream);
   const hello = {
-    ...{ protocolVersions: [1], clusterId: view.clusterId, toNodeId: 'raft0', nodeId, nodeUid },
-    ...{ clientAddress: 'x:1', raftAddress: 'x:2' },
+    protocolVersions: [1],
+    clusterId: view.clusterId,
+    toNodeId: 'raft0',
+    nodeId,
+    nodeUid,
+    clientAddress: 'x:1',
+    raftAddress: 'x:2',
   };
   stream.write(ForwardRequest.fromPartial({ kind: { $case: 'hello', value: hello } }));
   await answers.next();

@@ -132,8 +132,11 @@ describe('the same', () => {
       results.slice(1, 4).every(({ previous }) => previous?.value.length === value.length),
     ).toBe(true);
     expect(await Promise.all(keys.map((key) => cashe.has(key)))).toEqual([
-      ...[false, false, false],
-      ...[true, true],
+      false,
+      false,
+      false,
+      true,
+      true,
     ]);
   });
 

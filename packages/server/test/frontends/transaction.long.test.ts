@@ -52,7 +52,8 @@ describe('a transaction', () => {
     const ended = await Promise.all(moves);
     expect(ended.filter((one) => one === 'moved')).toHaveLength(16);
     expect(ended.find((one) => one !== 'moved')).toMatchObject({
-      ...{ code: 'CONDITION_FAILED', outcome: 'notCommitted' },
+      code: 'CONDITION_FAILED',
+      outcome: 'notCommitted',
       message: expect.stringContaining('op 0: the sum is out of its bounds; nothing was changed'),
     });
     expect((await cashe.transaction(read)).results).toEqual(['2', '48']);
@@ -88,7 +89,8 @@ describe('a transaction', () => {
     const [cashe] = callers as readonly [Cashe];
     const apart = cashe.transaction({ then: [{ delete: 'a' }, { delete: 'b' }] });
     await expect(apart).rejects.toMatchObject({
-      ...{ code: 'INVALID_ARGUMENT', outcome: 'notCommitted' },
+      code: 'INVALID_ARGUMENT',
+      outcome: 'notCommitted',
       message: expect.stringContaining('the keys "a" and "b" may be in different groups'),
     });
     const wrong = { then: [{ get: 'a', as: 'bytes' }] };

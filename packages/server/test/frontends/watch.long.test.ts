@@ -50,12 +50,24 @@ describe('a watch by the SDK', () => {
     const revision = expect.any(Number);
     expect(events).toEqual([
       {
-        ...{ kind: 'set', key: 'sdk/a', value: '1', version: 1, ttlMs: undefined, revision },
-        ...{ previousRevision: 0, previousValue: undefined },
+        kind: 'set',
+        key: 'sdk/a',
+        value: '1',
+        version: 1,
+        ttlMs: undefined,
+        revision,
+        previousRevision: 0,
+        previousValue: undefined,
       },
       {
-        ...{ kind: 'set', key: 'sdk/a', value: '2', version: 2, ttlMs: 60_000, revision },
-        ...{ previousRevision: revision, previousValue: '1' },
+        kind: 'set',
+        key: 'sdk/a',
+        value: '2',
+        version: 2,
+        ttlMs: 60_000,
+        revision,
+        previousRevision: revision,
+        previousValue: '1',
       },
       { kind: 'delete', key: 'sdk/a', revision, previousRevision: revision, previousValue: '2' },
     ]);

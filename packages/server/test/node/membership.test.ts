@@ -141,13 +141,24 @@ describe('a node that leaves', () => {
 
 describe('a node whose addresses or release changed', () => {
   const own = {
-    ...{ nodeId: 'n0', nodeUid: 'uid', formatVersionMax: 1, roomBytes: 0, zone: 'west' },
-    ...{ clientAddress: 'new:3000', raftAddress: 'new:4000' },
+    nodeId: 'n0',
+    nodeUid: 'uid',
+    formatVersionMax: 1,
+    roomBytes: 0,
+    zone: 'west',
+    clientAddress: 'new:3000',
+    raftAddress: 'new:4000',
   };
   const before = { clientAddress: 'old:3000', raftAddress: 'old:4000' };
   const record: NodeRecord = {
-    ...{ nodeId: 'n0', nodeUid: 'uid', ...before, replicaId: 1 },
-    ...{ formatVersionMax: FORMAT_VERSION, leaving: false, cordoned: false, zone: '' },
+    nodeId: 'n0',
+    nodeUid: 'uid',
+    ...before,
+    replicaId: 1,
+    formatVersionMax: FORMAT_VERSION,
+    leaving: false,
+    cordoned: false,
+    zone: '',
   };
   const topology = {
     clusterId: 'c1',
@@ -164,7 +175,8 @@ describe('a node whose addresses or release changed', () => {
     const toldAmong = (...members: readonly NodeRecord[]): unknown[] => {
       const told: AdminCall[] = [];
       const calls = {
-        ...{ serving: () => true, topology: () => ({ ...topology, leaders: [] }) },
+        serving: () => true,
+        topology: () => ({ ...topology, leaders: [] }),
         onServing: (listener: (serving: boolean) => void) => {
           listener(true);
           return () => undefined;

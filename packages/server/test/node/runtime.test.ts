@@ -29,8 +29,10 @@ describe('a node without access control', () => {
     [false, 0],
   ])('says so once at every start: --insecure %s', async (insecure, warnings) => {
     const { options } = resolve({
-      ...{ 'node.data_dir': join(home, 'one'), 'listen.insecure': insecure },
-      ...{ 'listen.client': '127.0.0.1:0', 'listen.raft': '127.0.0.1:0' },
+      'node.data_dir': join(home, 'one'),
+      'listen.insecure': insecure,
+      'listen.client': '127.0.0.1:0',
+      'listen.raft': '127.0.0.1:0',
     });
     const log = fakeLogger();
     const node = await startNode(options, log, { storage });

@@ -13,8 +13,13 @@ const nodes = new TestNodes();
 afterEach(() => nodes.stopAll());
 
 const genesis = GenesisRecord.encode({
-  ...{ clusterId: 'c1', founders: [], groupCount: 2, settings: undefined },
-  ...{ hashSeed: 9, formatVersion: 1, access: undefined },
+  clusterId: 'c1',
+  founders: [],
+  groupCount: 2,
+  settings: undefined,
+  hashSeed: 9,
+  formatVersion: 1,
+  access: undefined,
 }).finish();
 const request = { nodeId: 'n1', nodeUid: 'u1', foundersHash: 'h', genesis };
 const told = { joining: true, roomBytes: 2 ** 40, zone: 'west' };

@@ -86,7 +86,10 @@ describe('the caller of a forwarded call', () => {
 /** A node of protocol 1, which introduces itself and answers nothing; resolves to its port. */
 function olderNode(received: ForwardRequest[]): Promise<number> {
   const hello = PeerHello.fromPartial({
-    ...{ protocolVersions: [1], clusterId: 'c1', nodeId: 'n2', nodeUid: 'uid-2' },
+    protocolVersions: [1],
+    clusterId: 'c1',
+    nodeId: 'n2',
+    nodeUid: 'uid-2',
   });
   const { appendEntries, forward: forwards } = RaftService;
   older = new Server();

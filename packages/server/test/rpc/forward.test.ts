@@ -21,25 +21,36 @@ const writeCall: ForwardedCall = {
   origin: originOf('client/a'),
   batch: {
     kind: 'write',
-    ...{ transmission: 900, group: 1, session: 12, sequence: 4, firstOutstanding: 3 },
-    ...{ remainingMs: 800, ops },
+    transmission: 900,
+    group: 1,
+    session: 12,
+    sequence: 4,
+    firstOutstanding: 3,
+    remainingMs: 800,
+    ops,
   },
 };
 const writeResponse: ForwardedResponse = {
   kind: 'write',
-  ...{ transmission: 0, code: Code.OK, outcome: Outcome.COMMITTED, message: '' },
-  ...{
-    firstRevision: 77,
-    exceptions: [{ index: 1, code: Code.NOT_FOUND, message: '', revision: 0 }],
-  },
+  transmission: 0,
+  code: Code.OK,
+  outcome: Outcome.COMMITTED,
+  message: '',
+  firstRevision: 77,
+  exceptions: [{ index: 1, code: Code.NOT_FOUND, message: '', revision: 0 }],
 };
 const readCall: ForwardedCall = {
   kind: 'read',
   origin: originOf('client/a'),
   batch: {
     kind: 'read',
-    ...{ transmission: 901, group: 1, session: 12, afterSequence: 4 },
-    ...{ consistency: Consistency.LINEARIZABLE, remainingMs: 800, ops },
+    transmission: 901,
+    group: 1,
+    session: 12,
+    afterSequence: 4,
+    consistency: Consistency.LINEARIZABLE,
+    remainingMs: 800,
+    ops,
   },
 };
 const openCall: ForwardedCall = {
@@ -161,13 +172,29 @@ describe('a forwarded call (R30)', () => {
 
 describe('a forwarded admin call', () => {
   const member: MemberView = {
-    ...{ nodeId: 'n1', nodeUid: 'u1', clientAddress: 'a:1', raftAddress: 'b:1', replicaId: 4 },
-    ...{ role: 'learner', leaving: true, leader: false, matchIndex: 9, zone: 'z', cordoned: true },
+    nodeId: 'n1',
+    nodeUid: 'u1',
+    clientAddress: 'a:1',
+    raftAddress: 'b:1',
+    replicaId: 4,
+    role: 'learner',
+    leaving: true,
+    leader: false,
+    matchIndex: 9,
+    zone: 'z',
+    cordoned: true,
   };
   const add: AdminCall = {
     kind: 'addMember',
-    ...{ nodeId: 'n9', nodeUid: 'u9', clientAddress: 'a:9', raftAddress: 'b:9' },
-    ...{ formatVersionMax: 1, clusterId: 'c1', rejoin: true, roomBytes: 5, zone: 'z' },
+    nodeId: 'n9',
+    nodeUid: 'u9',
+    clientAddress: 'a:9',
+    raftAddress: 'b:9',
+    formatVersionMax: 1,
+    clusterId: 'c1',
+    rejoin: true,
+    roomBytes: 5,
+    zone: 'z',
   };
   const genesisRecord = Uint8Array.of(9, 9);
   const added = { clusterId: 'c1', replicaId: 4, genesisRecord, members: [member] };
@@ -175,12 +202,20 @@ describe('a forwarded admin call', () => {
   const refused = { code: Code.BUSY, outcome: Outcome.NOT_COMMITTED, message: 'later' };
 
   const replica: ReplicaPlace = {
-    ...{ group: 2, nodeId: 'n1', replicaId: 70, role: 'learner', leaving: true, leader: false },
+    group: 2,
+    nodeId: 'n1',
+    replicaId: 70,
+    role: 'learner',
+    leaving: true,
+    leader: false,
   };
   const members: AdminResponse = {
-    ...{ kind: 'admin', result: 'members', members: [member] },
+    kind: 'admin',
+    result: 'members',
+    members: [member],
     replicas: [replica],
-    ...{ slots: [512, 1, 1024, 2], splitting: 1 },
+    slots: [512, 1, 1024, 2],
+    splitting: 1,
     waitsFor: ['n2 is taking in a replica'],
     progress: { replicasInPlace: 5, replicasWanted: 6, slotsMoved: 128, slotsToMove: 512 },
   };

@@ -8,8 +8,13 @@ afterEach(() => nodes.stopAll());
 
 const voteRequest: RequestVoteRequest = {
   kind: 'requestVoteRequest',
-  ...{ from: 1, to: 2, term: 8, preVote: true },
-  ...{ lastLogIndex: 44, lastLogTerm: 7, leadershipTransfer: true },
+  from: 1,
+  to: 2,
+  term: 8,
+  preVote: true,
+  lastLogIndex: 44,
+  lastLogTerm: 7,
+  leadershipTransfer: true,
 };
 
 /** One replica in each group, from group 0 on. */
@@ -161,8 +166,14 @@ describe('votes', () => {
     expect(two!.handler.messages).toEqual([{ group: 4, message: voteRequest }]);
     const answer = {
       kind: 'requestVoteResponse',
-      ...{ from: 2, to: 1, term: 6, preVote: true, voteGranted: true },
-      ...{ requestTerm: 8, clusterTime: 1234, clusterTimeTerm: 7 },
+      from: 2,
+      to: 1,
+      term: 6,
+      preVote: true,
+      voteGranted: true,
+      requestTerm: 8,
+      clusterTime: 1234,
+      clusterTimeTerm: 7,
     } as const;
     two!.transport.send(4, answer);
     await until(() => one!.handler.messages.length === 1, 'the answer');
@@ -196,8 +207,14 @@ describe('votes', () => {
     await until(() => {
       two!.transport.send(0, {
         kind: 'requestVoteResponse',
-        ...{ from: 2, to: 1, term: 6, preVote: true, voteGranted: true },
-        ...{ requestTerm: 8, clusterTime: 0, clusterTimeTerm: 0 },
+        from: 2,
+        to: 1,
+        term: 6,
+        preVote: true,
+        voteGranted: true,
+        requestTerm: 8,
+        clusterTime: 0,
+        clusterTimeTerm: 0,
       });
       return two!.transport.drops().late > 0;
     }, 'the answer to be late');

@@ -227,8 +227,14 @@ describe('frames', () => {
   it('carry a hello as the generated code does', () => {
     const hello = {
       protocolVersions: [1, 2],
-      ...{ clusterId: 'c', nodeId: 'n', nodeUid: 'u', settingsHash: 9 },
-      ...{ clientAddress: 'a:1', raftAddress: 'b:2', toNodeId: 't', formatVersionMax: 3 },
+      clusterId: 'c',
+      nodeId: 'n',
+      nodeUid: 'u',
+      settingsHash: 9,
+      clientAddress: 'a:1',
+      raftAddress: 'b:2',
+      toNodeId: 't',
+      formatVersionMax: 3,
       roomBytes: 2 ** 40,
     };
     const bytes = encodeHelloFrame(hello);
@@ -249,8 +255,14 @@ describe('frames', () => {
         group: 0,
         message: {
           kind: 'appendEntriesRequest',
-          ...{ from: 1, to: 2, term: 1, prevLogIndex: 5, prevLogTerm: 1 },
-          ...{ leaderCommit: 0, clusterTime: 0, entries },
+          from: 1,
+          to: 2,
+          term: 1,
+          prevLogIndex: 5,
+          prevLogTerm: 1,
+          leaderCommit: 0,
+          clusterTime: 0,
+          entries,
         },
       },
     ]);
@@ -298,8 +310,14 @@ describe('entries that no log may hold', () => {
         group: 0,
         message: {
           kind: 'appendEntriesRequest',
-          ...{ from: 1, to: 2, term: 1, prevLogIndex: 5, prevLogTerm: 1 },
-          ...{ leaderCommit: 0, clusterTime: 0, entries },
+          from: 1,
+          to: 2,
+          term: 1,
+          prevLogIndex: 5,
+          prevLogTerm: 1,
+          leaderCommit: 0,
+          clusterTime: 0,
+          entries,
         },
       },
     ]);

@@ -25,8 +25,14 @@ async function endOfStream(port: number, frames: readonly Buffer[]): Promise<Ser
 function helloFrame(to: TestNode, change: object = {}): Buffer {
   const hello = {
     protocolVersions: [1],
-    ...{ clusterId: 'c1', nodeId: 'n7', nodeUid: 'uid-7', settingsHash: 0 },
-    ...{ clientAddress: '', raftAddress: '', toNodeId: to.identity.nodeId, formatVersionMax: 1 },
+    clusterId: 'c1',
+    nodeId: 'n7',
+    nodeUid: 'uid-7',
+    settingsHash: 0,
+    clientAddress: '',
+    raftAddress: '',
+    toNodeId: to.identity.nodeId,
+    formatVersionMax: 1,
     roomBytes: 0,
     ...change,
   };

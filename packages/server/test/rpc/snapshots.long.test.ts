@@ -17,15 +17,22 @@ const GRACE_MS = 600_000;
 
 const message: InstallSnapshotRequest = {
   kind: 'installSnapshotRequest',
-  ...{ from: 1, to: 2, term: 6, clusterTime: 55 },
+  from: 1,
+  to: 2,
+  term: 6,
+  clusterTime: 55,
   snapshot: {
-    ...{ lastIncludedIndex: 900, lastIncludedTerm: 5 },
+    lastIncludedIndex: 900,
+    lastIncludedTerm: 5,
     configuration: { voters: [1, 2], votersOutgoing: [], learners: [], replicaIdMax: 2 },
   },
 };
 const answer = {
   kind: 'installSnapshotResponse',
-  ...{ from: 2, to: 1, term: 6, matchIndex: 900 },
+  from: 2,
+  to: 1,
+  term: 6,
+  matchIndex: 900,
 } as const;
 
 class MemorySource implements SnapshotSource {
@@ -264,8 +271,14 @@ describe('chunks that are wrong', () => {
   }
   const hello = {
     protocolVersions: [1],
-    ...{ clusterId: 'c1', nodeId: 'n1', nodeUid: 'uid-1', settingsHash: 0 },
-    ...{ clientAddress: '', raftAddress: '', toNodeId: 'n2', formatVersionMax: 1 },
+    clusterId: 'c1',
+    nodeId: 'n1',
+    nodeUid: 'uid-1',
+    settingsHash: 0,
+    clientAddress: '',
+    raftAddress: '',
+    toNodeId: 'n2',
+    formatVersionMax: 1,
     roomBytes: 0,
   };
   const head = snapshotHead(hello, 3, message, 8);

@@ -5,12 +5,22 @@ export function settingEntry(valueBytes: number): Uint8Array {
   const ops = new OpsEncoder(valueBytes + 1024);
   ops.add(opFor.set('key', new Uint8Array(valueBytes).fill(1)));
   const envelope = {
-    ...{ session: 1, sequence: 1, firstOutstanding: 1, crc: 0, principal: 'client/one' },
-    ...{ opCount: 1, verdicts: [] },
+    session: 1,
+    sequence: 1,
+    firstOutstanding: 1,
+    crc: 0,
+    principal: 'client/one',
+    opCount: 1,
+    verdicts: [],
   };
   const header: EntryPayload['header'] = {
-    ...{ formatVersion: 1, clusterTimeMs: 0, restartLeases: false },
-    ...{ envelopes: [envelope], recencyHints: [], digest: undefined, command: undefined },
+    formatVersion: 1,
+    clusterTimeMs: 0,
+    restartLeases: false,
+    envelopes: [envelope],
+    recencyHints: [],
+    digest: undefined,
+    command: undefined,
   };
   return encodeEntry({ header, batches: [ops.finish(new Uint8Array(8))] });
 }

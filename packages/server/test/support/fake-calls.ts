@@ -88,14 +88,22 @@ export const member: MemberView = {
 };
 
 export const place: ReplicaPlace = {
-  ...{ group: 0, nodeId: 'raft0', replicaId: 1 },
-  ...{ role: 'voter', leaving: false, leader: true },
+  group: 0,
+  nodeId: 'raft0',
+  replicaId: 1,
+  role: 'voter',
+  leaving: false,
+  leader: true,
 };
 
 export const membersResponse: AdminResponse = {
-  ...{ kind: 'admin', result: 'members' },
-  ...{ members: [member], replicas: [place], waitsFor: ['raft1 is taking in a replica'] },
-  ...{ slots: [], splitting: undefined },
+  kind: 'admin',
+  result: 'members',
+  members: [member],
+  replicas: [place],
+  waitsFor: ['raft1 is taking in a replica'],
+  slots: [],
+  splitting: undefined,
   progress: { replicasInPlace: 5, replicasWanted: 6, slotsMoved: 0, slotsToMove: 0 },
 };
 

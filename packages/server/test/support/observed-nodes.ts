@@ -43,7 +43,9 @@ export async function observedNodes(count: number, isApart = true): Promise<Obse
     start: async (place) => {
       const id = founders[place]?.id ?? '';
       const { options } = resolve({
-        ...{ 'node.id': id, 'node.data_dir': join(home, id), 'cluster.genesis': founders },
+        'node.id': id,
+        'node.data_dir': join(home, id),
+        'cluster.genesis': founders,
       });
       const rest = { host: '127.0.0.1', port: 0 };
       const metrics = place === 0 || isApart ? rest : undefined;

@@ -1,8 +1,19 @@
 /** The metric names in a PromQL expression; conservative: what is not known otherwise is a name. */
 
 const keywords = new Set([
-  ...['by', 'without', 'on', 'ignoring', 'group_left', 'group_right', 'offset', 'bool'],
-  ...['and', 'or', 'unless', 'inf', 'nan'],
+  'by',
+  'without',
+  'on',
+  'ignoring',
+  'group_left',
+  'group_right',
+  'offset',
+  'bool',
+  'and',
+  'or',
+  'unless',
+  'inf',
+  'nan',
 ]);
 const labelLists = /\b(by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)/gi;
 

@@ -68,7 +68,9 @@ describe('the audit log', () => {
       {
         ...common,
         level: 'warn',
-        ...{ principal: 'client/app', source: '192.0.2.1:7', via: 'raft1' },
+        principal: 'client/app',
+        source: '192.0.2.1:7',
+        via: 'raft1',
         action: 'write',
         prefix: 'user:471…',
         ops: 2,
@@ -77,7 +79,9 @@ describe('the audit log', () => {
       {
         ...common,
         level: 'info',
-        ...{ principal: 'client/app', source: '192.0.2.1:7', via: 'raft1' },
+        principal: 'client/app',
+        source: '192.0.2.1:7',
+        via: 'raft1',
         action: 'read',
         prefix: 'user:471…',
         ops: 1,
@@ -86,7 +90,8 @@ describe('the audit log', () => {
       {
         ...common,
         level: 'info',
-        ...{ principal: 'admin/root', source: '192.0.2.2:7' },
+        principal: 'admin/root',
+        source: '192.0.2.2:7',
         action: 'removeMember',
         target: 'raft2',
         outcome: 'done',

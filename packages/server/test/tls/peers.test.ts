@@ -54,8 +54,14 @@ function dial(node: TestNode, pair: TestPair | 'none' | 'plain'): Client {
 
 const hello: PeerHello = {
   protocolVersions: [1],
-  ...{ clusterId: 'c1', nodeId: 'n7', nodeUid: 'uid-7', settingsHash: 0 },
-  ...{ clientAddress: '', raftAddress: '', toNodeId: 'n1', formatVersionMax: 1 },
+  clusterId: 'c1',
+  nodeId: 'n7',
+  nodeUid: 'uid-7',
+  settingsHash: 0,
+  clientAddress: '',
+  raftAddress: '',
+  toNodeId: 'n1',
+  formatVersionMax: 1,
   roomBytes: 0,
 };
 
@@ -65,7 +71,8 @@ const configuration = { voters: [1], votersOutgoing: [], learners: [], replicaId
 const snapshot = { lastIncludedIndex: 1, lastIncludedTerm: 1, configuration };
 const install = {
   ...({ kind: 'installSnapshotRequest', from: 7, to: 1, term: 1 } as const),
-  ...{ clusterTime: 1, snapshot },
+  clusterTime: 1,
+  snapshot,
 };
 
 type Ended = (error: ServiceError | null) => void;

@@ -31,15 +31,24 @@ const write = (transmission: number): ForwardedCall => ({
   origin: originOf('client/a'),
   batch: {
     kind: 'write',
-    ...{ transmission, group: 0, session: 1, sequence: 1, firstOutstanding: 1 },
-    ...{ remainingMs: 60_000, ops: Uint8Array.of(1) },
+    transmission,
+    group: 0,
+    session: 1,
+    sequence: 1,
+    firstOutstanding: 1,
+    remainingMs: 60_000,
+    ops: Uint8Array.of(1),
   },
 });
 
 const done: ForwardedResponse = {
   kind: 'write',
-  ...{ transmission: 0, code: Code.OK, outcome: Outcome.COMMITTED, message: '' },
-  ...{ firstRevision: 1, exceptions: [] },
+  transmission: 0,
+  code: Code.OK,
+  outcome: Outcome.COMMITTED,
+  message: '',
+  firstRevision: 1,
+  exceptions: [],
 };
 
 describe('a connection between nodes', () => {

@@ -60,7 +60,9 @@ describe('a certificate that is revoked', () => {
     replaceFile(crl, ca.revocationList([]));
     const { certFile: cert, keyFile: key, caFile } = files;
     const node = await place.node({
-      ...{ id: 'raft0', rest: '127.0.0.1:0', tls: { cert, key, ca: caFile, crl } },
+      id: 'raft0',
+      rest: '127.0.0.1:0',
+      tls: { cert, key, ca: caFile, crl },
       tuning: { certificatePollMs: 20 },
     });
     const clients = [pairs.app, pairs.other].map((pair) => place.cluster(node, channel(pair)));

@@ -48,8 +48,12 @@ function newPath(): string {
 
 function entryAt(index: number, digest: StateDigest | undefined): Entry {
   const header = {
-    ...{ formatVersion: FORMAT_VERSION, clusterTimeMs: index, restartLeases: false },
-    ...{ envelopes: [], recencyHints: [], digest },
+    formatVersion: FORMAT_VERSION,
+    clusterTimeMs: index,
+    restartLeases: false,
+    envelopes: [],
+    recencyHints: [],
+    digest,
     command: { kind: 'openSession', owner: `owner-${index}` } as const,
   };
   const data = encodeEntry({ header, batches: [] });
@@ -61,8 +65,11 @@ async function killedNode(change: (entry: Entry) => Entry): Promise<string> {
   const live = newPath();
   const storage = await Storage.open(live, SIZES);
   const founder = {
-    ...{ nodeId: 'n1', nodeUid: storage.nodeUid },
-    ...{ clientAddress: '', raftAddress: '', zone: '' },
+    nodeId: 'n1',
+    nodeUid: storage.nodeUid,
+    clientAddress: '',
+    raftAddress: '',
+    zone: '',
   };
   const terms = genesisTerms({ settings: {}, access: openPolicy, keyGroups: 1 }, 2 ** 30);
   const genesis = readGenesis(newGenesisRecord([founder], terms));

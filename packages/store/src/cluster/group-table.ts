@@ -56,7 +56,9 @@ export class GroupTable {
     });
     const voters = nodeUids.map((_, place) => index + place);
     this.state = {
-      ...{ count: count + parts.length, slots, split: { group, parts } },
+      count: count + parts.length,
+      slots,
+      split: { group, parts },
       later: [...later, ...parts.map((part) => ({ group: part.group, voters }))],
     };
     return parts.flatMap((part) =>

@@ -77,9 +77,14 @@ export function countWrite(engine: Engine, op: DecodedOp, count: Count): Write {
   const isRenewed = decodeStep(op.value)?.renewTtl === true && (ttlMs > 0 || noTtl);
   const keepTtl = !isRenewed && engine.find(op, engine.nowMs) !== NONE;
   return {
-    ...{ bytes: written, keyStart: 0, keyEnd: keyBytes },
-    ...{ valueStart: keyBytes, valueEnd: written.length },
-    ...{ keepTtl, ttlMs: keepTtl ? 0 : ttlMs, noTtl: !keepTtl && noTtl },
+    bytes: written,
+    keyStart: 0,
+    keyEnd: keyBytes,
+    valueStart: keyBytes,
+    valueEnd: written.length,
+    keepTtl,
+    ttlMs: keepTtl ? 0 : ttlMs,
+    noTtl: !keepTtl && noTtl,
     lock: false,
     tags: undefined,
   };

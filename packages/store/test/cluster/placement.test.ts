@@ -4,8 +4,15 @@ import { describe, expect, it } from '@jest/globals';
 import { Driver, restore, sealed } from '../support/driver.js';
 
 const node = (nodeId: string, replicaId: number) => ({
-  ...{ nodeId, nodeUid: `u${nodeId}`, clientAddress: '', raftAddress: '', replicaId },
-  ...{ formatVersionMax: 10, leaving: false, cordoned: false, zone: '' },
+  nodeId,
+  nodeUid: `u${nodeId}`,
+  clientAddress: '',
+  raftAddress: '',
+  replicaId,
+  formatVersionMax: 10,
+  leaving: false,
+  cordoned: false,
+  zone: '',
 });
 
 /** Two founders of a cluster with two groups of keys. */

@@ -39,8 +39,14 @@ const policy: AccessPolicy = {
 describe('settings of the releases before', () => {
   const settings = {
     ...initialSettings,
-    ...{ entriesMax: 5, bytesMax: 2 ** 40 + 3, replicationFactor: 5, valueBytesMax: 4096 },
-    ...{ sessionsMax: 7, sessionWindow: 9, sessionBytesMax: 11, sessionIdleMs: 2 ** 33 + 1 },
+    entriesMax: 5,
+    bytesMax: 2 ** 40 + 3,
+    replicationFactor: 5,
+    valueBytesMax: 4096,
+    sessionsMax: 7,
+    sessionWindow: 9,
+    sessionBytesMax: 11,
+    sessionIdleMs: 2 ** 33 + 1,
     entryBytes: 0,
     ttlAfterRestart: 'reset',
   };

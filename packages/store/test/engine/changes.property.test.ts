@@ -106,7 +106,11 @@ it('changes say why a key went (R23)', () => {
   driver.write([opFor.delete('a'), ofClear(opFor.delete('b'))]);
   const gone = told.changes.filter(({ kind }) => kind !== 'set');
   expect(gone.map(({ key, kind }) => `${kind} ${Buffer.from(key)}`)).toEqual([
-    ...['expire old', 'invalidate tagged', 'evict cold', 'delete a', 'clear b'],
+    'expire old',
+    'invalidate tagged',
+    'evict cold',
+    'delete a',
+    'clear b',
   ]);
 });
 

@@ -43,10 +43,14 @@ describe('a tag that is invalidated (R60)', () => {
       opFor.increment('{t}a', {}),
     ]).exceptions;
     expect(answers.map(({ code }) => code)).toEqual([
-      ...[Code.NOT_FOUND, Code.NOT_FOUND, Code.OK, Code.OK],
+      Code.NOT_FOUND,
+      Code.NOT_FOUND,
+      Code.OK,
+      Code.OK,
     ]);
     expect(decodeTransactionResult(answers[2]?.result ?? text(''))).toMatchObject({
-      ...{ succeeded: true, results: [{ found: false }] },
+      succeeded: true,
+      results: [{ found: false }],
     });
     expect(driver.read('{t}a')).toMatchObject({ version: 1, value: text('1') });
   });

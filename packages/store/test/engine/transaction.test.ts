@@ -89,7 +89,8 @@ describe('a transaction', () => {
     driver.clusterTimeMs += 10;
     const conditions = [{ key: '{t}a', exists: false }];
     expect(run(driver, { conditions, ops: [get('{t}a')] })).toMatchObject({
-      ...{ succeeded: true, results: [{ found: false }] },
+      succeeded: true,
+      results: [{ found: false }],
     });
   });
 
@@ -114,7 +115,9 @@ describe('a transaction', () => {
     for (const key of ['{t}a', '{t}b', '{t}c']) driver.set(key, key);
     run(driver, { ops: [get('{t}a'), setOp('{t}d', 'd'), setOp('{t}e', 'e'), get('{t}b')] });
     expect(['a', 'b', 'c', 'd', 'e'].filter((key) => driver.read(`{t}${key}`).found)).toEqual([
-      ...['b', 'd', 'e'],
+      'b',
+      'd',
+      'e',
     ]);
     const four = ['1', '2', '3', '4'].map((key) => setOp(`{t}${key}`, key));
     const message = 'op 3: the cache has no room for it; nothing was changed';

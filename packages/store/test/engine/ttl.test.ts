@@ -47,7 +47,9 @@ describe('expiry (R17)', () => {
     expect(driver.read('own').ttlMs).toBe(1);
     driver.clock(100);
     expect(['before', 'after', 'own'].map((key) => driver.get(key))).toEqual([
-      ...['2', undefined, undefined],
+      '2',
+      undefined,
+      undefined,
     ]);
     checkInvariants(driver.machine);
   });

@@ -158,7 +158,8 @@ describe('scans against a sorted model (R22, R52)', () => {
 
   it('of several groups make one, whose pages leave nothing out and repeat nothing', () => {
     const logs = fc.array(fc.array(step, { minLength: 1, maxLength: 6 }), {
-      ...{ minLength: 2, maxLength: 3 },
+      minLength: 2,
+      maxLength: 3,
     });
     const run = (groups: readonly (readonly Step[])[], query: Asked, hideMs: number): void => {
       const replicas = groups.map((steps, group) => {

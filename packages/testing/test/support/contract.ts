@@ -113,7 +113,8 @@ const cases: Readonly<Record<string, Case>> = {
       then: [{ delete: '{t}state' }, { increment: '{t}left', by: -2, min: 0 }],
     });
     await expect(broken).rejects.toMatchObject({
-      ...{ code: 'CONDITION_FAILED', outcome: 'notCommitted' },
+      code: 'CONDITION_FAILED',
+      outcome: 'notCommitted',
       message: expect.stringContaining('op 1: the sum is out of its bounds; nothing was changed'),
     });
     expect(await cashe.getMany(['{t}state', '{t}left'])).toEqual(['mine', '1']);

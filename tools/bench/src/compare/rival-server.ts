@@ -80,8 +80,10 @@ export class RivalServer {
       mkdirSync(dataDir, { mode: 0o700 });
       const args = [
         ...[`--name=${name}`, `--data-dir=${dataDir}`, '--logger=zap', '--log-level=warn'],
-        ...[`--listen-client-urls=http://${client}`, `--advertise-client-urls=http://${client}`],
-        ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+        `--listen-client-urls=http://${client}`,
+        `--advertise-client-urls=http://${client}`,
+        `--listen-peer-urls=${peer}`,
+        `--initial-advertise-peer-urls=${peer}`,
         ...[`--initial-cluster=${all}`, '--initial-cluster-state=new'],
       ];
       await this.#spawn(etcd, args, name);

@@ -23,20 +23,25 @@ type OpKind = NonNullable<Op['kind']>;
 
 const set: SetRequest = SetRequest.fromPartial({ key, value, ttlMs: 60_000 });
 const fullSet: SetRequest = SetRequest.fromPartial({
-  ...{ key, value, keepTtl: true, ifPresent: true, returnPrevious: true },
+  key,
+  value,
+  keepTtl: true,
+  ifPresent: true,
+  returnPrevious: true,
   tags: { names: [key, 'fuzz/tag'] },
 });
 const remove: DeleteRequest = DeleteRequest.fromPartial({
-  ...{ key, ifRevision: 7, returnPrevious: true, clearing: true },
+  key,
+  ifRevision: 7,
+  returnPrevious: true,
+  clearing: true,
 });
 const step = { by: 2, initial: -1, min: -9, max: 1_000_000, renewTtl: true };
 const count = IncrementRequest.fromPartial({ key: 'fuzz/count', step, ttlMs: 60_000 });
 /** In 64 bits; powers of two are exact as numbers. */
 const wideCount = IncrementRequest.fromPartial({
-  ...{
-    key: 'fuzz/wide',
-    step: { by: 2 ** 60, initial: -(2 ** 63), min: -(2 ** 63), max: 2 ** 62 },
-  },
+  key: 'fuzz/wide',
+  step: { by: 2 ** 60, initial: -(2 ** 63), min: -(2 ** 63), max: 2 ** 62 },
 });
 const touch = { key, ttlMs: 60_000 };
 const range = ScanRange.fromPartial({ start, end, delimiter: '/', limit: 9 });

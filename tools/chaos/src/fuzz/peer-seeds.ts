@@ -34,7 +34,10 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
   const itself = { nodeId: 'n9', nodeUid: foreignId };
   const requests = {
     requestVote: RequestVoteRequest.fromPartial({
-      ...{ ...place, preVote: true, lastLogIndex: 9, lastLogTerm: 2 },
+      ...place,
+      preVote: true,
+      lastLogIndex: 9,
+      lastLogTerm: 2,
     }),
     timeoutNow: TimeoutNowRequest.fromPartial(place),
     found: FoundRequest.fromPartial({ ...itself, foundersHash: '00'.repeat(32) }),
@@ -92,16 +95,27 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
       traces: [{ index: 5, traceparent }],
     },
     appendResponse: {
-      ...{ success: false, matchIndex: 0, prevLogIndex: 4 },
-      ...{ hintIndex: 3, hintTerm: 2, appliedIndex: 3 },
+      success: false,
+      matchIndex: 0,
+      prevLogIndex: 4,
+      hintIndex: 3,
+      hintTerm: 2,
+      appliedIndex: 3,
     },
     goneNotice: {},
     digestReport: { digest },
     digestVerdict: { digest, agreed: true },
     groupNotice: {
       state: {
-        ...{ group: 1, leader: 2, configuration, accessRevision: 1, settingsRevision: 1 },
-        ...{ withinLimits: true, caughtUp: [1, 2], slots: 1024, movingSlots: false },
+        group: 1,
+        leader: 2,
+        configuration,
+        accessRevision: 1,
+        settingsRevision: 1,
+        withinLimits: true,
+        caughtUp: [1, 2],
+        slots: 1024,
+        movingSlots: false,
       },
     },
   };
@@ -174,8 +188,15 @@ function adminCalls(nodeId: string): readonly AdminKind[] {
     addMember: addMember(nodeId),
     listMembers: {},
     holdSplits: 0,
-    ...{ readmitMember: nobody, cordonMember: nobody, uncordonMember: nobody },
-    ...{ moveReplica, splitGroup, transferLeadership },
-    ...{ getAccess: {}, setAccess, getSettings: {}, changeSettings },
+    readmitMember: nobody,
+    cordonMember: nobody,
+    uncordonMember: nobody,
+    moveReplica,
+    splitGroup,
+    transferLeadership,
+    getAccess: {},
+    setAccess,
+    getSettings: {},
+    changeSettings,
   });
 }

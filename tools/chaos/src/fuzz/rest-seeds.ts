@@ -49,7 +49,10 @@ const keySeeds: readonly HttpSeed[] = [
   { method: 'HEAD', target: key },
   { method: 'PUT', target: `${key}?ttl=60000`, body: 'value', isRaw: true },
   {
-    ...{ method: 'PUT', target: `${key}?keep_ttl&return_previous`, body: 'value', isRaw: true },
+    method: 'PUT',
+    target: `${key}?keep_ttl&return_previous`,
+    body: 'value',
+    isRaw: true,
     headers: ['If-Match: "7"', 'Cashe-Tags: fuzz, front%20page'],
   },
   { method: 'DELETE', target: `${key}?return_previous` },
@@ -64,7 +67,8 @@ const keySeeds: readonly HttpSeed[] = [
   { method: 'GET', target: `/v1/count?${range}` },
   { method: 'DELETE', target: '/v1/keys?prefix=fuzz/clear/' },
   {
-    ...{ method: 'GET', target: '/v1/watch?prefix=fuzz/&start=fuzz/a&previous_values' },
+    method: 'GET',
+    target: '/v1/watch?prefix=fuzz/&start=fuzz/a&previous_values',
     headers: ['Last-Event-ID: 1.7.1'],
   },
   { method: 'POST', target: '/v1/batch', body: batch },

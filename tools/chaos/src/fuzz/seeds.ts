@@ -58,13 +58,18 @@ function keySeeds({ clusterId }: SeedFacts): readonly MethodSeed[] {
   const consistency = Consistency.LINEARIZABLE;
   const read = { key, consistency };
   const watch = WatchRequest.fromPartial({
-    ...{ prefix: 'fuzz/', start: key, end: 'fuzz0', previousValues: true },
+    prefix: 'fuzz/',
+    start: key,
+    end: 'fuzz0',
+    previousValues: true,
     positions: [{ group: 1, revision: 7, ordinal: 1 }],
   });
   const { changes: _, get: _get, has: _has, ttl: _ttl, transaction, ...own } = ops;
   const requests = {
     ...own,
-    ...{ get: read, has: read, ttl: read },
+    get: read,
+    has: read,
+    ttl: read,
     transaction: transaction.transaction ?? { conditions: [], ops: [], elseOps: [] },
     getMany: { keys, consistency },
     setMany: {
@@ -106,7 +111,9 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
     readmitMember: nobody,
     cordonMember: nobody,
     uncordonMember: nobody,
-    ...{ moveReplica, splitGroup, transferLeadership },
+    moveReplica,
+    splitGroup,
+    transferLeadership,
     getAccess: {},
     setAccess,
     getSettings: {},

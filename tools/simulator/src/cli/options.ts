@@ -75,8 +75,15 @@ type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'
 const SEARCH: readonly Name[] = ['jobs', 'keep-going', 'minimise-runs', 'groups'];
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
   seed: [
-    ...['trace', 'minimise', 'minimise-runs', 'skip-faults'],
-    ...['clients', 'callers', 'safety-ms', 'steady', 'groups'],
+    'trace',
+    'minimise',
+    'minimise-runs',
+    'skip-faults',
+    'clients',
+    'callers',
+    'safety-ms',
+    'steady',
+    'groups',
   ] as Name[],
   seeds: SEARCH,
   minutes: [...SEARCH, 'from'],

@@ -71,7 +71,9 @@ export class Workload {
     const count = isMany ? 1 + this.#random.below(keysPerCallMax) : 1;
     const keys = new Set(Array.from({ length: count }, () => this.#key()));
     return [...keys].map((key) => ({
-      ...{ kind, key, isStale },
+      kind,
+      key,
+      isStale,
       ...this.#ttl(kind),
       ...this.#condition(kind, key),
       ...this.#variant(kind),

@@ -79,7 +79,11 @@ export class Nemesis {
       });
     };
     const context: FaultContext = {
-      ...{ world, random, any, group, leader },
+      world,
+      random,
+      any,
+      group,
+      leader,
       clients: this.#clients,
       after,
       soon: (run) => after(0, run),

@@ -179,8 +179,13 @@ export class SimNode implements SimulatedNode {
     const { nodeId, clientAddress, raftAddress } = this;
     const { nodeUid } = process.storage;
     return {
-      ...{ nodeId, nodeUid, clientAddress, raftAddress, ...this.#pausing(process) },
-      ...{ roomBytes: 0, zone: '' },
+      nodeId,
+      nodeUid,
+      clientAddress,
+      raftAddress,
+      ...this.#pausing(process),
+      roomBytes: 0,
+      zone: '',
       waitFor: (what) => this.world.trace(() => `${nodeId} waits for ${what}`),
     };
   }

@@ -47,7 +47,9 @@ function paced(store: SnapshotStore, { pace, scheduler }: StorageEnvironment): S
   const { chunkMs, chunkBytes } = pace();
   if (chunkMs === 0) return store;
   const slowed = (reader: SnapshotReader): SnapshotReader => ({
-    ...{ meta: reader.meta, group: reader.group, bytes: reader.bytes },
+    meta: reader.meta,
+    group: reader.group,
+    bytes: reader.bytes,
     read: (done) =>
       reader.read((error, chunk) => scheduler.after(pace().chunkMs, () => done(error, chunk))),
     close: (done) => reader.close(done),

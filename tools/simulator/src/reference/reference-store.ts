@@ -188,7 +188,10 @@ export class ReferenceStore {
       const record = {
         value: new TextDecoder().decode(bytes.subarray(valueStart, valueEnd)),
         dataBytes: key.keyEnd - key.keyStart + valueEnd - valueStart,
-        ...{ revision, version, tags, ttlMs },
+        revision,
+        version,
+        tags,
+        ttlMs,
         expireAtMs: ttlMs === 0 ? 0 : cache.nowMs + leftMs,
         lockHolder: key.lock ? 0 : undefined,
       };

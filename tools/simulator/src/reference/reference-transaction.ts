@@ -15,8 +15,12 @@ export function transact(cache: ReferenceCache, asked: Transaction): Uint8Array 
 }
 
 const nothing: StepResult = {
-  ...{ found: false, value: new Uint8Array(0), revision: 0, version: 0 },
-  ...{ ttlMs: undefined, count: undefined },
+  found: false,
+  value: new Uint8Array(0),
+  revision: 0,
+  version: 0,
+  ttlMs: undefined,
+  count: undefined,
 };
 
 function seen(record: ReferenceRecord | undefined, nowMs: number): StepResult {

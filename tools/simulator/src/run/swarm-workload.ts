@@ -111,7 +111,12 @@ export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Set
   const { entriesMax, bytesMax, eviction, sessionWindow, sessionsMax, sessionIdleMs } = swarm;
   const [reads = initialSettings.reads] = swarm.reads;
   return {
-    ...{ ...initialSettings, entriesMax, bytesMax, eviction, reads, replicationFactor },
+    ...initialSettings,
+    entriesMax,
+    bytesMax,
+    eviction,
+    reads,
+    replicationFactor,
     sessionWindow,
     sessionsMax,
     sessionIdleMs,

@@ -127,7 +127,13 @@ export function swarmOf(random: SeededRandom): Swarm {
   const [watcherCount, ranges] = [random.pick([0, 1, 2]), random.chance(0.3)];
   const splitGapMs = random.pick(SPLIT_GAPS_MS);
   const all = {
-    ...{ ...hosted, ...timed, keyGroups, ...cordons, watcherCount, ranges, splitGapMs },
+    ...hosted,
+    ...timed,
+    keyGroups,
+    ...cordons,
+    watcherCount,
+    ranges,
+    splitGapMs,
     transactorCount: random.pick([0, 1, 2]),
     ttlAfterRestart: 'reset' as const,
     locks: 0,

@@ -14,7 +14,8 @@ import { Scenario } from '../support/scenario.js';
 /** The founder is quick; who joins needs seconds for its log. */
 const pace = { applyMs: [0, 75, 75], chunkMs: 0, chunkBytes: 4096, racingReads: 0 };
 const growing: Partial<Swarm> = {
-  ...{ nodeCount: 1, pace },
+  nodeCount: 1,
+  pace,
   hostConfig: hostConfig({ entryOpsMax: 1, appliedOpsPerStepMax: 32, applyLagBytesMax: 8 * 1024 }),
 };
 const ENTRIES = 400;

@@ -33,7 +33,11 @@ import { Removals } from '../../src/reference/removals.js';
 
 const settings: Settings = {
   ...initialSettings,
-  ...{ entriesMax: 4, bytesMax: 600, sessionsMax: 2, sessionWindow: 3, sessionIdleMs: 40 },
+  entriesMax: 4,
+  bytesMax: 600,
+  sessionsMax: 2,
+  sessionWindow: 3,
+  sessionIdleMs: 40,
 };
 
 interface Step {
@@ -296,7 +300,12 @@ describe('the ledger', () => {
 
 describe('leases (I10)', () => {
   const record = {
-    ...{ value: 'v', dataBytes: 2, revision: 1, version: 1, ttlMs: 100, expireAtMs: 100 },
+    value: 'v',
+    dataBytes: 2,
+    revision: 1,
+    version: 1,
+    ttlMs: 100,
+    expireAtMs: 100,
     tags: [],
   };
   const began = { kind: 'set', key: 'k', revision: 1, record } as const;

@@ -12,7 +12,10 @@ function storeWith(leaving: boolean | undefined): StateMachine {
 
 function configuration(voters: readonly number[]): Parameters<Removals['applied']>[1] {
   const data = configurationCodec.encode({
-    ...{ voters: [...voters], votersOutgoing: [], learners: [], replicaIdMax: 3 },
+    voters: [...voters],
+    votersOutgoing: [],
+    learners: [],
+    replicaIdMax: 3,
   });
   return { index: 7, term: 1, kind: 'configuration', data };
 }

@@ -47,7 +47,8 @@ export class ClusterWatch {
       try {
         const seen = await run(this.#connected, {
           ...this.#options,
-          ...{ endpoints: [endpoint], timeoutMs },
+          endpoints: [endpoint],
+          timeoutMs,
         });
         this.#answering = endpoint;
         this.#follow(endpoint);

@@ -49,7 +49,9 @@ export function groupsJson(
   outages: readonly Outage[],
 ): string {
   const groups = groupLines(answers, places, outages).map(({ status, replicas, ...line }) => ({
-    ...{ ...line, entries: status?.entries, bytes: status?.bytes },
+    ...line,
+    entries: status?.entries,
+    bytes: status?.bytes,
     replicas: replicas.map(ReplicaPlace.toJSON),
   }));
   const { progress, waitsFor } = places;

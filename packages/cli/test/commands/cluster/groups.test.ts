@@ -20,7 +20,10 @@ const leader = { group: 0, term: 2, nodeId: 'a', clientAddress: 'a' };
 
 function statusOf(nodeId: string, groups: readonly (readonly [number, Role, number])[]) {
   return StatusResponse.create({
-    ...{ clusterId: 'c1', nodeId, clientAddress: nodeId, members },
+    clusterId: 'c1',
+    nodeId,
+    clientAddress: nodeId,
+    members,
     groups: groups.map(([group, role, entries]) => {
       const index = { commitIndex: entries, appliedIndex: entries };
       return GroupStatus.create({ group, role, entries, bytes: entries * 10, leader, ...index });
@@ -46,9 +49,14 @@ const place = (group: number, nodeId: string, more: Partial<ReplicaPlace> = {}):
   ReplicaPlace.create({ group, nodeId, replicaId: 1, role: MemberRole.VOTER, ...more });
 
 const replicas = [
-  ...[place(0, 'a', { leader: true }), place(0, 'b'), place(0, 'c', { role: MemberRole.LEARNER })],
-  ...[place(1, 'a'), place(1, 'b'), place(1, 'c')],
-  ...[place(2, 'a', { leader: true }), place(2, 'c', { leaving: true })],
+  place(0, 'a', { leader: true }),
+  place(0, 'b'),
+  place(0, 'c', { role: MemberRole.LEARNER }),
+  place(1, 'a'),
+  place(1, 'b'),
+  place(1, 'c'),
+  place(2, 'a', { leader: true }),
+  place(2, 'c', { leaving: true }),
   place(2, 'b', { role: MemberRole.UNSPECIFIED }),
 ];
 

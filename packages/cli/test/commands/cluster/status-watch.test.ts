@@ -72,7 +72,9 @@ describe('status --watch', () => {
     expect(await nodes.watch(io)).toBe(0);
     expect(io.out).toHaveLength(3);
     expect(io.out.map((text) => /^a +a +leader +0 +0 +0 +(\d)/m.exec(text)?.[1])).toEqual([
-      ...['1', '2', '3'],
+      '1',
+      '2',
+      '3',
     ]);
     expect(nodes.connections).toBe(0);
     expect(nodes.told.size).toBe(0);

@@ -105,7 +105,10 @@ cluster:
     expect(code).toBe(2);
     const lines = complaints.map((line) => /:(\d): cluster\.genesis\[\d\]\.(\w+): /.exec(line));
     expect(lines.map((found) => found?.slice(1).join(' '))).toEqual([
-      ...['3 client', '3 raft', '5 client', '5 raft'],
+      '3 client',
+      '3 raft',
+      '5 client',
+      '5 raft',
     ]);
     expect(await run(['check', file, '--insecure'])).toMatchObject({ code: 0 });
     expect((await run(['check', file, '--id=b'])).out).toBe(`${file}: no problems\n`);

@@ -17,8 +17,16 @@ const verbs = Object.keys(KVService).filter((name) => name !== 'session') as Ver
 const local = ['as', 'failOpen', 'onProgress', 'signal', 'timeoutMs'];
 /** What stands before the options. */
 const given: Partial<Record<Verb, readonly unknown[]>> = {
-  ...{ scan: [], count: [], clear: [], watch: [], set: ['k', 'v'], increment: ['k', 1] },
-  ...{ setMany: [[]], getMany: [[]], deleteMany: [[]], transaction: [{ then: [{ get: 'k' }] }] },
+  scan: [],
+  count: [],
+  clear: [],
+  watch: [],
+  set: ['k', 'v'],
+  increment: ['k', 1],
+  setMany: [[]],
+  getMany: [[]],
+  deleteMany: [[]],
+  transaction: [{ then: [{ get: 'k' }] }],
 };
 let cashe: Cashe;
 

@@ -115,7 +115,8 @@ describe('transaction', () => {
     const asked = ['{"then":[{"get":"k"}]}', '{"else":[]}'];
     expect(kv.log).toEqual(asked.flatMap((json) => [`transaction ${json} as string`, 'close']));
     await expect(transaction('{then', call)).rejects.toMatchObject({
-      ...{ exitCode: 2, message: expect.stringContaining('the argument, line 1, is not JSON') },
+      exitCode: 2,
+      message: expect.stringContaining('the argument, line 1, is not JSON'),
     });
   });
 
@@ -334,8 +335,10 @@ describe('the commands for many keys', () => {
     expect(await getMany(['b b', 'a'], plain)).toBe(0);
     expect(await getMany(['a', 'none'], { ...plain, json: true })).toBe(1);
     expect(io.out).toEqual([
-      ...['"b b" (5 bytes)\n', 'a "1"\n'],
-      ...['{"key":"a","value":"MQ=="}\n', '{"key":"none","value":null}\n'],
+      '"b b" (5 bytes)\n',
+      'a "1"\n',
+      '{"key":"a","value":"MQ=="}\n',
+      '{"key":"none","value":null}\n',
     ]);
   });
 
@@ -431,8 +434,14 @@ describe('watch', () => {
   it('prints JSON, with the position behind each event', async () => {
     const [first, , last] = (await printed(true)).map((line) => JSON.parse(line));
     expect(first).toEqual({
-      ...{ kind: 'set', key: 'a b', revision: 8, value: 'eAo=', version: 2, ttl_ms: 5 },
-      ...{ previous_revision: 7, position: '0.8.1' },
+      kind: 'set',
+      key: 'a b',
+      revision: 8,
+      value: 'eAo=',
+      version: 2,
+      ttl_ms: 5,
+      previous_revision: 7,
+      position: '0.8.1',
     });
     expect(last).toEqual({ kind: 'gap', reason: 'overflow', position: '0.8.1' });
   });

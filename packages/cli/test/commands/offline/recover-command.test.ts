@@ -14,25 +14,32 @@ import { fakeIo } from '../../support/io.js';
 
 const newestEntry = '2026-01-02T03:04:05.678Z';
 const lost: RecoveryReport = {
-  ...{ directory: '/d', clusterId: 'c1', nodeId: 'n1', isAlone: false, refusal: undefined },
+  directory: '/d',
+  clusterId: 'c1',
+  nodeId: 'n1',
+  isAlone: false,
+  refusal: undefined,
   clientAddress: 'n1:3000',
   isWhole: true,
   lostGroups: [],
   groups: [
     {
-      ...{
-        group: 0,
-        from: 'n1',
-        voters: ['n1', 'n2', 'n3'],
-        committedIndex: 40,
-        lastTerm: 3,
-        lastIndex: 42,
-      },
-      ...{ newestEntry, newestEntryAgeMs: 7_300_000 },
+      group: 0,
+      from: 'n1',
+      voters: ['n1', 'n2', 'n3'],
+      committedIndex: 40,
+      lastTerm: 3,
+      lastIndex: 42,
+      newestEntry,
+      newestEntryAgeMs: 7_300_000,
     },
   ],
   members: ['n2', 'n3'].map((nodeId) => ({
-    ...{ nodeId, clientAddress: `${nodeId}:3000`, isAlive: false, groups: [], movedAway: [] },
+    nodeId,
+    clientAddress: `${nodeId}:3000`,
+    isAlive: false,
+    groups: [],
+    movedAway: [],
     answer: 'no answer: connection refused',
   })),
 };
@@ -146,7 +153,8 @@ describe('recover', () => {
     const full = new StorageError('noSpace', 'the disk is full', { file: '/d' });
     const one = await recover({ yes: true }, { failure: full });
     expect(one.result).toMatchObject({
-      ...{ name: 'CommandError', message: 'the disk is full' },
+      name: 'CommandError',
+      message: 'the disk is full',
       exitCode: exitCodes.unavailable,
     });
     const other = await recover({ yes: true }, { failure: new RecoveryRefusal('it has run') });

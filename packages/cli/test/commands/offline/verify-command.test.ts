@@ -21,8 +21,13 @@ const sound: Verification = {
     {
       log: {
         group: 0,
-        ...{ replicaId: 1, tombstonedReplicaId: 0, firstIndex: 5, lastIndex: 40 },
-        ...{ hardState: hardState(3, 1, 38), snapshot: marker(10, file), lastEntryWallTimeMs: 1 },
+        replicaId: 1,
+        tombstonedReplicaId: 0,
+        firstIndex: 5,
+        lastIndex: 40,
+        hardState: hardState(3, 1, 38),
+        snapshot: marker(10, file),
+        lastEntryWallTimeMs: 1,
       },
       lastTerm: 2,
       state: { appliedIndex: 38, digest: '00000000deadbeef' },
@@ -30,8 +35,12 @@ const sound: Verification = {
   ],
   snapshots: [
     {
-      ...{ file, group: 0, meta: marker(10, file).meta },
-      ...{ bytes: 1234, digest: '0123456789abcdef', current: true },
+      file,
+      group: 0,
+      meta: marker(10, file).meta,
+      bytes: 1234,
+      digest: '0123456789abcdef',
+      current: true,
     },
   ],
   droppedTails: [],
@@ -102,7 +111,10 @@ describe('verify', () => {
     const [group] = sound.groups;
     if (group === undefined) throw new Error('there is a group');
     const { text } = await verify({
-      ...{ ...sound, nodeUid: undefined, clusterId: undefined, identity: undefined },
+      ...sound,
+      nodeUid: undefined,
+      clusterId: undefined,
+      identity: undefined,
       groups: [{ ...group, lastTerm: undefined, state: undefined }],
       problems: ['x'],
     });
@@ -113,7 +125,8 @@ describe('verify', () => {
   it.each(['locked', 'foreign', 'io'] as const)('exits 2 when it is %s', async (kind) => {
     const refused = new StorageError(kind, 'why', { file: '/d' });
     await expect(verify(refused)).rejects.toMatchObject({
-      ...{ name: 'CommandError', message: 'why' },
+      name: 'CommandError',
+      message: 'why',
       exitCode: exitCodes.usage,
     });
   });

@@ -97,7 +97,9 @@ export class GrpcServer {
     ];
     this.#guards = [watches, topology, backups, health, reflection];
     const kv = new KvService({
-      ...{ limits, unary, sessions: this.#sessions },
+      limits,
+      unary,
+      sessions: this.#sessions,
       watches: new WatchService({ dispatcher, watches, principalOf }),
     });
     kv.addToServer(this.#server);

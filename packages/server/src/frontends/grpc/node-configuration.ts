@@ -68,7 +68,11 @@ export class NodeConfiguration {
     return {
       nodeId,
       logLevel: levelNumbers[this.#level],
-      ...{ unaryCallsMax, sessionStreamsMax, watchStreamsMax, totalBytesMax, principalsMax },
+      unaryCallsMax,
+      sessionStreamsMax,
+      watchStreamsMax,
+      totalBytesMax,
+      principalsMax,
     };
   }
 

@@ -33,8 +33,11 @@ export function receivingBytes<Request, Response>(
   encode: (response: Response) => Uint8Array,
 ): MethodDefinition<Received<Request>, Response> {
   return {
-    ...{ path, requestStream: false, responseStream: false },
-    ...{ requestSerialize: servesOnly, responseDeserialize: servesOnly },
+    path,
+    requestStream: false,
+    responseStream: false,
+    requestSerialize: servesOnly,
+    responseDeserialize: servesOnly,
     requestDeserialize: (bytes) => receive(bytes, decode),
     responseSerialize: (response) => {
       const { buffer, byteLength, byteOffset } = encode(response);

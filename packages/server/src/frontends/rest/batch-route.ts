@@ -71,9 +71,16 @@ export function addBatchRoute(scope: FastifyInstance, options: RouteParts): void
 export function opAt({ op, key, value, ...given }: BatchOp, index: number, list: string): Op {
   const place = { prefix: `${list} ${index}: `, details: { index } };
   const stated = {
-    ...{ kind: op, key, value: bytesOf(value, place), tags: given.tags },
-    ...{ ttlMs: given.ttl_ms, keepTtl: given.keep_ttl, noTtl: given.no_ttl },
-    ...{ ifAbsent: given.if_absent, ifPresent: given.if_present, ifRevision: given.if_revision },
+    kind: op,
+    key,
+    value: bytesOf(value, place),
+    tags: given.tags,
+    ttlMs: given.ttl_ms,
+    keepTtl: given.keep_ttl,
+    noTtl: given.no_ttl,
+    ifAbsent: given.if_absent,
+    ifPresent: given.if_present,
+    ifRevision: given.if_revision,
     returnPrevious: given.return_previous,
   };
   return opOf(stated, place);

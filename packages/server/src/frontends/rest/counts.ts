@@ -21,8 +21,10 @@ export function countsOf(stated: JsonCounts, place = ''): Pick<IncrementInput, N
     throw invalidArgument(`${place}${name} is no integer from -2^63 to 2^63 - 1`);
   };
   return {
-    ...{ by: countAs('by'), initial: countAs('initial') },
-    ...{ min: countAs('min'), max: countAs('max') },
+    by: countAs('by'),
+    initial: countAs('initial'),
+    min: countAs('min'),
+    max: countAs('max'),
   };
 }
 

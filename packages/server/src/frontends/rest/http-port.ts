@@ -240,7 +240,9 @@ function createApp(server: Server, connections: HttpConnections): FastifyInstanc
     frameworkErrors: badPath,
     ajv: {
       customOptions: {
-        ...{ coerceTypes: false, removeAdditional: false, allErrors: false },
+        coerceTypes: false,
+        removeAdditional: false,
+        allErrors: false,
         allowUnionTypes: true,
       },
     },
@@ -260,8 +262,14 @@ const integers: ReadonlySet<string> = new Set(['ttl', 'timeout', 'limit']);
 /** Those that stay text where a number would not be exact. */
 const counts: ReadonlySet<string> = new Set(['by', 'initial', 'min', 'max']);
 const switches: ReadonlySet<string> = new Set([
-  ...['keep_ttl', 'no_ttl', 'renew_ttl'],
-  ...['replace', 'keys_only', 'return_previous', 'all', 'previous_values'],
+  'keep_ttl',
+  'no_ttl',
+  'renew_ttl',
+  'replace',
+  'keys_only',
+  'return_previous',
+  'all',
+  'previous_values',
 ]);
 
 const integerPattern = /^(0|-?[1-9][0-9]{0,15})$/;

@@ -202,7 +202,12 @@ async function reportOf(
   });
   const lostGroups = lost.map((group) => ({ group, nodes: hostsOf(survivor, group) }));
   return {
-    ...{ directory: path, clusterId: genesis.clusterId, nodeId, members, isWhole, lostGroups },
+    directory: path,
+    clusterId: genesis.clusterId,
+    nodeId,
+    members,
+    isWhole,
+    lostGroups,
     clientAddress: nodesOf(survivor).find((node) => node.nodeId === nodeId)?.clientAddress ?? '',
     isAlone: isAlone && lost.length === 0,
     groups: found.map((one) => groupReport(survivor, one)),
@@ -268,10 +273,12 @@ function groupReport(
   const writtenMs = log.lastEntryWallTimeMs;
   const hasTime = writtenMs > 0;
   return {
-    ...{ group, from: from.identity.nodeId },
+    group,
+    from: from.identity.nodeId,
     voters: votersOf(configuration).map((id) => nameOf(survivor, group, id)),
     committedIndex: Math.max(log.hardState.commitIndex, log.snapshot?.meta.lastIncludedIndex ?? 0),
-    ...{ lastTerm, lastIndex },
+    lastTerm,
+    lastIndex,
     newestEntry: hasTime ? new Date(writtenMs).toISOString() : undefined,
     newestEntryAgeMs: hasTime ? realClock.wallMs() - writtenMs : undefined,
   };
@@ -370,12 +377,10 @@ async function audited(
   });
   const event = {
     origin: { principal: `os/${process.getuid?.() ?? 'unknown'}`, address: '' },
-    ...{
-      action: 'recover',
-      target: nodeId,
-      ops: 0,
-      changes: Object.fromEntries([...changes, ...emptied]),
-    },
+    action: 'recover',
+    target: nodeId,
+    ops: 0,
+    changes: Object.fromEntries([...changes, ...emptied]),
   };
   try {
     await run();

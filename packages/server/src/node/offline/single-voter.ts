@@ -203,8 +203,14 @@ export function emptyGroup(
   const lastTerm = most((one) => Math.max(one.lastTerm, one.log.hardState.currentTerm)) + TERM_STEP;
   const hardState = { currentTerm: lastTerm, votedFor: 0, commitIndex: lastIndex };
   const log = {
-    ...{ group, replicaId: 0, tombstonedReplicaId: 0, hardState, snapshot: undefined },
-    ...{ firstIndex: lastIndex + 1, lastIndex, lastEntryWallTimeMs: 0 },
+    group,
+    replicaId: 0,
+    tombstonedReplicaId: 0,
+    hardState,
+    snapshot: undefined,
+    firstIndex: lastIndex + 1,
+    lastIndex,
+    lastEntryWallTimeMs: 0,
   };
   const configuration = { voters: [], votersOutgoing: [], learners: [], replicaIdMax: 0 };
   return { log, store, lastIndex, lastTerm, configuration };

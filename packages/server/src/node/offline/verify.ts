@@ -123,8 +123,18 @@ class Verifier {
     const clusterId = genesis?.clusterId;
     const problems = this.#problems;
     return {
-      ...{ path, nodeUid, clusterId, identity, removed, segments, preparedSegment },
-      ...{ groups, snapshots, droppedTails, unfinished, problems },
+      path,
+      nodeUid,
+      clusterId,
+      identity,
+      removed,
+      segments,
+      preparedSegment,
+      groups,
+      snapshots,
+      droppedTails,
+      unfinished,
+      problems,
     };
   }
 

@@ -102,7 +102,10 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     admit: transport.admitAt.bind(transport),
   };
   return await openRestPort({
-    ...{ http, log, dispatcher, observation },
+    http,
+    log,
+    dispatcher,
+    observation,
     listen: http.rest,
     open: insecure || material !== undefined,
     heldBytesMax: options.limits.traffic.totalBytesMax,

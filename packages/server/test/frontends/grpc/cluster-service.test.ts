@@ -50,8 +50,12 @@ function summary(error: ServiceError): readonly string[] {
 }
 
 const placeMessage = {
-  ...{ group: 0, nodeId: 'raft0', replicaId: 1 },
-  ...{ role: MemberRole.VOTER, leaving: false, leader: true },
+  group: 0,
+  nodeId: 'raft0',
+  replicaId: 1,
+  role: MemberRole.VOTER,
+  leaving: false,
+  leader: true,
 };
 
 const memberMessage = {

@@ -133,8 +133,12 @@ const json = (body: unknown): RequestInit => ({
 const key = '/v1/keys/{key}';
 const hits: Prepare = (fixture) => {
   fixture.calls.adminResponse = {
-    ...{ kind: 'admin', result: 'transferred', group: 0, term: 4 },
-    ...{ nodeId: 'raft1', clientAddress: '127.0.0.1:3001' },
+    kind: 'admin',
+    result: 'transferred',
+    group: 0,
+    term: 4,
+    nodeId: 'raft1',
+    clientAddress: '127.0.0.1:3001',
   };
 };
 const misses: Prepare = (fixture) => {

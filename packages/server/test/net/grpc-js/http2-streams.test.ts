@@ -10,8 +10,10 @@ import { serveLiveStreams } from '../../../src/net/grpc-js/http2-streams.js';
 const path = '/x/Echo';
 const same = (bytes: Buffer): Buffer => bytes;
 const codec = {
-  ...{ requestSerialize: same, requestDeserialize: same },
-  ...{ responseSerialize: same, responseDeserialize: same },
+  requestSerialize: same,
+  requestDeserialize: same,
+  responseSerialize: same,
+  responseDeserialize: same,
 };
 let server: Server | undefined;
 let session: ClientHttp2Session | undefined;

@@ -95,8 +95,11 @@ const uid = 'ab'.repeat(16);
 const genesisRecord = newGenesisRecord(
   [
     {
-      ...{ nodeId: 'm0', nodeUid: uid, zone: '' },
-      ...{ clientAddress: '127.0.0.1:1', raftAddress: '127.0.0.1:2' },
+      nodeId: 'm0',
+      nodeUid: uid,
+      zone: '',
+      clientAddress: '127.0.0.1:1',
+      raftAddress: '127.0.0.1:2',
     },
   ],
   { settings: initialSettings, access: openPolicy, groupCount: 1 },
@@ -203,9 +206,13 @@ describe('adding a node by its address', () => {
 
 describe('a node that is handed an admission', () => {
   const own = {
-    ...{ nodeId: 'w1', nodeUid: uid, clientAddress: 'c:1', raftAddress: 'r:1' },
+    nodeId: 'w1',
+    nodeUid: uid,
+    clientAddress: 'c:1',
+    raftAddress: 'r:1',
     formatVersionMax: 1,
-    ...{ roomBytes: 9, zone: 'west' },
+    roomBytes: 9,
+    zone: 'west',
   };
   const record = { ...own, replicaId: 2, leaving: false, cordoned: false };
   const admission = { nodeId: 'w1', nodeUid: uid, replicaId: 2, genesisRecord, members: [record] };

@@ -27,8 +27,11 @@ import { append, hardState, records } from '../../support/wal.js';
 const MIB = 1024 * 1024;
 const sizes = { segmentBytes: 12 * MIB, walBytesMax: 64 * MIB };
 const founders = ['n1', 'n2', 'n3'].map((nodeId, i) => ({
-  ...{ nodeId, nodeUid: nodeId.repeat(16) },
-  ...{ clientAddress: `127.0.0.1:${i + 1}`, raftAddress: '', zone: '' },
+  nodeId,
+  nodeUid: nodeId.repeat(16),
+  clientAddress: `127.0.0.1:${i + 1}`,
+  raftAddress: '',
+  zone: '',
 }));
 const genesis = genesisOf(founders, 1);
 const identity: Identity = { nodeId: 'n1', replicaId: 1, members: genesis.founders };

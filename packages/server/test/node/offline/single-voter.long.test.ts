@@ -68,8 +68,11 @@ async function open(disk: MemoryDisk): Promise<Opened> {
 }
 
 const founders = ['n1', 'n2', 'n3'].map((nodeId) => ({
-  ...{ nodeId, nodeUid: nodeId.repeat(16) },
-  ...{ clientAddress: `${nodeId}:1`, raftAddress: `${nodeId}:2`, zone: '' },
+  nodeId,
+  nodeUid: nodeId.repeat(16),
+  clientAddress: `${nodeId}:1`,
+  raftAddress: `${nodeId}:2`,
+  zone: '',
 }));
 
 /** While the third voter was being replaced by the fourth node. */
@@ -97,8 +100,13 @@ function entryAt(group: number, index: number): Entry {
     owner: `owner-${index}`,
   };
   const header = {
-    ...{ formatVersion: FORMAT_VERSION, clusterTimeMs: index, restartLeases: false },
-    ...{ envelopes: [], recencyHints: [], digest: undefined, command },
+    formatVersion: FORMAT_VERSION,
+    clusterTimeMs: index,
+    restartLeases: false,
+    envelopes: [],
+    recencyHints: [],
+    digest: undefined,
+    command,
   };
   return { index, term, kind: 'normal', data: encodeEntry({ header, batches: [] }) };
 }
@@ -110,7 +118,10 @@ async function survivorOf({ storage, opened }: Opened): Promise<Survivor> {
   if (genesis === undefined || identity === undefined) throw new Error('the node is no member');
   const { wal } = await storage.log({ genesis, identity });
   return survivorIn({
-    ...{ path: '/data', problems: [], records: new Map(found), groupLogs: wal.groupLogs() },
+    path: '/data',
+    problems: [],
+    records: new Map(found),
+    groupLogs: wal.groupLogs(),
     readEntries: (...reading) => wal.readEntries(...reading),
     open: (file, done) => opened.snapshots.open(file, done),
   });

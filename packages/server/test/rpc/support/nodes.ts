@@ -207,7 +207,13 @@ export function append(
   const data = settingEntry(bytes);
   return {
     kind: 'appendEntriesRequest',
-    ...{ from, to, term: 3, prevLogIndex, prevLogTerm: 2, leaderCommit: 1, clusterTime: 9 },
+    from,
+    to,
+    term: 3,
+    prevLogIndex,
+    prevLogTerm: 2,
+    leaderCommit: 1,
+    clusterTime: 9,
     entries: [{ term: 3, index: prevLogIndex + 1, kind: 'normal', data }],
   };
 }

@@ -7,7 +7,11 @@ import { Instruments } from '../../../src/telemetry/metrics/instruments.js';
 import { FakeCalls, place } from '../../support/fake-calls.js';
 
 const condition: HostCondition = {
-  ...{ stalled: false, syncWaitingMs: 0, tickMs: 10, replicas: [], failures: new Map() },
+  stalled: false,
+  syncWaitingMs: 0,
+  tickMs: 10,
+  replicas: [],
+  failures: new Map(),
   log: { state: 'ready', diskBytes: 1, diskBytesMax: 2, segmentCount: 1, pinning: undefined },
   isNew: false,
   placementWaits: 2,
@@ -17,8 +21,13 @@ const condition: HostCondition = {
 function leading(replicas: readonly ReplicaPlace[]): NodeView {
   const view = new FakeCalls().status();
   const progress: GroupView['raft']['progress'][number] = {
-    ...{ replicaId: 70, state: 'replicate', matchIndex: 12, nextIndex: 13, learner: false },
-    ...{ silentTicks: 3, appendSilentTicks: 3 },
+    replicaId: 70,
+    state: 'replicate',
+    matchIndex: 12,
+    nextIndex: 13,
+    learner: false,
+    silentTicks: 3,
+    appendSilentTicks: 3,
   };
   const groups = view.groups.map((one) => {
     return { ...one, group: 2, raft: { ...one.raft, progress: [progress] } };
