@@ -1,8 +1,8 @@
-// The names of tests, and what they cite in parentheses: `(section 8, thesis 6.4, R4, B1)`.
+// Extracts test titles and their citations of the Raft paper, such as `(section 8, thesis 6.4)`.
 import { argumentsOf, children, isNode, type Node, nameOf, type Source } from './source.js';
 import { calleeName } from './syntax.js';
 
-/** Every test of the file by its whole name: those of the describes around it, then its own. */
+/** The title of every test in the file, prefixed with the titles of its enclosing describes. */
 export function testTitles(source: Source): string[] {
   const found: string[] = [];
   const visit = (value: unknown, prefix: string): void => {
@@ -27,18 +27,19 @@ function titleOf(node: Node | undefined): string {
     .join('…');
 }
 
-/** `R4`, `8` (of the paper), `thesis 6.4`, `Figure 3`; a bare number goes on as the one before. */
+/**
+ * Returns citations as `8` (a section of the paper), `thesis 6.4` or `Figure 3`. A bare number in a
+ * list has the same source as the item before it.
+ */
 export function citationsOf(title: string): string[] {
   const found: string[] = [];
   for (const [, group] of title.matchAll(/\(([^()]*)\)/g)) {
     let source = '';
     for (const item of (group ?? '').split(', ')) {
-      const [, named, number] =
-        /^(?:(sections?|thesis|Figures?) )?(\d[\d.]*|[RB]\d+)$/.exec(item) ?? [];
+      const [, named, number] = /^(?:(sections?|thesis|Figures?) )?(\d[\d.]*)$/.exec(item) ?? [];
       if (number === undefined) continue;
       if (named !== undefined) source = named.replace(/s$/, '').replace('section', '');
-      if (named === 'thesis') source = 'thesis';
-      found.push(/^[RB]/.test(number) ? number : `${source} ${number}`.trim());
+      found.push(`${source} ${number}`.trim());
     }
   }
   return found;
