@@ -39,6 +39,7 @@ export function citationsOf(title: string): string[] {
       const [, named, number] = /^(?:(sections?|thesis|Figures?) )?(\d[\d.]*)$/.exec(item) ?? [];
       if (number === undefined) continue;
       if (named !== undefined) source = named.replace(/s$/, '').replace('section', '');
+      if (named === 'thesis') source = 'thesis';
       found.push(`${source} ${number}`.trim());
     }
   }
