@@ -21,17 +21,14 @@ import { GroupLeader, Limits } from "./kv.js";
 
 /** The public service for members, leadership and status of a Cashe cluster. */
 
-/** Role of a replica. */
+/** Raft role of a replica. */
 export const Role = {
-  /** UNSPECIFIED - No replica here (the node waits to be admitted). */
+  /** UNSPECIFIED - The node has no replica yet, because it is waiting to be admitted. */
   UNSPECIFIED: 0,
-  /** FOLLOWER - Follows the leader. */
   FOLLOWER: 1,
-  /** PRE_CANDIDATE - Asks whether it could win an election. */
+  /** PRE_CANDIDATE - Checks with a pre-vote whether it could win an election. */
   PRE_CANDIDATE: 2,
-  /** CANDIDATE - Campaigns. */
   CANDIDATE: 3,
-  /** LEADER - Leads. */
   LEADER: 4,
 } as const;
 
@@ -84,13 +81,13 @@ export function roleToJSON(object: Role): string {
   }
 }
 
-/** Part a member takes in a group. */
+/** A member's role in a group's Raft configuration. */
 export const MemberRole = {
   /** UNSPECIFIED - Admitted, not yet part of the group's configuration. */
   UNSPECIFIED: 0,
-  /** VOTER - Counts for elections and commits. */
+  /** VOTER - Counts towards election and commit quorums. */
   VOTER: 1,
-  /** LEARNER - Receives the log, does not count. */
+  /** LEARNER - Receives the log but does not count towards quorums. */
   LEARNER: 2,
 } as const;
 
@@ -133,11 +130,11 @@ export function memberRoleToJSON(object: MemberRole): string {
 
 /** What happens when the cache is full. */
 export const Eviction = {
-  /** UNSPECIFIED - Not stated; same as EVICTION_LRU. */
+  /** UNSPECIFIED - Same as EVICTION_LRU. */
   UNSPECIFIED: 0,
-  /** LRU - The least recently used keys go. */
+  /** LRU - The least recently used keys are evicted. */
   LRU: 1,
-  /** NOEVICTION - Writes that need room are refused as RESOURCE_EXHAUSTED. */
+  /** NOEVICTION - Writes that need more space are rejected with RESOURCE_EXHAUSTED. */
   NOEVICTION: 2,
 } as const;
 
@@ -178,13 +175,13 @@ export function evictionToJSON(object: Eviction): string {
   }
 }
 
-/** What shows a leader that it still leads when it answers a read. */
+/** How a leader confirms that it still leads before it serves a read. */
 export const Reads = {
-  /** UNSPECIFIED - Not stated; same as READS_QUORUM. */
+  /** UNSPECIFIED - Same as READS_QUORUM. */
   UNSPECIFIED: 0,
-  /** QUORUM - A majority, asked after the read came. */
+  /** QUORUM - By a heartbeat round with a majority after the read arrives (ReadIndex). */
   QUORUM: 1,
-  /** LEASE - What a majority promised a moment ago; this relies on clocks. */
+  /** LEASE - By a lease that a majority granted recently. This relies on bounded clock drift. */
   LEASE: 2,
 } as const;
 
@@ -327,15 +324,18 @@ export function ttlAfterRestartToJSON(object: TtlAfterRestart): string {
   }
 }
 
-/** What a grant allows. */
+/** The permission that a grant gives. */
 export const Verb = {
-  /** UNSPECIFIED - Not stated; refused. */
+  /** UNSPECIFIED - Invalid. */
   UNSPECIFIED: 0,
-  /** READ - Reads of keys. */
+  /** READ - Read keys. */
   READ: 1,
-  /** WRITE - Writes of keys. */
+  /** WRITE - Write keys. */
   WRITE: 2,
-  /** ADMIN - Members, settings, access and backup; only with the empty prefix it is all of these. */
+  /**
+   * ADMIN - Manage members, settings, access and backups. These operations need a grant with the empty
+   * prefix.
+   */
   ADMIN: 3,
 } as const;
 
@@ -382,17 +382,17 @@ export function verbToJSON(object: Verb): string {
   }
 }
 
-/** How much a node logs. */
+/** Log verbosity. Each level includes the ones before it. */
 export const LogLevel = {
-  /** UNSPECIFIED - Not stated; in a request: unchanged. */
+  /** UNSPECIFIED - In a request, leaves the level unchanged. */
   UNSPECIFIED: 0,
-  /** ERROR - What makes the node stop. */
+  /** ERROR - Errors that stop the node. */
   ERROR: 1,
-  /** WARN - And what somebody should look at. */
+  /** WARN - Conditions that need an operator's attention. */
   WARN: 2,
-  /** INFO - And what happens to the cluster. */
+  /** INFO - Cluster events. */
   INFO: 3,
-  /** DEBUG - And what helps to find a fault. */
+  /** DEBUG - Detail for troubleshooting. */
   DEBUG: 4,
 } as const;
 
@@ -460,7 +460,7 @@ export interface StatusResponse {
   clusterId: string;
   /** The node's id. */
   nodeId: string;
-  /** Identity of its data directory, 32 hex digits. */
+  /** Random id of the node's data directory, 32 hex digits. */
   nodeUid: string;
   /** Address for clients, host:port. */
   clientAddress: string;
@@ -468,19 +468,19 @@ export interface StatusResponse {
   raftAddress: string;
   /** Version of the software. */
   version: string;
-  /** Log formats this binary can apply: 1 to this. */
+  /** Highest log format that this release can apply. */
   formatVersionMax: number;
-  /** What the node waits for before it serves; empty when it serves. */
+  /** What the node is waiting for before it can serve; empty once it serves. */
   waitingFor: string;
   /** One per group on this node. */
   groups: GroupStatus[];
   /** Members as this node knows them. */
   members: Member[];
-  /** Size limits in force. */
+  /** Current size limits. */
   limits:
     | Limits
     | undefined;
-  /** Capacity settings in force. */
+  /** Current cache settings. */
   cache:
     | CacheSettings
     | undefined;
@@ -488,32 +488,38 @@ export interface StatusResponse {
   uptimeMs: number;
 }
 
-/** CacheSettings are replicated: equal on all nodes, given at genesis, changed by ChangeSettings. */
+/**
+ * CacheSettings are replicated to all nodes. They are set at bootstrap and changed by
+ * ChangeSettings.
+ */
 export interface CacheSettings {
-  /** Entries kept at most; 0: no limit. */
+  /** Maximum number of entries; 0 means no limit. */
   entriesMax: number;
-  /** Bytes of memory that entries take at most, by what each counts. */
+  /** Maximum memory for entries, in accounted bytes (see entry_bytes). */
   bytesMax: number;
-  /** What happens when full. */
+  /** What happens when the cache is full. */
   eviction: Eviction;
-  /** Voters aimed for. */
+  /** Target number of voters per group. */
   replicationFactor: number;
-  /** Time to live of entries that are set without one, ms; 0: they do not expire. */
+  /** TTL in ms of entries that are written without one; 0 means no expiry. */
   defaultTtlMs: number;
   /**
-   * Bytes that an entry counts beside its key and value, and 28 more with a time to live; 0: 64
-   * with or without, as in clusters that an older release founded.
+   * Accounted overhead per entry in bytes, on top of key and value; a TTL adds 28. Clusters created
+   * by an older release have 0, which means 64 bytes with or without a TTL.
    */
   entryBytes: number;
-  /** What shows a leader that it still leads when it answers a read. */
+  /** How a leader confirms its leadership before it serves a read. */
   reads: Reads;
-  /** Groups of keys that share what a node offers; 0: all there are. The cluster sets it itself. */
+  /**
+   * Number of shards among which a node's limits are divided; 0 means all shards. Set by the
+   * cluster.
+   */
   groupsPerNode: number;
-  /** Silence after which a node leaves for good, ms; 0: none does. */
+  /** A node that is unreachable for this many ms is removed permanently; 0 disables this. */
   repairAfterMs: number;
   /**
-   * Slots that share what a node offers, once groups were split; 0: none was. The cluster sets it
-   * itself.
+   * After a split, the number of slots among which a node's limits are divided; 0 before any split.
+   * Set by the cluster.
    */
   slotsPerNode: number;
   /** Whether shards split automatically as nodes join. */
@@ -533,122 +539,122 @@ export interface CacheSettings {
 
 /** GroupStatus describes one replica. */
 export interface GroupStatus {
-  /** The group. */
   group: number;
-  /** This replica's id in the group. */
   replicaId: number;
-  /** Role of this replica. */
+  /** Raft role of this replica. */
   role: Role;
-  /** Current term. */
   term: number;
-  /** Who leads, as far as this replica knows. */
-  leader:
-    | GroupLeader
-    | undefined;
-  /** Commit index. */
+  /** The leader, as far as this replica knows. */
+  leader: GroupLeader | undefined;
   commitIndex: number;
   /** Last applied index. */
   appliedIndex: number;
-  /** Digest of the state at applied_index, 16 hex digits; equal on all replicas there. */
+  /**
+   * Digest of the state at applied_index, 16 hex digits. All replicas have the same digest at the
+   * same index.
+   */
   digest: string;
-  /** Index of the last log entry, and of the first one still in memory. */
+  /** Index of the last log entry. */
   lastIndex: number;
-  /** First index still in the memory tail. */
+  /** Index of the oldest log entry still in memory. */
   firstIndex: number;
   /** Index of the newest snapshot; 0: none. */
   snapshotIndex: number;
-  /** Group-wide revision applied. */
+  /** The group's current revision. */
   revision: number;
-  /** Keys held (expired ones not yet removed included). */
+  /** Number of keys, including expired ones that have not been removed yet. */
   entries: number;
-  /** Logical bytes held. */
+  /** Accounted bytes of all entries. */
   bytes: number;
-  /** Keys evicted since genesis; replicated, equal on all replicas. */
+  /** Keys evicted since bootstrap. The count is replicated. */
   evictions: number;
-  /** Keys expired since genesis; replicated, equal on all replicas. */
+  /** Keys expired since bootstrap. The count is replicated. */
   expiries: number;
   /** Open sessions. */
   sessions: number;
-  /** Cluster time of the last applied entry, ms since genesis. */
+  /** Cluster time of the last applied entry, in ms since bootstrap. */
   clusterTimeMs: number;
-  /** Lookups by get and getMany answered by this node since it started. */
+  /** Cache hits of Get and GetMany that this node has served since it started. */
   hits: number;
-  /** Those of them that missed. */
+  /** Cache misses, counted in the same way. */
   misses: number;
   /**
-   * A snapshot that arrives from the leader; until it is in, applied_index stays where it is.
-   * Absent: none does.
+   * Set while a snapshot is being received from the leader. applied_index does not advance until it
+   * is installed.
    */
   arriving: ArrivingSnapshot | undefined;
 }
 
-/** ArrivingSnapshot tells how much of a snapshot is here. When that is all, it is being read in. */
+/**
+ * ArrivingSnapshot is the progress of a snapshot transfer. Once all bytes have arrived, the
+ * snapshot is being loaded.
+ */
 export interface ArrivingSnapshot {
-  /** Received so far. */
+  /** Bytes received so far. */
   receivedBytes: number;
-  /** Size of the whole. */
+  /** Total size of the snapshot. */
   sizeBytes: number;
 }
 
 /** Member is one node of the cluster. */
 export interface Member {
-  /** The node's id. */
   nodeId: string;
-  /** Identity of its data directory. */
+  /** Random id of the node's data directory, 32 hex digits. */
   nodeUid: string;
   /** Address for clients, host:port. */
   clientAddress: string;
   /** Address for peers, host:port. */
   raftAddress: string;
-  /** Its replica id (one number for all groups). */
+  /** The node's replica id in group 0. */
   replicaId: number;
-  /** Its part in group 0 by what is committed; while a change of the voters is under way, before it. */
+  /**
+   * The node's committed role in group 0. During a configuration change, its role before the
+   * change.
+   */
   role: MemberRole;
-  /** True once it was asked to leave. */
+  /** True once the node's removal has been requested. */
   leaving: boolean;
   /** True for the leader of group 0. */
   leader: boolean;
   /**
-   * Leader's view of how far its log is known to match; of itself, how far it is
-   * on disk. 0 when the answering node does not lead.
+   * Highest log index known to be replicated on this member; for the leader, its durable index. 0
+   * unless the responding node is the leader.
    */
   matchIndex: number;
   /**
-   * What its part becomes by a change that is under way, MEMBER_ROLE_UNSPECIFIED: none. Until that
-   * is over, what counts is role. Absent: no change is under way for it.
+   * Set during a configuration change that affects this member: its role after the change, or
+   * MEMBER_ROLE_UNSPECIFIED if it is being removed. `role` applies until the change completes.
    */
   becomes?:
     | MemberRole
     | undefined;
-  /** Where it stands, as it was started with (node.zone); empty: not told. */
+  /** The node's zone (node.zone), or empty. */
   zone: string;
-  /** True while CordonMember counts for it. */
+  /** True while the node is cordoned. */
   cordoned: boolean;
 }
 
 /**
- * ReplicaPlace is one replica of a group on one node. Group 0 is on every node; where there are
- * several groups the others have the keys, and the cluster moves their replicas as nodes come and go.
+ * ReplicaPlace locates one replica of a group. Group 0 has a replica on every node. The cluster
+ * rebalances the replicas of the other groups as nodes join and leave.
  */
 export interface ReplicaPlace {
-  /** The group. */
   group: number;
-  /** The node it is on. */
+  /** The node that hosts the replica. */
   nodeId: string;
-  /** The replica's id in the group; it is never used again. */
+  /** The replica's id in the group. Ids are never reused. */
   replicaId: number;
   /**
-   * Its part in the group by what is committed; MEMBER_ROLE_UNSPECIFIED: the group has yet to take
-   * it in, or has not told the node that answers.
+   * The replica's committed role. MEMBER_ROLE_UNSPECIFIED if the group has not added it yet, or has
+   * not reported to the responding node.
    */
   role: MemberRole;
-  /** True once it is to go, which it does when its group can do without it. */
+  /** True if the replica will be removed as soon as its group can safely do so. */
   leaving: boolean;
   /** True for the leader of the group. */
   leader: boolean;
 }
 
-/** ListMembersRequest has no fields. */
 export interface ListMembersRequest {
 }
 
@@ -659,65 +665,68 @@ export interface ListMembersResponse {
   /** All replicas, by group and node id. */
   replicas: ReplicaPlace[];
   /**
-   * What is still to come until every node has its share of the groups of keys, a sentence each, for
-   * people; empty: nothing is.
+   * Human-readable descriptions of the remaining rebalancing work; empty if the cluster is
+   * balanced.
    */
   waitsFor: string[];
   /**
-   * Which group has which slot, once groups were split, as in a ServerHello; empty: as it follows
-   * from the number of groups. Slots that are on their way still count for the group they leave.
+   * The slot map after a split, packed as in ServerHello.slots; empty before any split. Migrating
+   * slots are listed under their source group.
    */
   slots: number[];
-  /** The group that is being split; absent: none is. */
+  /** The group that is being split, if any. */
   splitting?:
     | number
     | undefined;
-  /** How far that has come; absent: nothing is still to come, or nobody knows yet. */
+  /** Progress of rebalancing; absent if nothing remains or it is not known yet. */
   progress: MoveProgress | undefined;
 }
 
-/** MoveProgress counts what has come about of what is to be. */
+/** MoveProgress measures the progress of replica moves and splits. */
 export interface MoveProgress {
-  /** Replicas of groups of keys that are where they are to stay, with all that their group holds. */
+  /** Shard replicas that are on their final node and have caught up. */
   replicasInPlace: number;
-  /** Replicas that the groups of keys are to have. */
+  /** Target number of shard replicas. */
   replicasWanted: number;
-  /** Slots that have gone to new groups, of a group that is being split. */
+  /** Slots that the current split has migrated. */
   slotsMoved: number;
-  /** Slots that are to go; 0: no group is being split. */
+  /** Total slots that the current split migrates; 0 if no split is running. */
   slotsToMove: number;
 }
 
-/** AddMemberRequest introduces a node. */
+/** AddMemberRequest describes a joining node. */
 export interface AddMemberRequest {
-  /** Its id: 1 to 64 of A-Z a-z 0-9 . _ - */
+  /** 1 to 64 characters of A-Z a-z 0-9 . _ - */
   nodeId: string;
-  /** Identity of its data directory, 32 hex digits. */
+  /** Random id of the node's data directory, 32 hex digits. */
   nodeUid: string;
-  /** Address for clients, host:port, as others reach it. */
+  /** Advertised address for clients, host:port. */
   clientAddress: string;
-  /** Address for peers, host:port, as others reach it. */
+  /** Advertised address for peers, host:port. */
   raftAddress: string;
-  /** Highest log format it can apply; an older binary is refused. */
+  /** Highest log format that the node can apply. A node too old for the cluster is rejected. */
   formatVersionMax: number;
-  /** Cluster it believes to join; empty: any. A mismatch is refused as CLUSTER_MISMATCH. */
+  /**
+   * The cluster that the node expects to join; empty accepts any. A mismatch is rejected with
+   * CLUSTER_MISMATCH.
+   */
   clusterId: string;
   /** True when the node was removed before and is started with --rejoin. */
   rejoin: boolean;
   /**
-   * The most of bytes_max that its memory has room for; 0: not told. A cluster that lets in more
-   * refuses the node.
+   * The largest bytes_max that fits in the node's memory; 0 if not reported. The node is rejected
+   * if the cluster's bytes_max is larger.
    */
   roomBytes: number;
-  /** Where it stands, at most 64 characters; empty: not told. */
+  /** The node's zone, at most 64 characters, or empty. */
   zone: string;
 }
 
-/** AddMemberResponse is all a new node needs to take part. */
+/** AddMemberResponse contains what a new node needs to participate. */
 export interface AddMemberResponse {
   /** Cluster identity. */
   clusterId: string;
-  /** The node's replica id in every group placed on it. */
+  /** The node's replica id in group 0. */
   replicaId: number;
   /** Encoded cashe.raft.v1.GenesisRecord. */
   genesisRecord: Uint8Array;
@@ -725,71 +734,63 @@ export interface AddMemberResponse {
   members: Member[];
 }
 
-/** RemoveMemberRequest names a node. */
+/** RemoveMemberRequest names the node to remove. */
 export interface RemoveMemberRequest {
-  /** Its id. */
   nodeId: string;
-  /** True: one new data directory may join under the id. */
+  /** Allows one new data directory to join with the same id. */
   replace: boolean;
 }
 
-/** RemoveMemberResponse has no fields. */
 export interface RemoveMemberResponse {
 }
 
 /** ReadmitMemberRequest names a node that was removed. */
 export interface ReadmitMemberRequest {
-  /** Its id. */
   nodeId: string;
 }
 
-/** ReadmitMemberResponse has no fields. */
 export interface ReadmitMemberResponse {
 }
 
-/** CordonMemberRequest names a member. */
 export interface CordonMemberRequest {
-  /** Its id. */
   nodeId: string;
 }
 
-/** CordonMemberResponse has no fields. */
 export interface CordonMemberResponse {
 }
 
-/** UncordonMemberRequest names a member. */
 export interface UncordonMemberRequest {
-  /** Its id. */
   nodeId: string;
 }
 
-/** UncordonMemberResponse has no fields. */
 export interface UncordonMemberResponse {
 }
 
-/** MoveReplicaRequest names a replica and where it is to go. */
+/** MoveReplicaRequest names a replica and its destination. */
 export interface MoveReplicaRequest {
-  /** The group: 1 or more, since group 0 is on every node. */
+  /** 1 or higher, since group 0 is on every node. */
   group: number;
-  /** Node id of who has the replica. */
+  /** Id of the node that has the replica. */
   from: string;
-  /** Node id of who is to have it. */
+  /** Id of the node that gets the replica. */
   to: string;
 }
 
-/** MoveReplicaResponse has no fields. */
 export interface MoveReplicaResponse {
 }
 
-/** SplitGroupRequest names a group. */
+/** SplitGroupRequest names the group to split. */
 export interface SplitGroupRequest {
-  /** The group. Group 0 has keys only while the cluster has no other; it gives all of them away. */
+  /** Group 0 holds keys only until the first split, which migrates all of them to new groups. */
   group: number;
-  /** Groups that are to have its keys then, 2 or more; 0: two, and of group 0 one for each node. */
+  /**
+   * Number of groups that share the keys afterwards, at least 2. 0 means two, or for group 0, one
+   * per node.
+   */
   into: number;
 }
 
-/** SplitGroupResponse tells what begins. */
+/** SplitGroupResponse describes the split that has started. */
 export interface SplitGroupResponse {
   /** The new groups. */
   groups: number[];
@@ -797,33 +798,34 @@ export interface SplitGroupResponse {
 
 /** TransferLeadershipRequest names a group and its next leader. */
 export interface TransferLeadershipRequest {
-  /** The group. */
   group: number;
-  /** Node id of a voter; empty: the most up-to-date one that answers and could serve at once. */
+  /**
+   * Node id of a voter. Empty selects the most up-to-date voter that is reachable and ready to
+   * serve.
+   */
   nodeId: string;
 }
 
-/** TransferLeadershipResponse names the leader reached. */
+/** TransferLeadershipResponse names the new leader. */
 export interface TransferLeadershipResponse {
   /** The new leader. */
   leader: GroupLeader | undefined;
 }
 
-/** BackupRequest names what is wanted. */
+/** BackupRequest names the group to back up. */
 export interface BackupRequest {
-  /** The group; Status has those that there are. */
+  /** Status lists the existing groups. */
   group: number;
 }
 
-/** BackupResponse is a part of a backup: first its start, then entries, then its end. */
+/** BackupResponse is one message of a backup stream: one start, any number of entries, then one end. */
 export interface BackupResponse {
-  /** Which part. */
   part:
     | //
-    /** What follows. */
+    /** Describes the backup. */
     { $case: "start"; value: BackupStart }
     | //
-    /** Some of the entries. */
+    /** A chunk of entries. */
     { $case: "entries"; value: BackupEntries }
     | //
     /** All entries were sent. */
@@ -831,21 +833,19 @@ export interface BackupResponse {
     | undefined;
 }
 
-/** BackupStart says what is saved. */
+/** BackupStart describes the point in time that a backup captures. */
 export interface BackupStart {
   /** Cluster identity, 32 hex digits. */
   clusterId: string;
-  /** The group. */
   group: number;
-  /** Revision of the group at that moment. */
+  /** The group's revision at that time. */
   revision: number;
-  /** Entries held at that moment; those that have expired by then are not sent. */
+  /** Number of entries at that time. It includes expired entries, which are not sent. */
   held: number;
-  /** The moment, in milliseconds since 1970 by the clock of the node that answers. */
+  /** That time, in ms since 1970 by the responding node's clock. */
   timeMs: number;
 }
 
-/** BackupEntries are some of the entries. */
 export interface BackupEntries {
   /** In no particular order. */
   entries: BackupEntry[];
@@ -855,9 +855,9 @@ export interface BackupEntries {
 export interface BackupEntry {
   /** UTF-8. */
   key: string;
-  /** As it was written. */
+  /** The value, unchanged. */
   value: Uint8Array;
-  /** Time left, ms; absent: it does not expire. */
+  /** Remaining TTL in ms; absent if the key does not expire. */
   ttlMs?:
     | number
     | undefined;
@@ -875,49 +875,47 @@ export interface BackupTags {
   names: string[];
 }
 
-/** BackupEnd tells that nothing is missing. */
+/** BackupEnd marks a backup as complete. */
 export interface BackupEnd {
   /** Entries sent. */
   entries: number;
 }
 
-/** WatchTopologyRequest has no fields. */
 export interface WatchTopologyRequest {
 }
 
-/** WatchTopologyResponse is one whole picture; later ones replace earlier ones. */
+/** WatchTopologyResponse is the complete topology. Each response replaces the previous one. */
 export interface WatchTopologyResponse {
   /** Cluster identity. */
   clusterId: string;
-  /** Index of group 0 that this node had applied. */
+  /** The responding node's applied index in group 0. */
   appliedIndex: number;
   /** Number of groups. */
   groupCount: number;
   /** The members by node id. */
   members: Member[];
-  /** Who leads each group, as far as this node knows. */
+  /** The leader of each group, as far as this node knows. */
   leaders: GroupLeader[];
   /** All replicas, by group and node id, as far as this node knows. */
   replicas: ReplicaPlace[];
   /**
-   * Which group has which slot, packed as in a ServerHello, but also where no group was split; only
-   * nodes of older releases leave it empty. Slots count for the group they leave until the whole
-   * split has ended.
+   * The slot map, packed as in ServerHello.slots, but also set before any split; only older
+   * releases leave it empty. Migrating slots are listed under their source group until the split
+   * ends.
    */
   slots: number[];
 }
 
-/** AccessGrant is a right on every key that begins with a prefix. */
+/** AccessGrant is a permission on all keys with a given prefix. */
 export interface AccessGrant {
-  /** What is allowed. */
   verb: Verb;
-  /** Up to 1,024 bytes; empty: every key. */
+  /** Up to 1,024 bytes; empty covers every key. */
   prefix: string;
 }
 
 /** AccessRole names a set of grants. */
 export interface AccessRole {
-  /** 1 to 64 of A-Z a-z 0-9 . _ - */
+  /** 1 to 64 characters of A-Z a-z 0-9 . _ - */
   name: string;
   /** At most 64. */
   grants: AccessGrant[];
@@ -926,46 +924,46 @@ export interface AccessRole {
 /** AccessBinding gives a role to principals. */
 export interface AccessBinding {
   /**
-   * anonymous, or client/, token/, node/ or admin/ and a name. A * may end it: client/* is every
-   * client, * is everybody.
+   * `anonymous`, or `client/`, `token/`, `node/` or `admin/` followed by a name. A trailing `*` is
+   * a wildcard: `client/*` matches every client, and `*` every principal.
    */
   principal: string;
   /** Name of a role of the same policy. */
   role: string;
 }
 
-/** AccessToken is a bearer token; who shows it is the principal token/ and its name. */
+/** AccessToken is a bearer token. A client that presents it is the principal `token/NAME`. */
 export interface AccessToken {
-  /** 1 to 64 of A-Z a-z 0-9 . _ - */
+  /** 1 to 64 characters of A-Z a-z 0-9 . _ - */
   name: string;
   /**
-   * SHA-256 of the token, 64 hex digits in lower case. Answers leave it empty: hashes leave the
-   * cluster for nobody. A request that leaves it empty keeps the hash that the name has.
+   * SHA-256 of the token, as 64 lowercase hex digits. Responses never include it. If a request
+   * leaves it empty, the token of that name keeps its current hash.
    */
   sha256: string;
 }
 
 /**
- * AccessPolicy is who may do what. Without roles, bindings and tokens it is open: everybody reads
- * and writes, and with TLS only admin certificates have admin. Otherwise a principal has what its
- * bindings give it; admin certificates have everything, and nodes what nodes need, in any case.
+ * AccessPolicy defines the permissions of principals. An empty policy is open: everyone can read
+ * and write, and with TLS only admin certificates have the admin permission. Otherwise a principal
+ * has the grants of the roles bound to it. Admin certificates always have all permissions, and
+ * nodes always have those that they need.
  */
 export interface AccessPolicy {
   /** At most 256. */
   roles: AccessRole[];
   /** At most 1,024. */
   bindings: AccessBinding[];
-  /** At most 1,024. All of the policy has at most 512 KiB. */
+  /** At most 1,024. The whole policy is limited to 512 KiB. */
   tokens: AccessToken[];
 }
 
-/** GetAccessRequest has no fields. */
 export interface GetAccessRequest {
 }
 
-/** GetAccessResponse is the policy in force. */
+/** GetAccessResponse is the current policy. */
 export interface GetAccessResponse {
-  /** 1 for the one of genesis; every change adds 1. */
+  /** 1 at bootstrap; every change adds 1. */
   revision: number;
   /** The policy, without the hashes of its tokens. */
   policy: AccessPolicy | undefined;
@@ -973,104 +971,109 @@ export interface GetAccessResponse {
 
 /** SetAccessRequest replaces the policy. */
 export interface SetAccessRequest {
-  /** All of the new policy. */
+  /** The complete new policy. */
   policy:
     | AccessPolicy
     | undefined;
   /**
-   * Revision that it replaces. When another one is in force the call fails as ABORTED, not
-   * committed: read it again.
+   * Revision of the policy to replace. If the current revision differs, the call fails with ABORTED
+   * (not committed); read the policy again and retry.
    */
   expectedRevision: number;
 }
 
-/** SetAccessResponse tells what is in force now. */
+/** SetAccessResponse confirms the change. */
 export interface SetAccessResponse {
   /** Revision of the new policy. */
   revision: number;
 }
 
-/** ClusterSettings are replicated: equal on all nodes. */
+/** ClusterSettings are replicated to all nodes. */
 export interface ClusterSettings {
-  /** Capacity, policy and voters aimed for. */
   cache:
     | CacheSettings
     | undefined;
-  /** Bytes of one value; fixed at genesis, since every other size follows from it. */
+  /**
+   * Maximum value size in bytes. It is fixed at bootstrap, because all other size limits derive
+   * from it.
+   */
   valueBytesMax: number;
-  /** Open sessions per group. */
+  /** Maximum open sessions per group. */
   sessionsMax: number;
-  /** Unacknowledged batches per session. */
+  /** Maximum unacknowledged batches per session. */
   sessionWindow: number;
-  /** Remembered bytes of all sessions of a group. */
+  /** Maximum bytes of responses that a group caches for deduplication. */
   sessionBytesMax: number;
-  /** Cluster time without a batch after which a session counts as idle, ms. */
+  /** A session counts as idle after this many ms of cluster time without a batch. */
   sessionIdleMs: number;
 }
 
-/** SettingsChanges states what changes, and leaves out what does not. */
+/** SettingsChanges lists the settings to change. Absent fields stay unchanged. */
 export interface SettingsChanges {
-  /** Entries kept at most; 0: no limit. */
+  /** Maximum number of entries; 0 means no limit. */
   entriesMax?:
     | number
     | undefined;
   /**
-   * Bytes of memory that entries take at most, by what each counts; 1,024 or more. More than a
-   * member has room for is refused.
+   * Maximum memory for entries, in accounted bytes; at least 1,024. A value that does not fit in
+   * some member's memory is rejected.
    */
   bytesMax?:
     | number
     | undefined;
-  /** What happens when full; EVICTION_UNSPECIFIED: unchanged. */
+  /** What happens when the cache is full; EVICTION_UNSPECIFIED leaves it unchanged. */
   eviction: Eviction;
-  /** Voters aimed for; 1 to 9. Members are promoted and demoted one step after the other. */
+  /** Target number of voters per group; 1 to 9. Members are promoted and demoted one at a time. */
   replicationFactor?:
     | number
     | undefined;
-  /** Open sessions per group; 64 to 65,536. Only idle ones are closed to get there. */
+  /** Maximum open sessions per group; 64 to 65,536. Lowering it closes only idle sessions. */
   sessionsMax?:
     | number
     | undefined;
-  /** Unacknowledged batches per session; 1 to 1,024. Streams learn it when they begin. */
+  /** Maximum unacknowledged batches per session; 1 to 1,024. It applies to new streams. */
   sessionWindow?:
     | number
     | undefined;
-  /** Remembered bytes of all sessions of a group; 1,048,576 to 1,073,741,824. */
+  /** Maximum bytes of responses that a group caches for deduplication; 1,048,576 to 1,073,741,824. */
   sessionBytesMax?:
     | number
     | undefined;
   /**
-   * Cluster time without a batch after which a session counts as idle, ms; 60,000 to
+   * A session counts as idle after this many ms of cluster time without a batch; 60,000 to
    * 86,400,000.
    */
   sessionIdleMs?:
     | number
     | undefined;
   /**
-   * Time to live of entries that are set without one, ms; 0: they do not expire. Entries that are
-   * there keep what they have.
+   * TTL in ms of entries that are written without one; 0 means no expiry. Existing entries are not
+   * affected.
    */
   defaultTtlMs?:
     | number
     | undefined;
-  /**
-   * Bytes that an entry counts beside its key and value, and 28 more with a time to live; 64 to
-   * 1,024.
-   */
+  /** Accounted overhead per entry in bytes, on top of key and value; 64 to 1,024. A TTL adds 28. */
   entryBytes?:
     | number
     | undefined;
-  /** What shows a leader that it still leads when it answers a read; READS_UNSPECIFIED: unchanged. */
+  /**
+   * How a leader confirms its leadership before it serves a read; READS_UNSPECIFIED leaves it
+   * unchanged.
+   */
   reads: Reads;
-  /** The cluster sets it itself: stated, the change is refused. */
+  /** Set by the cluster; a request that specifies it is rejected. */
   groupsPerNode?:
     | number
     | undefined;
-  /** Silence after which a node leaves for good, ms, from 60,000; 0: none does. */
+  /**
+   * A node that is unreachable for this many ms is removed permanently; at least 60,000, or 0 to
+   * disable this.
+   */
   repairAfterMs?:
     | number
     | undefined;
-  /** As groups_per_node. */
+  /** Set by the cluster; a request that specifies it is rejected. */
   slotsPerNode?:
     | number
     | undefined;
@@ -1086,77 +1089,73 @@ export interface SettingsChanges {
   ttlAfterRestart?: TtlAfterRestart | undefined;
 }
 
-/** GetSettingsRequest has no fields. */
 export interface GetSettingsRequest {
 }
 
-/** GetSettingsResponse is the settings in force. */
+/** GetSettingsResponse is the current settings. */
 export interface GetSettingsResponse {
-  /** 1 for those of genesis; every change adds 1. */
+  /** 1 at bootstrap; every change adds 1. */
   revision: number;
-  /** The settings. */
   settings: ClusterSettings | undefined;
 }
 
-/** ChangeSettingsRequest changes some settings, all at once. */
+/** ChangeSettingsRequest changes one or more settings atomically. */
 export interface ChangeSettingsRequest {
-  /** At least one. */
+  /** Must contain at least one change. */
   changes: SettingsChanges | undefined;
 }
 
-/** ChangeSettingsResponse is the settings in force now. */
+/** ChangeSettingsResponse is the settings after the change. */
 export interface ChangeSettingsResponse {
-  /** Revision of the settings. */
   revision: number;
-  /** The settings. */
   settings: ClusterSettings | undefined;
 }
 
-/** ConfigureNodeRequest changes what is stated; without any field it only asks. */
+/** ConfigureNodeRequest changes the fields that are set. An empty request only reads the settings. */
 export interface ConfigureNodeRequest {
-  /** How much the node logs; LOG_LEVEL_UNSPECIFIED: unchanged. */
+  /** LOG_LEVEL_UNSPECIFIED leaves the level unchanged. */
   logLevel: LogLevel;
-  /** Unary calls in flight; more are refused as RESOURCE_EXHAUSTED. 1 to 1,000,000. */
+  /**
+   * Maximum unary calls in flight; 1 to 1,000,000. Further calls are rejected with
+   * RESOURCE_EXHAUSTED.
+   */
   unaryCallsMax?:
     | number
     | undefined;
-  /** Session streams; more are refused as RESOURCE_EXHAUSTED. 1 to 1,000,000. */
+  /** Maximum Session streams; 1 to 1,000,000. Further streams are rejected with RESOURCE_EXHAUSTED. */
   sessionStreamsMax?:
     | number
     | undefined;
-  /** Streams of WatchTopology, of health Watch and of each reflection version; 1 to 1,000,000. */
+  /**
+   * Maximum streams each of WatchTopology, health Watch and each reflection version; 1 to
+   * 1,000,000.
+   */
   watchStreamsMax?:
     | number
     | undefined;
   /**
-   * Bytes of ops in flight over all streams; beyond it batches are refused as BUSY. 16,777,216 or
-   * more.
+   * Maximum bytes of ops in flight over all streams; at least 16,777,216. Further batches are
+   * rejected with BUSY.
    */
   totalBytesMax?:
     | number
     | undefined;
   /**
-   * Principals whose calls without a session run here at a time; more are refused as
-   * RESOURCE_EXHAUSTED. 1 to 1,000,000.
+   * Maximum principals with sessionless calls running on this node; 1 to 1,000,000. Calls of
+   * further principals are rejected with RESOURCE_EXHAUSTED.
    */
   principalsMax?: number | undefined;
 }
 
-/** ConfigureNodeResponse is what counts for this node now. */
+/** ConfigureNodeResponse is the node's current local settings. ConfigureNodeRequest describes them. */
 export interface ConfigureNodeResponse {
-  /** The node that answers. */
+  /** The responding node. */
   nodeId: string;
-  /** How much it logs. */
   logLevel: LogLevel;
-  /** Unary calls in flight. */
   unaryCallsMax: number;
-  /** Session streams. */
   sessionStreamsMax: number;
-  /** Streams of WatchTopology, of health Watch and of each reflection version. */
   watchStreamsMax: number;
-  /** Bytes of ops in flight over all streams. */
   totalBytesMax: number;
-  /** Principals whose calls without a session run here at a time. */
   principalsMax: number;
 }
 
@@ -7465,12 +7464,16 @@ export const ConfigureNodeResponse: MessageFns<ConfigureNodeResponse> = {
 };
 
 /**
- * Cluster shows and changes who belongs to the cluster. Any member accepts any call and forwards
- * changes to the leader once.
+ * Cluster manages membership, placement, settings, access and backups. Any member accepts any call,
+ * and forwards changes to the leader. A group is a Raft group: group 0 holds the cluster's
+ * metadata, and the other groups are shards. An unsharded cluster keeps its keys in group 0.
  */
 export type ClusterService = typeof ClusterService;
 export const ClusterService = {
-  /** Status describes the node that answers; a node that waits for its cluster says for what. */
+  /**
+   * Status describes the responding node. A node that does not serve yet reports what it is waiting
+   * for.
+   */
   status: {
     path: "/cashe.v1.Cluster/Status" as const,
     requestStream: false as const,
@@ -7480,7 +7483,7 @@ export const ClusterService = {
     responseSerialize: (value: StatusResponse): Buffer => Buffer.from(StatusResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StatusResponse => StatusResponse.decode(value),
   },
-  /** ListMembers reads the members, linearizable. */
+  /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers: {
     path: "/cashe.v1.Cluster/ListMembers" as const,
     requestStream: false as const,
@@ -7491,8 +7494,8 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): ListMembersResponse => ListMembersResponse.decode(value),
   },
   /**
-   * AddMember admits a node; idempotent for the same node_uid. It returns once the node is a
-   * learner of every group placed on it; promotion to voter follows by itself.
+   * AddMember admits a node, and is idempotent for the same node_uid. It returns once the node is a
+   * learner in every group placed on it. Promotion to voter is automatic.
    */
   addMember: {
     path: "/cashe.v1.Cluster/AddMember" as const,
@@ -7504,8 +7507,8 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): AddMemberResponse => AddMemberResponse.decode(value),
   },
   /**
-   * RemoveMember makes a node leave; it returns once the node is no member of any group. Nobody can
-   * join under its id until ReadmitMember, unless the request says that it is replaced.
+   * RemoveMember removes a node, and returns once the node belongs to no group. The node's id is
+   * then banned until ReadmitMember, unless `replace` is set.
    */
   removeMember: {
     path: "/cashe.v1.Cluster/RemoveMember" as const,
@@ -7518,8 +7521,8 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): RemoveMemberResponse => RemoveMemberResponse.decode(value),
   },
   /**
-   * ReadmitMember lets one new data directory join under the id of a removed node. Needs the right
-   * admin.
+   * ReadmitMember allows one new data directory to join with the id of a removed node. Requires the
+   * admin permission.
    */
   readmitMember: {
     path: "/cashe.v1.Cluster/ReadmitMember" as const,
@@ -7532,9 +7535,9 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): ReadmitMemberResponse => ReadmitMemberResponse.decode(value),
   },
   /**
-   * CordonMember keeps leaders and new votes away from a node: it hands over what it leads, and a
-   * spare takes its vote when there is one. It stays a member, with all that it holds; doing it
-   * again changes nothing. Needs the right admin.
+   * CordonMember moves leaderships away from a node and gives it no new voting replicas. If a
+   * learner is available, it replaces the node as a voter. The node remains a member and keeps its
+   * data. The call is idempotent. Requires the admin permission.
    */
   cordonMember: {
     path: "/cashe.v1.Cluster/CordonMember" as const,
@@ -7546,7 +7549,7 @@ export const ClusterService = {
       Buffer.from(CordonMemberResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CordonMemberResponse => CordonMemberResponse.decode(value),
   },
-  /** UncordonMember takes that back. Needs the right admin. */
+  /** UncordonMember undoes CordonMember. Requires the admin permission. */
   uncordonMember: {
     path: "/cashe.v1.Cluster/UncordonMember" as const,
     requestStream: false as const,
@@ -7559,9 +7562,9 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): UncordonMemberResponse => UncordonMemberResponse.decode(value),
   },
   /**
-   * MoveReplica moves one replica of a group of keys from a node to another that has none, as the
-   * cluster does by itself when nodes come and go. It returns once that is recorded; ListMembers
-   * tells how far it is. What balancing would take back at once is refused. Needs the right admin.
+   * MoveReplica moves a shard's replica to a node that has none. It returns once the move is
+   * recorded; ListMembers reports the progress. A move that rebalancing would immediately undo is
+   * rejected. Requires the admin permission.
    */
   moveReplica: {
     path: "/cashe.v1.Cluster/MoveReplica" as const,
@@ -7573,9 +7576,9 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): MoveReplicaResponse => MoveReplicaResponse.decode(value),
   },
   /**
-   * SplitGroup hands a part of a group's keys over to new groups, while calls go on. It returns once
-   * that is recorded; ListMembers tells how far it is. One group at a time, and for good. Needs the
-   * right admin.
+   * SplitGroup migrates part of a group's keys to new groups while the cluster keeps serving. It
+   * returns once the split is recorded; ListMembers reports the progress. Only one split runs at a
+   * time, and a split cannot be undone. Requires the admin permission.
    */
   splitGroup: {
     path: "/cashe.v1.Cluster/SplitGroup" as const,
@@ -7587,9 +7590,9 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): SplitGroupResponse => SplitGroupResponse.decode(value),
   },
   /**
-   * TransferLeadership hands a group to another voter: one attempt, during which writes wait. When
-   * the voter does not take over within an election timeout, the call fails as ABORTED, not
-   * committed, and who led leads on.
+   * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
+   * wait during the attempt. If the voter does not take over within an election timeout, the call
+   * fails with ABORTED (not committed) and the leader stays in place.
    */
   transferLeadership: {
     path: "/cashe.v1.Cluster/TransferLeadership" as const,
@@ -7602,7 +7605,7 @@ export const ClusterService = {
       Buffer.from(TransferLeadershipResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TransferLeadershipResponse => TransferLeadershipResponse.decode(value),
   },
-  /** GetAccess reads who may do what, linearizable. Needs the right admin. */
+  /** GetAccess returns the access policy. The read is linearizable. Requires the admin permission. */
   getAccess: {
     path: "/cashe.v1.Cluster/GetAccess" as const,
     requestStream: false as const,
@@ -7613,9 +7616,10 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): GetAccessResponse => GetAccessResponse.decode(value),
   },
   /**
-   * SetAccess replaces the whole policy, if it is still at the expected revision; it counts at
-   * once, also on open streams. Needs the right admin. A policy that would take admin away from the
-   * caller is refused, unless the caller shows an admin certificate.
+   * SetAccess replaces the whole access policy, if it is still at the expected revision. The change
+   * takes effect immediately, also on open streams. A policy that would remove the caller's admin
+   * permission is rejected, unless the caller presents an admin certificate. Requires the admin
+   * permission.
    */
   setAccess: {
     path: "/cashe.v1.Cluster/SetAccess" as const,
@@ -7626,7 +7630,10 @@ export const ClusterService = {
     responseSerialize: (value: SetAccessResponse): Buffer => Buffer.from(SetAccessResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SetAccessResponse => SetAccessResponse.decode(value),
   },
-  /** GetSettings reads the replicated settings, linearizable. Needs the right admin or node. */
+  /**
+   * GetSettings returns the replicated settings. The read is linearizable. Requires the admin or
+   * node permission.
+   */
   getSettings: {
     path: "/cashe.v1.Cluster/GetSettings" as const,
     requestStream: false as const,
@@ -7637,8 +7644,9 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): GetSettingsResponse => GetSettingsResponse.decode(value),
   },
   /**
-   * ChangeSettings changes replicated settings while the cluster serves. Needs the right admin. It
-   * returns once group 0 has applied the change; a lowered limit is reached in bounded steps.
+   * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * permission.
    */
   changeSettings: {
     path: "/cashe.v1.Cluster/ChangeSettings" as const,
@@ -7652,8 +7660,8 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): ChangeSettingsResponse => ChangeSettingsResponse.decode(value),
   },
   /**
-   * ConfigureNode changes and tells what counts for the node that answers alone, until it stops; it
-   * is not forwarded. Needs the right admin.
+   * ConfigureNode reads and changes the local settings of the responding node. Changes last until
+   * the node stops. Requires the admin permission.
    */
   configureNode: {
     path: "/cashe.v1.Cluster/ConfigureNode" as const,
@@ -7666,8 +7674,8 @@ export const ClusterService = {
     responseDeserialize: (value: Buffer): ConfigureNodeResponse => ConfigureNodeResponse.decode(value),
   },
   /**
-   * Backup sends the entries of one group as they are at one moment, not before the request came.
-   * Needs the right admin. A node that does not lead the group relays the leader's stream.
+   * Backup streams a point-in-time copy of one group's entries, taken no earlier than the request.
+   * A node that does not lead the group relays the leader's stream. Requires the admin permission.
    */
   backup: {
     path: "/cashe.v1.Cluster/Backup" as const,
@@ -7678,7 +7686,7 @@ export const ClusterService = {
     responseSerialize: (value: BackupResponse): Buffer => Buffer.from(BackupResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): BackupResponse => BackupResponse.decode(value),
   },
-  /** WatchTopology sends the topology at once and after every change, until cancelled. */
+  /** WatchTopology sends the topology immediately and after every change, until cancelled. */
   watchTopology: {
     path: "/cashe.v1.Cluster/WatchTopology" as const,
     requestStream: false as const,
@@ -7692,82 +7700,93 @@ export const ClusterService = {
 } as const;
 
 export interface ClusterServer extends UntypedServiceImplementation {
-  /** Status describes the node that answers; a node that waits for its cluster says for what. */
+  /**
+   * Status describes the responding node. A node that does not serve yet reports what it is waiting
+   * for.
+   */
   status: handleUnaryCall<StatusRequest, StatusResponse>;
-  /** ListMembers reads the members, linearizable. */
+  /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers: handleUnaryCall<ListMembersRequest, ListMembersResponse>;
   /**
-   * AddMember admits a node; idempotent for the same node_uid. It returns once the node is a
-   * learner of every group placed on it; promotion to voter follows by itself.
+   * AddMember admits a node, and is idempotent for the same node_uid. It returns once the node is a
+   * learner in every group placed on it. Promotion to voter is automatic.
    */
   addMember: handleUnaryCall<AddMemberRequest, AddMemberResponse>;
   /**
-   * RemoveMember makes a node leave; it returns once the node is no member of any group. Nobody can
-   * join under its id until ReadmitMember, unless the request says that it is replaced.
+   * RemoveMember removes a node, and returns once the node belongs to no group. The node's id is
+   * then banned until ReadmitMember, unless `replace` is set.
    */
   removeMember: handleUnaryCall<RemoveMemberRequest, RemoveMemberResponse>;
   /**
-   * ReadmitMember lets one new data directory join under the id of a removed node. Needs the right
-   * admin.
+   * ReadmitMember allows one new data directory to join with the id of a removed node. Requires the
+   * admin permission.
    */
   readmitMember: handleUnaryCall<ReadmitMemberRequest, ReadmitMemberResponse>;
   /**
-   * CordonMember keeps leaders and new votes away from a node: it hands over what it leads, and a
-   * spare takes its vote when there is one. It stays a member, with all that it holds; doing it
-   * again changes nothing. Needs the right admin.
+   * CordonMember moves leaderships away from a node and gives it no new voting replicas. If a
+   * learner is available, it replaces the node as a voter. The node remains a member and keeps its
+   * data. The call is idempotent. Requires the admin permission.
    */
   cordonMember: handleUnaryCall<CordonMemberRequest, CordonMemberResponse>;
-  /** UncordonMember takes that back. Needs the right admin. */
+  /** UncordonMember undoes CordonMember. Requires the admin permission. */
   uncordonMember: handleUnaryCall<UncordonMemberRequest, UncordonMemberResponse>;
   /**
-   * MoveReplica moves one replica of a group of keys from a node to another that has none, as the
-   * cluster does by itself when nodes come and go. It returns once that is recorded; ListMembers
-   * tells how far it is. What balancing would take back at once is refused. Needs the right admin.
+   * MoveReplica moves a shard's replica to a node that has none. It returns once the move is
+   * recorded; ListMembers reports the progress. A move that rebalancing would immediately undo is
+   * rejected. Requires the admin permission.
    */
   moveReplica: handleUnaryCall<MoveReplicaRequest, MoveReplicaResponse>;
   /**
-   * SplitGroup hands a part of a group's keys over to new groups, while calls go on. It returns once
-   * that is recorded; ListMembers tells how far it is. One group at a time, and for good. Needs the
-   * right admin.
+   * SplitGroup migrates part of a group's keys to new groups while the cluster keeps serving. It
+   * returns once the split is recorded; ListMembers reports the progress. Only one split runs at a
+   * time, and a split cannot be undone. Requires the admin permission.
    */
   splitGroup: handleUnaryCall<SplitGroupRequest, SplitGroupResponse>;
   /**
-   * TransferLeadership hands a group to another voter: one attempt, during which writes wait. When
-   * the voter does not take over within an election timeout, the call fails as ABORTED, not
-   * committed, and who led leads on.
+   * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
+   * wait during the attempt. If the voter does not take over within an election timeout, the call
+   * fails with ABORTED (not committed) and the leader stays in place.
    */
   transferLeadership: handleUnaryCall<TransferLeadershipRequest, TransferLeadershipResponse>;
-  /** GetAccess reads who may do what, linearizable. Needs the right admin. */
+  /** GetAccess returns the access policy. The read is linearizable. Requires the admin permission. */
   getAccess: handleUnaryCall<GetAccessRequest, GetAccessResponse>;
   /**
-   * SetAccess replaces the whole policy, if it is still at the expected revision; it counts at
-   * once, also on open streams. Needs the right admin. A policy that would take admin away from the
-   * caller is refused, unless the caller shows an admin certificate.
+   * SetAccess replaces the whole access policy, if it is still at the expected revision. The change
+   * takes effect immediately, also on open streams. A policy that would remove the caller's admin
+   * permission is rejected, unless the caller presents an admin certificate. Requires the admin
+   * permission.
    */
   setAccess: handleUnaryCall<SetAccessRequest, SetAccessResponse>;
-  /** GetSettings reads the replicated settings, linearizable. Needs the right admin or node. */
+  /**
+   * GetSettings returns the replicated settings. The read is linearizable. Requires the admin or
+   * node permission.
+   */
   getSettings: handleUnaryCall<GetSettingsRequest, GetSettingsResponse>;
   /**
-   * ChangeSettings changes replicated settings while the cluster serves. Needs the right admin. It
-   * returns once group 0 has applied the change; a lowered limit is reached in bounded steps.
+   * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * permission.
    */
   changeSettings: handleUnaryCall<ChangeSettingsRequest, ChangeSettingsResponse>;
   /**
-   * ConfigureNode changes and tells what counts for the node that answers alone, until it stops; it
-   * is not forwarded. Needs the right admin.
+   * ConfigureNode reads and changes the local settings of the responding node. Changes last until
+   * the node stops. Requires the admin permission.
    */
   configureNode: handleUnaryCall<ConfigureNodeRequest, ConfigureNodeResponse>;
   /**
-   * Backup sends the entries of one group as they are at one moment, not before the request came.
-   * Needs the right admin. A node that does not lead the group relays the leader's stream.
+   * Backup streams a point-in-time copy of one group's entries, taken no earlier than the request.
+   * A node that does not lead the group relays the leader's stream. Requires the admin permission.
    */
   backup: handleServerStreamingCall<BackupRequest, BackupResponse>;
-  /** WatchTopology sends the topology at once and after every change, until cancelled. */
+  /** WatchTopology sends the topology immediately and after every change, until cancelled. */
   watchTopology: handleServerStreamingCall<WatchTopologyRequest, WatchTopologyResponse>;
 }
 
 export interface ClusterClient extends Client {
-  /** Status describes the node that answers; a node that waits for its cluster says for what. */
+  /**
+   * Status describes the responding node. A node that does not serve yet reports what it is waiting
+   * for.
+   */
   status(
     request: StatusRequest,
     callback: (error: ServiceError | null, response: StatusResponse) => void,
@@ -7783,7 +7802,7 @@ export interface ClusterClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StatusResponse) => void,
   ): ClientUnaryCall;
-  /** ListMembers reads the members, linearizable. */
+  /** ListMembers returns the members and their replicas. The read is linearizable. */
   listMembers(
     request: ListMembersRequest,
     callback: (error: ServiceError | null, response: ListMembersResponse) => void,
@@ -7800,8 +7819,8 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: ListMembersResponse) => void,
   ): ClientUnaryCall;
   /**
-   * AddMember admits a node; idempotent for the same node_uid. It returns once the node is a
-   * learner of every group placed on it; promotion to voter follows by itself.
+   * AddMember admits a node, and is idempotent for the same node_uid. It returns once the node is a
+   * learner in every group placed on it. Promotion to voter is automatic.
    */
   addMember(
     request: AddMemberRequest,
@@ -7819,8 +7838,8 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: AddMemberResponse) => void,
   ): ClientUnaryCall;
   /**
-   * RemoveMember makes a node leave; it returns once the node is no member of any group. Nobody can
-   * join under its id until ReadmitMember, unless the request says that it is replaced.
+   * RemoveMember removes a node, and returns once the node belongs to no group. The node's id is
+   * then banned until ReadmitMember, unless `replace` is set.
    */
   removeMember(
     request: RemoveMemberRequest,
@@ -7838,8 +7857,8 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: RemoveMemberResponse) => void,
   ): ClientUnaryCall;
   /**
-   * ReadmitMember lets one new data directory join under the id of a removed node. Needs the right
-   * admin.
+   * ReadmitMember allows one new data directory to join with the id of a removed node. Requires the
+   * admin permission.
    */
   readmitMember(
     request: ReadmitMemberRequest,
@@ -7857,9 +7876,9 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: ReadmitMemberResponse) => void,
   ): ClientUnaryCall;
   /**
-   * CordonMember keeps leaders and new votes away from a node: it hands over what it leads, and a
-   * spare takes its vote when there is one. It stays a member, with all that it holds; doing it
-   * again changes nothing. Needs the right admin.
+   * CordonMember moves leaderships away from a node and gives it no new voting replicas. If a
+   * learner is available, it replaces the node as a voter. The node remains a member and keeps its
+   * data. The call is idempotent. Requires the admin permission.
    */
   cordonMember(
     request: CordonMemberRequest,
@@ -7876,7 +7895,7 @@ export interface ClusterClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CordonMemberResponse) => void,
   ): ClientUnaryCall;
-  /** UncordonMember takes that back. Needs the right admin. */
+  /** UncordonMember undoes CordonMember. Requires the admin permission. */
   uncordonMember(
     request: UncordonMemberRequest,
     callback: (error: ServiceError | null, response: UncordonMemberResponse) => void,
@@ -7893,9 +7912,9 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: UncordonMemberResponse) => void,
   ): ClientUnaryCall;
   /**
-   * MoveReplica moves one replica of a group of keys from a node to another that has none, as the
-   * cluster does by itself when nodes come and go. It returns once that is recorded; ListMembers
-   * tells how far it is. What balancing would take back at once is refused. Needs the right admin.
+   * MoveReplica moves a shard's replica to a node that has none. It returns once the move is
+   * recorded; ListMembers reports the progress. A move that rebalancing would immediately undo is
+   * rejected. Requires the admin permission.
    */
   moveReplica(
     request: MoveReplicaRequest,
@@ -7913,9 +7932,9 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: MoveReplicaResponse) => void,
   ): ClientUnaryCall;
   /**
-   * SplitGroup hands a part of a group's keys over to new groups, while calls go on. It returns once
-   * that is recorded; ListMembers tells how far it is. One group at a time, and for good. Needs the
-   * right admin.
+   * SplitGroup migrates part of a group's keys to new groups while the cluster keeps serving. It
+   * returns once the split is recorded; ListMembers reports the progress. Only one split runs at a
+   * time, and a split cannot be undone. Requires the admin permission.
    */
   splitGroup(
     request: SplitGroupRequest,
@@ -7933,9 +7952,9 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: SplitGroupResponse) => void,
   ): ClientUnaryCall;
   /**
-   * TransferLeadership hands a group to another voter: one attempt, during which writes wait. When
-   * the voter does not take over within an election timeout, the call fails as ABORTED, not
-   * committed, and who led leads on.
+   * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
+   * wait during the attempt. If the voter does not take over within an election timeout, the call
+   * fails with ABORTED (not committed) and the leader stays in place.
    */
   transferLeadership(
     request: TransferLeadershipRequest,
@@ -7952,7 +7971,7 @@ export interface ClusterClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TransferLeadershipResponse) => void,
   ): ClientUnaryCall;
-  /** GetAccess reads who may do what, linearizable. Needs the right admin. */
+  /** GetAccess returns the access policy. The read is linearizable. Requires the admin permission. */
   getAccess(
     request: GetAccessRequest,
     callback: (error: ServiceError | null, response: GetAccessResponse) => void,
@@ -7969,9 +7988,10 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: GetAccessResponse) => void,
   ): ClientUnaryCall;
   /**
-   * SetAccess replaces the whole policy, if it is still at the expected revision; it counts at
-   * once, also on open streams. Needs the right admin. A policy that would take admin away from the
-   * caller is refused, unless the caller shows an admin certificate.
+   * SetAccess replaces the whole access policy, if it is still at the expected revision. The change
+   * takes effect immediately, also on open streams. A policy that would remove the caller's admin
+   * permission is rejected, unless the caller presents an admin certificate. Requires the admin
+   * permission.
    */
   setAccess(
     request: SetAccessRequest,
@@ -7988,7 +8008,10 @@ export interface ClusterClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetAccessResponse) => void,
   ): ClientUnaryCall;
-  /** GetSettings reads the replicated settings, linearizable. Needs the right admin or node. */
+  /**
+   * GetSettings returns the replicated settings. The read is linearizable. Requires the admin or
+   * node permission.
+   */
   getSettings(
     request: GetSettingsRequest,
     callback: (error: ServiceError | null, response: GetSettingsResponse) => void,
@@ -8005,8 +8028,9 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: GetSettingsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * ChangeSettings changes replicated settings while the cluster serves. Needs the right admin. It
-   * returns once group 0 has applied the change; a lowered limit is reached in bounded steps.
+   * ChangeSettings changes replicated settings at run time, and returns once group 0 has applied
+   * the change. After a limit is lowered, the cluster shrinks to it gradually. Requires the admin
+   * permission.
    */
   changeSettings(
     request: ChangeSettingsRequest,
@@ -8024,8 +8048,8 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: ChangeSettingsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * ConfigureNode changes and tells what counts for the node that answers alone, until it stops; it
-   * is not forwarded. Needs the right admin.
+   * ConfigureNode reads and changes the local settings of the responding node. Changes last until
+   * the node stops. Requires the admin permission.
    */
   configureNode(
     request: ConfigureNodeRequest,
@@ -8043,8 +8067,8 @@ export interface ClusterClient extends Client {
     callback: (error: ServiceError | null, response: ConfigureNodeResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Backup sends the entries of one group as they are at one moment, not before the request came.
-   * Needs the right admin. A node that does not lead the group relays the leader's stream.
+   * Backup streams a point-in-time copy of one group's entries, taken no earlier than the request.
+   * A node that does not lead the group relays the leader's stream. Requires the admin permission.
    */
   backup(request: BackupRequest, options?: Partial<CallOptions>): ClientReadableStream<BackupResponse>;
   backup(
@@ -8052,7 +8076,7 @@ export interface ClusterClient extends Client {
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<BackupResponse>;
-  /** WatchTopology sends the topology at once and after every change, until cancelled. */
+  /** WatchTopology sends the topology immediately and after every change, until cancelled. */
   watchTopology(
     request: WatchTopologyRequest,
     options?: Partial<CallOptions>,

@@ -22,17 +22,18 @@ import {
 
 /**
  * The public key-value service of Cashe: unary calls for any gRPC client, and the Session stream
- * that the SDK speaks. Keys are UTF-8, 1 to 1,024 bytes; values 0 to `Limits.value_bytes_max`
- * bytes (default 1 MiB). Any node accepts any call and forwards it once when it does not lead.
+ * that the SDK uses. Keys are 1 to 1,024 bytes of UTF-8. Values are 0 to `Limits.value_bytes_max`
+ * bytes (1 MiB by default). Any node accepts any call, and forwards it to the leader if necessary.
+ * A group is a Raft group that holds one shard of the keys.
  */
 
 /** How fresh a read must be. */
 export const Consistency = {
   /** UNSPECIFIED - Same as CONSISTENCY_LINEARIZABLE. */
   UNSPECIFIED: 0,
-  /** LINEARIZABLE - The read sees every write that was answered before it began (Raft ReadIndex). */
+  /** LINEARIZABLE - The read sees every write that was acknowledged before the read began (Raft ReadIndex). */
   LINEARIZABLE: 1,
-  /** STALE - The read is answered by the node it reached from what that node has applied. */
+  /** STALE - The receiving node serves the read from its own state, which may be behind the leader's. */
   STALE: 2,
 } as const;
 
@@ -73,15 +74,15 @@ export function consistencyToJSON(object: Consistency): string {
   }
 }
 
-/** What became of a write. */
+/** Whether a write took effect. */
 export const Outcome = {
-  /** UNSPECIFIED - Not stated; treat as OUTCOME_UNKNOWN. */
+  /** UNSPECIFIED - Treat as OUTCOME_UNKNOWN. */
   UNSPECIFIED: 0,
-  /** COMMITTED - It took effect. */
+  /** COMMITTED - The write took effect. */
   COMMITTED: 1,
-  /** NOT_COMMITTED - It did not take effect and never will: safe to repeat. */
+  /** NOT_COMMITTED - The write did not take effect and never will, so it is safe to retry. */
   NOT_COMMITTED: 2,
-  /** UNKNOWN - It may have taken effect or may still do so. */
+  /** UNKNOWN - The write may have taken effect, or may still do so. */
   UNKNOWN: 3,
 } as const;
 
@@ -130,43 +131,48 @@ export function outcomeToJSON(object: Outcome): string {
 
 /** Status of one op or one batch. */
 export const Code = {
-  /** UNSPECIFIED - Not stated. */
+  /** UNSPECIFIED - Not set. */
   UNSPECIFIED: 0,
-  /** OK - Done. */
   OK: 1,
   /** NOT_FOUND - Delete and touch: the key was absent; nothing changed. */
   NOT_FOUND: 2,
-  /** INVALID_ARGUMENT - The request breaks a rule of its format; the message says which. */
+  /** INVALID_ARGUMENT - The request is malformed; the message says why. */
   INVALID_ARGUMENT: 3,
   /** TOO_LARGE - A key, value, op or batch is larger than its limit. */
   TOO_LARGE: 4,
-  /** RESOURCE_EXHAUSTED - Capacity (policy `noeviction`), sessions or a queue are exhausted. */
+  /** RESOURCE_EXHAUSTED - The cache (with `noeviction`), the session table, the lock quota or a queue is full. */
   RESOURCE_EXHAUSTED: 5,
-  /** PERMISSION_DENIED - The caller lacks the right named in the message. */
+  /** PERMISSION_DENIED - The caller lacks the permission named in the message. */
   PERMISSION_DENIED: 6,
   /** NOT_LEADER - The receiving node does not lead the group and could not forward; not committed. */
   NOT_LEADER: 7,
   /** WRONG_GROUP - The key does not belong to the group the batch names; not committed. */
   WRONG_GROUP: 8,
-  /** BUSY - The leader is handing over, its log tail is full or its disk is slow; try again. */
+  /**
+   * BUSY - The leader is transferring leadership, has too many uncommitted entries or has a slow disk. Try
+   * again.
+   */
   BUSY: 9,
   /** RETRY - A read batch waited too long for its session's writes; send it again. */
   RETRY: 10,
   /** SESSION_UNKNOWN - No such session: it was never opened, was closed, or was evicted while idle. */
   SESSION_UNKNOWN: 11,
-  /** STALE - The sequence is below first_outstanding: a delayed copy of a settled batch. */
+  /** STALE - The sequence number is below first_outstanding: this is a delayed copy of a completed batch. */
   STALE: 12,
   /** TOO_MANY - The sequence is beyond the session's window. */
   TOO_MANY: 13,
-  /** SESSION_CONFLICT - The sequence was used with other bytes, or the session belongs to another principal. */
+  /**
+   * SESSION_CONFLICT - The sequence number was used for a different batch, or the session belongs to another
+   * principal.
+   */
   SESSION_CONFLICT: 14,
-  /** OUT_OF_ORDER - An earlier sequence is missing; send from the gap. */
+  /** OUT_OF_ORDER - An earlier sequence number is missing; resend from the gap. */
   OUT_OF_ORDER: 15,
   /** DEADLINE_EXCEEDED - The deadline passed before the batch was proposed (writes) or served (reads). */
   DEADLINE_EXCEEDED: 16,
-  /** ABORTED - The call was given up for another reason; the outcome says what is known. */
+  /** ABORTED - The call was aborted for another reason; the outcome says whether it took effect. */
   ABORTED: 17,
-  /** UNKNOWN_OUTCOME - Leadership was lost after the batch was proposed; ask again with the same number. */
+  /** UNKNOWN_OUTCOME - Leadership was lost after the batch was proposed; resend it with the same sequence number. */
   UNKNOWN_OUTCOME: 18,
   /** UNAVAILABLE - No leader is known or the node cannot serve now. */
   UNAVAILABLE: 19,
@@ -327,24 +333,20 @@ export function codeToJSON(object: Code): string {
   }
 }
 
-/**
- * ChangeKind says what happened to a key. Take one that you do not know as a removal: what you know
- * of the key holds no more.
- */
+/** ChangeKind says what happened to a key. Clients should treat an unknown kind as a removal. */
 export const ChangeKind = {
-  /** UNSPECIFIED - Not stated. */
+  /** UNSPECIFIED - Not set. */
   UNSPECIFIED: 0,
   /** SET - A value was written. */
   SET: 1,
-  /** DELETE - It was deleted. */
   DELETE: 2,
-  /** EXPIRE - Its time to live was over. */
+  /** EXPIRE - The key's TTL ran out. */
   EXPIRE: 3,
-  /** EVICT - It made room for others. */
+  /** EVICT - The key was evicted to make space. */
   EVICT: 4,
-  /** CLEAR - It was removed with all keys that begin alike. */
+  /** CLEAR - The key was removed by Clear. */
   CLEAR: 5,
-  /** INVALIDATE - One of its tags was invalidated. */
+  /** INVALIDATE - One of the key's tags was invalidated. */
   INVALIDATE: 6,
 } as const;
 
@@ -411,11 +413,11 @@ export function changeKindToJSON(object: ChangeKind): string {
 
 /** GapReason says why changes were missed. */
 export const GapReason = {
-  /** UNSPECIFIED - Not stated. */
+  /** UNSPECIFIED - Not set. */
   UNSPECIFIED: 0,
-  /** COMPACTED - They are too old: no node that can be asked remembers them. */
+  /** COMPACTED - The changes are too old: no reachable node still has them. */
   COMPACTED: 1,
-  /** OVERFLOW - The watcher took them too slowly. */
+  /** OVERFLOW - The client read the stream too slowly. */
   OVERFLOW: 2,
 } as const;
 
@@ -468,11 +470,10 @@ export interface GetRequest {
 export interface GetResponse {
   /** False on a miss; the other fields are then 0 or empty. */
   found: boolean;
-  /** The value. */
   value: Uint8Array;
-  /** Group-wide revision of the op that wrote the value. */
+  /** Revision of the write that stored the value. Revisions increase with every write in a group. */
   revision: number;
-  /** The key's own counter: 1 when created, +1 per write, 1 again after re-creation. */
+  /** Number of writes to the key since it was created, from 1. */
   version: number;
   /** Remaining time to live, ms; absent when the key does not expire. */
   ttlMs?: number | undefined;
@@ -485,19 +486,22 @@ export interface SetRequest {
   /** 0 to `Limits.value_bytes_max` bytes. */
   value: Uint8Array;
   /**
-   * Time to live, integer ms from 1 to 2^53 - 1; absent: what the setting cache.default_ttl_ms says,
-   * and without that the key does not expire.
+   * TTL in ms, from 1 to 2^53 - 1. If absent, the setting cache.default_ttl_ms applies; by default
+   * the key does not expire.
    */
   ttlMs?:
     | number
     | undefined;
-  /** Keep the expiry the key has; not together with ttl_ms. */
+  /** Keep the key's current expiry. Cannot be combined with ttl_ms. */
   keepTtl: boolean;
-  /** The key does not expire, whatever the setting says; not together with ttl_ms or keep_ttl. */
+  /**
+   * The key never expires, regardless of cache.default_ttl_ms. Cannot be combined with ttl_ms or
+   * keep_ttl.
+   */
   noTtl?:
     | boolean
     | undefined;
-  /** Write only when the key does not exist; not together with the other conditions. */
+  /** Write only if the key does not exist. Cannot be combined with another condition. */
   ifAbsent?:
     | boolean
     | undefined;
@@ -506,13 +510,13 @@ export interface SetRequest {
     | boolean
     | undefined;
   /**
-   * Write only when the value there was written by this revision, 0: when there is none; absent:
-   * whatever is there. In an Op it is 1 or more.
+   * Write only if the current value has this revision; 0 means only if the key does not exist.
+   * Inside an Op it must be at least 1.
    */
   ifRevision?:
     | number
     | undefined;
-  /** Answer with the value that was there; that takes the right to read the key, too. */
+  /** Return the previous value. This also requires read permission on the key. */
   returnPrevious?:
     | boolean
     | undefined;
@@ -523,28 +527,27 @@ export interface SetRequest {
   lock?:
     | boolean
     | undefined;
-  /** Tags by which the key can be let go together with others. They replace those that it had. */
+  /** Tags for InvalidateTag. They replace the key's current tags. */
   tags?: Tags | undefined;
 }
 
-/** Previous is the value that a write found. */
+/** Previous is the value that a key had before a write. */
 export interface Previous {
-  /** The value. */
   value: Uint8Array;
   /** As GetResponse.revision. */
   revision: number;
 }
 
-/** SetResponse tells where the write stands. */
+/** SetResponse is the result of a write. */
 export interface SetResponse {
   /**
-   * Group-wide revision of this write; of the value there when the condition did not hold, and 0
-   * when there is none.
+   * Revision of this write. If the condition failed, the revision of the current value, or 0 if the
+   * key does not exist.
    */
   revision: number;
   /** The condition did not hold: nothing was written. */
   conditionFailed: boolean;
-  /** What was there, when return_previous asked for it; absent: there was no such key. */
+  /** The previous value, if return_previous was set and the key existed. */
   previous: Previous | undefined;
 }
 
@@ -552,7 +555,7 @@ export interface SetResponse {
 export interface DeleteRequest {
   /** 1 to 1,024 bytes of UTF-8. */
   key: string;
-  /** Remove only the value that this revision wrote; absent: whatever is there. */
+  /** Delete only if the current value has this revision. */
   ifRevision?:
     | number
     | undefined;
@@ -560,20 +563,17 @@ export interface DeleteRequest {
   returnPrevious?:
     | boolean
     | undefined;
-  /**
-   * The removal is one of many that are one to whoever asked for them: watches tell it as
-   * CHANGE_KIND_CLEAR.
-   */
+  /** Marks the delete as part of a Clear, so that watches report it as CHANGE_KIND_CLEAR. */
   clearing?: boolean | undefined;
 }
 
-/** DeleteResponse tells whether something was removed. */
+/** DeleteResponse reports whether a key was removed. */
 export interface DeleteResponse {
   /** Whether the key existed. */
   found: boolean;
   /**
-   * Revision of the removal; 0 when nothing was removed. When the condition did not hold, that of
-   * the value there.
+   * Revision of the delete, or 0 if nothing was removed. If the condition failed, the revision of
+   * the current value.
    */
   revision: number;
   /** The condition did not hold: nothing was removed. */
@@ -583,37 +583,37 @@ export interface DeleteResponse {
 }
 
 /**
- * TouchRequest says when one key expires: exactly one of ttl_ms and no_ttl is given. Its fields have
- * the numbers that they have in SetRequest.
+ * TouchRequest sets a key's expiry. Exactly one of ttl_ms and no_ttl must be set. Field numbers
+ * match SetRequest.
  */
 export interface TouchRequest {
   /** 1 to 1,024 bytes of UTF-8. */
   key: string;
-  /** Time to live from now on, integer ms from 1 to 2^53 - 1. */
+  /** New TTL in ms, counted from now; 1 to 2^53 - 1. */
   ttlMs?:
     | number
     | undefined;
-  /** The key does not expire, whatever the setting cache.default_ttl_ms says. */
+  /** The key never expires, regardless of cache.default_ttl_ms. */
   noTtl?: boolean | undefined;
 }
 
-/** TouchResponse tells whether the key was there. */
+/** TouchResponse reports whether the key existed. */
 export interface TouchResponse {
   /** Whether the key existed. */
   found: boolean;
-  /** Revision of the change; 0 when nothing was changed. The value keeps its own. */
+  /** Revision of the change, or 0 if nothing changed. The value keeps its own revision. */
   revision: number;
 }
 
-/** GetAndTouchRequest says when one key expires, as TouchRequest does. */
+/** GetAndTouchRequest sets a key's expiry, as TouchRequest does. */
 export interface GetAndTouchRequest {
   /** 1 to 1,024 bytes of UTF-8. */
   key: string;
-  /** Time to live from now on, integer ms from 1 to 2^53 - 1. */
+  /** New TTL in ms, counted from now; 1 to 2^53 - 1. */
   ttlMs?:
     | number
     | undefined;
-  /** The key does not expire, whatever the setting cache.default_ttl_ms says. */
+  /** The key never expires, regardless of cache.default_ttl_ms. */
   noTtl?: boolean | undefined;
 }
 
@@ -621,7 +621,6 @@ export interface GetAndTouchRequest {
 export interface GetAndTouchResponse {
   /** False on a miss; the other fields are then 0 or empty. */
   found: boolean;
-  /** The value. */
   value: Uint8Array;
   /** As GetResponse.revision. */
   revision: number;
@@ -635,7 +634,7 @@ export interface TtlRequest {
   consistency: Consistency;
 }
 
-/** TtlResponse tells whether the key expires. */
+/** TtlResponse reports when a key expires. */
 export interface TtlResponse {
   /** Whether the key exists. */
   found: boolean;
@@ -643,94 +642,104 @@ export interface TtlResponse {
   ttlMs?: number | undefined;
 }
 
-/** IncrementRequest counts in one key. Its fields have the numbers that they have in SetRequest. */
+/** IncrementRequest changes one counter. Field numbers match SetRequest. */
 export interface IncrementRequest {
   /** 1 to 1,024 bytes of UTF-8. */
   key: string;
-  /** What is added, and within which bounds; absent: 1, without any. */
+  /** The delta and its bounds. If absent, 1 is added. */
   step:
     | Step
     | undefined;
-  /** Time to live of a key that is made, integer ms from 1 to 2^53 - 1; absent: as for a set. */
+  /**
+   * TTL in ms for a newly created key, 1 to 2^53 - 1. If absent, the same default applies as for
+   * Set.
+   */
   ttlMs?:
     | number
     | undefined;
-  /** A key that is made does not expire, whatever the setting says; not together with ttl_ms. */
+  /**
+   * A newly created key never expires, regardless of cache.default_ttl_ms. Cannot be combined with
+   * ttl_ms.
+   */
   noTtl?: boolean | undefined;
 }
 
-/** Step says how a count goes on. Its numbers are from -(2^53 - 1) to 2^53 - 1. */
+/**
+ * Step holds the parameters of an increment. Counters normally range from -(2^53 - 1) to 2^53 - 1,
+ * and an increment of a value outside that range is rejected. If any number in the Step is outside
+ * it, the increment uses the full 64-bit range.
+ */
 export interface Step {
-  /** Added to the count; absent: 1. */
+  /** The delta; 1 by default. */
   by?:
     | number
     | undefined;
-  /** The count of a key that does not exist; absent: 0. */
+  /** The starting value if the key does not exist; 0 by default. */
   initial?:
     | number
     | undefined;
-  /**
-   * A result below it changes nothing; absent: -(2^53 - 1), or -2^63 where another number of the
-   * step is beyond 2^53 - 1. Such a step counts in 64 bits; others refuse counts that are beyond.
-   */
+  /** If the result would be below this bound, nothing changes. Defaults to the bottom of the range. */
   min?:
     | number
     | undefined;
-  /** A result above it changes nothing; absent: 2^53 - 1, or 2^63 - 1 in a step of 64 bits. */
+  /** If the result would be above this bound, nothing changes. Defaults to the top of the range. */
   max?:
     | number
     | undefined;
-  /** The time to live is for a key that exists, too; without it that keeps what it has. */
+  /** Also apply the TTL to an existing key, which otherwise keeps its expiry. */
   renewTtl: boolean;
 }
 
-/** IncrementResponse tells the count. */
+/** IncrementResponse is the result of an increment. */
 export interface IncrementResponse {
-  /** The sum; the count as it was when the sum is out of bounds. */
+  /** The new value, or the unchanged value if the result was out of bounds. */
   count: number;
   /** As GetResponse.ttl_ms. */
   ttlMs?:
     | number
     | undefined;
-  /** Revision of this write; of the value there when it was out of bounds. */
+  /** Revision of this write, or of the current value if the result was out of bounds. */
   revision: number;
-  /** The sum was out of bounds: nothing was written. */
+  /** The result was out of bounds, so nothing was written. */
   outOfBounds: boolean;
 }
 
 /**
- * TransactionRequest asks for several ops as one. All keys have the same `{tag}`, so that they
- * belong together wherever keys are split; each list writes a key once at most.
+ * TransactionRequest runs several ops atomically. All keys must have the same hash tag (`{tag}`),
+ * which keeps them in one shard. Each list may write a key at most once.
  */
 export interface TransactionRequest {
-  /** All have to hold for `ops` to be done; up to 128. */
+  /** Up to 128. `ops` runs only if all of them hold. */
   conditions: KeyCondition[];
   /**
-   * What is done, in order; up to 128. Get, set, delete, touch and increment, without conditions of
-   * their own.
+   * Up to 128 ops, run in order: get, set, delete, touch and increment, without conditions of their
+   * own.
    */
   ops: Op[];
-  /** What is done instead when a condition does not hold; up to 128. */
+  /** Up to 128 ops that run instead if a condition fails. */
   elseOps: Op[];
 }
 
-/** InvalidateTagRequest names a tag. Who may write keys that begin with it may ask. */
+/**
+ * InvalidateTagRequest names a tag. It requires write permission on the tag, checked as if it were
+ * a key.
+ */
 export interface InvalidateTagRequest {
   /** 1 to 256 bytes of UTF-8. */
   tag: string;
 }
 
-/** InvalidateTagResponse says that none of the keys is there any more. */
+/** InvalidateTagResponse confirms that all keys with the tag have been removed. */
 export interface InvalidateTagResponse {
 }
 
-/** Tags are what keys have in common, whatever their names. */
+/** Tags group unrelated keys so that InvalidateTag can remove them together. */
 export interface Tags {
   /** Up to 8, each of 1 to 256 bytes of UTF-8. */
   names: string[];
 }
 
-/** KeyCondition says what a key has to be like; all that is stated has to hold. */
+/** KeyCondition is a condition on one key. Every field that is set must match. */
 export interface KeyCondition {
   /** 1 to 1,024 bytes of UTF-8. */
   key: string;
@@ -738,29 +747,32 @@ export interface KeyCondition {
   exists?:
     | boolean
     | undefined;
-  /** Revision of the write that wrote its value; 0: there is no such key. */
+  /** Revision of the key's value; 0 matches an absent key. */
   revision?:
     | number
     | undefined;
-  /** Its version; 0: there is no such key. */
+  /** The key's version; 0 matches an absent key. */
   version?:
     | number
     | undefined;
-  /** Its value. */
+  /** The key's value. */
   value?: Uint8Array | undefined;
 }
 
-/** TransactionResponse tells which ops were done, and what became of each. */
+/** TransactionResponse reports which list of ops ran, and their results. */
 export interface TransactionResponse {
   /** Whether all conditions held. */
   succeeded: boolean;
-  /** Of all changes it made; it takes one also when it made none. */
+  /**
+   * Revision of all changes of the transaction. A transaction uses a revision even if it changes
+   * nothing.
+   */
   revision: number;
-  /** One per op of the list that was done, in order. */
+  /** One per op of the list that ran, in order. */
   results: StepResult[];
 }
 
-/** StepResult is what became of one op of a transaction. */
+/** StepResult is the result of one op of a transaction. */
 export interface StepResult {
   /** Get, delete and touch: whether the key was there; true for others. */
   found: boolean;
@@ -774,7 +786,7 @@ export interface StepResult {
   ttlMs?:
     | number
     | undefined;
-  /** Increment: the sum. */
+  /** Increment: the new value. */
   count?: number | undefined;
 }
 
@@ -786,7 +798,7 @@ export interface HasRequest {
   consistency: Consistency;
 }
 
-/** HasResponse tells whether the key exists. */
+/** HasResponse reports whether the key exists. */
 export interface HasResponse {
   /** Whether the key exists and has not expired. */
   found: boolean;
@@ -806,7 +818,7 @@ export interface GetManyResponse {
   results: GetManyResult[];
 }
 
-/** GetManyResult is the answer for one key. */
+/** GetManyResult is the result for one key. */
 export interface GetManyResult {
   /** CODE_OK for a hit and for a miss. */
   code: Code;
@@ -814,7 +826,6 @@ export interface GetManyResult {
   message: string;
   /** False on a miss. */
   found: boolean;
-  /** The value. */
   value: Uint8Array;
   /** As GetResponse.revision. */
   revision: number;
@@ -836,13 +847,13 @@ export interface SetManyResponse {
   results: SetManyResult[];
 }
 
-/** SetManyResult is the answer for one entry. */
+/** SetManyResult is the result for one entry. */
 export interface SetManyResult {
   /** CODE_OK when written. */
   code: Code;
   /** What went wrong when code is not CODE_OK. */
   message: string;
-  /** What became of the write when code is not CODE_OK. */
+  /** Whether the write took effect, when code is not CODE_OK. */
   outcome: Outcome;
   /** As SetResponse.revision. */
   revision: number;
@@ -852,11 +863,11 @@ export interface SetManyResult {
   previous: Previous | undefined;
 }
 
-/** DeleteManyRequest names up to 1,024 keys in all. */
+/** DeleteManyRequest names up to 1,024 keys in total. */
 export interface DeleteManyRequest {
   /** Each 1 to 1,024 bytes of UTF-8. */
   keys: string[];
-  /** Keys with options; they come after those of `keys`. */
+  /** Keys with options. They are processed after `keys`. */
   entries: DeleteRequest[];
 }
 
@@ -866,13 +877,13 @@ export interface DeleteManyResponse {
   results: DeleteManyResult[];
 }
 
-/** DeleteManyResult is the answer for one key. */
+/** DeleteManyResult is the result for one key. */
 export interface DeleteManyResult {
   /** CODE_OK also when the key was absent. */
   code: Code;
   /** What went wrong when code is not CODE_OK. */
   message: string;
-  /** What became of the removal when code is not CODE_OK. */
+  /** Whether the write took effect, when code is not CODE_OK. */
   outcome: Outcome;
   /** Whether the key existed. */
   found: boolean;
@@ -884,117 +895,123 @@ export interface DeleteManyResult {
   previous: Previous | undefined;
 }
 
-/** ScanRequest asks for one page of the keys that begin alike. */
+/** ScanRequest requests one page of the keys with a prefix. */
 export interface ScanRequest {
-  /** What the keys begin with, up to 1,024 bytes of UTF-8; empty: all keys. */
+  /** Up to 1,024 bytes of UTF-8; empty matches all keys. */
   prefix: string;
-  /** Which of them, and how they are shown. */
+  /** The range within the prefix, and the output options. */
   range: ScanRange | undefined;
 }
 
-/** ScanRange says which keys of a prefix are shown, and how. */
+/** ScanRange selects a range within a prefix, and how its keys are returned. */
 export interface ScanRange {
-  /** From this key on: where the range begins, or the cursor of the page before; empty: the first. */
+  /**
+   * First key, inclusive: the start of the range, or the previous page's cursor. Empty starts at
+   * the beginning.
+   */
   start: string;
-  /** Only keys before this one; empty: up to the last. */
+  /** End of the range, exclusive. Empty means no upper bound. */
   end: string;
   /**
-   * Keys with this somewhere behind the prefix are shown as one folder, up to and with it; empty:
-   * every key is shown.
+   * Keys that contain this string after the prefix are collapsed into one folder, named up to and
+   * including the delimiter. Empty returns every key.
    */
   delimiter: string;
-  /** Without values. */
+  /** Omit the values. */
   keysOnly: boolean;
-  /** Keys to examine for this page, at most; 0, and more than 1,024: 1,024. */
+  /** Maximum number of keys to examine. 0 and values above 1,024 mean 1,024. */
   limit: number;
 }
 
-/** ScanResponse is one page. It may have no keys although others follow: only the cursor tells. */
+/**
+ * ScanResponse is one page. A page can be empty although more keys follow; only an absent cursor
+ * marks the end.
+ */
 export interface ScanResponse {
-  /** In the order of their bytes. Keys that expired are not there. */
+  /** In byte order, without expired keys. */
   keys: ScannedKey[];
   /**
-   * The key at which the next page begins: the `start` of the next request. Absent: this was the
-   * last one. A key that is there from the first page to the last is in exactly one of them.
+   * Pass this as `start` to get the next page; absent on the last page. A key that exists for the
+   * whole scan is returned exactly once.
    */
   cursor?:
     | string
     | undefined;
   /**
-   * On a Session stream, once groups were split: whose the slots are as the group knows that
-   * answers, as in ServerHello. The pages of all groups are whole when each slot is in one.
+   * Only on a Session stream after a split: the responding group's slot map, packed as in
+   * ServerHello.slots. The pages of all groups are complete if together they cover every slot.
    */
   slots: number[];
 }
 
-/** CountRequest asks for a part of the count of the keys that begin alike. */
+/** CountRequest requests one page of the count of keys with a prefix. */
 export interface CountRequest {
   /** As ScanRequest.prefix. */
   prefix: string;
-  /** Which of them. */
+  /** The range within the prefix. */
   range: CountRange | undefined;
 }
 
-/** ClearRequest asks for one portion of removing all keys that begin alike. */
+/** ClearRequest removes the next batch of keys with a prefix. */
 export interface ClearRequest {
-  /** What the keys begin with, up to 1,024 bytes of UTF-8; not empty unless `all` is set. */
+  /** Up to 1,024 bytes of UTF-8. Must not be empty unless `all` is set. */
   prefix: string;
-  /** Every key there is; not together with a prefix. */
+  /** Remove every key. Cannot be combined with a prefix. */
   all: boolean;
-  /** The `next` of the portion before; empty: it begins now. */
+  /** The `next` of the previous response; empty starts a new clear. */
   next: Uint8Array;
 }
 
 /**
- * ClearResponse tells what one portion did. Keys that were written after the first one began are
- * spared; so it may be asked for again, and be given up after any portion.
+ * ClearResponse is the result of one batch. Keys written after the clear started are kept, so a
+ * request can be retried, and a clear can be abandoned at any point.
  */
 export interface ClearResponse {
-  /** Keys that it removed. */
+  /** Number of keys removed. */
   removed: number;
-  /** Stated in the next request; absent: this was the last portion. */
+  /** Pass this in the next request; absent when the clear is complete. */
   next?: Uint8Array | undefined;
 }
 
 /**
- * ClearOp names keys of one group. The answer is a ScanResponse without values, and its revision the
- * `before` of the next one.
+ * ClearOp lists the keys of one group that a clear must delete. Its result is a ScanResponse
+ * without values, whose revision becomes `before` in the next ClearOp.
  */
 export interface ClearOp {
-  /** What the keys begin with; empty: all keys. */
+  /** Empty matches all keys. */
   prefix: string;
-  /** Which of them. */
+  /** The range within the prefix. */
   range: ClearRange | undefined;
 }
 
-/** ClearRange says which keys are to be removed. */
+/** ClearRange selects the keys to remove. */
 export interface ClearRange {
-  /** From this key on; empty: the first. */
+  /** First key, inclusive. Empty starts at the beginning. */
   start: Uint8Array;
-  /** Only values of lower revisions; 0 or absent: all that are there now. */
+  /** Only values with a lower revision are removed. 0 or absent means all current values. */
   before: number[];
-  /** Whose the slots were when it began, as in ServerHello. */
+  /** The slot map when the clear started, packed as in ServerHello.slots. */
   slots: number[];
-  /** Keys to examine, at most; 0, and more than 1,024: 1,024. */
+  /** Maximum number of keys to examine. 0 and values above 1,024 mean 1,024. */
   limit: number;
 }
 
-/**
- * CountRange says which keys of a prefix are counted. Its fields have the numbers that they have in
- * ScanRange.
- */
+/** CountRange selects a range within a prefix. Field numbers match ScanRange. */
 export interface CountRange {
-  /** From this key on: where the range begins, or the cursor of the page before; empty: the first. */
+  /**
+   * First key, inclusive: the start of the range, or the previous page's cursor. Empty starts at
+   * the beginning.
+   */
   start: string;
-  /** Only keys before this one; empty: up to the last. */
+  /** End of the range, exclusive. Empty means no upper bound. */
   end: string;
-  /** Keys to examine for this page, at most; 0, and more than 8,192: 8,192. */
+  /** Maximum number of keys to examine. 0 and values above 8,192 mean 8,192. */
   limit: number;
 }
 
-/** CountResponse is one page: the count is the sum of all of them. */
+/** CountResponse is one page. The total is the sum over all pages. */
 export interface CountResponse {
-  /** Keys that exist, up to the cursor. */
+  /** Number of keys in this page. */
   count: number;
   /** As ScanResponse.cursor. */
   cursor?:
@@ -1006,11 +1023,11 @@ export interface CountResponse {
 
 /** ScannedKey is a key, or a folder of keys. */
 export interface ScannedKey {
-  /** The key; of a folder what its keys begin with, up to and with the delimiter. */
+  /** The key, or for a folder, the common prefix up to and including the delimiter. */
   key: string;
-  /** Some key in the folder exists; the other fields are then 0 or empty. */
+  /** True for a folder, whose other fields are 0 or empty. */
   isFolder: boolean;
-  /** The value, unless only keys were asked for. */
+  /** Empty if keys_only was set. */
   value: Uint8Array;
   /** As GetResponse.revision. */
   revision: number;
@@ -1020,92 +1037,88 @@ export interface ScannedKey {
   ttlMs?: number | undefined;
 }
 
-/** WatchRequest says which keys are watched. Without `key` and `prefix` all are. */
+/** WatchRequest selects the keys to watch. Without `key` and `prefix`, all keys are watched. */
 export interface WatchRequest {
-  /** Only this key; not together with the next three. */
+  /** Watch only this key. Cannot be combined with prefix, start or end. */
   key: string;
-  /** Keys that begin with it, up to 1,024 bytes of UTF-8. */
+  /** Watch the keys with this prefix, up to 1,024 bytes of UTF-8. */
   prefix: string;
-  /** Of these only from this key on. */
+  /** First key of the range within the prefix, inclusive. */
   start: string;
-  /** Only keys before this one. */
+  /** End of the range, exclusive. */
   end: string;
-  /** Changes also tell the value that was there before. */
+  /** Include the previous value in each change. */
   previousValues: boolean;
   /**
-   * Where an earlier watch of these keys stood, of each group the last position that came. Groups
-   * that are not named begin now.
+   * To resume an earlier watch of the same keys, the last position received for each group. Groups
+   * without a position start now.
    */
   positions: WatchPosition[];
   /** As ClientHello.cluster_id. */
   clusterId: string;
 }
 
-/** WatchPosition is a place between two changes of a group, the same on all nodes. */
+/** WatchPosition is a point between two changes of a group. It is valid on all nodes. */
 export interface WatchPosition {
-  /** The group. */
   group: number;
-  /** Everything before this revision was told, */
+  /** All changes before this revision have been delivered. */
   revision: number;
-  /** and so many changes of this one. */
+  /** Number of changes of that revision that have been delivered. */
   ordinal: number;
 }
 
 /**
- * WatchResponse tells what changed, or only that the watch goes on: one comes at least every 5 s, and
- * the first as soon as it stands. From then on no change is missed that is not told as a gap.
+ * WatchResponse carries changes, or is an empty heartbeat. The first is sent once the watch is
+ * established, and then at least one every 5 s. From the first on, any missed change is reported as
+ * a gap.
  */
 export interface WatchResponse {
   /** In order, all of one group. */
   changes: Change[];
-  /** Where groups stand once the changes above are taken in; those not named stand where they did. */
+  /** Positions after these changes. The positions of groups that are not listed are unchanged. */
   positions: WatchPosition[];
-  /** Changes are missing before those that follow. */
+  /** Set if changes were missed before the ones in this response. */
   gap: WatchGap | undefined;
 }
 
-/** Change is what happened to a key. */
+/** Change is one change of a key. */
 export interface Change {
-  /** What it was. */
   kind: ChangeKind;
-  /** The key. */
   key: string;
   /** The value that was written. */
   value: Uint8Array;
   /**
-   * Group-wide revision. A write and what it evicts have the same one, and so have keys that expire
-   * together.
+   * The group's revision. A write shares its revision with the evictions that it causes, and keys
+   * that expire together share one too.
    */
   revision: number;
-  /** Place among the changes of that revision, from 0. */
+  /** 0-based index among the changes of that revision. */
   ordinal: number;
-  /** As GetResponse.version, of what was written. */
+  /** As GetResponse.version, for a written value. */
   version: number;
-  /** Time to live of what was written, ms; absent: it does not expire. */
+  /** TTL of the written value in ms; absent if it does not expire. */
   ttlMs?:
     | number
     | undefined;
-  /** Revision of the value that was there before; 0: there was none. */
+  /** Revision of the previous value; 0 if there was none. */
   previousRevision: number;
-  /** That value, if it was asked for. */
+  /** The previous value, if previous_values was set. */
   previousValue?: Uint8Array | undefined;
 }
 
 /**
- * WatchGap says that changes of a group were missed: read what you need of it again. The watch goes
- * on from the position that comes with it.
+ * WatchGap reports that changes of a group were missed, so the client must read the affected keys
+ * again. The watch continues from the position in the same response.
  */
 export interface WatchGap {
-  /** The group. */
   group: number;
-  /** Why. */
   reason: GapReason;
 }
 
 /**
- * Op is one thing a batch asks for. A batch's `ops` bytes hold length-delimited Ops. Decoders are
- * strict: an unknown field, a repeated singular field, a key that is not UTF-8 or trailing bytes
- * refuse the op.
+ * Op is one operation in a batch. A batch's `ops` bytes hold length-delimited Ops. Decoding is
+ * strict: an op with an unknown field, a repeated singular field, a key that is not UTF-8 or
+ * trailing bytes is rejected.
  */
 export interface Op {
   /**
@@ -1123,13 +1136,13 @@ export interface Op {
     /** Read a key. */
     { $case: "get"; value: OpKey }
     | //
-    /** Ask whether a key exists. */
+    /** Check whether a key exists. */
     { $case: "has"; value: OpKey }
     | //
     /** Give a key a new TTL, or none. */
     { $case: "touch"; value: TouchRequest }
     | //
-    /** Read one page of the keys that begin alike. */
+    /** Read one page of the keys with a prefix. */
     { $case: "scan"; value: ScanRequest }
     | //
     /** Add to the integer in a key. */
@@ -1138,30 +1151,30 @@ export interface Op {
     /** Read a key and give it a new TTL, or none. */
     { $case: "getAndTouch"; value: GetAndTouchRequest }
     | //
-    /** Ask when a key expires. */
+    /** Read a key's remaining TTL. */
     { $case: "ttl"; value: OpKey }
     | //
-    /** Count a part of the keys that begin alike. */
+    /** Count one page of the keys with a prefix. */
     { $case: "count"; value: CountRequest }
     | //
     /**
-     * Name keys that begin alike and are to be removed, each then by a delete of its own with the
-     * revision told here.
+     * List the keys that a clear must remove. The client then deletes each, conditional on the
+     * revision returned.
      */
     { $case: "clear"; value: ClearOp }
     | //
-    /** Let all keys with a tag go; in every group. */
+    /** Remove all keys with a tag. The client sends this to every group. */
     { $case: "invalidateTag"; value: InvalidateTagRequest }
     | //
     /**
-     * Do several of the others as one; counted as what is in it where ops are, and one that gets
-     * values as 128 at least.
+     * Run several ops atomically. For batch limits it counts as the ops inside it, and as at least
+     * 128 if it reads values.
      */
     { $case: "transaction"; value: TransactionOp }
     | //
     /**
-     * Read what changed since a position, and wait for it. Alone in its batch. For nodes among
-     * themselves: clients have KV.Watch.
+     * Long-poll for changes since a position. It must be the only op in its batch. Used between
+     * nodes; clients use KV.Watch.
      */
     { $case: "changes"; value: ChangesRequest }
     | undefined;
@@ -1169,23 +1182,22 @@ export interface Op {
 
 /** TransactionOp is a transaction in a batch. */
 export interface TransactionOp {
-  /** The first key in it, which says where it goes. */
+  /** The transaction's first key, used for routing. */
   key: string;
-  /** What is asked for. */
   transaction: TransactionRequest | undefined;
 }
 
-/** ChangesRequest asks one group what changed. */
+/** ChangesRequest requests the changes of one group. */
 export interface ChangesRequest {
-  /** The key, or what the keys begin with. */
+  /** A key or a prefix. */
   prefix: string;
-  /** Which of them, and since when. */
+  /** The range and the starting position. */
   range: ChangesRange | undefined;
 }
 
-/** ChangesRange says what a ChangesRequest is about. Its answer is an encoded WatchResponse. */
+/** ChangesRange holds the options of a ChangesRequest, whose result is an encoded WatchResponse. */
 export interface ChangesRange {
-  /** The prefix is a key, and only that one is meant. */
+  /** Treat the prefix as an exact key. */
   isKey: boolean;
   /** As WatchRequest.start. */
   start: string;
@@ -1193,15 +1205,15 @@ export interface ChangesRange {
   end: string;
   /** As WatchRequest.previous_values. */
   previousValues: boolean;
-  /** As WatchPosition.revision; 0: only tell where the group stands. */
+  /** As WatchPosition.revision. 0 only returns the group's current position. */
   revision: number;
   /** As WatchPosition.ordinal. */
   ordinal: number;
-  /** While nothing changed, how long to wait before saying so, ms. */
+  /** How long to wait for a change before returning an empty result, in ms. */
   waitMs: number;
   /**
-   * Nothing is asked, only remember the changes from now on: somebody may ask here later. A batch
-   * may hold many of these.
+   * Returns nothing, but makes the replica record the range's changes from now on, so that the
+   * watch can resume here. A batch may hold many such ops.
    */
   keep: boolean;
 }
@@ -1215,23 +1227,15 @@ export interface OpKey {
 /** SessionRequest is one message from client to node. */
 export interface SessionRequest {
   /** Exactly one is set; the first message must be hello, and only the first. */
-  kind:
-    | //
-    /** Introduces the client. */
-    { $case: "hello"; value: ClientHello }
-    | //
-    /** A numbered batch of writes. */
-    { $case: "write"; value: WriteBatch }
-    | //
-    /** A batch of reads. */
-    { $case: "read"; value: ReadBatch }
-    | //
-    /** Opens a session in a group. */
-    { $case: "open"; value: OpenSession }
-    | //
-    /** Closes a session; nothing of it may be outstanding. */
-    { $case: "close"; value: CloseSession }
-    | undefined;
+  kind: { $case: "hello"; value: ClientHello } | //
+  /** A numbered batch of writes. */
+  { $case: "write"; value: WriteBatch } | //
+  /** A batch of reads. */
+  { $case: "read"; value: ReadBatch } | //
+  /** Opens a session in a group. */
+  { $case: "open"; value: OpenSession } | //
+  /** Closes a session; nothing of it may be outstanding. */
+  { $case: "close"; value: CloseSession } | undefined;
 }
 
 /** SessionResponse is one message from node to client. */
@@ -1242,23 +1246,23 @@ export interface SessionResponse {
     /** Introduces the node and grants a window. */
     { $case: "hello"; value: ServerHello }
     | //
-    /** Final or refusing answer to one transmission of a write batch. */
+    /** Response to one transmission of a write batch. */
     { $case: "write"; value: WriteAnswer }
     | //
-    /** Answer to a read batch. */
+    /** Response to a read batch. */
     { $case: "read"; value: ReadAnswer }
     | //
-    /** Answer to OpenSession and CloseSession. */
+    /** Response to OpenSession or CloseSession. */
     { $case: "session"; value: SessionAnswer }
     | //
-    /** Pushed at once after hello and whenever a group's leader changes. */
+    /** Sent right after the hello, and whenever a group's leader changes. */
     { $case: "leader"; value: GroupLeader }
     | undefined;
 }
 
 /** ClientHello must come within 5 s of the stream's start. */
 export interface ClientHello {
-  /** Protocol versions the client speaks; currently 1. */
+  /** Protocol versions that the client supports; currently 1. */
   protocolVersions: number[];
   /**
    * Cluster the client is pinned to; empty on first contact. A mismatch ends the stream with
@@ -1269,36 +1273,39 @@ export interface ClientHello {
   clientName: string;
 }
 
-/** ServerHello tells the client where it is and what it may send. */
+/** ServerHello identifies the node and sets the stream's limits. */
 export interface ServerHello {
   /** The version this stream uses. */
   protocolVersion: number;
   /** Cluster identity, 32 hex digits. */
   clusterId: string;
-  /** This node's id as its operator named it. */
+  /** This node's configured id. */
   nodeId: string;
   /** Random identity of this node's data directory, 32 hex digits. */
   nodeUid: string;
-  /** Number of groups that the cluster was founded with; keys map to groups by slot. */
+  /** Number of groups at bootstrap. Keys map to groups by slot. */
   groupCount: number;
-  /** Batches (and opens) in flight the server accepts on this stream; more ends the stream. */
+  /**
+   * Maximum batches and OpenSession requests in flight on this stream. Exceeding it ends the
+   * stream.
+   */
   batchesMax: number;
-  /** Bytes of ops in flight the server accepts on this stream; more ends the stream. */
+  /** Maximum bytes of ops in flight on this stream. Exceeding it ends the stream. */
   bytesMax: number;
-  /** Sizes the client must keep to. */
+  /** Size limits that the client must respect. */
   limits:
     | Limits
     | undefined;
   /** Hash of the replicated settings; differs between nodes only while one is catching up. */
   settingsHash: number;
   /**
-   * Which group has which slot, once groups were split: the slot before which a run ends, then its
-   * group, and so on. Empty: as it follows from group_count, with which the cluster was founded.
+   * The slot map after a split, as pairs: the exclusive end of a run of slots, then the group that
+   * owns the run. Empty before any split, when the map follows from group_count.
    */
   slots: number[];
 }
 
-/** Limits of sizes and counts; all derive from value_bytes_max. */
+/** Limits are maximum sizes and counts. The batch and op sizes derive from value_bytes_max. */
 export interface Limits {
   /** Bytes of one value. */
   valueBytesMax: number;
@@ -1310,7 +1317,7 @@ export interface Limits {
   batchBytesMax: number;
   /** Ops of one batch. */
   batchOpsMax: number;
-  /** Unanswered write batches of one session. */
+  /** Write batches of one session that may await a response. */
   sessionWindow: number;
 }
 
@@ -1319,40 +1326,49 @@ export interface Limits {
  * transmission, first_outstanding, remaining_ms and traceparent.
  */
 export interface WriteBatch {
-  /** Number of this transmission, unique on its stream, echoed by the answer. */
+  /** Number of this transmission, unique on its stream and echoed in the response. */
   transmission: number;
   /** Group of every key in the batch. */
   group: number;
   /** Session of that group, from SessionAnswer. */
   session: number;
-  /** Place in the session, from 1. */
+  /** Sequence number of the batch in its session, from 1. */
   sequence: number;
-  /** Lowest sequence without a final answer; what is below is forgotten by the server. */
+  /**
+   * Lowest sequence number without a final response. The server drops its cached responses below
+   * it.
+   */
   firstOutstanding: number;
-  /** Time the caller still waits, ms; a batch not proposed by then is refused. */
+  /**
+   * Time until the client's deadline, in ms. A batch that has not been proposed by then is
+   * rejected.
+   */
   remainingMs: number;
-  /** Length-delimited Ops, then an 8-byte random tag. */
+  /** Length-delimited Ops, then a random 8-byte nonce. */
   ops: Uint8Array;
   /**
-   * W3C Trace Context of the caller's span when it is sampled, at most 55 bytes; empty: none. For
-   * spans only: never logged, no part of what is deduplicated.
+   * W3C Trace Context of the caller's span if it is sampled, at most 55 bytes. It is not written to
+   * the log and is ignored for deduplication.
    */
   traceparent: string;
 }
 
 /** ReadBatch is a batch of reads; never logged. */
 export interface ReadBatch {
-  /** As WriteBatch.transmission; one numbering for all kinds. */
+  /** As WriteBatch.transmission. All request kinds share one numbering. */
   transmission: number;
   /** Group of every key in the batch. */
   group: number;
   /** Session whose writes must be visible; 0 when after_sequence is 0. */
   session: number;
-  /** Highest write sequence of the session without a final answer; 0: none. */
+  /**
+   * Highest sequence number of the session's writes that await a final response, or 0. The read
+   * waits until that write is applied.
+   */
   afterSequence: number;
   /** Default linearizable. */
   consistency: Consistency;
-  /** Time the caller still waits, ms. */
+  /** Time until the client's deadline, in ms. */
   remainingMs: number;
   /** Length-delimited Ops. */
   ops: Uint8Array;
@@ -1360,106 +1376,110 @@ export interface ReadBatch {
   traceparent: string;
 }
 
-/** OpenSession asks for a session; not idempotent: an unused one is evicted when idle. */
+/** OpenSession opens a session. It is not idempotent, but unused sessions are evicted once idle. */
 export interface OpenSession {
   /** As WriteBatch.transmission. */
   transmission: number;
   /** Group to open it in. */
   group: number;
-  /** Time the caller still waits, ms. */
+  /** Time until the client's deadline, in ms. */
   remainingMs: number;
 }
 
-/** CloseSession ends a session and frees what the group remembers of it. */
+/** CloseSession ends a session and frees its cached responses. */
 export interface CloseSession {
   /** As WriteBatch.transmission. */
   transmission: number;
   /** Group of the session. */
   group: number;
-  /** The session. */
   session: number;
 }
 
-/** WriteAnswer answers one transmission of a write batch. */
+/** WriteAnswer is the response to one transmission of a write batch. */
 export interface WriteAnswer {
-  /** Echo. */
+  /** Copied from the request. */
   transmission: number;
-  /** CODE_OK: executed (now or by an earlier transmission); else why not. */
+  /**
+   * CODE_OK if the batch was executed, by this or an earlier transmission. Otherwise the reason for
+   * the failure.
+   */
   code: Code;
-  /** What is known of this transmission when code is not CODE_OK. */
+  /** Whether this transmission took effect, when code is not CODE_OK. */
   outcome: Outcome;
-  /** Detail for people when code is not CODE_OK. */
+  /** Human-readable error detail, when code is not CODE_OK. */
   message: string;
-  /** Revision of the first op that changed something; the others follow by 1 in op order. */
+  /**
+   * Revision of the first op that changed something. Each later change has the next revision, in op
+   * order.
+   */
   firstRevision: number;
   /**
-   * Ops that did not simply succeed, or say more, ascending by index. All others changed something and took
-   * the next revision. When code is not CODE_OK: ops that have a reason of their own for it.
+   * Results of the ops that failed or return data, by ascending index. Every other op changed
+   * something and took the next revision. When code is not CODE_OK, lists the ops that have their
+   * own reason for the failure.
    */
   exceptions: OpException[];
 }
 
-/** OpException is the status of one op that did not simply succeed. */
+/** OpException is the result of one op that failed or returns data. */
 export interface OpException {
-  /** 0-based place in the batch. */
+  /** 0-based index of the op in the batch. */
   index: number;
   /**
-   * CODE_NOT_FOUND (delete or touch of an absent key), CODE_CONDITION_FAILED, a refusal of this op
-   * alone, or CODE_OK for one that answers with more than its revision.
+   * CODE_NOT_FOUND (delete or touch of an absent key), CODE_CONDITION_FAILED, the reason why this
+   * op was rejected, or CODE_OK for an op that returns data.
    */
   code: Code;
-  /** Detail for people; empty for CODE_NOT_FOUND. */
+  /** Human-readable error detail; empty for CODE_NOT_FOUND. */
   message: string;
   /**
-   * CODE_CONDITION_FAILED: revision of the value there; 0: there is none. CODE_WRONG_GROUP: the
-   * group that has the key's slot now; the op can be sent there as a new one.
+   * With CODE_CONDITION_FAILED, the revision of the current value, or 0 if the key does not exist.
+   * With CODE_WRONG_GROUP, the group that now owns the key's slot; the op can be sent there as a
+   * new op.
    */
   revision: number;
-  /**
-   * Increment: the count, as decimal text. With CODE_OK the op took the next revision, as those do
-   * that are no exceptions.
-   */
+  /** Increment: the counter as decimal text. With CODE_OK the op took the next revision. */
   count: string;
-  /** Increment: what is left of the key's time to live; absent: it does not expire. */
+  /** Increment: the key's remaining TTL; absent if it does not expire. */
   ttlMs?:
     | number
     | undefined;
-  /** The value that was there, of an op that asked for it; absent: there was no such key. */
+  /** The previous value, if the op requested it and the key existed. */
   previous?:
     | Uint8Array
     | undefined;
-  /** Its revision. */
+  /** Revision of the previous value. */
   previousRevision: number;
-  /** Transaction: what became of it; it took the next revision. */
+  /** Transaction: its result. It took the next revision. */
   result: TransactionResponse | undefined;
 }
 
-/** ReadAnswer answers a read batch. */
+/** ReadAnswer is the response to a read batch. */
 export interface ReadAnswer {
-  /** Echo. */
+  /** Copied from the request. */
   transmission: number;
   /** CODE_OK, or why nothing was read. */
   code: Code;
-  /** Detail for people when code is not CODE_OK. */
+  /** Human-readable error detail, when code is not CODE_OK. */
   message: string;
   /** Revision of the group that the reads saw. */
   revision: number;
   /**
-   * STALE reads: ms since the node last heard, from the current leader, a commit index it has
-   * applied.
+   * For stale reads, the age of the node's state: ms since the current leader last sent it a commit
+   * index that it has applied.
    */
   ageMs: number;
   /** One per op, in order. */
   results: ReadResult[];
 }
 
-/** ReadResult is the answer to one read op. */
+/** ReadResult is the result of one read op. */
 export interface ReadResult {
   /** False on a miss; true for a scan. */
   found: boolean;
   /** get: the value; scan: an encoded ScanResponse. */
   value: Uint8Array;
-  /** get; with CODE_WRONG_GROUP the group that has the key's slot now. */
+  /** get: the value's revision. With CODE_WRONG_GROUP, the group that now owns the key's slot. */
   revision: number;
   /** get only. */
   version: number;
@@ -1467,27 +1487,26 @@ export interface ReadResult {
   ttlMs?:
     | number
     | undefined;
-  /** CODE_UNSPECIFIED stands for OK; else this op alone was refused. */
+  /** CODE_UNSPECIFIED means success. Any other code rejects this op alone. */
   code: Code;
-  /** Detail for people when code is set. */
+  /** Human-readable error detail, when code is set. */
   message: string;
 }
 
-/** SessionAnswer answers OpenSession and CloseSession. */
+/** SessionAnswer is the response to OpenSession or CloseSession. */
 export interface SessionAnswer {
-  /** Echo. */
+  /** Copied from the request. */
   transmission: number;
-  /** CODE_OK or why not. */
+  /** CODE_OK, or the reason for the failure. */
   code: Code;
-  /** Detail for people when code is not CODE_OK. */
+  /** Human-readable error detail, when code is not CODE_OK. */
   message: string;
   /** The session opened or closed. */
   session: number;
 }
 
-/** GroupLeader tells who leads a group; a hint, the highest term wins. */
+/** GroupLeader names a group's leader. It is only a hint; the one with the highest term wins. */
 export interface GroupLeader {
-  /** The group. */
   group: number;
   /** Term of the leadership. */
   term: number;
@@ -10306,11 +10325,11 @@ export const GroupLeader: MessageFns<GroupLeader> = {
 };
 
 /**
- * KV reads and writes keys. Every write is replicated and on stable storage of a majority before
- * it is answered; every read is linearizable unless it asks for CONSISTENCY_STALE.
+ * KV reads and writes keys. Every write is on the disks of a majority before its response is sent.
+ * Every read is linearizable unless it requests CONSISTENCY_STALE.
  *
  * Errors carry the trailer `cashe-outcome`: `committed`, `not_committed` (safe to retry) or
- * `unknown`; a missing trailer means unknown. A miss is an answer, not an error.
+ * `unknown`. A missing trailer means unknown. A cache miss is a normal response, not an error.
  */
 export type KVService = typeof KVService;
 export const KVService = {
@@ -10334,7 +10353,7 @@ export const KVService = {
     responseSerialize: (value: SetResponse): Buffer => Buffer.from(SetResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SetResponse => SetResponse.decode(value),
   },
-  /** Delete removes one key; deleting an absent key changes nothing and is no error. */
+  /** Delete removes one key. Deleting an absent key changes nothing and is not an error. */
   delete: {
     path: "/cashe.v1.KV/Delete" as const,
     requestStream: false as const,
@@ -10345,8 +10364,8 @@ export const KVService = {
     responseDeserialize: (value: Buffer): DeleteResponse => DeleteResponse.decode(value),
   },
   /**
-   * Touch gives one key a new TTL, or none, and leaves its value as it is; touching an absent key
-   * changes nothing and is no error.
+   * Touch sets or removes a key's TTL without changing its value. Touching an absent key changes
+   * nothing and is not an error.
    */
   touch: {
     path: "/cashe.v1.KV/Touch" as const,
@@ -10357,7 +10376,10 @@ export const KVService = {
     responseSerialize: (value: TouchResponse): Buffer => Buffer.from(TouchResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TouchResponse => TouchResponse.decode(value),
   },
-  /** Increment adds to the integer that is a key's value, as decimal text, and answers with the sum. */
+  /**
+   * Increment adds to a counter and returns the new value. A counter is a value that holds a
+   * decimal integer as text.
+   */
   increment: {
     path: "/cashe.v1.KV/Increment" as const,
     requestStream: false as const,
@@ -10367,7 +10389,7 @@ export const KVService = {
     responseSerialize: (value: IncrementResponse): Buffer => Buffer.from(IncrementResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): IncrementResponse => IncrementResponse.decode(value),
   },
-  /** GetAndTouch reads one key and gives it a new TTL, or none, in one step: an expiry that slides. */
+  /** GetAndTouch atomically reads a key and sets or removes its TTL, for sliding expiry. */
   getAndTouch: {
     path: "/cashe.v1.KV/GetAndTouch" as const,
     requestStream: false as const,
@@ -10377,7 +10399,7 @@ export const KVService = {
     responseSerialize: (value: GetAndTouchResponse): Buffer => Buffer.from(GetAndTouchResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetAndTouchResponse => GetAndTouchResponse.decode(value),
   },
-  /** Ttl tells what is left of a key's time to live; it does not count as a use for eviction. */
+  /** Ttl returns a key's remaining TTL. It does not affect the LRU order. */
   ttl: {
     path: "/cashe.v1.KV/Ttl" as const,
     requestStream: false as const,
@@ -10387,7 +10409,7 @@ export const KVService = {
     responseSerialize: (value: TtlResponse): Buffer => Buffer.from(TtlResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TtlResponse => TtlResponse.decode(value),
   },
-  /** Has tells whether a key exists; it does not count as a use for eviction. */
+  /** Has reports whether a key exists. It does not affect the LRU order. */
   has: {
     path: "/cashe.v1.KV/Has" as const,
     requestStream: false as const,
@@ -10428,9 +10450,9 @@ export const KVService = {
     responseDeserialize: (value: Buffer): DeleteManyResponse => DeleteManyResponse.decode(value),
   },
   /**
-   * Transaction does several ops as one, or others if a condition does not hold, and answers what
-   * became of each. When one of them is refused nothing takes effect, and the error says which and
-   * why; of an increment that leaves its bounds the code is CONDITION_FAILED.
+   * Transaction atomically runs `ops` if all conditions hold, and `else_ops` otherwise, and returns
+   * each op's result. If any op is rejected, nothing takes effect and the error names the op and
+   * the reason. An increment that would exceed its bounds fails with CONDITION_FAILED.
    */
   transaction: {
     path: "/cashe.v1.KV/Transaction" as const,
@@ -10441,7 +10463,10 @@ export const KVService = {
     responseSerialize: (value: TransactionResponse): Buffer => Buffer.from(TransactionResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TransactionResponse => TransactionResponse.decode(value),
   },
-  /** InvalidateTag lets all keys go that have a tag now, however many they are, as one write. */
+  /**
+   * InvalidateTag removes all keys that currently have a tag. It costs one write however many keys
+   * there are.
+   */
   invalidateTag: {
     path: "/cashe.v1.KV/InvalidateTag" as const,
     requestStream: false as const,
@@ -10452,7 +10477,7 @@ export const KVService = {
       Buffer.from(InvalidateTagResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): InvalidateTagResponse => InvalidateTagResponse.decode(value),
   },
-  /** Scan shows keys in the order of their bytes, one page per call. */
+  /** Scan returns keys in byte order, one page per call. */
   scan: {
     path: "/cashe.v1.KV/Scan" as const,
     requestStream: false as const,
@@ -10463,8 +10488,8 @@ export const KVService = {
     responseDeserialize: (value: Buffer): ScanResponse => ScanResponse.decode(value),
   },
   /**
-   * Clear removes all keys that begin alike, one portion per call. It takes the rights to read and
-   * to write all of them.
+   * Clear removes all keys with a prefix, one batch per call. It requires read and write permission
+   * on the prefix.
    */
   clear: {
     path: "/cashe.v1.KV/Clear" as const,
@@ -10475,7 +10500,7 @@ export const KVService = {
     responseSerialize: (value: ClearResponse): Buffer => Buffer.from(ClearResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ClearResponse => ClearResponse.decode(value),
   },
-  /** Count tells how many keys there are, one page per call. */
+  /** Count counts the keys with a prefix, one page per call. */
   count: {
     path: "/cashe.v1.KV/Count" as const,
     requestStream: false as const,
@@ -10486,9 +10511,9 @@ export const KVService = {
     responseDeserialize: (value: Buffer): CountResponse => CountResponse.decode(value),
   },
   /**
-   * Watch streams what changes in a key, in the keys that begin alike or in a range of them, in order
-   * and each change once, from now on or from a position. It ends when this node cannot vouch for
-   * that any more: call it again, at any node, from the last position of each group.
+   * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
+   * now or at a position. The stream ends when this node can no longer guarantee that. To resume,
+   * call Watch on any node with the last position of each group.
    */
   watch: {
     path: "/cashe.v1.KV/Watch" as const,
@@ -10500,8 +10525,8 @@ export const KVService = {
     responseDeserialize: (value: Buffer): WatchResponse => WatchResponse.decode(value),
   },
   /**
-   * Session carries numbered batches of ops over one long-lived stream. The first message of
-   * each side is its hello. The client keeps within the window that the server's hello grants.
+   * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
+   * hello. The client must stay within the window that the server's hello grants.
    */
   session: {
     path: "/cashe.v1.KV/Session" as const,
@@ -10519,20 +10544,23 @@ export interface KVServer extends UntypedServiceImplementation {
   get: handleUnaryCall<GetRequest, GetResponse>;
   /** Set writes one key. An existing TTL is replaced unless `keep_ttl` is set. */
   set: handleUnaryCall<SetRequest, SetResponse>;
-  /** Delete removes one key; deleting an absent key changes nothing and is no error. */
+  /** Delete removes one key. Deleting an absent key changes nothing and is not an error. */
   delete: handleUnaryCall<DeleteRequest, DeleteResponse>;
   /**
-   * Touch gives one key a new TTL, or none, and leaves its value as it is; touching an absent key
-   * changes nothing and is no error.
+   * Touch sets or removes a key's TTL without changing its value. Touching an absent key changes
+   * nothing and is not an error.
    */
   touch: handleUnaryCall<TouchRequest, TouchResponse>;
-  /** Increment adds to the integer that is a key's value, as decimal text, and answers with the sum. */
+  /**
+   * Increment adds to a counter and returns the new value. A counter is a value that holds a
+   * decimal integer as text.
+   */
   increment: handleUnaryCall<IncrementRequest, IncrementResponse>;
-  /** GetAndTouch reads one key and gives it a new TTL, or none, in one step: an expiry that slides. */
+  /** GetAndTouch atomically reads a key and sets or removes its TTL, for sliding expiry. */
   getAndTouch: handleUnaryCall<GetAndTouchRequest, GetAndTouchResponse>;
-  /** Ttl tells what is left of a key's time to live; it does not count as a use for eviction. */
+  /** Ttl returns a key's remaining TTL. It does not affect the LRU order. */
   ttl: handleUnaryCall<TtlRequest, TtlResponse>;
-  /** Has tells whether a key exists; it does not count as a use for eviction. */
+  /** Has reports whether a key exists. It does not affect the LRU order. */
   has: handleUnaryCall<HasRequest, HasResponse>;
   /** GetMany reads up to 1,024 keys; not atomic, results in the order of the keys. */
   getMany: handleUnaryCall<GetManyRequest, GetManyResponse>;
@@ -10541,31 +10569,34 @@ export interface KVServer extends UntypedServiceImplementation {
   /** DeleteMany removes up to 1,024 keys; not atomic, each with its own status. */
   deleteMany: handleUnaryCall<DeleteManyRequest, DeleteManyResponse>;
   /**
-   * Transaction does several ops as one, or others if a condition does not hold, and answers what
-   * became of each. When one of them is refused nothing takes effect, and the error says which and
-   * why; of an increment that leaves its bounds the code is CONDITION_FAILED.
+   * Transaction atomically runs `ops` if all conditions hold, and `else_ops` otherwise, and returns
+   * each op's result. If any op is rejected, nothing takes effect and the error names the op and
+   * the reason. An increment that would exceed its bounds fails with CONDITION_FAILED.
    */
   transaction: handleUnaryCall<TransactionRequest, TransactionResponse>;
-  /** InvalidateTag lets all keys go that have a tag now, however many they are, as one write. */
+  /**
+   * InvalidateTag removes all keys that currently have a tag. It costs one write however many keys
+   * there are.
+   */
   invalidateTag: handleUnaryCall<InvalidateTagRequest, InvalidateTagResponse>;
-  /** Scan shows keys in the order of their bytes, one page per call. */
+  /** Scan returns keys in byte order, one page per call. */
   scan: handleUnaryCall<ScanRequest, ScanResponse>;
   /**
-   * Clear removes all keys that begin alike, one portion per call. It takes the rights to read and
-   * to write all of them.
+   * Clear removes all keys with a prefix, one batch per call. It requires read and write permission
+   * on the prefix.
    */
   clear: handleUnaryCall<ClearRequest, ClearResponse>;
-  /** Count tells how many keys there are, one page per call. */
+  /** Count counts the keys with a prefix, one page per call. */
   count: handleUnaryCall<CountRequest, CountResponse>;
   /**
-   * Watch streams what changes in a key, in the keys that begin alike or in a range of them, in order
-   * and each change once, from now on or from a position. It ends when this node cannot vouch for
-   * that any more: call it again, at any node, from the last position of each group.
+   * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
+   * now or at a position. The stream ends when this node can no longer guarantee that. To resume,
+   * call Watch on any node with the last position of each group.
    */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
   /**
-   * Session carries numbered batches of ops over one long-lived stream. The first message of
-   * each side is its hello. The client keeps within the window that the server's hello grants.
+   * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
+   * hello. The client must stay within the window that the server's hello grants.
    */
   session: handleBidiStreamingCall<SessionRequest, SessionResponse>;
 }
@@ -10597,7 +10628,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetResponse) => void,
   ): ClientUnaryCall;
-  /** Delete removes one key; deleting an absent key changes nothing and is no error. */
+  /** Delete removes one key. Deleting an absent key changes nothing and is not an error. */
   delete(
     request: DeleteRequest,
     callback: (error: ServiceError | null, response: DeleteResponse) => void,
@@ -10614,8 +10645,8 @@ export interface KVClient extends Client {
     callback: (error: ServiceError | null, response: DeleteResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Touch gives one key a new TTL, or none, and leaves its value as it is; touching an absent key
-   * changes nothing and is no error.
+   * Touch sets or removes a key's TTL without changing its value. Touching an absent key changes
+   * nothing and is not an error.
    */
   touch(
     request: TouchRequest,
@@ -10632,7 +10663,10 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TouchResponse) => void,
   ): ClientUnaryCall;
-  /** Increment adds to the integer that is a key's value, as decimal text, and answers with the sum. */
+  /**
+   * Increment adds to a counter and returns the new value. A counter is a value that holds a
+   * decimal integer as text.
+   */
   increment(
     request: IncrementRequest,
     callback: (error: ServiceError | null, response: IncrementResponse) => void,
@@ -10648,7 +10682,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: IncrementResponse) => void,
   ): ClientUnaryCall;
-  /** GetAndTouch reads one key and gives it a new TTL, or none, in one step: an expiry that slides. */
+  /** GetAndTouch atomically reads a key and sets or removes its TTL, for sliding expiry. */
   getAndTouch(
     request: GetAndTouchRequest,
     callback: (error: ServiceError | null, response: GetAndTouchResponse) => void,
@@ -10664,7 +10698,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetAndTouchResponse) => void,
   ): ClientUnaryCall;
-  /** Ttl tells what is left of a key's time to live; it does not count as a use for eviction. */
+  /** Ttl returns a key's remaining TTL. It does not affect the LRU order. */
   ttl(request: TtlRequest, callback: (error: ServiceError | null, response: TtlResponse) => void): ClientUnaryCall;
   ttl(
     request: TtlRequest,
@@ -10677,7 +10711,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TtlResponse) => void,
   ): ClientUnaryCall;
-  /** Has tells whether a key exists; it does not count as a use for eviction. */
+  /** Has reports whether a key exists. It does not affect the LRU order. */
   has(request: HasRequest, callback: (error: ServiceError | null, response: HasResponse) => void): ClientUnaryCall;
   has(
     request: HasRequest,
@@ -10739,9 +10773,9 @@ export interface KVClient extends Client {
     callback: (error: ServiceError | null, response: DeleteManyResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Transaction does several ops as one, or others if a condition does not hold, and answers what
-   * became of each. When one of them is refused nothing takes effect, and the error says which and
-   * why; of an increment that leaves its bounds the code is CONDITION_FAILED.
+   * Transaction atomically runs `ops` if all conditions hold, and `else_ops` otherwise, and returns
+   * each op's result. If any op is rejected, nothing takes effect and the error names the op and
+   * the reason. An increment that would exceed its bounds fails with CONDITION_FAILED.
    */
   transaction(
     request: TransactionRequest,
@@ -10758,7 +10792,10 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TransactionResponse) => void,
   ): ClientUnaryCall;
-  /** InvalidateTag lets all keys go that have a tag now, however many they are, as one write. */
+  /**
+   * InvalidateTag removes all keys that currently have a tag. It costs one write however many keys
+   * there are.
+   */
   invalidateTag(
     request: InvalidateTagRequest,
     callback: (error: ServiceError | null, response: InvalidateTagResponse) => void,
@@ -10774,7 +10811,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: InvalidateTagResponse) => void,
   ): ClientUnaryCall;
-  /** Scan shows keys in the order of their bytes, one page per call. */
+  /** Scan returns keys in byte order, one page per call. */
   scan(request: ScanRequest, callback: (error: ServiceError | null, response: ScanResponse) => void): ClientUnaryCall;
   scan(
     request: ScanRequest,
@@ -10788,8 +10825,8 @@ export interface KVClient extends Client {
     callback: (error: ServiceError | null, response: ScanResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Clear removes all keys that begin alike, one portion per call. It takes the rights to read and
-   * to write all of them.
+   * Clear removes all keys with a prefix, one batch per call. It requires read and write permission
+   * on the prefix.
    */
   clear(
     request: ClearRequest,
@@ -10806,7 +10843,7 @@ export interface KVClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ClearResponse) => void,
   ): ClientUnaryCall;
-  /** Count tells how many keys there are, one page per call. */
+  /** Count counts the keys with a prefix, one page per call. */
   count(
     request: CountRequest,
     callback: (error: ServiceError | null, response: CountResponse) => void,
@@ -10823,9 +10860,9 @@ export interface KVClient extends Client {
     callback: (error: ServiceError | null, response: CountResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Watch streams what changes in a key, in the keys that begin alike or in a range of them, in order
-   * and each change once, from now on or from a position. It ends when this node cannot vouch for
-   * that any more: call it again, at any node, from the last position of each group.
+   * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
+   * now or at a position. The stream ends when this node can no longer guarantee that. To resume,
+   * call Watch on any node with the last position of each group.
    */
   watch(request: WatchRequest, options?: Partial<CallOptions>): ClientReadableStream<WatchResponse>;
   watch(
@@ -10834,8 +10871,8 @@ export interface KVClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchResponse>;
   /**
-   * Session carries numbered batches of ops over one long-lived stream. The first message of
-   * each side is its hello. The client keeps within the window that the server's hello grants.
+   * Session carries numbered batches of ops over one long-lived stream. Each side starts with its
+   * hello. The client must stay within the window that the server's hello grants.
    */
   session(): ClientDuplexStream<SessionRequest, SessionResponse>;
   session(options: Partial<CallOptions>): ClientDuplexStream<SessionRequest, SessionResponse>;

@@ -6,27 +6,27 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { AccessPolicy, CacheSettings, SettingsChanges } from "../../v1/cluster.js";
 
 /**
- * What is stored: log entries, configurations, the genesis record and snapshots. Replicas and
- * releases share these formats; `format_version` gates every change (rule R12).
+ * Stored formats: log entries, Raft configurations and the genesis record. Replicas of different
+ * releases share them, so every change needs a new `format_version`.
  */
 
-/** SlotStep is what happens to slots on their way (rule R41). */
+/** SlotStep is a step in migrating slots from a source group to a target group. */
 export const SlotStep = {
-  /** UNSPECIFIED - Not stated; invalid. */
+  /** UNSPECIFIED - Invalid. */
   UNSPECIFIED: 0,
-  /** TAKE - This group begins to take copies of keys; the attempt's number is this entry's index. */
+  /** TAKE - The target starts importing keys. This entry's index identifies the attempt. */
   TAKE: 1,
-  /** OPEN - This group has all keys, and the slots from now on. */
+  /** OPEN - The target has all keys and now owns the slots. */
   OPEN: 2,
-  /** DROP - This group gives the attempt up. */
+  /** DROP - The target aborts the attempt. */
   DROP: 3,
-  /** GIVE - This group has the slots no more. */
+  /** GIVE - The source stops serving the slots. */
   GIVE: 4,
-  /** KEEP - This group has them again: the other one has dropped the attempt. */
+  /** KEEP - The source serves the slots again, because the target aborted. */
   KEEP: 5,
-  /** GONE - The other group has opened them. */
+  /** GONE - The source records that the target owns the slots. */
   GONE: 6,
-  /** CLEAN - This group has no key left of slots that are not its own. */
+  /** CLEAN - The source has deleted all keys of slots that it no longer owns. */
   CLEAN: 7,
 } as const;
 
@@ -98,23 +98,22 @@ export function slotStepToJSON(object: SlotStep): string {
 }
 
 /**
- * EntryPayload is the data of a normal log entry: what the leader adds, then the untouched bytes
- * of each batch.
+ * EntryPayload is the data of a normal log entry: the leader's header, followed by the bytes of
+ * each batch exactly as the client sent them.
  */
 export interface EntryPayload {
-  /** Leader's header. */
   header:
     | EntryHeader
     | undefined;
-  /** One per header.envelopes, in the same order: length-delimited Ops, then an 8-byte tag. */
+  /** One per header.envelopes, in the same order: length-delimited Ops, then an 8-byte nonce. */
   batches: Uint8Array[];
 }
 
 /** EntryHeader is written by the leader that proposes the entry. */
 export interface EntryHeader {
-  /** Format of this entry; apply obeys it, never the binary's own. */
+  /** Format of this entry. Replicas apply it by the rules of this format, whatever their release. */
   formatVersion: number;
-  /** Cluster time, ms since genesis; never decreases along the log. */
+  /** Cluster time in ms since bootstrap. It never decreases along the log. */
   clusterTimeMs: number;
   /**
    * No voter knew the cluster time: restart every TTL at its full length, or only those of locks if
@@ -123,13 +122,16 @@ export interface EntryHeader {
   restartLeases: boolean;
   /** One per batch. */
   envelopes: BatchEnvelope[];
-  /** Keys read since the last hint, in order of last read; at most 1,024 (rule R18). */
+  /**
+   * Keys read since the previous hints, least recent first, so that all replicas keep the same LRU
+   * order. At most 1,024.
+   */
   recencyHints: string[];
-  /** A rolling digest of the leader's state, now and then. */
+  /** A digest of the leader's state, included periodically to detect diverged replicas. */
   digest:
     | StateDigest
     | undefined;
-  /** At most one command; such an entry carries no batches. */
+  /** At most one command. An entry with a command carries no batches. */
   command:
     | //
     /** Opens a session; its id is this entry's index. */
@@ -153,50 +155,50 @@ export interface EntryHeader {
     /** Changes this group's settings. */
     { $case: "changeSettings"; value: ChangeSettingsCommand }
     | //
-    /** Keeps the id of a removed node out, or lets it back (group 0). Format 2. */
+    /** Bans the id of a removed node, or lifts the ban (group 0). Format 2. */
     { $case: "barNode"; value: BarNodeCommand }
     | //
-    /** Places a replica of a group of keys, or asks one to leave (group 0). Format 10. */
+    /** Adds a replica of a shard, or marks one as leaving (group 0). Format 10. */
     { $case: "placeReplica"; value: PlaceReplicaCommand }
     | //
-    /** Drops the record of a replica that is gone for ever (group 0). Format 10. */
+    /** Drops the record of a permanently removed replica (group 0). Format 10. */
     { $case: "dropReplica"; value: DropReplicaCommand }
     | //
-    /** Makes several groups of one (group 0). Format 11. */
+    /** Starts splitting a shard (group 0). Format 11. */
     { $case: "splitGroup"; value: SplitGroupCommand }
     | //
-    /** All slots are where the split was to bring them (group 0). Format 11. */
+    /** Ends a split after all its slots have migrated (group 0). Format 11. */
     { $case: "endSplit"; value: EndSplitCommand }
     | //
-    /** One step of slots that go from one group to another. Format 11. */
+    /** One step of a slot migration. Format 11. */
     { $case: "moveSlots"; value: MoveSlotsCommand }
     | //
-    /** Keys of such slots. Format 11. */
+    /** A chunk of keys of a slot migration. Format 11. */
     { $case: "moveKeys"; value: MoveKeysCommand }
     | undefined;
 }
 
-/** BatchEnvelope is everything of a batch but its op bytes. */
+/** BatchEnvelope holds a batch's metadata. */
 export interface BatchEnvelope {
-  /** Session, 0 only for batches of no session (none today). */
+  /** Session id. 0 is reserved for batches without a session. */
   session: number;
-  /** Place in the session, from 1. */
+  /** Sequence number of the batch in its session, from 1. */
   sequence: number;
-  /** Lowest sequence without a final answer. */
+  /** Lowest sequence number for which the client has no final response. */
   firstOutstanding: number;
-  /** CRC-32 of the batch's bytes (ops and tag). */
+  /** CRC-32 of the batch's bytes (ops and nonce). */
   crc: number;
-  /** Who asked, set by the node that authenticated the caller. */
+  /** The client's principal, set by the node that authenticated it. */
   principal: string;
-  /** Ops of the batch. */
+  /** Number of ops in the batch. */
   opCount: number;
-  /** What the leader refused, ascending by index; these ops are skipped by their length. */
+  /** Ops that the leader rejected, by ascending index. Replicas skip them without decoding. */
   verdicts: Verdict[];
 }
 
-/** Verdict is a refusal of one op that the leader decided before proposing. */
+/** Verdict records that the leader rejected one op before proposing its batch. */
 export interface Verdict {
-  /** 0-based place in the batch. */
+  /** 0-based index of the op in the batch. */
   index: number;
   /** Numeric value of cashe.v1.Code. */
   code: number;
@@ -204,274 +206,262 @@ export interface Verdict {
 
 /** StateDigest is the leader's digest at an index it had applied. */
 export interface StateDigest {
-  /** Index the digest belongs to. */
+  /** Log index at which the digest was taken. */
   index: number;
-  /** High and low 32 bits of the running sum. */
+  /** High 32 bits of the 64-bit digest. */
   high: number;
-  /** Low 32 bits. */
   low: number;
 }
 
-/** OpenSessionCommand opens a session. */
 export interface OpenSessionCommand {
-  /** Principal that owns it. */
+  /** Principal that owns the session. */
   owner: string;
 }
 
-/** CloseSessionCommand closes a session. */
 export interface CloseSessionCommand {
-  /** The session. */
   session: number;
-  /** Principal that asks; must be the owner. */
+  /** The requesting principal; it must own the session. */
   principal: string;
 }
 
-/** AddNodeCommand admits a node. */
+/** AddNodeCommand admits a node to the cluster. */
 export interface AddNodeCommand {
-  /** The node's id. */
   nodeId: string;
-  /** Identity of its data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
-  /** Address for clients. */
   clientAddress: string;
-  /** Address for peers. */
   raftAddress: string;
-  /** Highest log format it can apply. */
+  /** Highest log format that the node can apply. */
   formatVersionMax: number;
-  /** Where it stands; empty: not told. Anything else: format 10. */
+  /** The node's zone, or empty. A non-empty zone requires format 10. */
   zone: string;
 }
 
-/** UpdateNodeCommand changes a record; what is absent, empty strings and 0 keep what is there. */
+/** UpdateNodeCommand changes a node's record. Absent fields, empty addresses and 0 mean unchanged. */
 export interface UpdateNodeCommand {
-  /** Which node. */
   nodeUid: string;
-  /** New address for clients. */
   clientAddress: string;
-  /** New address for peers. */
   raftAddress: string;
-  /** Highest log format it can apply now. */
+  /** Highest log format that the node can apply. */
   formatVersionMax: number;
-  /** True: the node is to leave; cannot be taken back. */
+  /** Marks the node as leaving. This cannot be undone. */
   leaving: boolean;
-  /** Where it stands now; empty: not told any more. Format 10. */
+  /** The node's new zone; empty clears it. Format 10. */
   zone?:
     | string
     | undefined;
-  /** Whether an operator keeps leaders and new votes away from it. Format 10. */
+  /** A cordoned node gets no leaderships and no new voting replicas. Format 10. */
   cordoned?: boolean | undefined;
 }
 
-/** RemoveNodeCommand drops a record. */
 export interface RemoveNodeCommand {
-  /** Which node. */
   nodeUid: string;
 }
 
-/** BarNodeCommand says whether new directories may join under an id. */
+/** BarNodeCommand bans a node id, or lifts the ban. */
 export interface BarNodeCommand {
-  /** The id. */
   nodeId: string;
-  /** True: none may, until an entry says otherwise. */
+  /** While true, no node can join with this id. */
   barred: boolean;
 }
 
-/** PlaceReplicaCommand says that a replica is to be, or to leave, or both. */
+/** PlaceReplicaCommand adds a replica to a group, marks one as leaving, or does both. */
 export interface PlaceReplicaCommand {
-  /** The group. */
   group: number;
-  /** Node for a new replica, whose id is this entry's index; empty: none. */
+  /** Node that gets a new replica, whose id is this entry's index. Empty adds none. */
   nodeUid: string;
-  /** Replica that is to leave; cannot be taken back. 0: none. */
+  /** Id of the replica that must leave, or 0. This cannot be undone. */
   leaves: number;
 }
 
-/** DropReplicaCommand says that a replica's data may be deleted. */
+/** DropReplicaCommand allows a replica's data to be deleted. */
 export interface DropReplicaCommand {
-  /** The group. */
   group: number;
-  /** The replica; its group has committed that it is no member, and never will be again. */
+  /** A replica whose removal its group has committed. */
   replicaId: number;
 }
 
-/** SplitGroupCommand makes new groups, which are to get slots of another one. */
+/** SplitGroupCommand creates new groups that will take over slots of an existing one. */
 export interface SplitGroupCommand {
-  /** The group whose slots they are. */
+  /** The group to split. */
   group: number;
-  /** Groups that are to have them in the end; group 0 is none of these, and keeps no slots. */
+  /**
+   * Number of groups that share the slots afterwards. Group 0 is never one of them: it gives up all
+   * its slots.
+   */
   into: number;
-  /** Where the new groups have their first replicas: the n-th one's id is this entry's index + n - 1. */
+  /**
+   * Nodes that host the first replicas of the new groups. The n-th gets the replica id: this
+   * entry's index + n - 1.
+   */
   nodeUids: string[];
   /** True when no operator requested the split; it is rejected while splits are held. Format 15. */
   isAutomatic?: boolean | undefined;
 }
 
-/** EndSplitCommand says that a split is over. */
+/** EndSplitCommand records that a split is complete. */
 export interface EndSplitCommand {
-  /** The group that was split. */
   group: number;
 }
 
-/** MoveSlotsCommand is a step of slots that go from one group to another. */
+/** MoveSlotsCommand is one step of a slot migration. */
 export interface MoveSlotsCommand {
-  /** What happens. */
   step: SlotStep;
-  /** The other group. */
+  /** The other group of the migration. */
   group: number;
-  /** The slots: from this one */
+  /** First slot of the range. */
   first: number;
-  /** up to the one before this. */
+  /** End of the range, exclusive. */
   end: number;
   /** The attempt that the step belongs to. */
   attempt: number;
-  /** Open: portions of keys that belong to the attempt. */
+  /** For SLOT_STEP_OPEN: the number of key chunks that the attempt consists of. */
   portions: number;
-  /** Open: revision of the group that had the slots; this one's go on above it. */
+  /** For SLOT_STEP_OPEN: the source's revision. The target's revisions continue above it. */
   revision: number;
 }
 
-/** MoveKeysCommand has a portion of the keys that move. */
+/** MoveKeysCommand carries one chunk of migrating keys. */
 export interface MoveKeysCommand {
-  /** The attempt; 0: keys of slots that this group does not have are deleted. */
+  /** The attempt. 0 means that the group deletes keys of slots that it does not own. */
   attempt: number;
-  /** Portions of the attempt before this one. */
+  /** 0-based number of this chunk within the attempt. */
   portion: number;
-  /** The keys. */
   keys: MovedKeys | undefined;
 }
 
-/** MovedKeys are keys as the group has them that they come from. */
+/** MovedKeys are keys as read from the source group. */
 export interface MovedKeys {
-  /** Keys that are gone; they are deleted before the others are written. */
+  /** Keys deleted at the source. They are deleted before `keys` are written. */
   gone: Uint8Array[];
-  /** Keys with all that belongs to them, the longest unused first. */
+  /** Least recently used first. */
   keys: MovedKey[];
-  /** Cluster time of the group that they come from, ms. */
+  /** Cluster time of the source group, in ms. */
   nowMs: number;
 }
 
-/** MovedKey is a key with all that belongs to it. */
+/** MovedKey is a key with its value and metadata. */
 export interface MovedKey {
-  /** The key. */
   key: Uint8Array;
-  /** Its value. */
   value: Uint8Array;
-  /** Revision of the write that wrote it. */
+  /** Revision of the write that stored the value. */
   revision: number;
-  /** Writes since it was created. */
+  /** Number of writes since the key was created. */
   version: number;
-  /** Its whole time to live, ms; 0: it does not expire. */
+  /** The full TTL in ms; 0 means no expiry. */
   ttlMs: number;
-  /** When it expires, in the cluster time of the group that it comes from. */
+  /** Expiry time, in the cluster time of the source group. */
   expireAtMs: number;
-  /** Its tags. */
   tags: string[];
   /** The key is a lock (format 15). */
   lock: boolean;
 }
 
-/** SetAccessCommand replaces the access policy if it still has the revision. */
+/** SetAccessCommand replaces the access policy by compare-and-set on its revision. */
 export interface SetAccessCommand {
-  /** All of the new policy, with the hashes of all tokens. */
+  /** The complete new policy, including all token hashes. */
   policy:
     | AccessPolicy
     | undefined;
-  /** Revision it replaces. */
+  /** Revision of the policy to replace. */
   expectedRevision: number;
 }
 
-/** ChangeSettingsCommand changes the settings of the group whose log has it (rule R11). */
+/** ChangeSettingsCommand changes the settings of the group whose log contains it. */
 export interface ChangeSettingsCommand {
-  /** What changes; for other groups than group 0, all that can. */
+  /** In group 0, the changed settings. In other groups, all changeable settings. */
   changes:
     | SettingsChanges
     | undefined;
   /**
-   * Other groups than group 0: revision of group 0's settings that these are; what is not newer
-   * than the group's own changes nothing. 0 in group 0, which counts up.
+   * 0 in group 0, which numbers the revisions. In other groups, the revision being copied from
+   * group 0; the command is ignored unless it is newer than the group's own.
    */
   revision: number;
 }
 
 /** GroupConfiguration is the data of a configuration entry (thesis section 4.3). */
 export interface GroupConfiguration {
-  /** Voters; while joint, the incoming ones. */
+  /** Voters. During joint consensus, the incoming voters. */
   voters: number[];
-  /** Outgoing voters; not empty only while joint. */
+  /** Outgoing voters; empty except during joint consensus. */
   votersOutgoing: number[];
-  /** Learners. */
   learners: number[];
-  /** Highest replica id that ever was a member. */
+  /** Highest replica id that has ever been a member. */
   replicaIdMax: number;
 }
 
-/** ReplicatedSettings are part of each group's state; apply reads nothing else. */
+/**
+ * ReplicatedSettings are part of each group's state. Applying an entry depends on no other
+ * configuration.
+ */
 export interface ReplicatedSettings {
-  /** Capacity and policy. */
   cache:
     | CacheSettings
     | undefined;
-  /** Bytes of one value; 1,024 to 8,388,608. */
+  /** Maximum value size in bytes; 1,024 to 8,388,608. */
   valueBytesMax: number;
-  /** Open sessions per group. */
+  /** Maximum open sessions per group. */
   sessionsMax: number;
-  /** Unacknowledged batches per session. */
+  /** Maximum unacknowledged batches per session. */
   sessionWindow: number;
-  /** Remembered bytes of all sessions of a group. */
+  /** Maximum bytes of responses that a group caches for deduplication. */
   sessionBytesMax: number;
-  /** Cluster time without a batch after which a session counts as idle, ms. */
+  /** A session counts as idle after this many ms of cluster time without a batch. */
   sessionIdleMs: number;
 }
 
-/** NodeRecord is a node as group 0 knows it. */
+/** NodeRecord describes a member in the state of the meta group (group 0). */
 export interface NodeRecord {
-  /** The node's id. */
   nodeId: string;
-  /** Identity of its data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
-  /** Address for clients. */
   clientAddress: string;
-  /** Address for peers. */
   raftAddress: string;
-  /** Its replica id in every group placed on it. */
+  /** The node's replica id in group 0. */
   replicaId: number;
-  /** Highest log format it can apply. */
+  /** Highest log format that the node can apply. */
   formatVersionMax: number;
-  /** It was asked to leave. */
+  /** The node is leaving the cluster. */
   leaving: boolean;
-  /** Where it stands, as its operator named it; empty: not told. */
+  /** The node's zone, or empty. */
   zone: string;
-  /** An operator keeps leaders and new votes away from it. */
+  /** A cordoned node gets no leaderships and no new voting replicas. */
   cordoned: boolean;
 }
 
-/** GenesisRecord is what founders agree on; equal on all nodes for ever. */
+/**
+ * GenesisRecord is agreed by the initial members at bootstrap. It is the same on all nodes and
+ * never changes.
+ */
 export interface GenesisRecord {
   /** Random, 32 hex digits. */
   clusterId: string;
-  /** The founders, with replica ids 1..n. */
+  /** The initial members, with replica ids 1..n. */
   founders: NodeRecord[];
-  /** Number of groups. */
   groupCount: number;
-  /** Settings at genesis. */
+  /** Settings at bootstrap. */
   settings:
     | ReplicatedSettings
     | undefined;
-  /** Seed of hashes whose order clients could otherwise choose, 32 bits. */
+  /** Random seed for key hashes, so that clients cannot choose colliding keys. */
   hashSeed: number;
-  /** Log format at genesis. */
+  /** Log format at bootstrap. */
   formatVersion: number;
-  /** Access policy at genesis; none: open. */
+  /** Access policy at bootstrap. Absent means open access. */
   access: AccessPolicy | undefined;
 }
 
-/** NodeIdentity is what a node keeps of itself beside its log. */
+/** NodeIdentity is the node's own identity, stored in its data directory. */
 export interface NodeIdentity {
-  /** The node's id as its operator named it. */
+  /** The node's configured id. */
   nodeId: string;
-  /** Its replica id in every group placed on it. */
+  /** The node's replica id in group 0. */
   replicaId: number;
-  /** The members when it was admitted, so that it finds its peers before it has the log. */
+  /**
+   * The members at the time of admission, so that the node can reach its peers before it has the
+   * log.
+   */
   members: NodeRecord[];
 }
 

@@ -70,19 +70,18 @@ import {
 import { GenesisRecord, GroupConfiguration, NodeRecord, StateDigest } from "./log.js";
 
 /**
- * What nodes say to each other. Messages are those of the Raft paper; ids are replica ids, which
- * are never reused (rule R8). Streams start with a hello on each side.
+ * The protocol between nodes. Messages follow the Raft paper. They address replicas by replica id,
+ * which is never reused. Each side starts a stream with a hello.
  */
 
-/** EntryKind says what an entry is for. */
 export const EntryKind = {
-  /** UNSPECIFIED - Not stated; invalid. */
+  /** UNSPECIFIED - Invalid. */
   UNSPECIFIED: 0,
-  /** NORMAL - EntryPayload. */
+  /** NORMAL - The data is an EntryPayload. */
   NORMAL: 1,
-  /** CONFIGURATION - GroupConfiguration. */
+  /** CONFIGURATION - The data is a GroupConfiguration. */
   CONFIGURATION: 2,
-  /** NOOP - Opens a term; no data. */
+  /** NOOP - The first entry of a leader's term; it has no data. */
   NOOP: 3,
 } as const;
 
@@ -129,36 +128,35 @@ export function entryKindToJSON(object: EntryKind): string {
   }
 }
 
-/** PeerHello introduces a node on a stream or call. */
+/** PeerHello identifies the sending node on a stream or call. */
 export interface PeerHello {
-  /** Protocol versions it speaks: 1, and since ForwardedAdmin tells of callers that left, 2. */
+  /** Supported protocol versions. Version 2 adds ForwardedAdmin.caller_left. */
   protocolVersions: number[];
   /** Cluster identity, 32 hex digits. */
   clusterId: string;
-  /** The node's id. */
   nodeId: string;
-  /** Identity of its data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
   /**
-   * Hash of its replicated settings as the stream begins. It only tells: settings change while
-   * nodes serve, so that nobody is refused for another one.
+   * Hash of the node's replicated settings when the stream starts. Informational only: settings
+   * change at run time, so a mismatch is not an error.
    */
   settingsHash: number;
   /** Address for clients, host:port. */
   clientAddress: string;
   /** Address for peers, host:port. */
   raftAddress: string;
-  /** Node id the sender believes to be talking to; empty: any. */
+  /** Node id that the sender expects at the other end; empty accepts any. */
   toNodeId: string;
-  /** Highest log format it can apply. */
+  /** Highest log format that the node can apply. */
   formatVersionMax: number;
-  /** The most of bytes_max that its memory has room for; 0: not told. */
+  /** The largest bytes_max that fits in the node's memory; 0 if not reported. */
   roomBytes: number;
   /** Random per process: distinguishes two processes that run on copies of one data directory. */
   processId?: string | undefined;
 }
 
-/** AppendEntriesRequest is one turn's messages from one node to another. */
+/** AppendEntriesRequest holds the messages that one loop iteration sends to one peer. */
 export interface AppendEntriesRequest {
   /** First message only. */
   hello:
@@ -168,78 +166,68 @@ export interface AppendEntriesRequest {
   messages: GroupMessage[];
 }
 
-/** AppendEntriesResponse is one turn's answers. */
+/** AppendEntriesResponse holds the responses that one loop iteration sends to one peer. */
 export interface AppendEntriesResponse {
   /** First message only. */
   hello:
     | PeerHello
     | undefined;
-  /** Answers and notices. */
+  /** Raft responses and notifications. */
   messages: GroupMessage[];
 }
 
 /** GroupMessage is one Raft message. */
 export interface GroupMessage {
-  /** The group. */
   group: number;
-  /** Replica that sends. */
+  /** The sender's replica id. */
   from: number;
-  /** Replica it is for. */
+  /** The receiver's replica id. */
   to: number;
   /** Sender's current term. */
   term: number;
-  /** Exactly one is set. */
   kind:
+    | { $case: "appendRequest"; value: AppendRequest }
+    | { $case: "appendResponse"; value: AppendResponse }
     | //
-    /** Replication. */
-    { $case: "appendRequest"; value: AppendRequest }
-    | //
-    /** Answer to replication. */
-    { $case: "appendResponse"; value: AppendResponse }
-    | //
-    /** Liveness, commit index, read round. */
+    /** Proves that the leader is alive, and carries the commit index and the ReadIndex round. */
     { $case: "heartbeatRequest"; value: HeartbeatRequest }
+    | { $case: "heartbeatResponse"; value: HeartbeatResponse }
     | //
-    /** Answer to a heartbeat. */
-    { $case: "heartbeatResponse"; value: HeartbeatResponse }
-    | //
-    /** The addressee is no longer a member. */
+    /** The receiver is no longer a member. */
     { $case: "goneNotice"; value: GoneNotice }
     | //
-    /** A replica's digest at an index, for the leader (rule R12). */
+    /** A replica reports its state digest to the leader. */
     { $case: "digestReport"; value: DigestReport }
     | //
-    /** What a quorum agreed the digest is; who differs stops. */
+    /** The leader announces the digest that a quorum agrees on. A replica that differs stops. */
     { $case: "digestVerdict"; value: DigestVerdict }
     | //
-    /** What the leader of another group tells every node, between replicas of group 0. */
+    /** A shard's leader reports the shard's state to every node. Sent between replicas of group 0. */
     { $case: "groupNotice"; value: GroupNotice }
     | undefined;
 }
 
-/** Entry is one log position; its index follows from its place. */
+/** Entry is one log entry. Its index follows from its position in the message. */
 export interface Entry {
-  /** Term in which the leader received it. */
+  /** Term in which the leader created the entry. */
   term: number;
-  /** What it is for. */
   kind: EntryKind;
-  /** Its data, at most the entry limit (4 MiB by default). */
+  /** At most the entry size limit (4 MiB by default). */
   data: Uint8Array;
 }
 
-/** AppendRequest is AppendEntries of the paper, figure 2. */
+/** AppendRequest is the AppendEntries request of the Raft paper, figure 2. */
 export interface AppendRequest {
   /** Index before the first entry. */
   prevLogIndex: number;
-  /** Term there. */
+  /** Term of the entry at prev_log_index. */
   prevLogTerm: number;
-  /** Leader's commit index. */
   leaderCommit: number;
-  /** Cluster time, ms (rule R16). */
+  /** Cluster time, in ms. */
   clusterTimeMs: number;
   /** Entries from prev_log_index + 1 on. */
   entries: Entry[];
-  /** Traces that some of these entries belong to, after them; for spans only, never logged. */
+  /** Tracing context for sampled entries of this message. It is never written to the log. */
   traces: EntryTrace[];
 }
 
@@ -251,21 +239,20 @@ export interface EntryTrace {
   traceparent: string;
 }
 
-/** AppendResponse answers AppendRequest. */
 export interface AppendResponse {
   /** Whether the log matched at prev_log_index. */
   success: boolean;
-  /** On success: last index known to match, durable at the sender. */
+  /** On success, the last index that matches the leader's log and is durable on the sender. */
   matchIndex: number;
-  /** Echo of the request. */
+  /** Copied from the request. */
   prevLogIndex: number;
-  /** On failure: where to probe next. */
+  /** On failure, the index that the leader should probe next. */
   hintIndex: number;
   /** Term at hint_index. */
   hintTerm: number;
   /**
-   * Last index that the sender's state machine could serve; 0 while it restores a snapshot. Absent:
-   * its release does not tell (rule R45).
+   * Last index that the sender's state machine can serve; 0 while it restores a snapshot. Older
+   * releases omit it.
    */
   appliedIndex?:
     | number
@@ -274,15 +261,18 @@ export interface AppendResponse {
   rolledBack?: boolean | undefined;
 }
 
-/** HeartbeatRequest never waits behind bulk data. */
+/** HeartbeatRequest is sent ahead of queued replication data. */
 export interface HeartbeatRequest {
-  /** What the receiver may commit: never above what it acknowledged. */
+  /** Index that the receiver may commit. It never exceeds what the receiver has acknowledged. */
   leaderCommit: number;
-  /** Read round, increasing within a term; 0: none. */
+  /** ReadIndex round, increasing within a term; 0 if there is none. */
   readRound: number;
-  /** Cluster time, ms; 0: not told yet. */
+  /** Cluster time in ms; 0 if not known yet. */
   clusterTimeMs: number;
-  /** Leader's commit index, also beyond what the receiver holds: tells only how old its state is. */
+  /**
+   * The leader's commit index, which may be beyond the receiver's log. Used only to measure
+   * staleness.
+   */
   commitIndex: number;
   /** The held index of every voter; in periodic heartbeats only. */
   heldIndexes: HeldIndex[];
@@ -295,83 +285,79 @@ export interface HeartbeatRequest {
  * replica's storage was rolled back.
  */
 export interface HeldIndex {
-  /** The replica. */
   replicaId: number;
-  /** The index. */
   index: number;
 }
 
-/** HeartbeatResponse answers HeartbeatRequest. */
 export interface HeartbeatResponse {
-  /** Echo of the round. */
+  /** Copied from the request. */
   readRound: number;
   /** As in AppendResponse. */
   appliedIndex?:
     | number
     | undefined;
-  /** For so long the sender elects nobody but in a hand-over (rule R57); 0: no promise. */
+  /**
+   * Lease grant: for this many ms the sender votes for no other candidate, except in a leader
+   * transfer. 0 grants no lease.
+   */
   promisedMs: number;
   /** As in AppendResponse. */
   rolledBack?: boolean | undefined;
 }
 
-/** GoneNotice has no fields. */
+/** GoneNotice notifies a replica that it has been removed from its group. */
 export interface GoneNotice {
 }
 
-/** DigestReport is one replica's digest. */
 export interface DigestReport {
-  /** The digest and the index it belongs to. */
   digest: StateDigest | undefined;
 }
 
-/** DigestVerdict settles what the digest at an index is. */
+/** DigestVerdict announces the correct digest at an index. */
 export interface DigestVerdict {
-  /** The digest of the quorum; only its index counts when agreed is false. */
+  /** The quorum's digest. If agreed is false, only its index is set. */
   digest:
     | StateDigest
     | undefined;
-  /** False: no quorum agrees, every replica stops. */
+  /** False if no quorum agrees on a digest; every replica then stops. */
   agreed: boolean;
 }
 
-/** GroupNotice tells of a group of keys; the message's term is that of the group's leader. */
+/**
+ * GroupNotice is a shard's heartbeat to all nodes. The message's term is that of the shard's
+ * leader.
+ */
 export interface GroupNotice {
-  /** What it tells. */
   state: GroupState | undefined;
 }
 
-/** GroupState is what a group's leader says of it. */
+/** GroupState is a shard's state as reported by its leader. */
 export interface GroupState {
-  /** The group it tells of. */
   group: number;
-  /** Its leader's replica id there. */
+  /** The leader's replica id. */
   leader: number;
-  /** Its committed configuration. */
+  /** The committed configuration. */
   configuration:
     | GroupConfiguration
     | undefined;
-  /** Revision of the access policy that it has. */
+  /** Revision of the access policy that the shard has applied. */
   accessRevision: number;
-  /** Revision of the settings that it has. */
+  /** Revision of the settings that the shard has applied. */
   settingsRevision: number;
-  /** What it holds is within its part of the limits. */
+  /** The shard's data fits within its part of the cache limits. */
   withinLimits: boolean;
-  /** Its members that answer and could serve if they led. */
+  /** Replicas that respond and are current enough to take over as leader. */
   caughtUp: number[];
-  /** Slots that it has. */
+  /** Number of slots that the shard owns. */
   slots: number;
-  /** Some slots, or keys of them, are on their way to it or from it. */
+  /** Slots or their keys are migrating to or from the shard. */
   movingSlots: boolean;
 }
 
 /** RequestVoteRequest is RequestVote of the paper, with PreVote as a flag. */
 export interface RequestVoteRequest {
-  /** Who asks. */
-  hello:
-    | PeerHello
-    | undefined;
-  /** The group. */
+  /** Identifies the sending node. */
+  hello: PeerHello | undefined;
   group: number;
   /** Candidate's replica id. */
   from: number;
@@ -379,13 +365,13 @@ export interface RequestVoteRequest {
   to: number;
   /** Term of the campaign. */
   term: number;
-  /** Only asks whether the vote would be granted. */
+  /** Only checks whether the vote would be granted. */
   preVote: boolean;
   /** Index of the candidate's last entry. */
   lastLogIndex: number;
-  /** Term of it. */
+  /** Term of the candidate's last entry. */
   lastLogTerm: number;
-  /** The leader asked for this campaign. */
+  /** The leader requested this election as part of a leader transfer. */
   leadershipTransfer: boolean;
   /** The voter's held index, if the candidate knows it. */
   heldIndex?: number | undefined;
@@ -397,9 +383,9 @@ export interface RequestVoteResponse {
   term: number;
   /** Whether the vote is (or would be) granted. */
   voteGranted: boolean;
-  /** Voter's estimate of cluster time, ms; 0: none since it started. */
+  /** The voter's estimate of cluster time in ms; 0 if it has had none since it started. */
   clusterTimeMs: number;
-  /** The candidate is no member of the committed configuration any more. */
+  /** The candidate is no longer in the committed configuration. */
   gone: boolean;
   /** Term of the leader that the estimate comes from; 0 with no estimate. */
   clusterTimeTerm: number;
@@ -407,13 +393,13 @@ export interface RequestVoteResponse {
   grantedAfterRollback?: boolean | undefined;
 }
 
-/** InstallSnapshotRequest is one chunk; the first carries the head. */
+/** InstallSnapshotRequest is one chunk of a snapshot. */
 export interface InstallSnapshotRequest {
   /** First chunk only. */
   head:
     | InstallSnapshotHead
     | undefined;
-  /** Place of data in the snapshot's byte stream. */
+  /** Byte offset of data in the snapshot. */
   offset: number;
   /** At most 256 KiB. */
   data: Uint8Array;
@@ -423,13 +409,10 @@ export interface InstallSnapshotRequest {
   done: boolean;
 }
 
-/** InstallSnapshotHead tells what is being sent. */
+/** InstallSnapshotHead describes the snapshot being sent. */
 export interface InstallSnapshotHead {
-  /** Who sends. */
-  hello:
-    | PeerHello
-    | undefined;
-  /** The group. */
+  /** Identifies the sending node. */
+  hello: PeerHello | undefined;
   group: number;
   /** Leader's replica id. */
   from: number;
@@ -439,33 +422,30 @@ export interface InstallSnapshotHead {
   term: number;
   /** Last index in the snapshot. */
   lastIncludedIndex: number;
-  /** Its term. */
+  /** Term of the entry at last_included_index. */
   lastIncludedTerm: number;
-  /** Configuration there. */
+  /** The group's configuration at last_included_index. */
   configuration:
     | GroupConfiguration
     | undefined;
-  /** Size of the whole, bytes. */
+  /** Total size of the snapshot. */
   sizeBytes: number;
-  /** Cluster time, ms. */
+  /** Cluster time, in ms. */
   clusterTimeMs: number;
 }
 
-/** InstallSnapshotResponse answers once the snapshot is durable. */
+/** InstallSnapshotResponse is sent once the snapshot is durable. */
 export interface InstallSnapshotResponse {
   /** Follower's current term. */
   term: number;
-  /** Everything up to here is durable at the follower. */
+  /** The follower has everything up to this index on disk. */
   matchIndex: number;
 }
 
-/** TimeoutNowRequest asks for a campaign. */
+/** TimeoutNowRequest asks a follower to start an election immediately. */
 export interface TimeoutNowRequest {
-  /** Who asks. */
-  hello:
-    | PeerHello
-    | undefined;
-  /** The group. */
+  /** Identifies the sending node. */
+  hello: PeerHello | undefined;
   group: number;
   /** Leader's replica id. */
   from: number;
@@ -473,230 +453,167 @@ export interface TimeoutNowRequest {
   to: number;
   /** Leader's term. */
   term: number;
-  /** Cluster time, ms, when it was sent. */
+  /** Cluster time in ms when the request was sent. */
   clusterTimeMs: number;
-  /** Ticks from then on in which a campaign may still succeed; a later one would only disturb. */
+  /**
+   * The request expires this many ticks after cluster_time_ms, so that a delayed copy causes no
+   * election.
+   */
   validTicks: number;
 }
 
-/** TimeoutNowResponse has no fields. */
 export interface TimeoutNowResponse {
 }
 
-/** ForwardRequest is one forwarded call (hop 1). */
+/** ForwardRequest is one client request forwarded to the leader. */
 export interface ForwardRequest {
   /** Exactly one is set; the first message is hello. */
   kind:
+    | { $case: "hello"; value: PeerHello }
     | //
-    /** Introduces the node. */
-    { $case: "hello"; value: PeerHello }
-    | //
-    /** A write batch, bytes untouched; transmission is the forwarding stream's own. */
+    /**
+     * A write batch with its op bytes unchanged. `transmission` is numbered by the forwarding
+     * stream.
+     */
     { $case: "write"; value: ForwardedWrite }
-    | //
-    /** A read batch. */
-    { $case: "read"; value: ForwardedRead }
-    | //
-    /** Opens a session for a client of the forwarding node. */
-    { $case: "open"; value: ForwardedOpen }
-    | //
-    /** Closes a session. */
-    { $case: "close"; value: ForwardedClose }
-    | //
-    /** A change of the members. */
-    { $case: "admin"; value: ForwardedAdmin }
+    | { $case: "read"; value: ForwardedRead }
+    | { $case: "open"; value: ForwardedOpen }
+    | { $case: "close"; value: ForwardedClose }
+    | { $case: "admin"; value: ForwardedAdmin }
     | undefined;
 }
 
-/** ForwardedWrite carries a write batch and who asked. */
+/** ForwardedWrite is a write batch and the client's identity. */
 export interface ForwardedWrite {
-  /** The batch. */
   batch:
     | WriteBatch
     | undefined;
-  /** Principal the forwarding node authenticated. */
+  /** The client's principal, as authenticated by the forwarding node. */
   principal: string;
-  /** Address and port the caller connected from; empty: the forwarding node asks by itself. */
+  /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
 }
 
-/** ForwardedRead carries a read batch and who asked. */
+/** ForwardedRead is a read batch and the client's identity. */
 export interface ForwardedRead {
-  /** The batch. */
   batch:
     | ReadBatch
     | undefined;
-  /** Principal the forwarding node authenticated. */
+  /** The client's principal, as authenticated by the forwarding node. */
   principal: string;
-  /** Address and port the caller connected from; empty: the forwarding node asks by itself. */
+  /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
 }
 
-/** ForwardedOpen carries an OpenSession and who asked. */
+/** ForwardedOpen is an OpenSession request and the client's identity. */
 export interface ForwardedOpen {
-  /** The call. */
   open:
     | OpenSession
     | undefined;
-  /** Principal the forwarding node authenticated. */
+  /** The client's principal, as authenticated by the forwarding node. */
   principal: string;
-  /** Address and port the caller connected from; empty: the forwarding node asks by itself. */
+  /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
 }
 
-/** ForwardedClose carries a CloseSession and who asked. */
+/** ForwardedClose is a CloseSession request and the client's identity. */
 export interface ForwardedClose {
-  /** The call. */
   close:
     | CloseSession
     | undefined;
-  /** Principal the forwarding node authenticated. */
+  /** The client's principal, as authenticated by the forwarding node. */
   principal: string;
-  /** Address and port the caller connected from; empty: the forwarding node asks by itself. */
+  /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
 }
 
-/** ForwardedAdmin carries a call about members, leadership, access or settings. */
+/** ForwardedAdmin is an administrative request about members, leadership, access or settings. */
 export interface ForwardedAdmin {
-  /** Number of this transmission, echoed by the answer. */
+  /** Request number, echoed in the response. */
   transmission: number;
-  /** Principal the forwarding node authenticated. */
+  /** The client's principal, as authenticated by the forwarding node. */
   principal: string;
-  /** Time the caller still waits, ms. */
+  /** Time until the client's deadline, in ms. */
   remainingMs: number;
-  /** Exactly one is set. */
   kind:
+    | { $case: "listMembers"; value: ListMembersRequest }
+    | { $case: "addMember"; value: AddMemberRequest }
+    | { $case: "removeMember"; value: RemoveMemberRequest }
+    | { $case: "transferLeadership"; value: TransferLeadershipRequest }
+    | { $case: "getAccess"; value: GetAccessRequest }
+    | { $case: "setAccess"; value: SetAccessRequest }
+    | { $case: "getSettings"; value: GetSettingsRequest }
+    | { $case: "changeSettings"; value: ChangeSettingsRequest }
     | //
-    /** List the members. */
-    { $case: "listMembers"; value: ListMembersRequest }
-    | //
-    /** Admit a node. */
-    { $case: "addMember"; value: AddMemberRequest }
-    | //
-    /** Remove a node. */
-    { $case: "removeMember"; value: RemoveMemberRequest }
-    | //
-    /** Hand over a group. */
-    { $case: "transferLeadership"; value: TransferLeadershipRequest }
-    | //
-    /** Read the access policy. */
-    { $case: "getAccess"; value: GetAccessRequest }
-    | //
-    /** Replace it. */
-    { $case: "setAccess"; value: SetAccessRequest }
-    | //
-    /** Read the settings. */
-    { $case: "getSettings"; value: GetSettingsRequest }
-    | //
-    /** Change them. */
-    { $case: "changeSettings"; value: ChangeSettingsRequest }
-    | //
-    /** Let the id of a removed node back. */
+    /** Lift the ban on the id of a removed node. */
     { $case: "readmitMember"; value: ReadmitMemberRequest }
-    | //
-    /** Keep leaders and new votes away from a node. */
-    { $case: "cordonMember"; value: CordonMemberRequest }
-    | //
-    /** Take that back. */
-    { $case: "uncordonMember"; value: UncordonMemberRequest }
-    | //
-    /** Move a replica of a group. */
-    { $case: "moveReplica"; value: MoveReplicaRequest }
-    | //
-    /** Split a group. */
-    { $case: "splitGroup"; value: SplitGroupRequest }
+    | { $case: "cordonMember"; value: CordonMemberRequest }
+    | { $case: "uncordonMember"; value: UncordonMemberRequest }
+    | { $case: "moveReplica"; value: MoveReplicaRequest }
+    | { $case: "splitGroup"; value: SplitGroupRequest }
     | //
     /** Record reasons to hold automatic splits: bits as in CacheSettings.split_holds. Format 15. */
     { $case: "holdSplits"; value: number }
     | undefined;
   /**
-   * The caller of the call with that number left: nobody waits for its answer any more. Nothing but
-   * the number is set beside it. Only for peers that speak protocol 2.
+   * Cancels the request numbered `transmission`, because its client has gone. No other field is
+   * set. Requires protocol version 2.
    */
   callerLeft: boolean;
-  /** Address and port the caller connected from; empty: the forwarding node asks by itself. */
+  /** The client's address and port; empty if the forwarding node itself made the request. */
   address: string;
 }
 
-/** ForwardResponse is one answer. */
+/** ForwardResponse is the response to one forwarded request. */
 export interface ForwardResponse {
   /** Exactly one is set; the first message is hello. */
   kind:
-    | //
-    /** Introduces the leader's node. */
-    { $case: "hello"; value: PeerHello }
-    | //
-    /** Answer to a write. */
-    { $case: "write"; value: WriteAnswer }
-    | //
-    /** Answer to a read. */
-    { $case: "read"; value: ReadAnswer }
-    | //
-    /** Answer to open and close. */
-    { $case: "session"; value: SessionAnswer }
-    | //
-    /** Answer to a change. */
-    { $case: "admin"; value: ForwardedAdminAnswer }
+    | { $case: "hello"; value: PeerHello }
+    | { $case: "write"; value: WriteAnswer }
+    | { $case: "read"; value: ReadAnswer }
+    | { $case: "session"; value: SessionAnswer }
+    | { $case: "admin"; value: ForwardedAdminAnswer }
     | undefined;
 }
 
-/** ForwardedAdminAnswer is the answer to ForwardedAdmin. */
+/** ForwardedAdminAnswer is the response to ForwardedAdmin. */
 export interface ForwardedAdminAnswer {
-  /** Echo. */
+  /** Copied from the request. */
   transmission: number;
-  /** CODE_OK or why not. */
+  /** CODE_OK, or the reason for the failure. */
   code: Code;
-  /** Detail for people. */
+  /** Human-readable error detail. */
   message: string;
-  /** What became of the change when code is not CODE_OK. */
+  /** Whether the change took effect, when code is not CODE_OK. */
   outcome: Outcome;
   /** Exactly one is set when code is CODE_OK. */
   kind:
-    | //
-    /** The members. */
-    { $case: "listMembers"; value: ListMembersResponse }
-    | //
-    /** The admission. */
-    { $case: "addMember"; value: AddMemberResponse }
-    | //
-    /** The removal. */
-    { $case: "removeMember"; value: RemoveMemberResponse }
-    | //
-    /** The hand-over. */
-    { $case: "transferLeadership"; value: TransferLeadershipResponse }
-    | //
-    /** The policy. */
-    { $case: "getAccess"; value: GetAccessResponse }
-    | //
-    /** The policy was replaced. */
-    { $case: "setAccess"; value: SetAccessResponse }
-    | //
-    /** The settings, also once they were changed. */
-    { $case: "getSettings"; value: GetSettingsResponse }
-    | //
-    /** The id may be used again. */
-    { $case: "readmitMember"; value: ReadmitMemberResponse }
-    | //
-    /** The node is cordoned, or no longer. */
-    { $case: "cordonMember"; value: CordonMemberResponse }
-    | //
-    /** The move is recorded. */
-    { $case: "moveReplica"; value: MoveReplicaResponse }
-    | //
-    /** The split is recorded. */
-    { $case: "splitGroup"; value: SplitGroupResponse }
+    | { $case: "listMembers"; value: ListMembersResponse }
+    | { $case: "addMember"; value: AddMemberResponse }
+    | { $case: "removeMember"; value: RemoveMemberResponse }
+    | { $case: "transferLeadership"; value: TransferLeadershipResponse }
+    | { $case: "getAccess"; value: GetAccessResponse }
+    | { $case: "setAccess"; value: SetAccessResponse }
+    | { $case: "getSettings"; value: GetSettingsResponse }
+    | { $case: "readmitMember"; value: ReadmitMemberResponse }
+    | { $case: "cordonMember"; value: CordonMemberResponse }
+    | { $case: "moveReplica"; value: MoveReplicaResponse }
+    | { $case: "splitGroup"; value: SplitGroupResponse }
     | undefined;
 }
 
-/** FoundRequest asks a founder what it is. */
+/** FoundRequest queries the bootstrap state of another initial member. */
 export interface FoundRequest {
-  /** Asker's id in the founders' list. */
+  /** The sender's id in the list of initial members. */
   nodeId: string;
-  /** Asker's data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
-  /** Hash of the founders' list and settings the asker was started with; must agree. */
+  /**
+   * Hash of the initial member list and settings that the sender started with. It must match the
+   * receiver's.
+   */
   foundersHash: string;
-  /** Set by the first founder once it persisted the record, to hand it over. */
+  /** The genesis record, sent by the first initial member once it has persisted it. */
   genesis?:
     | GenesisRecord
     | undefined;
@@ -704,7 +621,7 @@ export interface FoundRequest {
   recovery?: RecoveryNotice | undefined;
 }
 
-/** RecoveryNotice tells a former member where its cluster continues after `cashe recover`. */
+/** RecoveryNotice directs a former member to its cluster after `cashe recover`. */
 export interface RecoveryNotice {
   /** The recovered cluster. */
   clusterId: string;
@@ -714,79 +631,74 @@ export interface RecoveryNotice {
   toNodeId: string;
 }
 
-/** FoundResponse tells what the answering node is. */
+/** FoundResponse describes the bootstrap state of the responding node. */
 export interface FoundResponse {
-  /** Its id. */
   nodeId: string;
-  /** Its data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
-  /** True while it has no genesis record. */
+  /** True while the node has no genesis record. */
   blank: boolean;
-  /** Hash of its founders' list and settings. */
+  /** Hash of the node's initial member list and settings. */
   foundersHash: string;
-  /** Its record when it has one. */
+  /** The node's genesis record, if it has one. */
   genesis?:
     | GenesisRecord
     | undefined;
-  /** True when it is no founder and waits to be admitted, or is not up to answering yet. */
+  /** True if the node is not an initial member and is waiting to join, or is still starting. */
   joining: boolean;
-  /** The most of bytes_max that its memory has room for; 0: not told. */
+  /** The largest bytes_max that fits in the node's memory; 0 if not reported. */
   roomBytes: number;
-  /** Where it stands; empty: not told. */
+  /** The node's zone, or empty. */
   zone: string;
 }
 
-/** IntroduceRequest says which cluster asks. */
+/** IntroduceRequest describes the cluster that wants to add the receiver. */
 export interface IntroduceRequest {
-  /** Id the asked node is expected to have. */
+  /** Id that the receiver is expected to have. */
   nodeId: string;
-  /** Encoded GenesisRecord of the cluster that asks. */
+  /** The cluster's encoded GenesisRecord. */
   genesisRecord: Uint8Array;
-  /** Its settings now. */
+  /** The cluster's current settings. */
   cache: CacheSettings | undefined;
 }
 
-/** IntroduceResponse tells what the answering node is. */
+/** IntroduceResponse describes the responding node. */
 export interface IntroduceResponse {
-  /** Its id. */
   nodeId: string;
-  /** Its data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
-  /** Its address for clients, host:port. */
+  /** Address for clients, host:port. */
   clientAddress: string;
-  /** Its address for peers, host:port. */
+  /** Address for peers, host:port. */
   raftAddress: string;
-  /** Highest log format it can apply. */
+  /** Highest log format that the node can apply. */
   formatVersionMax: number;
-  /** The cluster it belongs to; empty: none yet. */
+  /** The cluster that the node belongs to; empty if it has none yet. */
   clusterId: string;
-  /** It waits to be added. */
+  /** The node is waiting to be added. */
   waiting: boolean;
-  /** Why it would not join the cluster that asks; empty: nothing speaks against it. */
+  /** Why the node cannot join the requesting cluster; empty if it can. */
   problem: string;
-  /** The most of bytes_max that its memory has room for; 0: not told. */
+  /** The largest bytes_max that fits in the node's memory; 0 if not reported. */
   roomBytes: number;
-  /** Where it stands; empty: not told. */
+  /** The node's zone, or empty. */
   zone: string;
   /** As in PeerHello. */
   processId?: string | undefined;
 }
 
-/** AdmitRequest hands a node that waits what AddMember hands a node that asks. */
+/** AdmitRequest gives a waiting node what AddMemberResponse gives a node that joins by itself. */
 export interface AdmitRequest {
-  /** Id it was admitted with. */
   nodeId: string;
-  /** Its data directory. */
+  /** Random id of the node's data directory. */
   nodeUid: string;
-  /** Its replica id. */
   replicaId: number;
   /** Encoded GenesisRecord of the cluster. */
   genesisRecord: Uint8Array;
-  /** All members, itself included. */
+  /** All members, including the new node. */
   members: NodeRecord[];
 }
 
-/** AdmitResponse is sent once the node keeps it durably; it has no fields. */
 export interface AdmitResponse {
 }
 
@@ -7117,8 +7029,8 @@ export const RelayResponse: MessageFns<RelayResponse> = {
 export type RaftService = typeof RaftService;
 export const RaftService = {
   /**
-   * AppendEntries carries replication and heartbeats of all groups from one node to another, and
-   * the answers back. One stream per node pair and direction.
+   * AppendEntries carries the replication messages and heartbeats of all groups from one node to
+   * another, and their responses. There is one stream per pair of nodes and direction.
    */
   appendEntries: {
     path: "/cashe.raft.v1.Raft/AppendEntries" as const,
@@ -7130,7 +7042,7 @@ export const RaftService = {
       Buffer.from(AppendEntriesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): AppendEntriesResponse => AppendEntriesResponse.decode(value),
   },
-  /** RequestVote asks for a vote, or with pre_vote whether it would be granted. */
+  /** RequestVote requests a vote. With pre_vote, it only checks whether the vote would be granted. */
   requestVote: {
     path: "/cashe.raft.v1.Raft/RequestVote" as const,
     requestStream: false as const,
@@ -7140,7 +7052,7 @@ export const RaftService = {
     responseSerialize: (value: RequestVoteResponse): Buffer => Buffer.from(RequestVoteResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RequestVoteResponse => RequestVoteResponse.decode(value),
   },
-  /** InstallSnapshot sends a snapshot as chunks of its byte stream, on a channel of its own. */
+  /** InstallSnapshot streams a snapshot in chunks, over a separate connection. */
   installSnapshot: {
     path: "/cashe.raft.v1.Raft/InstallSnapshot" as const,
     requestStream: true as const,
@@ -7162,7 +7074,10 @@ export const RaftService = {
     responseSerialize: (value: TimeoutNowResponse): Buffer => Buffer.from(TimeoutNowResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): TimeoutNowResponse => TimeoutNowResponse.decode(value),
   },
-  /** Forward carries calls that another node accepted to the leader; they go no further. */
+  /**
+   * Forward carries client requests from the node that received them to the leader. They are never
+   * forwarded again.
+   */
   forward: {
     path: "/cashe.raft.v1.Raft/Forward" as const,
     requestStream: true as const,
@@ -7172,7 +7087,10 @@ export const RaftService = {
     responseSerialize: (value: ForwardResponse): Buffer => Buffer.from(ForwardResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ForwardResponse => ForwardResponse.decode(value),
   },
-  /** Found lets founders find each other and agree on the genesis record (rule R25). */
+  /**
+   * Found lets the initial members discover each other and agree on the genesis record at
+   * bootstrap.
+   */
   found: {
     path: "/cashe.raft.v1.Raft/Found" as const,
     requestStream: false as const,
@@ -7182,7 +7100,7 @@ export const RaftService = {
     responseSerialize: (value: FoundResponse): Buffer => Buffer.from(FoundResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): FoundResponse => FoundResponse.decode(value),
   },
-  /** Introduce asks who listens at a raft address, for a cluster that is to admit it (rule R25). */
+  /** Introduce identifies the node at a Raft address, before the cluster admits it. */
   introduce: {
     path: "/cashe.raft.v1.Raft/Introduce" as const,
     requestStream: false as const,
@@ -7192,7 +7110,7 @@ export const RaftService = {
     responseSerialize: (value: IntroduceResponse): Buffer => Buffer.from(IntroduceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): IntroduceResponse => IntroduceResponse.decode(value),
   },
-  /** Admit tells a node that waits to be added that the cluster admitted it; repeating it is safe. */
+  /** Admit notifies a node started with --wait-for-join that it has been admitted. It is idempotent. */
   admit: {
     path: "/cashe.raft.v1.Raft/Admit" as const,
     requestStream: false as const,
@@ -7216,23 +7134,29 @@ export const RaftService = {
 
 export interface RaftServer extends UntypedServiceImplementation {
   /**
-   * AppendEntries carries replication and heartbeats of all groups from one node to another, and
-   * the answers back. One stream per node pair and direction.
+   * AppendEntries carries the replication messages and heartbeats of all groups from one node to
+   * another, and their responses. There is one stream per pair of nodes and direction.
    */
   appendEntries: handleBidiStreamingCall<AppendEntriesRequest, AppendEntriesResponse>;
-  /** RequestVote asks for a vote, or with pre_vote whether it would be granted. */
+  /** RequestVote requests a vote. With pre_vote, it only checks whether the vote would be granted. */
   requestVote: handleUnaryCall<RequestVoteRequest, RequestVoteResponse>;
-  /** InstallSnapshot sends a snapshot as chunks of its byte stream, on a channel of its own. */
+  /** InstallSnapshot streams a snapshot in chunks, over a separate connection. */
   installSnapshot: handleClientStreamingCall<InstallSnapshotRequest, InstallSnapshotResponse>;
   /** TimeoutNow asks a follower to campaign at once (thesis section 3.10). */
   timeoutNow: handleUnaryCall<TimeoutNowRequest, TimeoutNowResponse>;
-  /** Forward carries calls that another node accepted to the leader; they go no further. */
+  /**
+   * Forward carries client requests from the node that received them to the leader. They are never
+   * forwarded again.
+   */
   forward: handleBidiStreamingCall<ForwardRequest, ForwardResponse>;
-  /** Found lets founders find each other and agree on the genesis record (rule R25). */
+  /**
+   * Found lets the initial members discover each other and agree on the genesis record at
+   * bootstrap.
+   */
   found: handleUnaryCall<FoundRequest, FoundResponse>;
-  /** Introduce asks who listens at a raft address, for a cluster that is to admit it (rule R25). */
+  /** Introduce identifies the node at a Raft address, before the cluster admits it. */
   introduce: handleUnaryCall<IntroduceRequest, IntroduceResponse>;
-  /** Admit tells a node that waits to be added that the cluster admitted it; repeating it is safe. */
+  /** Admit notifies a node started with --wait-for-join that it has been admitted. It is idempotent. */
   admit: handleUnaryCall<AdmitRequest, AdmitResponse>;
   /** Relay serves a client's Status or Backup call that another member received. */
   relay: handleServerStreamingCall<RelayRequest, RelayResponse>;
@@ -7240,8 +7164,8 @@ export interface RaftServer extends UntypedServiceImplementation {
 
 export interface RaftClient extends Client {
   /**
-   * AppendEntries carries replication and heartbeats of all groups from one node to another, and
-   * the answers back. One stream per node pair and direction.
+   * AppendEntries carries the replication messages and heartbeats of all groups from one node to
+   * another, and their responses. There is one stream per pair of nodes and direction.
    */
   appendEntries(): ClientDuplexStream<AppendEntriesRequest, AppendEntriesResponse>;
   appendEntries(options: Partial<CallOptions>): ClientDuplexStream<AppendEntriesRequest, AppendEntriesResponse>;
@@ -7249,7 +7173,7 @@ export interface RaftClient extends Client {
     metadata: Metadata,
     options?: Partial<CallOptions>,
   ): ClientDuplexStream<AppendEntriesRequest, AppendEntriesResponse>;
-  /** RequestVote asks for a vote, or with pre_vote whether it would be granted. */
+  /** RequestVote requests a vote. With pre_vote, it only checks whether the vote would be granted. */
   requestVote(
     request: RequestVoteRequest,
     callback: (error: ServiceError | null, response: RequestVoteResponse) => void,
@@ -7265,7 +7189,7 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RequestVoteResponse) => void,
   ): ClientUnaryCall;
-  /** InstallSnapshot sends a snapshot as chunks of its byte stream, on a channel of its own. */
+  /** InstallSnapshot streams a snapshot in chunks, over a separate connection. */
   installSnapshot(
     callback: (error: ServiceError | null, response: InstallSnapshotResponse) => void,
   ): ClientWritableStream<InstallSnapshotRequest>;
@@ -7298,11 +7222,17 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: TimeoutNowResponse) => void,
   ): ClientUnaryCall;
-  /** Forward carries calls that another node accepted to the leader; they go no further. */
+  /**
+   * Forward carries client requests from the node that received them to the leader. They are never
+   * forwarded again.
+   */
   forward(): ClientDuplexStream<ForwardRequest, ForwardResponse>;
   forward(options: Partial<CallOptions>): ClientDuplexStream<ForwardRequest, ForwardResponse>;
   forward(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<ForwardRequest, ForwardResponse>;
-  /** Found lets founders find each other and agree on the genesis record (rule R25). */
+  /**
+   * Found lets the initial members discover each other and agree on the genesis record at
+   * bootstrap.
+   */
   found(
     request: FoundRequest,
     callback: (error: ServiceError | null, response: FoundResponse) => void,
@@ -7318,7 +7248,7 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: FoundResponse) => void,
   ): ClientUnaryCall;
-  /** Introduce asks who listens at a raft address, for a cluster that is to admit it (rule R25). */
+  /** Introduce identifies the node at a Raft address, before the cluster admits it. */
   introduce(
     request: IntroduceRequest,
     callback: (error: ServiceError | null, response: IntroduceResponse) => void,
@@ -7334,7 +7264,7 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: IntroduceResponse) => void,
   ): ClientUnaryCall;
-  /** Admit tells a node that waits to be added that the cluster admitted it; repeating it is safe. */
+  /** Admit notifies a node started with --wait-for-join that it has been admitted. It is idempotent. */
   admit(
     request: AdmitRequest,
     callback: (error: ServiceError | null, response: AdmitResponse) => void,
