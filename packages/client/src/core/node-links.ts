@@ -11,7 +11,10 @@ interface NodeLinksEvents {
   onTopology(topology: Topology): void;
 }
 
-type LinkBase = Pick<NodeLinkContext, 'ports' | 'options' | 'reentrancyGuard' | 'onRoom' | 'onServed'> & {
+type LinkBase = Pick<
+  NodeLinkContext,
+  'ports' | 'options' | 'reentrancyGuard' | 'onRoom' | 'onServed'
+> & {
   onPush(push: GroupLeader): void;
 };
 

@@ -112,9 +112,7 @@ export class HostClient {
   }
 
   /** Runs virtual time until the answer is there. */
-  async wait<Reply>(
-    start: (done: (answer: Reply) => void) => void,
-  ): Promise<Reply> {
+  async wait<Reply>(start: (done: (answer: Reply) => void) => void): Promise<Reply> {
     const box: { answer?: Reply } = {};
     start((answer) => {
       box.answer = answer;

@@ -1,6 +1,6 @@
 import { CodecError } from '@cashe/codec';
 import type { ReplicaAddress, SnapshotSink, TimerHandle } from '@cashe/host';
-import { InstallSnapshotResponse as Reply, type InstallSnapshotHead } from '@cashe/proto';
+import { type InstallSnapshotHead, InstallSnapshotResponse as Reply } from '@cashe/proto';
 import type { InstallSnapshotResponse, ReplicaId } from '@cashe/raft';
 import { type handleClientStreamingCall, type sendUnaryData, status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';

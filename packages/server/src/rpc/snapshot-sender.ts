@@ -1,6 +1,6 @@
 import { CodecError } from '@cashe/codec';
 import type { SnapshotSource, TimerHandle } from '@cashe/host';
-import { InstallSnapshotResponse as Reply, type PeerHello } from '@cashe/proto';
+import { type PeerHello, InstallSnapshotResponse as Reply } from '@cashe/proto';
 import type { InstallSnapshotRequest, InstallSnapshotResponse } from '@cashe/raft';
 import type { Client, ServiceError } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';

@@ -15,10 +15,7 @@ const FINAL: ReadonlySet<Code> = new Set([
   Code.PERMISSION_DENIED,
 ]);
 
-type Serve<Reply> = (
-  target: SimulatedNode,
-  answer: (answer: Reply | Error) => void,
-) => void;
+type Serve<Reply> = (target: SimulatedNode, answer: (answer: Reply | Error) => void) => void;
 
 export function simAdmissionPorts(
   world: World,

@@ -95,9 +95,7 @@ export class Scenario {
   }
 
   /** Runs until `ask` has its answer. */
-  async answer<Reply>(
-    ask: (done: (answer: Reply) => void) => void,
-  ): Promise<Reply> {
+  async answer<Reply>(ask: (done: (answer: Reply) => void) => void): Promise<Reply> {
     const answers: Reply[] = [];
     ask((answer) => answers.push(answer));
     await this.simulation.until(() => answers.length > 0, 2 * WAIT_MS, 'an answer');

@@ -46,7 +46,7 @@ describe('raft-cache', () => {
       const { options, warnings } = await load(
         '--local-id=node-2 --raft-addr=localhost:8082 --raft-dir=temp2/ --max-pool=3 ' +
           `--leader-addr=localhost:${port} --port=:8001 ` +
- '--leader-api-endpoint=http://localhost:8000',
+          '--leader-api-endpoint=http://localhost:8000',
       );
       expect(options).toMatchObject({
         id: 'node-2',

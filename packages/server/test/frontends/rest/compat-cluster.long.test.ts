@@ -2,7 +2,7 @@
 // Method: a real node founds a cluster; real blank nodes wait to be added.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
-import { ask, type Reply, post, RestNodes } from './support/rest-nodes.js';
+import { ask, post, type Reply, RestNodes } from './support/rest-nodes.js';
 
 const nodes = new RestNodes();
 afterEach(() => nodes.stopAll());
