@@ -13,7 +13,7 @@ interface LeadershipLine {
 }
 
 /** What a group has told in the window. */
-interface OpPayload {
+interface LogWindow {
   readonly windowEndMs: number;
   lines: number;
   leftOut: number;
@@ -29,7 +29,9 @@ export class LeadershipLog {
   readonly #log: Pick<Logger, 'info'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** One for each group at the most. */
-  readonly #told = new Map<number, OpPayload>();
+  readonly #told = new Map<number, LogWindow>();
+  /** By group: the term of the latest change, if that change left the group without a leader. */
+  readonly #leaderlessTerms = new Map<number, number>();
 
   constructor(log: Pick<Logger, 'info'>, clock: Pick<Clock, 'nowMs'>) {
     this.#log = log;
@@ -37,6 +39,15 @@ export class LeadershipLog {
   }
 
   note(line: LeadershipLine): void {
+    const { group, term, leader } = line;
+    // Without a quorum, a replica alternates between follower and pre-candidate indefinitely.
+    if (leader === '' && this.#leaderlessTerms.get(group) === term) return;
+    if (leader === '') this.#leaderlessTerms.set(group, term);
+    else this.#leaderlessTerms.delete(group);
+    this.#write(line);
+  }
+
+  #write(line: LeadershipLine): void {
     const told = this.#current(line.group);
     if (told.lines >= LEADERSHIP_LINES_MAX) {
       told.leftOut += 1;
@@ -54,11 +65,11 @@ export class LeadershipLog {
       if (last === undefined || this.#clock.nowMs() < windowEndMs) continue;
       // The line itself is none of those left out.
       this.#told.set(group, this.#window(leftOut - 1));
-      this.note(last);
+      this.#write(last);
     }
   }
 
-  #current(group: number): OpPayload {
+  #current(group: number): LogWindow {
     const before = this.#told.get(group);
     if (before !== undefined && this.#clock.nowMs() < before.windowEndMs) return before;
     const told = this.#window(before?.leftOut ?? 0);
@@ -66,7 +77,7 @@ export class LeadershipLog {
     return told;
   }
 
-  #window(leftOut: number): OpPayload {
+  #window(leftOut: number): LogWindow {
     const windowEndMs = this.#clock.nowMs() + WINDOW_MS;
     return { windowEndMs, lines: 0, leftOut, last: undefined };
   }
