@@ -89,6 +89,9 @@ cache:
   # or 256MiB, so more nodes than copies hold more; replicated: stated when the cluster is
   # founded. Default: what the memory of every founder has room for.
   # max_bytes: 256MiB
+  # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 8MiB;
+  # cannot be changed after bootstrap; replicated: stated when the cluster is founded.
+  max_value_bytes: 1MiB
   # --eviction, CASHE_CACHE_EVICTION: when full: lru (least recently used keys go) or noeviction
   # (writes are refused); replicated: stated when the cluster is founded.
   eviction: lru

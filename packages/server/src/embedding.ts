@@ -9,6 +9,7 @@ import { nodeMemory } from './config/memory.js';
 import type { AuditLevel, Founder, RunningNode } from './config/options.js';
 import { resolveOptions } from './config/resolve.js';
 import { type OptionKey, optionKeys, optionSpecs, sectionOf } from './config/schema.js';
+import type { CacheValues } from './config/sections/cache.js';
 import type { SettingOptions } from './config/setting-option.js';
 import type { Given, Source } from './config/source.js';
 import { rejectMisspelled } from './embedded-option-names.js';
@@ -19,7 +20,7 @@ import { startNode as startResolved } from './node.js';
 type Camel<Name extends string> = Name extends `${infer Head}_${infer Rest}`
   ? `${Head}${Capitalize<Camel<Rest>>}`
   : Name;
-type Replicated = SettingOptions<'cache' | 'cluster'>;
+type Replicated = CacheValues & SettingOptions<'cluster'>;
 
 /**
  * What a cluster is founded with: `capacity`, `maxBytes` and all else that is replicated, by the

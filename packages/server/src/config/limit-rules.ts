@@ -55,11 +55,12 @@ function* timingErrors(options: Stated): Generator<Broken> {
   }
 }
 
-/** The bounds of the log, for values of the default size; see `logSizeProblem`. */
+/** Checks the log's size limits against each other and against the configured value limit. */
 function* logErrors(options: Stated): Generator<Broken> {
   const proposalBytesMax = withFallback(options, 'raft.proposal_bytes_max');
   const tailBytesMax = withFallback(options, 'raft.tail_bytes_max');
-  const text = tailError({ proposalBytesMax, tailBytesMax }, VALUE_BYTES_MAX_DEFAULT);
+  const valueBytesMax = options['cache.max_value_bytes'] ?? VALUE_BYTES_MAX_DEFAULT;
+  const text = tailError({ proposalBytesMax, tailBytesMax }, valueBytesMax);
   if (text !== undefined) {
     yield { key: blamed(options, 'raft.tail_bytes_max', 'raft.proposal_bytes_max'), text };
   }

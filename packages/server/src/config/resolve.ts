@@ -232,7 +232,8 @@ function httpOptions(stated: Stated, tls: TlsOptions | undefined): HttpOptions {
 function givenSettings(stated: Stated): GivenSettings {
   const values: Readonly<Record<string, unknown>> = stated;
   const given = changeableSettings.map((name) => [name, values[settingRules[name].key]] as const);
-  return Object.fromEntries(given.filter(([, value]) => value !== undefined));
+  const fixed = ['valueBytesMax', stated['cache.max_value_bytes']] as const;
+  return Object.fromEntries([...given, fixed].filter(([, value]) => value !== undefined));
 }
 
 function logOptions(stated: Stated, { terminal }: Surroundings): LogOptions {

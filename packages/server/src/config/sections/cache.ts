@@ -2,7 +2,7 @@
 import type { OptionSpecs } from '../option.js';
 import { type SettingOptions, settingOption } from '../setting-option.js';
 
-export type CacheValues = SettingOptions<'cache'>;
+export type CacheValues = SettingOptions<'cache'> & { readonly 'cache.max_value_bytes': number };
 
 /** Its default follows from the machine. */
 const { fallback: _, ...maxBytes } = settingOption('bytesMax');
@@ -23,6 +23,11 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
       'so more nodes than copies hold more',
     defaultText: 'what the memory of every founder has room for',
     example: '256MiB',
+  },
+  'cache.max_value_bytes': {
+    ...settingOption('valueBytesMax'),
+    flag: { name: '--max-value-bytes', argument: 'BYTES' },
+    help: 'size limit of one value, from 1KiB to 8MiB; cannot be changed after bootstrap',
   },
   'cache.eviction': {
     ...settingOption('eviction'),

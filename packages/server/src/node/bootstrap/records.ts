@@ -161,7 +161,7 @@ export function recordsOf(members: readonly Omit<NodeRecord, 'formatVersionMax'>
 
 /** One sentence for each stated setting that differs from what the cluster has (R25). */
 export function settingDifferences(given: GivenSettings, stored: Settings): readonly string[] {
-  return changeableSettings.flatMap((name) => {
+  const differences = changeableSettings.flatMap((name) => {
     const stated = given[name];
     if (stated === undefined || stated === stored[name]) return [];
     const { key } = settingRules[name];
@@ -169,6 +169,13 @@ export function settingDifferences(given: GivenSettings, stored: Settings): read
     const found = `${flagOf(key)} is ${stated}, but the cluster has ${stored[name]}`;
     return [`${found}, which counts: leave it out or state the same value here, or ${change}`];
   });
+  const { valueBytesMax = stored.valueBytesMax } = given;
+  if (valueBytesMax === stored.valueBytesMax) return differences;
+  return [
+    ...differences,
+    `${flagOf('cache.max_value_bytes')} is ${valueBytesMax}, but the cluster was bootstrapped ` +
+      `with ${stored.valueBytesMax}; to change the limit, restore a backup into a new cluster`,
+  ];
 }
 
 function flagOf(key: string): string {
