@@ -1,4 +1,6 @@
-/** @cashe/host: what a node decides, turn by turn; disks, sockets and clocks are given to it. */
+/**
+ * @cashe/host: a node's main loop and all its decisions. Disks, sockets and clocks are injected.
+ */
 export {
   type AccessAudit,
   type AccessPorts,

@@ -1,6 +1,6 @@
 /**
- * The host's ports: what the turn loop needs from the world. Production drivers live in the
- * server's `wal/` and `rpc/`; the simulator doubles these interfaces. Those of the disk are in
+ * The interfaces through which the host reaches the network and the clock. The server package
+ * implements them for production, and the simulator has test doubles. The disk interfaces are in
  * `storage-ports.ts`.
  */
 import type {
@@ -30,7 +30,7 @@ import type {
 /** Monotonic and wall time; `nowMs` never goes back and has sub-millisecond resolution. */
 export interface Clock {
   nowMs(): number;
-  /** Wall time, ms since 1970: in block headers, and where no replica knows cluster time (R16). */
+  /** Unix time in ms. Used in WAL block headers, and when no replica knows the cluster time. */
   wallMs(): number;
 }
 
@@ -38,11 +38,11 @@ export interface TimerHandle {
   cancel(): void;
 }
 
-/** When things run. */
+/** Timers and deferred callbacks. */
 export interface Scheduler {
   /** Runs once after the I/O that is ready now has been handled (setImmediate). */
   defer(run: () => void): void;
-  /** As `defer`, or earlier: once the callback that runs now is over. */
+  /** Like `defer`, but may run as early as the end of the current callback. */
   soon?(run: () => void): void;
   every(ms: number, run: () => void): TimerHandle;
   after(ms: number, run: () => void): TimerHandle;
@@ -56,14 +56,14 @@ export interface Logger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;
 }
 
-/** A digest of group state at an index (R12), as two unsigned 32-bit halves. */
+/** A digest of a group's state at a log index, as two unsigned 32-bit halves. */
 export interface Digest {
   readonly index: LogIndex;
   readonly high: number;
   readonly low: number;
 }
 
-/** Host-level messages between replicas, beside the consensus core's. */
+/** A follower's state digest, sent to the leader to detect divergence. Not a Raft message. */
 export interface DigestReport {
   readonly kind: 'digestReport';
   readonly from: ReplicaId;
@@ -77,30 +77,32 @@ export interface DigestVerdict {
   readonly to: ReplicaId;
   readonly term: number;
   readonly digest: Digest;
-  /** False: no quorum agrees on any digest. */
+  /** False if no quorum agrees on any digest. */
   readonly agreed: boolean;
 }
-/** The trace that an entry of a message belongs to: for spans only, never part of the log. */
+/**
+ * The trace context of an entry in a message. Used only for spans, and never written to the log.
+ */
 export interface EntryTrace {
   readonly index: LogIndex;
   readonly traceparent: string;
 }
 
-/** The core's message, with the traces of some of its entries beside them. */
+/** An AppendEntries message with the trace contexts of some of its entries. */
 export interface TracedAppend extends AppendEntriesRequest {
   readonly traces: readonly EntryTrace[];
 }
 export type PeerMessage = Message | TracedAppend | DigestReport | DigestVerdict | GroupNotice;
 
 /**
- * What a group's leader tells every node of itself: many have no replica of the group, and one of
- * them decides who gets one. Between replicas of group 0, which are everywhere.
+ * A shard leader's heartbeat to every node, for request routing and placement planning. It is
+ * addressed between meta group replicas, which exist on every node.
  */
 export interface GroupNotice {
   readonly kind: 'groupNotice';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
-  /** Of the group, in which the leader leads. */
+  /** The shard leader's term. */
   readonly term: number;
   readonly about: GroupState;
 }
@@ -108,27 +110,27 @@ export interface GroupNotice {
 export interface GroupState {
   readonly group: number;
   readonly leaderId: ReplicaId;
-  /** Committed. */
+  /** The committed configuration. */
   readonly configuration: Configuration;
-  /** Members that answer and could serve if they led (R45); the leader is one of them. */
+  /** Responsive members that could serve as leader, including the leader itself. */
   readonly caughtUp: readonly ReplicaId[];
   readonly accessRevision: number;
   readonly settingsRevision: number;
-  /** What it holds is within its part of the limits. */
+  /** Whether the shard's data fits its share of the cache limits. */
   readonly isWithinLimits: boolean;
-  /** How many it has. */
+  /** The number of slots that the shard owns. */
   readonly slots: number;
-  /** Some of them, or of their keys, are on their way to it or from it (R41). */
+  /** Whether slots or their keys are migrating into or out of the shard. */
   readonly isMovingSlots: boolean;
 }
 
-/** A replica as others reach it: ids count within a group. */
+/** Identifies a replica across the cluster. Replica ids are unique only within a group. */
 export interface ReplicaAddress {
   readonly group: number;
   readonly replicaId: ReplicaId;
 }
 
-/** Who another node is, and what lives there. */
+/** Another node's identity, address and replicas. */
 export interface PeerIdentity {
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -140,12 +142,14 @@ export interface PeerIdentity {
 /** Reads a snapshot's byte stream, verified, in chunks of at most 256 KiB. */
 export interface SnapshotSource {
   readonly sizeBytes: number;
-  /** `undefined` bytes and no error: the end. At most one read outstanding. */
+  /**
+   * Signals the end of the stream with no chunk and no error. At most one read may be outstanding.
+   */
   read(done: (error: Error | undefined, chunk: Uint8Array | undefined) => void): void;
   close(): void;
 }
 
-/** How much of a snapshot from a peer is here. */
+/** The progress of a snapshot being received from a peer. */
 export interface ArrivingSnapshot {
   readonly receivedBytes: number;
   readonly sizeBytes: number;
@@ -154,31 +158,40 @@ export interface ArrivingSnapshot {
 /** Receives a snapshot's byte stream, one call at a time; `finish` or `abort` ends it. */
 export interface SnapshotSink {
   write(chunk: Uint8Array, done: (error: Error | undefined) => void): void;
-  /** All bytes are there: verify and sync them, then hand the message to the replica. */
+  /**
+   * Call after the last chunk. Verifies and syncs the snapshot, then passes the message to the
+   * replica.
+   */
   finish(done: (error: Error | undefined) => void): void;
   abort(): void;
 }
 
 /**
- * Carries messages between nodes (R28): one stream per node pair and direction, heartbeats and
- * votes first (R5). Loss is allowed and reported; memory growth is not: a full queue drops.
+ * Carries messages between nodes, on one stream per node pair and direction, with priority for
+ * heartbeats and votes. Queues are bounded: a full queue drops messages and reports the loss.
  */
 export interface Transport {
-  /** The peers to keep connections to; others are closed. Called on every change. */
+  /** Sets the peers to stay connected to, and closes other connections. Called on every change. */
   setPeers(peers: readonly PeerIdentity[]): void;
   /** Queues a message for `message.to`. Sent by `flush`, at most one batch per peer. */
   send(group: number, message: PeerMessage): void;
   flush(): void;
-  /** Whether messages to the replica can leave now. */
+  /** Whether the replica's node is currently connected. */
   isConnected(replica: ReplicaAddress): boolean;
-  /** Streams a snapshot on a channel of its own; `done(false)` when it did not arrive whole. */
+  /**
+   * Streams a snapshot on a separate connection. Calls `done(false)` if it did not arrive
+   * completely.
+   */
   sendSnapshot(
     group: number,
     message: InstallSnapshotRequest,
     source: SnapshotSource,
     done: (delivered: boolean) => void,
   ): void;
-  /** Sends a call to where the replica lives (hop 1); `done(undefined)`: the answer was lost. */
+  /**
+   * Forwards a call to the replica's node, which never forwards it again. `done(undefined)` means
+   * that the response was lost.
+   */
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
@@ -187,27 +200,33 @@ export interface Transport {
   close(): void;
 }
 
-/** What the transport tells the host. Called from I/O callbacks: implementations only enqueue. */
+/**
+ * Transport events. These are called from I/O callbacks, so implementations must only enqueue work.
+ */
 export interface TransportHandler {
   onMessage(group: number, message: PeerMessage): void;
   /** Messages to the replica were or may have been lost. */
   onUnreachable(replica: ReplicaAddress): void;
-  /** The replica's process is certainly gone: connection reset, reconnect refused (R7). */
+  /**
+   * The replica's process is certainly dead: the connection was reset and the reconnect refused.
+   */
   onRefused(replica: ReplicaAddress): void;
   onConnected(node: PeerIdentity): void;
-  /** A snapshot of that size begins to arrive; undefined refuses it. */
+  /** A snapshot transfer is starting. Return undefined to reject it. */
   onSnapshot(
     group: number,
     message: InstallSnapshotRequest,
     sizeBytes: number,
   ): SnapshotSink | undefined;
-  /** A call forwarded by a peer, which may be no member any more; exactly one answer. */
+  /**
+   * Handles a call forwarded by a peer, which may no longer be a member. Must respond exactly once.
+   */
   onForwarded(
     call: ForwardedCall,
     from: ForwardingNode,
     answer: (answer: ForwardedResponse) => void,
   ): void;
-  /** A peer introduced itself; its addresses may be newer than what is known. */
+  /** A peer sent its hello, whose addresses may be newer than the known ones. */
   onPeerHello(peer: PeerIntroduction): void;
 }
 
@@ -217,14 +236,14 @@ export interface PeerIntroduction {
   readonly nodeUid: string;
   readonly clientAddress: string;
   readonly raftAddress: string;
-  /** As `Room` has it. */
+  /** The largest `cache.max_bytes` that fits in the peer's memory, or 0 if unknown. */
   readonly roomBytes: number;
 }
 
-/** Who forwards calls; with TLS the certificate of the connection names the same node. */
+/** The node that forwarded a call. With TLS, the connection's certificate names the same node. */
 export type ForwardingNode = Pick<PeerIntroduction, 'nodeId' | 'nodeUid'>;
 
-/** A call travelling to the leader; `transmission` inside is the forwarding node's own. */
+/** A call forwarded to the leader. Its `transmission` number is assigned by the forwarding node. */
 export type ForwardedCall =
   | { readonly kind: 'write'; readonly batch: WriteBatch; readonly origin: Origin }
   | { readonly kind: 'read'; readonly batch: ReadBatch; readonly origin: Origin }
@@ -232,24 +251,24 @@ export type ForwardedCall =
   | { readonly kind: 'close'; readonly close: CloseSession; readonly origin: Origin }
   | (Requester & { readonly kind: 'admin'; readonly call: AdminCall });
 
-/** Tells when a caller has left. The platform's AbortSignal is one. */
+/** Signals that a caller has cancelled. The standard AbortSignal satisfies this interface. */
 export interface LeaveSignal {
   readonly aborted: boolean;
   addEventListener(type: 'abort', listener: () => void): void;
   removeEventListener(type: 'abort', listener: () => void): void;
 }
 
-/** Who asks for something about the cluster, and how long they wait. */
+/** The caller of an admin call, and the time left until its deadline. */
 export interface Requester {
   readonly origin: Origin;
   readonly remainingMs: number;
-  /** Aborted when the caller leaves: nobody waits for the answer any more. */
+  /** Aborted when the caller cancels or disconnects. */
   readonly signal?: LeaveSignal | undefined;
 }
 
 export type ForwardedResponse = WriteAnswer | ReadAnswer | SessionAnswer | AdminResponse;
 
-/** What operators and nodes ask of the leader: members, leadership, access and settings. */
+/** Admin requests from operators and nodes: membership, leadership, access policy and settings. */
 export type AdminCall =
   | { readonly kind: 'listMembers' }
   | {
@@ -261,12 +280,14 @@ export type AdminCall =
       readonly formatVersionMax: number;
       readonly clusterId: string;
       readonly rejoin: boolean;
-      /** As `Room` has it. */
+      /** The largest `cache.max_bytes` that fits in the node's memory, or 0 if unknown. */
       readonly roomBytes: number;
-      /** As its record has it. */
+      /** The node's failure zone, or empty if not set. */
       readonly zone: string;
     }
-  /** `replace`: one new directory may join under the id, which is kept out otherwise. */
+  /**
+   * With `replace`, one new data directory may join under the same id. Otherwise the id is banned.
+   */
   | { readonly kind: 'removeMember'; readonly nodeId: string; readonly replace: boolean }
   | { readonly kind: 'readmitMember'; readonly nodeId: string }
   | { readonly kind: 'cordonMember'; readonly nodeId: string }
@@ -278,13 +299,13 @@ export type AdminCall =
       readonly from: string;
       readonly to: string;
     }
-  /** `into`: groups that are to have its slots; 0: as many as make sense. */
+  /** `into` is the number of shards to split into, or 0 for the default. */
   | { readonly kind: 'splitGroup'; readonly group: number; readonly into: number }
   /** From a node that has observed a reason to hold automatic splits; bits of `SplitHold`. */
   | { readonly kind: 'holdSplits'; readonly holds: number }
   | { readonly kind: 'transferLeadership'; readonly group: number; readonly nodeId: string }
   | { readonly kind: 'getAccess' }
-  /** A token with an empty hash keeps the one it has. */
+  /** A token with an empty hash keeps its stored hash. */
   | {
       readonly kind: 'setAccess';
       readonly policy: AccessPolicy;
@@ -293,7 +314,7 @@ export type AdminCall =
   | { readonly kind: 'getSettings' }
   | { readonly kind: 'changeSettings'; readonly changes: SettingsChanges };
 
-/** What a member is in a group's configuration. */
+/** A member's role in a group's configuration. */
 export type MemberPart = 'voter' | 'learner' | 'none';
 
 export interface MemberView {
@@ -302,9 +323,9 @@ export interface MemberView {
   readonly clientAddress: string;
   readonly raftAddress: string;
   readonly replicaId: ReplicaId;
-  /** What is committed, and not about to be replaced: what counts whoever is lost now. */
+  /** The committed role. During a joint change, the role from before the change. */
   readonly role: MemberPart;
-  /** What a change under way makes of it; undefined: none is. */
+  /** The role after the membership change in progress, or undefined if the role is not changing. */
   readonly becomes?: MemberPart | undefined;
   readonly leaving: boolean;
   readonly cordoned: boolean;
@@ -318,20 +339,20 @@ export interface ReplicaPlace {
   readonly group: number;
   readonly nodeId: string;
   readonly replicaId: ReplicaId;
-  /** What is committed; 'none': its group has yet to take it in, or nobody has told. */
+  /** The committed role. 'none' if the group has not added the replica yet or has not reported. */
   readonly role: MemberPart;
-  /** It goes as soon as its group can do without it. */
+  /** The replica will be removed as soon as its group can do without it. */
   readonly leaving: boolean;
   readonly leader: boolean;
 }
 
-/** How much has come about of what is to be. */
+/** The progress of rebalancing and splitting. */
 export interface MoveProgress {
-  /** Of groups of keys. */
+  /** Counts shard replicas only, not those of the meta group. */
   readonly replicasInPlace: number;
   readonly replicasWanted: number;
   readonly slotsMoved: number;
-  /** 0: no group is being split. */
+  /** 0 if no split is in progress. */
   readonly slotsToMove: number;
 }
 
@@ -346,13 +367,13 @@ export type AdminResponse = { readonly kind: 'admin' } & (
       readonly result: 'members';
       readonly members: readonly MemberView[];
       readonly replicas: readonly ReplicaPlace[];
-      /** What is still to come until each node has its share, a sentence each; none: nothing. */
+      /** The pending rebalancing work, one sentence each. Empty if the cluster is balanced. */
       readonly waitsFor: readonly string[];
-      /** Packed; none: as the cluster was founded. */
+      /** The packed slot map. Empty if it is unchanged since bootstrap. */
       readonly slots: readonly number[];
-      /** The group that is being split; undefined: none is. */
+      /** The group being split, if any. */
       readonly splitting: number | undefined;
-      /** undefined: nothing is still to come, or nobody knows yet. */
+      /** Undefined if no work is pending or progress is not known yet. */
       readonly progress: MoveProgress | undefined;
     }
   | {
@@ -365,20 +386,23 @@ export type AdminResponse = { readonly kind: 'admin' } & (
     }
   | { readonly result: 'removed' }
   | { readonly result: 'readmitted' }
-  /** It is recorded, and comes about by itself. */
+  /** The move is recorded and proceeds in the background. */
   | { readonly result: 'replicaMoving' }
-  /** As with replicas: the groups that there will be in the end, and slots move to them. */
+  /**
+   * The split is recorded and proceeds in the background. `groups` are the shards that receive
+   * slots.
+   */
   | { readonly result: 'splitting'; readonly groups: readonly number[] }
-  /** Answers cordonMember and uncordonMember. */
+  /** The response to cordonMember and uncordonMember. */
   | { readonly result: 'cordonSet' }
   | {
       readonly result: 'access';
-      /** Its tokens without their hashes. */
+      /** Token hashes are omitted. */
       readonly policy: AccessPolicy;
       readonly revision: number;
     }
   | { readonly result: 'accessSet'; readonly revision: number }
-  /** Answers getSettings and changeSettings. */
+  /** The response to getSettings and changeSettings. */
   | { readonly result: 'settings'; readonly settings: Settings; readonly revision: number }
   | {
       readonly result: 'transferred';

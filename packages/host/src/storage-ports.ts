@@ -1,22 +1,23 @@
 /**
- * What the host asks of stable storage: the write-ahead log, snapshot files and the data directory.
+ * The host's interfaces to stable storage: the write-ahead log, snapshot files and the data
+ * directory.
  *
- * Everything used while the node serves takes callbacks, never promises: a deterministic simulator
- * drives these ports step by step, and the append path is hot. A callback never runs inside the
- * call that got it. Only opening (boot) is asynchronous by promise.
+ * Everything used while the node serves takes callbacks rather than promises, because the
+ * deterministic simulator drives these ports step by step and the append path is hot. A callback is
+ * never called synchronously. Only opening the storage at startup uses promises.
  */
 import type { Entry, HardState, LogIndex, ReplicaId, SnapshotMeta } from '@cashe/raft';
 
 /**
- * - `corrupt`: bytes that were durable are not what was written; refuse to start, naming the place.
- * - `io`: a call of the operating system failed; never retried (R39).
+ * - `corrupt`: durable bytes differ from what was written. The node refuses to start.
+ * - `io`: a system call failed. It is never retried, because the on-disk state is then unknown.
  * - `noSpace`: the disk is full.
  * - `locked`: another process holds the data directory.
- * - `foreign`: the directory holds something that is not ours, or a newer format.
+ * - `foreign`: the directory holds files that are not Cashe's, or a newer format.
  */
 export type WalErrorKind = 'corrupt' | 'io' | 'noSpace' | 'locked' | 'foreign';
 
-/** The one error of storage. `file` and `offset` say where; 0 when there is no better offset. */
+/** The error type of all storage operations. `offset` is 0 if no position in `file` is known. */
 export interface WalError extends Error {
   readonly kind: WalErrorKind;
   readonly file: string;
@@ -27,57 +28,62 @@ export interface WalError extends Error {
 export type StorageDone = (error: WalError | undefined) => void;
 
 /**
- * Points the log at a snapshot file that is durable under its name (R38). `file` is empty only for
- * the state a replica is created with (`lastIncludedIndex` 0): then `meta` merely carries the
- * configuration it starts from.
+ * A WAL record that points to a durable snapshot file. `file` is empty only for a replica's initial
+ * state (`lastIncludedIndex` 0), where `meta` just carries the initial configuration.
  */
 export interface SnapshotMarker {
   readonly meta: SnapshotMeta;
   readonly file: string;
   /**
-   * True for an installed snapshot whose entry is not in the log: every entry goes, and the log
-   * restarts after `lastIncludedIndex`. False: entries above it stay (Raft figure 13, step 6).
+   * True for an installed snapshot whose last entry is not in the log: all entries are discarded
+   * and the log restarts after `lastIncludedIndex`. If false, later entries are kept (Raft paper,
+   * figure 13, step 6).
    */
   readonly replacesLog: boolean;
 }
 
-/** What one group wants durable. Order of effect: hard state, snapshot, entries, tombstone. */
+/**
+ * One group's records to persist. They take effect in the order: hard state, snapshot, entries,
+ * tombstone.
+ */
 export interface GroupRecords {
   readonly group: number;
-  /** A replica id not seen before in this group starts a new, empty replica (R8). */
+  /** A replica id not seen before in this group starts a new, empty replica. */
   readonly replicaId: ReplicaId;
   readonly hardState: HardState | undefined;
   /** Contiguous; they replace everything from `entries[0].index` on. */
   readonly entries: readonly Entry[];
   readonly snapshot: SnapshotMarker | undefined;
-  /** The replica is gone for ever: its data may be deleted once this is durable (R8). */
+  /**
+   * Marks the replica as permanently removed. Its data may be deleted once this record is durable.
+   */
   readonly tombstone: boolean;
 }
 
-/** One group as it is on disk; what a replica starts from. */
+/** A group's durable state, from which its replica starts. */
 export interface GroupLog {
   readonly group: number;
-  /** 0: only tombstones of earlier replicas are known. */
+  /** 0 if the WAL has only tombstones of earlier replicas. */
   readonly replicaId: ReplicaId;
   /** Highest replica id of this group that has a tombstone here; 0: none. */
   readonly tombstonedReplicaId: ReplicaId;
   /** `commitIndex` may lag, and is never above `lastIndex`. */
   readonly hardState: HardState;
   readonly snapshot: SnapshotMarker | undefined;
-  /** Durable entries that can be read: none when `lastIndex` is below `firstIndex`. */
+  /** The range of durable, readable entries. Empty if `lastIndex` is below `firstIndex`. */
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
-  /** Wall time, ms, in the header of the block that holds the newest entries; 0: none (R16). */
+  /** The wall time in the header of the block with the newest entries, or 0 if there is none. */
   readonly lastEntryWallTimeMs: number;
 }
 
 /**
- * - `ready`
- * - `waitingForSpace`: the disk was full while a segment was being prepared; tried again each
- *   second. R9: the leader refuses proposals and may hand over.
- * - `full`: the log is at its bound (R6): take no entries until snapshots released segments. Hard
- *   states and snapshot markers are still accepted.
- * - `failed`: a write or sync failed, perhaps beside any append; the node must stop (R39).
+ * - `ready`: appends are accepted.
+ * - `waitingForSpace`: the disk was full while preparing a segment, which is retried every second.
+ *   Leaders reject proposals and may transfer leadership.
+ * - `full`: the WAL is at its size limit, so the host must append no entries until snapshots free
+ *   segments. Hard states and snapshot markers are still accepted.
+ * - `failed`: a write or fsync failed, possibly in the background. The node must stop.
  */
 export type WalState = 'ready' | 'waitingForSpace' | 'full' | 'failed';
 
@@ -86,13 +92,13 @@ export interface WalStatus {
   readonly diskBytes: number;
   readonly diskBytesMax: number;
   readonly segmentCount: number;
-  /** Whose entries keep the oldest segment; undefined when it may go. */
+  /** The group whose entries pin the oldest segment. Undefined if that segment can be deleted. */
   readonly pinning: Pinning | undefined;
 }
 
 export interface Pinning {
   readonly group: number;
-  /** The last of them there. */
+  /** The group's last entry in that segment. */
   readonly index: LogIndex;
 }
 
@@ -100,45 +106,49 @@ export interface Pinning {
 export type EntriesDone = (error: WalError | undefined, entries: readonly Entry[]) => void;
 
 export interface Wal {
-  /** Bytes of records one append may carry: one block, one write, one sync (R37). */
+  /** The most record bytes in one append, which is one block, one write and one fsync. */
   readonly blockBytesMax: number;
   /**
-   * Makes `records` durable, all or nothing; several of one group take effect in order. They must
-   * fit a block, and at most one append may be outstanding (both asserted). Entry data must not
-   * change before `done`. After an error every later call fails with it (R39).
+   * Makes `records` durable atomically. Records of the same group take effect in order. They must
+   * fit one block, and only one append may be in flight (both are asserted). Entry data must not
+   * change before `done`. After an error, every later call fails with the same error.
    */
   append(records: readonly GroupRecords[], done: StorageDone): void;
-  /** Bytes `records` take in a block, so that the host can stop collecting in time. */
+  /** The size of `records` in a block, so that the host can fill a block without exceeding it. */
   bytesOf(records: GroupRecords): number;
   /**
-   * Entries of `group` up to `index` are covered by a durable, verified snapshot and needed by no
-   * follower. Whole segments that hold nothing else, of any group, are deleted in the background.
+   * Declares that `group`'s entries up to `index` are covered by a durable, verified snapshot and
+   * needed by no follower. Segments that hold only released entries are deleted in the background.
    */
   release(group: number, index: LogIndex): void;
-  /** Record bytes (not padding) of entries above the last snapshot marker (R37). */
+  /** The record bytes, excluding padding, of the group's entries since its last snapshot marker. */
   bytesSince(group: number): number;
   /**
-   * Durable entries from `fromIndex` on: at least one, then up to `bytesMax` of data. The data are
-   * views of a read buffer: copy what is kept for long. Reads run beside appends.
+   * Reads durable entries from `fromIndex` on: at least one, and up to `bytesMax` of data. Entry
+   * data are views of a read buffer, so copy anything kept for long. Reads may run concurrently
+   * with appends.
    */
   readEntries(group: number, fromIndex: LogIndex, bytesMax: number, done: EntriesDone): void;
-  /** The group as it is durable now; undefined when the log never heard of it. */
+  /** The group's current durable state, or undefined if the WAL has no record of it. */
   groupLog(group: number): GroupLog | undefined;
   groupLogs(): readonly GroupLog[];
   status(): WalStatus;
-  /** Called after an outstanding append; nothing else may be called afterwards. */
+  /** Closes the WAL after any in-flight append. No other method may be called afterwards. */
   close(done: StorageDone): void;
 }
 
-/** Writes one snapshot; each call waits for the callback of the one before (backpressure, R34). */
+/**
+ * Writes one snapshot. Each call must wait for the previous call's callback, which provides
+ * backpressure.
+ */
 export interface SnapshotWriter {
-  /** Bytes taken so far. */
+  /** Bytes written so far. */
   readonly bytes: number;
-  /** At most `snapshotChunkBytesMax`; may be reused by the caller after `done`. */
+  /** `chunk` is at most `chunkBytesMax` long. The caller may reuse it after `done`. */
   write(chunk: Uint8Array, done: StorageDone): void;
   /** Trailer, fsync, rename, directory fsync (R38); then the marker may be appended to the WAL. */
   commit(done: (error: WalError | undefined, file: string) => void): void;
-  /** Forgets the file; a failure to delete it is harmless, `retain` collects it later. */
+  /** Discards the file. A failure to delete it is harmless, because `retain` removes it later. */
   abort(done: StorageDone): void;
 }
 
@@ -154,14 +164,14 @@ export interface SnapshotReader {
 }
 
 export interface SnapshotStore {
-  /** The largest chunk a writer takes. */
+  /** The largest chunk that a writer accepts. */
   readonly chunkBytesMax: number;
   begin(
     group: number,
     meta: SnapshotMeta,
     done: (error: WalError | undefined, writer: SnapshotWriter | undefined) => void,
   ): void;
-  /** `file` as a marker names it. A missing or damaged file is `corrupt`. */
+  /** Opens the file that a marker names. A missing or damaged file gives a `corrupt` error. */
   open(
     file: string,
     done: (error: WalError | undefined, reader: SnapshotReader | undefined) => void,
@@ -169,8 +179,8 @@ export interface SnapshotStore {
   /** Names of all complete snapshot files of a group, oldest first. */
   list(group: number, done: (error: WalError | undefined, files: readonly string[]) => void): void;
   /**
-   * Deletes every file of `group` but `files`, with what crashes left behind. Called once the new
-   * snapshot was verified (R38), and at boot with the file the marker names.
+   * Deletes all of `group`'s snapshot files except `files`, including crash leftovers. Called after
+   * a new snapshot is verified, and at startup with the file that the marker names.
    */
   retain(group: number, files: readonly string[], done: StorageDone): void;
 }
@@ -179,7 +189,7 @@ export interface SnapshotStore {
 export type DirectoryRecord = 'genesis' | 'identity' | 'tombstone';
 
 export interface DataDirectory {
-  /** 32 hex digits; random, made durable before anything else is (R25). */
+  /** 32 random hex digits that identify this data directory. Made durable before anything else. */
   readonly nodeUid: string;
   /** The bytes last written, undefined when none were. */
   read(record: DirectoryRecord): Uint8Array | undefined;

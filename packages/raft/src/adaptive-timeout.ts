@@ -1,31 +1,36 @@
 /**
- * How much longer than configured a replica bears silence (R7). On a machine that has no time for
- * everybody, living replicas are silent for as long as dead ones are on a quiet machine. What tells
- * them apart is what was heard lately: silences that ended, because the other side was only late.
+ * Adaptive election timeout: computes how many ticks to add to the configured timeouts. On an
+ * overloaded machine, live replicas can be silent for as long as dead ones are on an idle machine.
+ * Recent history tells the two apart: a silence that ended shows that the peer was only late.
  *
- * Each replica learns from what it judges itself and in the unit it judges in: a follower from its
- * leader's silences, a leader from its quorum's, both in own ticks, of which most are dropped while
- * the replica itself stands still. So a slow judge does not take others for slow, and nobody has to
- * believe what others say of themselves.
+ * A follower learns from its leader's silences, and a leader from its quorum's. Both measure in
+ * local ticks, most of which are dropped while the replica itself is paused. A slow replica
+ * therefore does not mistake its peers for slow, and does not rely on what peers report about
+ * themselves. See docs/internals.md#elections.
  */
 import type { RaftConfig, Term } from './types.js';
 
-/** A silence of up to so many heartbeats is no lateness: timers, syncs and collections do that. */
+/** A silence of up to this many heartbeat intervals is normal jitter (timers, fsync, GC). */
 const PUNCTUAL_HEARTBEATS = 1.5;
-/** Lateness of so many heartbeats in all is borne as it is: one process that starts makes that. */
+/** Accumulated lateness, in heartbeats, that adds no delay. A process start causes this much. */
 const TOLERATED_HEARTBEATS = 3;
-/** Ticks of patience for each tick of lateness beyond that. */
+/** Ticks added to the timeouts for each tick of lateness beyond the tolerated amount. */
 const WEIGHT = 4;
-/** Lateness fades by the half in 0.7 times this: 14 s. From the most there is, it takes 30 s. */
+/**
+ * Time constant of the decay of lateness: the half-life is 14 s, and the maximum lateness decays in
+ * 30 s.
+ */
 const MEMORY_TICKS = 2_000;
 
 export class Patience {
   readonly #punctualTicks: number;
   readonly #toleratedTicks: number;
   readonly #ticksMax: number;
-  /** Ticks by which signs of life came late, added up and fading. */
+  /** Decaying sum of the ticks by which peers' messages were late. */
   #lateTicks = 0;
-  /** Whose silence was last observed, and how long it has lasted at a leader. */
+  /**
+   * The term of the last leader heard from and, on a leader, how long its quorum has been silent.
+   */
   #term: Term = 0;
   #quorumSilentTicks = 0;
 
@@ -35,7 +40,7 @@ export class Patience {
     this.#ticksMax = Math.max(0, electionTicksLimit - electionTicksMax);
   }
 
-  /** To be added to every time after which silence means absence. */
+  /** The number of ticks to add to every failure-detection timeout. */
   get ticks(): number {
     const ticks = WEIGHT * (this.#lateTicks - this.#toleratedTicks);
     return Math.round(Math.min(Math.max(ticks, 0), this.#ticksMax));
@@ -46,21 +51,22 @@ export class Patience {
   }
 
   /**
-   * The leader of `term` was heard after so many ticks. The first time in a term says nothing: the
-   * silence before was another leader's, and maybe its end.
+   * Records a message from the leader of `term` after `silentTicks` of silence. The first message
+   * of a term is ignored, because the silence before it belongs to the previous leader, which may
+   * have died.
    */
   heardLeader(term: Term, silentTicks: number): void {
     if (term === this.#term) this.#ended(silentTicks);
     this.#term = term;
   }
 
-  /** A leader's own tick, with the time since a quorum was last in contact. */
+  /** Called on each leader tick with the ticks since the last contact with a quorum. */
   watchQuorum(silentTicks: number): void {
     if (silentTicks < this.#quorumSilentTicks) this.#ended(this.#quorumSilentTicks);
     this.#quorumSilentTicks = silentTicks;
   }
 
-  /** Longer than what can be borne at all is no lateness but an outage, which teaches nothing. */
+  /** Records a silence that ended. Ignores outages: silences longer than the maximum extension. */
   #ended(silentTicks: number): void {
     const isOutage = silentTicks > this.#punctualTicks + this.#ticksMax;
     if (isOutage || silentTicks <= this.#punctualTicks) return;

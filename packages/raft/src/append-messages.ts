@@ -1,4 +1,7 @@
-/** What a leader sends to bring a follower's log up to date (sections 5.3 and 7). */
+/**
+ * Builds the AppendEntries and InstallSnapshot messages that a leader sends (Raft paper, sections
+ * 5.3 and 7).
+ */
 import type { Progress } from './progress.js';
 import { send } from './send.js';
 import type { RaftState } from './state.js';
@@ -23,11 +26,14 @@ export function sendAppendEntries(
   });
 }
 
-/** Its entries are nowhere in the log any more, or too many for a new replica. */
+/**
+ * Sends a snapshot to a follower whose next entries were compacted, or to a new replica that would
+ * need too many entries.
+ */
 export function sendSnapshot(state: RaftState, progress: Progress): void {
   const { log, config } = state;
-  // A transfer is expensive: only for a follower that answers. It is tried again after the next
-  // heartbeat response.
+  // Snapshots are expensive, so send one only to a responsive follower. Otherwise retry after the
+  // next heartbeat response.
   const silentTicksMax = config.electionTicksMax + state.patience.ticks;
   if (!progress.answered || progress.silentTicks >= silentTicksMax) {
     progress.becomeProbe(progress.nextIndex, true);

@@ -8,14 +8,14 @@ import { nominateSuccessor } from './transfer.js';
 import type { LogIndex, ReplicaId } from './types.js';
 
 /**
- * Advances commitIndex at the leader to what a quorum holds durably; the leader counts its own
- * persisted index like anybody else's match index (R2).
+ * Advances the leader's commitIndex to the highest index that is durable on a quorum. The leader
+ * counts its own persisted index, not its last index, because it replicates before its own fsync.
  */
 export function maybeCommit(state: RaftState): void {
   if (state.role !== 'leader') return;
   const { log } = state;
   const index = quorumReached(log.configuration, (id) => durableIndexOf(state, id));
-  // Section 5.4.2: only entries of the current term commit by counting.
+  // Raft paper, section 5.4.2: only entries of the current term commit by counting replicas.
   if (index <= log.commitIndex || log.termAt(index) !== state.currentTerm) return;
   log.commitTo(index);
   for (const peer of state.progress.values()) peer.isSpareForCommits = peer.matchIndex < index;
@@ -23,17 +23,20 @@ export function maybeCommit(state: RaftState): void {
   settleConfiguration(state);
 }
 
-/** Ends a committed joint configuration, and the leadership of a leader that is no voter. */
+/**
+ * Once a configuration commits: leaves it if it is joint, or steps down if this leader is no longer
+ * a voter.
+ */
 function settleConfiguration(state: RaftState): void {
   const { log } = state;
   if (log.configurationIndex > log.commitIndex || !ownTermCommitted(state)) return;
   const { configuration } = log;
   if (isJoint(configuration)) {
-    // Whoever leads does this, so that no group stays joint for ever (B38).
+    // Every leader does this, so a group cannot stay joint after the proposing leader crashes.
     appendConfiguration(state, leaveJoint(configuration));
     maybeCommit(state);
   } else if (!isVoter(configuration, state.config.replicaId)) {
-    // Thesis section 4.2.2: it led without counting itself until C-new was committed.
+    // Thesis section 4.2.2: a removed leader keeps leading, without a vote, until C-new commits.
     nominateSuccessor(state);
     becomeFollower(state, state.currentTerm, 0);
   }

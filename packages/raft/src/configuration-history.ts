@@ -8,9 +8,9 @@ interface ConfigurationAt {
 }
 
 /**
- * The configuration in force at every index in memory: the one at the base and one per
- * configuration entry above it, so that truncation can revert and snapshots can name the right one.
- * Bounded by the entries in memory.
+ * Tracks the configuration in effect at every in-memory log index: the one at the base, plus one
+ * per later configuration entry. This lets truncation revert a configuration and lets a snapshot
+ * record the right one. Its size is bounded by the entries in memory.
  */
 export class ConfigurationHistory {
   readonly #codec: ConfigurationCodec;
@@ -37,7 +37,7 @@ export class ConfigurationHistory {
     assert(false, 'no configuration at or below this index');
   }
 
-  /** Whether `test` holds for the configuration in force at `index` or for a later one. */
+  /** Whether `test` holds for the configuration in effect at `index` or for any later one. */
   someFrom(index: LogIndex, test: (configuration: Configuration) => boolean): boolean {
     for (let i = this.#items.length - 1; i >= 0; i -= 1) {
       const item = this.#items[i];
@@ -58,7 +58,7 @@ export class ConfigurationHistory {
     while (this.#items.length > 1 && this.latest.index >= index) this.#items.pop();
   }
 
-  /** Forgets what is not in force at `baseIndex` or above. */
+  /** Drops configurations that were superseded at or below `baseIndex`. */
   dropBelow(baseIndex: LogIndex): void {
     while (this.#items.length > 1 && (this.#items[1]?.index ?? 0) <= baseIndex) {
       this.#items.shift();

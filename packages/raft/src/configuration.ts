@@ -10,7 +10,7 @@ export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;
 }
 
-/** A voter of either half; only such a replica may campaign (R8). */
+/** Whether `id` votes in either half of a joint configuration. Only voters may campaign. */
 export function isVoter(configuration: Configuration, id: ReplicaId): boolean {
   return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
 }
@@ -19,22 +19,23 @@ export function isMember(configuration: Configuration, id: ReplicaId): boolean {
   return isVoter(configuration, id) || configuration.learners.includes(id);
 }
 
-/** True when `id` alone decides. */
+/** Whether `id` is the only voter. */
 export function isLoneVoter(configuration: Configuration, id: ReplicaId): boolean {
   return (
     configuration.voters.length === 1 && configuration.voters[0] === id && !isJoint(configuration)
   );
 }
 
-/** Every member once: voters of both halves, then learners. */
+/** All members without duplicates: voters of both halves, then learners. */
 export function memberIds(configuration: Configuration): ReplicaId[] {
   const { voters, votersOutgoing, learners } = configuration;
   return [...new Set([...voters, ...votersOutgoing, ...learners])];
 }
 
 /**
- * Was a member, or can never become one: ids only grow (R8). True of every later configuration as
- * well, so even a node that lags far behind may say so, provided `configuration` is committed.
+ * Whether `id` was removed or can never become a member, since replica ids only increase. The
+ * result holds for every later configuration too, so even a lagging node can rely on it, provided
+ * `configuration` is committed.
  */
 export function isGone(configuration: Configuration, id: ReplicaId): boolean {
   return id <= configuration.replicaIdMax && !isMember(configuration, id);
@@ -46,8 +47,8 @@ export function leaveJoint(configuration: Configuration): Configuration {
 }
 
 /**
- * The configuration `change` leads to, or why it must not be made. Pure: the rules that need the
- * log or the progress of members are the leader's (membership.ts). `current` must not be joint.
+ * Returns the configuration that results from `change`, or the reason it is invalid. Checks that
+ * need the log or follower progress are in membership.ts. `current` must not be joint.
  */
 export function changeConfiguration(
   current: Configuration,
@@ -81,9 +82,9 @@ function enterJoint(
 ): ChangeOutcome {
   if (voters.length === 0) return refused('lastVoter');
   const wanted = [...voters, ...learners];
-  // An id named twice, as voter and learner or within one list, has no single meaning.
+  // Reject duplicate ids, within one list or across voters and learners.
   if (new Set(wanted).size !== wanted.length) return refused('alreadyMember');
-  // New ids enter only as learners, so that replicaIdMax and catch-up are always accounted for.
+  // New replicas must join as learners, so that they raise replicaIdMax and catch up first.
   if (wanted.some((id) => !isMember(current, id))) return refused('unknownReplica');
   return changed({
     voters: [...voters],

@@ -15,86 +15,93 @@ import type {
   TransferResult,
 } from './types.js';
 
-/** The core's surface; synchronous, single owner, never throws on what a peer sent. */
+/** The Raft core's API. It is synchronous, has a single owner, and never throws on peer input. */
 export interface RaftCore {
   /**
-   * Advances logical time by one tick. `isBeat`: other groups of the node send their heartbeats
-   * with this one, so a leader sends its own, and all of them travel in one frame.
+   * Advances logical time by one tick. Pass `isBeat` when the node's other groups send heartbeats
+   * on this tick: a leader then sends its own too, so that they all share one frame.
    */
   tick(isBeat?: boolean): void;
-  /** By the latest configuration of its log. */
+  /** Whether this replica is a voter in the latest configuration of its log. */
   readonly hasVote: boolean;
-  /** Handles one message of a peer. Stale or foreign messages are ignored. */
+  /** Handles one message from a peer. Stale or misaddressed messages are ignored. */
   step(message: Message): void;
-  /** Whether a message of that replica counts now, also one that is not the core's (R8). */
+  /**
+   * Whether messages from `from` are currently accepted. The host also uses this to filter its own,
+   * non-Raft messages.
+   */
   listensTo(from: ReplicaId): boolean;
   /** Appends normal entries at the leader, one per payload, all or none. */
   propose(payloads: readonly Uint8Array[]): ProposeResult;
   /**
-   * Asks for a linearizable read point; answered by a ReadState or `readsAborted` (R4). `nowMs`,
-   * here and below: the host's monotonic clock, read within this step. Without it, no read is
-   * served by lease.
+   * Starts a linearizable read. A later Ready reports it in `readStates` or `readsAborted`. `nowMs`
+   * is a fresh reading of the host's monotonic clock. Without it, leader leases are not used.
    */
   readIndex(context: number, nowMs?: number): ReadResult;
   /**
-   * Thesis section 3.10: one attempt, which `transferTarget` names while it lasts. Proposals are
-   * refused as busy only while `handingOver` is true, an election timeout at most.
+   * Makes one attempt to transfer leadership (thesis section 3.10). `transferTarget` is set during
+   * the attempt. Proposals are rejected as busy only while `handingOver` is true, which lasts at
+   * most one election timeout.
    */
   transferLeadership(to: ReplicaId): TransferResult;
   /**
-   * `expectedIndex` is the configurationIndex the caller decided on; a mismatch is refused. A
-   * change of voters is one attempt: it takes place within an election timeout, or not at all.
+   * Changes the membership, unless `expectedIndex` differs from the current configurationIndex. A
+   * change of voters is appended within one election timeout or abandoned.
    */
   changeMembership(change: MembershipChange, expectedIndex: LogIndex): MembershipResult;
   hasReady(): boolean;
-  /** Its messages leave after `nowMs`. */
+  /** Returns the pending output. The host must send its messages no earlier than `nowMs`. */
   ready(nowMs?: number): Ready;
   /** Everything up to and including Ready `number` is on stable storage. */
   persisted(number: number): void;
-  /** The state machine contains everything up to `index`. */
+  /** Reports that the state machine has applied all entries up to `index`. */
   applied(index: LogIndex): void;
-  /** Entries that were handed out by a Ready, and that the state machine does not contain. */
+  /** Entries that a Ready has returned but the state machine has not applied yet. */
   unapplied(): readonly Entry[];
-  /** A snapshot of `index` exists: the memory tail up to it may shrink. */
+  /** Reports that a snapshot at `index` exists, so in-memory entries up to it may be dropped. */
   compact(index: LogIndex): void;
   /**
-   * What the log on disk holds for fetch `number`; undefined: the entry at its `fromIndex`, or the
-   * term before it, is not there any more. Every fetch is answered, however late, once.
+   * Delivers the result of fetch `number`. Pass undefined if the entry at `fromIndex`, or the term
+   * before it, is no longer on disk. The host must complete every fetch exactly once, however late.
    */
   fetched(number: number, stored: StoredEntries | undefined): void;
-  /** The meta a snapshot taken at `index` (applied, and not below the base) would carry. */
+  /** The metadata for a snapshot taken at `index`, which must be applied and not below the base. */
   snapshotMeta(index: LogIndex): SnapshotMeta;
   /** The transfer of a snapshot to `to` ended; on failure the follower is probed again. */
   reportSnapshot(to: ReplicaId, succeeded: boolean): void;
-  /** There is none for `to`, and none can be taken: it gets the log, as far as that is there. */
+  /**
+   * Reports that no snapshot exists or can be taken for `to`. The follower gets log entries
+   * instead, as far as they are available.
+   */
   reportNoSnapshot(to: ReplicaId): void;
   /** Messages to `to` may have been lost: stop pipelining, probe. */
   reportUnreachable(to: ReplicaId): void;
   /**
-   * The leader's process is certainly gone (reset and refused reconnect): forget it (R7). The same
-   * of whom a leader hands over to: it leads on.
+   * Reports that a peer's process is certainly dead (connection reset and reconnect refused). A
+   * follower of that peer campaigns early. A leader that is transferring leadership to that peer
+   * aborts the transfer.
    */
   forgetLeader(leaderId: ReplicaId): void;
   /**
-   * Asks replicas that the configuration may not name whether this one was removed (R8): for a
-   * joiner without a leader, whose log does not say yet who the members are.
+   * Asks `members` whether this replica was removed. Used by a joining replica that has no leader
+   * and whose log does not list the members yet.
    */
   askWhetherGone(members: readonly ReplicaId[]): void;
   /**
-   * Reads may rest on leases (R57) since the entry at `index` was applied; undefined: they may not,
-   * and what is in the log may forbid them.
+   * Enables lease reads, which the applied entry at `index` allowed. Pass undefined to disable
+   * them, including when an unapplied entry may forbid them.
    */
   allowLeases(index: LogIndex | undefined): void;
-  /** While false, election timeouts do not start a campaign and TimeoutNow is ignored (R7, R9). */
+  /** While false, election timeouts do not start a campaign and TimeoutNow is ignored. */
   setMayCampaign(may: boolean): void;
-  /** These shall lead only while nobody else can (R46); this replica may be one of them. */
+  /** Sets the replicas that should lead only if no other replica can. May include this replica. */
   setCordoned(replicas: ReadonlySet<ReplicaId>): void;
   status(): RaftStatus;
   /**
-   * At the leader: the members that answer and could serve at once if they led (R45), the one with
-   * the longest log first, and cordoned ones last. Nobody else is promoted or handed leadership.
+   * Leader only: the responsive members that could serve requests immediately as leader, longest
+   * log first and cordoned members last. Only these are promoted or receive leadership.
    */
   ablePeers(): readonly ProgressStatus[];
-  /** At the leader: whether that member votes, or has enough of the log to be promoted (R45). */
+  /** Leader only: whether the member is a voter, or has caught up enough to be promoted. */
   mayVote(replicaId: ReplicaId): boolean;
 }

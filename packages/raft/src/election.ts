@@ -1,11 +1,12 @@
 /**
- * Elections (sections 5.2 and 5.4.1) with PreVote (thesis section 9.6) and vote stickiness
- * (section 4.2.3). Two replicas whose timers fire together would split the vote and cost a second
- * timeout; two bounded courtesies make that rare without ever blocking anybody for long:
+ * Leader election (Raft paper, sections 5.2 and 5.4.1) with PreVote (thesis section 9.6) and leader
+ * stickiness (thesis section 4.2.3). Two replicas whose election timeouts fire together would split
+ * the vote and cost a second timeout. Two tie-breakers make that rare, and neither blocks a
+ * candidate for long:
  *
- * - in its first pre-vote round a replica denies the pre-vote of one with an equal log and a lower
- *   id (later rounds grant, lest it hold back the only replica that can win);
- * - a follower that grants a pre-vote puts off its own campaign by one heartbeat, once.
+ * - In its first pre-vote round, a replica denies the pre-vote of a replica with an equal log and a
+ *   lower id. Later rounds grant it, in case that replica is the only one that can win.
+ * - A follower that grants a pre-vote postpones its own campaign by one heartbeat, once.
  */
 import { appendNoop } from './append.js';
 import { isLoneVoter, memberIds } from './configuration.js';
@@ -25,14 +26,15 @@ import { couldServe, letsOthersLead } from './serving.js';
 import type { RaftState } from './state.js';
 import type { ReplicaId, RequestVoteRequest, RequestVoteResponse, Term } from './types.js';
 
-/** One tick of a replica that does not lead. */
+/** Advances the election timer of a follower or candidate by one tick. */
 export function tickElection(state: RaftState): void {
   state.leaderSilentTicks += 1;
-  // Whom it voted for has not heard of it: a higher term would only start that again.
+  // Pause the timer until the vote is durable. The vote does not count before then, and a new term
+  // would only restart the wait for the disk.
   if (state.leaderId === 0 && !voteDurable(state)) return;
   state.electionElapsed += 1;
   const { config, log } = state;
-  // Nobody else can lead, so there is nobody to wait for.
+  // The only voter need not wait for an election timeout.
   const alone = isLoneVoter(log.configuration, config.replicaId) && state.role === 'follower';
   if (!alone && state.electionElapsed < state.electionTimeout) return;
   if (canCampaign(state)) {
@@ -48,10 +50,11 @@ export function tickElection(state: RaftState): void {
 }
 
 /**
- * A learner never campaigns, so nobody would ever tell it that it was removed: the leader stops
- * sending the moment it appends the removal. Without a leader it asks the members it knows with a
- * pre-vote of term 0, which wins nothing, and one that knows better answers GONE (R8). Learners
- * too: all voters of its time may be gone, with a learner in their place.
+ * Asks `members` whether this replica was removed. A learner would otherwise never find out: it
+ * does not campaign, and the leader stops contacting it once the removal is appended. The probe is
+ * a pre-vote for term 0, which cannot win. A member that has committed the removal responds GONE.
+ * Learners are asked too, because all the voters this replica knew may have been replaced by former
+ * learners.
  */
 export function askWhetherGone(state: RaftState, members: readonly ReplicaId[]): void {
   if (state.leaderId !== 0 || state.gone) return;
@@ -77,11 +80,12 @@ export function setMayCampaign(state: RaftState, may: boolean): void {
 }
 
 /**
- * The leader is certainly gone (R7). The campaign comes within two heartbeats: not at once, since
- * every follower learns this at the same time, and not much later, since all wait for it.
+ * Handles a leader that is certainly dead. Schedules a campaign at a random time within two
+ * heartbeats: not immediately, because all followers find out at the same moment, and not much
+ * later, because the group is unavailable.
  */
 export function forgetLeader(state: RaftState, leaderId: ReplicaId): void {
-  // It was to lead next: proposals need not wait for it.
+  // The dead peer was the transfer target: abort the transfer so that proposals resume.
   if (leaderId !== 0 && state.transferTarget === leaderId) clearTransfer(state);
   if (state.role !== 'follower' || leaderId === 0 || state.leaderId !== leaderId) return;
   state.leaderId = 0;
@@ -89,9 +93,9 @@ export function forgetLeader(state: RaftState, leaderId: ReplicaId): void {
 }
 
 /**
- * CheckQuorum (thesis section 6.2): no quorum answers the leader any more. It asks at once whether
- * it may lead again: cut off, it wins nothing; if the others were only late, they need not wait
- * until their patience with it ends (R7).
+ * CheckQuorum (thesis section 6.2): steps down because no quorum responds, then starts a pre-vote
+ * soon. A partitioned replica cannot win it. If the followers were only slow, the group recovers
+ * without waiting for their extended election timeouts.
  */
 export function giveUpLeadership(state: RaftState): void {
   becomeFollower(state, state.currentTerm, 0);
@@ -104,12 +108,12 @@ function campaignSoon(state: RaftState): void {
   state.electionTimeout = Math.min(state.electionTimeout, state.electionElapsed + soon);
 }
 
-/** Whether two can win their pre-votes at once without the former leader, and split the vote. */
+/** Whether two replicas could both win a pre-vote without the former leader, and split the vote. */
 function hasRivals({ log }: RaftState): boolean {
   return log.configuration.voters.length > 3;
 }
 
-/** A member of the committed configuration says that this replica is none any more (R8). */
+/** A member reported that the committed configuration has removed this replica. */
 export function handleGone(state: RaftState): void {
   state.gone = true;
   if (state.role !== 'follower') becomeFollower(state, state.currentTerm, 0);
@@ -123,9 +127,9 @@ export function handleTimeoutNow(state: RaftState): void {
 }
 
 /**
- * True while a leader is, or was within the time of stickiness, in charge: then others' campaigns
- * are denied without adopting their term, so that a replica that is out of touch cannot disturb a
- * working group. A leader in contact with its quorum is its own witness.
+ * Leader stickiness: whether to deny a vote request without adopting its term, because a leader was
+ * heard from recently. This stops a partitioned replica from disrupting a healthy group. A leader
+ * applies the same rule to its last contact with a quorum.
  */
 export function isSticky(state: RaftState, message: RequestVoteRequest): boolean {
   if (message.leadershipTransfer) return false;
@@ -135,7 +139,7 @@ export function isSticky(state: RaftState, message: RequestVoteRequest): boolean
   return state.leaderId !== 0 && state.leaderSilentTicks < stickinessTicks;
 }
 
-/** Ticks since a leader's last moment of contact with a quorum (CheckQuorum, R3). */
+/** Ticks since the leader last had contact with a quorum (for CheckQuorum). */
 export function quorumSilentTicks({ config, log, progress }: RaftState): number {
   const reached = quorumReached(log.configuration, (id) =>
     id === config.replicaId ? 0 : -(progress.get(id)?.silentTicks ?? Number.MAX_SAFE_INTEGER),
@@ -143,10 +147,13 @@ export function quorumSilentTicks({ config, log, progress }: RaftState): number 
   return -reached;
 }
 
-/** Answers a pre-vote: neither term nor vote change, the own configuration is not asked (R8). */
+/**
+ * Responds to a pre-vote without changing term or vote. The local configuration is not consulted,
+ * because it may be out of date.
+ */
 export function handlePreVote(state: RaftState, message: RequestVoteRequest): void {
   checkVoteRequest(state, message);
-  // A leader does not ask: it gave up or started anew, and nobody need be patient with it (R7).
+  // A leader never sends pre-votes. If ours did, it has stepped down or restarted, so forget it.
   if (message.term > state.currentTerm) forgetLeader(state, message.from);
   const granted =
     (message.term > state.currentTerm || mayVoteInTerm(state, message)) &&
@@ -164,8 +171,8 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
 }
 
 /**
- * Who asks lacks entries, as a spare follower does (R5). If nobody but this replica is left to win,
- * a campaign that is near comes at once.
+ * Campaigns on the next tick if the pre-candidate's log is behind (typical of a spare follower), no
+ * other replica can win, and this replica's election timeout is about to fire anyway.
  */
 function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
   const { config, electionElapsed, electionTimeout, log } = state;
@@ -176,7 +183,7 @@ function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
   state.electionTimeout = Math.min(electionTimeout, electionElapsed + 1);
 }
 
-/** Answers a RequestVote of currentTerm: one vote per term, first come, first served. */
+/** Responds to a RequestVote of currentTerm: one vote per term, first come, first served. */
 export function handleRequestVote(state: RaftState, message: RequestVoteRequest): void {
   checkVoteRequest(state, message);
   const granted =
@@ -200,22 +207,27 @@ function checkVoteRequest(state: RaftState, { heldIndex }: RequestVoteRequest): 
   if (state.lostIndex > 0 && state.role !== 'follower') becomeFollower(state, state.currentTerm, 0);
 }
 
-/** Whether the candidate's log is shorter than this replica has known it to be. */
+/**
+ * Whether the candidate's log is shorter than it is known to have been, which proves a rollback.
+ */
 function lostEntries(state: RaftState, message: RequestVoteRequest): boolean {
   return message.lastLogIndex < heldIndexOf(state, message.from);
 }
 
-/** Says no; the answer carries currentTerm, which a sender at an older term must learn (B10). */
+/** Denies the vote. The response carries currentTerm, so that a stale sender learns it. */
 export function denyVote(state: RaftState, message: RequestVoteRequest): void {
   answerVote(state, message, false);
 }
 
-/** Counts an answer. `term` may be below ours: pre-votes come from voters at any term. */
+/**
+ * Counts a vote response. Its `term` may be below ours, since a voter at any term can grant a
+ * pre-vote.
+ */
 export function handleVoteResponse(state: RaftState, message: RequestVoteResponse): void {
   const role = message.preVote ? 'preCandidate' : 'candidate';
   const requestTerm: Term = message.preVote ? state.currentTerm + 1 : state.currentTerm;
   if (state.role !== role || message.requestTerm !== requestTerm) return;
-  // Who grants a real vote is in its term by then.
+  // A voter that grants a real vote must already be in the election's term.
   if (!message.preVote && message.voteGranted && message.term !== requestTerm) return;
   if (message.grantedAfterRollback === true) {
     state.rolledBackVotes.add(message.from);
@@ -225,7 +237,9 @@ export function handleVoteResponse(state: RaftState, message: RequestVoteRespons
   decideElection(state);
 }
 
-/** Acts on the answers so far; called after each, and when the own vote became durable. */
+/**
+ * Tallies the votes. Called after each response, and when this replica's own vote becomes durable.
+ */
 export function decideElection(state: RaftState): void {
   if (state.role !== 'preCandidate' && state.role !== 'candidate') return;
   const { votes, rolledBackVotes } = state;
@@ -249,7 +263,7 @@ function lead(state: RaftState): void {
 function preCampaign(state: RaftState): void {
   becomePreCandidate(state);
   requestVotes(state, true, false);
-  // The voters left the round before open: they may all be gone, and this replica with them.
+  // The previous round was undecided. Its voters may all have been removed, and this replica too.
   if (state.preVoteRound > 1) askWhetherGone(state, state.log.configuration.learners);
   decideElection(state);
 }
@@ -294,14 +308,19 @@ function answerVote(state: RaftState, message: RequestVoteRequest, granted: bool
   });
 }
 
-/** Section 5.2: the vote of this term is free or already the sender's; a known leader has it. */
+/**
+ * Whether the vote of this term is unused or already the sender's (Raft paper, section 5.2). If a
+ * leader is known, the vote counts as used.
+ */
 function mayVoteInTerm(state: RaftState, message: RequestVoteRequest): boolean {
   if (message.term !== state.currentTerm) return false;
   if (state.votedFor === message.from) return true;
   return state.votedFor === 0 && state.leaderId === 0;
 }
 
-/** The first courtesy of the file header. */
+/**
+ * Tie-breaker: in its first pre-vote round, the higher id wins between replicas with equal logs.
+ */
 function precedes(state: RaftState, message: RequestVoteRequest): boolean {
   const { log, config } = state;
   return (
@@ -314,16 +333,20 @@ function precedes(state: RaftState, message: RequestVoteRequest): boolean {
 }
 
 /**
- * A replica campaigns while it votes in the committed configuration or in any later one of its log
- * (thesis section 4.2.2): one that its latest configuration removes may be the only holder of that
- * entry, and then nobody else could be elected. Its own vote counts only if the latest one has it.
+ * A replica may campaign if it is a voter in the committed configuration or any later one in its
+ * log (thesis section 4.2.2). A replica that is being removed may be the only holder of that
+ * configuration entry, and then no other replica could be elected. Its own vote counts only if it
+ * is in the latest configuration.
  */
 function canCampaign(state: RaftState): boolean {
   if (state.lostIndex > 0 || state.conflictIndex > 0) return false;
   return state.mayCampaign && !state.gone && state.log.mayBeVoter(state.config.replicaId);
 }
 
-/** Nobody counts a vote before it is on its voter's disk, a candidate its own neither (R1). */
+/**
+ * Whether the current term and vote are on disk. No vote counts before that, not even a candidate's
+ * own.
+ */
 function voteDurable(state: RaftState): boolean {
   return state.durableTerm === state.currentTerm && state.durableVotedFor === state.votedFor;
 }

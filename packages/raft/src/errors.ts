@@ -1,4 +1,4 @@
-/** A bug of this package or of its caller; never caused by what a peer sent. Stops the process. */
+/** A bug in this package or its caller, never caused by peer input. The process should stop. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }
@@ -8,7 +8,7 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantError(message);
 }
 
-/** Closes a switch over a union: the compiler refuses a missing case. */
+/** Exhaustiveness check for a switch over a union: a missing case fails to compile. */
 export function unreachable(value: never): never {
   throw new InvariantError(`unreachable: ${String(value)}`);
 }

@@ -1,4 +1,7 @@
-/** What a replica does with its leader's messages (sections 5.3 and 7). */
+/**
+ * A follower's handling of AppendEntries, heartbeats and InstallSnapshot (Raft paper, sections 5.3
+ * and 7).
+ */
 import { trimTail } from './append.js';
 import { promise } from './lease.js';
 import { becomeFollower, resetElectionTimer } from './roles.js';
@@ -14,7 +17,9 @@ import type {
   ReplicaId,
 } from './types.js';
 
-/** A follower's tail may exceed the leader's by this factor, with what is to be applied (R6). */
+/**
+ * A follower's in-memory log may exceed `tailBytesMax` by this factor, to hold unapplied entries.
+ */
 const FOLLOWER_TAIL_FACTOR = 2;
 
 export function handleAppendEntries(state: RaftState, message: AppendEntriesRequest): void {
@@ -24,10 +29,10 @@ export function handleAppendEntries(state: RaftState, message: AppendEntriesRequ
   if (state.conflictIndex !== 0) return;
   if (message.entries.length > 0) {
     trimTail(state, config.tailBytesMax);
-    // As if lost: the leader repeats it at the pace of heartbeats until there is room again.
+    // Backpressure: drop the message. The leader retries once per heartbeat until memory is free.
     if (log.bytes >= config.tailBytesMax * FOLLOWER_TAIL_FACTOR && makesRoomItself(state)) return;
   }
-  // Committed entries are equal on both sides (section 5.4.3), whatever is still in memory.
+  // Committed entries match the leader's (Raft paper, section 5.4.3), even if no longer in memory.
   const matches =
     message.prevLogIndex <= log.commitIndex ||
     log.termAt(message.prevLogIndex) === message.prevLogTerm;
@@ -38,7 +43,7 @@ export function handleAppendEntries(state: RaftState, message: AppendEntriesRequ
   if (!appendNew(state, message)) return;
   const lastNewIndex = message.prevLogIndex + message.entries.length;
   state.verifiedIndex = Math.max(state.verifiedIndex, lastNewIndex);
-  // Section 5.3: no further than what this message proves to be equal.
+  // Raft paper, section 5.3: commit only as far as this message proves that the logs match.
   log.commitTo(Math.min(message.leaderCommit, lastNewIndex));
   trimTail(state, config.tailBytesMax);
   send(state, {
@@ -103,7 +108,7 @@ export function handleInstallSnapshot(state: RaftState, message: InstallSnapshot
   if (snapshot.lastIncludedTerm > message.term || !acceptLeader(state, message.from)) return;
   if (snapshot.lastIncludedIndex > log.commitIndex) {
     if (log.termAt(snapshot.lastIncludedIndex) === snapshot.lastIncludedTerm) {
-      // Section 7: the log has it already; what follows it is kept.
+      // Raft paper, section 7: the log already has the snapshot's last entry, so keep the log.
       log.commitTo(snapshot.lastIncludedIndex);
     } else {
       for (const ready of state.outstanding) {
@@ -123,8 +128,8 @@ export function handleInstallSnapshot(state: RaftState, message: InstallSnapshot
 }
 
 /**
- * Follows the sender of a leader's message of currentTerm. A second leader in one term cannot be
- * (section 5.2); what claims to be one is ignored.
+ * Accepts the sender as the leader of currentTerm. A term has at most one leader (Raft paper,
+ * section 5.2), so a second claimant is ignored.
  */
 function acceptLeader(state: RaftState, from: ReplicaId): boolean {
   if (state.role === 'leader') return false;
@@ -139,12 +144,13 @@ function acceptLeader(state: RaftState, from: ReplicaId): boolean {
 }
 
 /**
- * Section 5.3: keeps what is equal, replaces from the first conflict on, appends the rest. False,
- * and nothing done, for entries older than the committed ones they follow: no leader has them.
+ * Keeps matching entries, truncates at the first conflict and appends the rest (Raft paper, section
+ * 5.3). Returns false and changes nothing if the entries have an older term than the committed
+ * entry before them, which no correct leader sends.
  */
 function appendNew(state: RaftState, { entries }: AppendEntriesRequest): boolean {
   const { log } = state;
-  // A late message that holds nothing new must not cut off what came after it (B19).
+  // A delayed message with no new entries must not truncate entries that arrived after it.
   const position = entries.findIndex(({ index, term }) => {
     return index > log.lastIndex || (index > log.commitIndex && log.termAt(index) !== term);
   });
@@ -156,7 +162,9 @@ function appendNew(state: RaftState, { entries }: AppendEntriesRequest): boolean
   return true;
 }
 
-/** A Ready on its way to the disk no longer vouches for what is cut off here (B18). */
+/**
+ * Truncates the log. Readys still being written must no longer mark the removed indexes durable.
+ */
 function truncate(state: RaftState, index: LogIndex): void {
   for (const ready of state.outstanding) ready.lastIndex = Math.min(ready.lastIndex, index - 1);
   state.log.truncateFrom(index);
@@ -195,8 +203,9 @@ function isWellFormed(message: AppendEntriesRequest): boolean {
 }
 
 /**
- * Whether the tail will shrink without another append. What is not committed needs one, at least
- * the no-op of a new leader (section 5.4.2); how much of it there can be is bounded at the leader.
+ * Whether the in-memory log will shrink without a further append. Uncommitted entries need one, at
+ * least a new leader's no-op (Raft paper, section 5.4.2), so rejecting appends could deadlock. The
+ * leader limits how much can be uncommitted.
  */
 function makesRoomItself({ log }: RaftState): boolean {
   return Math.min(log.appliedIndex, log.persistedIndex) < log.commitIndex;

@@ -1,20 +1,20 @@
 /**
- * The AppendEntries on their way to one follower, oldest first, bounded in number and bytes (R5).
- * A ring of preallocated slots: nothing is allocated per message. After a rejection one message may
- * be out, then two for each that is acknowledged: where messages overtake each other, whole windows
- * sent anew for each rejection would drown the follower.
+ * Flow control for one follower: the in-flight AppendEntries messages, oldest first, limited in
+ * count and bytes. Uses a preallocated ring buffer. After a rejection the window drops to one
+ * message and grows by one per acknowledgement (slow start). Otherwise, on a network that reorders
+ * messages, resending the whole window for each rejection would flood the follower.
  */
 export class Inflights {
   readonly #countMax: number;
-  /** May be changed while messages are out. */
+  /** May be changed while messages are in flight. */
   bytesMax: number;
-  /** Slot i: the last index of a message, and the bytes of its entries. */
+  /** Per message: the index of its last entry, and the bytes of its entries. */
   readonly #lastIndexes: number[];
   readonly #sizes: number[];
   #start = 0;
   #count = 0;
   #bytes = 0;
-  /** How many may be out: `countMax`, but fewer after a rejection. */
+  /** Current window size in messages: `countMax`, or fewer after a rejection. */
   #allowed: number;
 
   constructor(countMax: number, bytesMax: number) {
@@ -33,7 +33,7 @@ export class Inflights {
     return this.#bytes;
   }
 
-  /** No further message may leave. One message always fits, however large. */
+  /** Whether the window is full. One message always fits, however large. */
   get full(): boolean {
     return this.#count >= this.#allowed || (this.#count > 0 && this.#bytes >= this.bytesMax);
   }
@@ -47,7 +47,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** Forgets every message that ends at or below `index`: the follower has it. */
+  /** Releases every message that ends at or below the acknowledged `index`. */
   freeTo(index: number): void {
     while (this.#count > 0 && (this.#lastIndexes[this.#start] ?? 0) <= index) {
       this.#bytes -= this.#sizes[this.#start] ?? 0;
@@ -57,7 +57,7 @@ export class Inflights {
     }
   }
 
-  /** A message was rejected: the next ones leave carefully. */
+  /** Shrinks the window to one message after a rejection. */
   slowDown(): void {
     this.#allowed = 1;
   }

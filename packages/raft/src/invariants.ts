@@ -1,7 +1,7 @@
 /**
- * The invariants stated at the fields of RaftState, executable (R10). `checkCheap` runs after every
- * call in production as well; `checkStateBounded` and `checkTransition` after every turn in the
- * simulator, `checkState` with its sums over the memory tail from time to time, and in tests.
+ * Executable checks of the invariants documented on RaftState. `checkCheap` runs after every call,
+ * also in production. The simulator runs `checkStateBounded` and `checkTransition` after every
+ * turn. `checkState` scans the in-memory log, so it runs only occasionally and in tests.
  */
 import { memberIds } from './configuration.js';
 import { assert } from './errors.js';
@@ -9,7 +9,7 @@ import { entryBytes } from './log.js';
 import type { RaftState } from './state.js';
 import type { LogIndex, ReplicaId, Role, Term } from './types.js';
 
-/** What a transition is judged against. */
+/** The earlier state that `checkTransition` compares against. */
 export interface Checkpoint {
   readonly role: Role;
   readonly currentTerm: Term;
@@ -24,7 +24,7 @@ export interface Checkpoint {
   readonly gone: boolean;
 }
 
-/** Constant time; on in production. */
+/** Constant-time checks, enabled in production. */
 export function checkCheap(state: RaftState): void {
   const { log } = state;
   assert(state.durableTerm <= state.currentTerm, 'durableTerm <= currentTerm');
@@ -45,13 +45,13 @@ export function checkCheap(state: RaftState): void {
   }
 }
 
-/** Everything that one state must satisfy; linear in the memory tail. */
+/** Checks all single-state invariants. Takes time linear in the in-memory log. */
 export function checkState(state: RaftState): void {
   checkStateBounded(state);
   checkEntries(state);
 }
 
-/** All of it but what has to look at every entry of the memory tail. */
+/** Like `checkState`, but skips the checks that scan the in-memory log. */
 export function checkStateBounded(state: RaftState): void {
   checkCheap(state);
   checkOutstanding(state);
@@ -76,7 +76,7 @@ export function checkpoint(state: RaftState): Checkpoint {
   };
 }
 
-/** Everything that two states of one run must satisfy, `before` being the earlier. */
+/** Checks the invariants between an earlier state, `before`, and the current state. */
 export function checkTransition(before: Checkpoint, state: RaftState): void {
   const { log } = state;
   assert(state.currentTerm >= before.currentTerm, 'currentTerm never decreases');
@@ -91,7 +91,7 @@ export function checkTransition(before: Checkpoint, state: RaftState): void {
   if (state.currentTerm !== before.currentTerm) return;
   assert(before.votedFor === 0 || state.votedFor === before.votedFor, 'one vote per term');
   if (before.role !== 'leader') return;
-  // Section 5.2: who stopped leading in a term does not campaign in it again.
+  // Raft paper, section 5.2: a former leader never campaigns again in the term it led.
   assert(state.role !== 'candidate', 'no campaign in a term it led');
   if (state.role !== 'leader') return;
   assert(state.reads.round >= before.readRound, 'read rounds never decrease');
@@ -125,11 +125,11 @@ function checkOutstanding(state: RaftState): void {
   for (const item of state.outstanding) {
     assert(item.number > number, 'outstanding Readys ascend');
     assert(item.term >= term, 'outstanding terms ascend');
-    assert(item.lastIndex <= state.log.handedIndex, 'no Ready vouches for what was cut off');
+    assert(item.lastIndex <= state.log.handedIndex, 'no Ready covers truncated entries');
     number = item.number;
     term = item.term;
   }
-  assert(number <= state.readyNumber, 'outstanding Readys were handed out');
+  assert(number <= state.readyNumber, 'outstanding Readys were issued');
 }
 
 function checkLeader(state: RaftState): void {
@@ -143,10 +143,10 @@ function checkLeader(state: RaftState): void {
     assert(item.nextIndex <= log.lastIndex + 1, 'nextIndex <= lastIndex + 1');
     assert(item.readRound <= reads.round, 'no member confirms a round that was not sent');
     assert(item.state === 'replicate' || item.inflights.count === 0, 'only replicate pipelines');
-    assert(item.fetchNumber <= state.fetchNumber, 'a fetch was asked for');
+    assert(item.fetchNumber <= state.fetchNumber, 'a pending fetch was issued');
     assert((item.state === 'snapshot') === item.pendingSnapshotIndex > 0, 'pending snapshot');
   }
-  assert(state.termStartIndex > 0, 'a leader opened its term');
+  assert(state.termStartIndex > 0, 'a leader has appended its no-op');
   assert(state.votes.size === 0, 'a leader counts no votes');
   let round = 0;
   for (const read of reads.sent) {

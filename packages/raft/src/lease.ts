@@ -1,43 +1,47 @@
 /**
- * Reads by lease (thesis section 6.4.1, R57). A voter that answers a numbered heartbeat promises to
- * elect nobody for a while. As long as the promises of a quorum last, nobody else can lead, and the
- * leader knows the latest commit without asking.
+ * Leader leases for reads (thesis section 6.4.1). A voter that responds to a numbered heartbeat
+ * grants a lease: it will not vote for a while. While a quorum's grants last, no other replica can
+ * become leader, so the leader can serve reads without a heartbeat round.
  *
- * - The voter counts its promise in ticks and states it shorter by those that may come at once.
- *   It outlasts every change of term, role or known leader. Only the campaign of a hand-over breaks
- *   it, and a leader that calls for one rests no read on leases any more.
- * - The leader counts from when it sent the round, by the clock of its host, which may be slower.
- * - A voter forgets its promise when it stops. It knows from its log whether it may have given one,
- *   so only those count whose log has the entry that allows leases on its disk.
+ * - The voter counts its grant in ticks and reports it shorter by the ticks that may fire in a
+ *   burst.
+ *   The grant survives changes of term, role and leader. Only a leader transfer overrides it, and a
+ *   leader that sends TimeoutNow stops using its lease.
+ * - The leader counts from when it sent the round, on its host's clock, which may run slower.
+ * - A voter forgets its grant when it restarts, and only its log shows that it may have made one.
+ *   So
+ *   a grant counts only if the voter has durably stored the entry that enabled leases.
+ *
+ * See docs/internals.md#leader-leases.
  */
 import { quorumReached } from './quorum.js';
 import type { RaftState } from './state.js';
 import type { HeartbeatResponse, LogIndex, RaftConfig, RequestVoteRequest } from './types.js';
 
 /**
- * Nobody promises more, of whatever release and with whatever times it is configured: who starts
- * again waits out this long.
+ * The longest lease grant in any release or configuration. A restarted voter waits this long before
+ * voting.
  */
 const PROMISE_MS_MAX = 120;
 /**
- * What a leader takes of a promise, since its clock may be the slower one: programs that correct a
- * clock let it go wrong by up to a twelfth (chrony), this one's and the voter's.
+ * The fraction of a grant that the leader uses, since its clock may run slower. Time daemons such
+ * as chrony can slew both the leader's and the voter's clock by up to a twelfth.
  */
 const CLOCK_RATE_MIN = 0.8;
 
-/** Reads may rest on leases since `index` was applied; undefined: they may not. */
+/** Enables lease reads, as allowed by the applied entry at `index`. Undefined disables them. */
 export function allowLeases(state: RaftState, index: LogIndex | undefined): void {
   state.leasesSince = index;
 }
 
 // ---- the voter ----
 
-/** After so many ticks the longest promise is over, also when some of them came at once. */
+/** Ticks after which the longest grant has expired, even if some ticks fired in a burst. */
 function longestPromiseTicks({ tickMs, lateTicksMax }: RaftConfig): number {
   return Math.ceil(PROMISE_MS_MAX / tickMs) + lateTicksMax;
 }
 
-/** For how long, in ms, the answer to this round promises to elect nobody; 0: not at all. */
+/** Grants a lease for this round and returns its duration in ms, or 0 for no grant. */
 export function promise(state: RaftState, readRound: number): number {
   const { config, leasesSince } = state;
   const ticks = Math.min(config.stickinessTicks, longestPromiseTicks(config));
@@ -47,7 +51,7 @@ export function promise(state: RaftState, readRound: number): number {
   return statedMs;
 }
 
-/** This replica may have promised something before it started. */
+/** Blocks voting after a restart, until any lease granted before the restart has expired. */
 export function waitOutPromises(state: RaftState): void {
   state.promisedTicks = longestPromiseTicks(state.config);
 }
@@ -56,19 +60,19 @@ export function tickPromise(state: RaftState): void {
   if (state.promisedTicks > 0) state.promisedTicks -= 1;
 }
 
-/** Whether a promise forbids this vote. */
+/** Whether an unexpired lease grant forbids this vote. */
 export function isPromised(state: RaftState, { leadershipTransfer }: RequestVoteRequest): boolean {
   return state.promisedTicks > 0 && !leadershipTransfer;
 }
 
 // ---- the leader ----
 
-/** What is sent next leaves at `nowMs` or later: that is when the latest round counts from. */
+/** Records `nowMs` as the earliest send time of the latest round. Its grants count from then. */
 export function stampRound({ lease, reads, config }: RaftState, nowMs: number): void {
   const { rounds } = lease;
   if (reads.round === lease.stampedRound) return;
   const last = rounds.at(-1);
-  // Rounds that follow each other closely count as if they had left with the first of them.
+  // Rounds within one tick of each other share the send time of the first.
   if (last === undefined || nowMs - last.sentMs >= config.tickMs) {
     rounds.push({ first: lease.stampedRound + 1, sentMs: nowMs });
     if (rounds.length > longestPromiseTicks(config)) rounds.shift();
@@ -76,7 +80,7 @@ export function stampRound({ lease, reads, config }: RaftState, nowMs: number): 
   lease.stampedRound = reads.round;
 }
 
-/** A voter answered a round, the latest that it did. */
+/** Records the lease grant in a voter's newest heartbeat response. */
 export function notePromise({ lease, progress }: RaftState, message: HeartbeatResponse): void {
   const voter = progress.get(message.from);
   const round = lease.rounds.findLast(({ first }) => first <= message.readRound);
@@ -84,11 +88,11 @@ export function notePromise({ lease, progress }: RaftState, message: HeartbeatRe
   voter.promisedUntilMs = round.sentMs + message.promisedMs * CLOCK_RATE_MIN;
 }
 
-/** Whether nobody else can lead at `nowMs`, so that what is committed here is all there is. */
+/** Whether the leader's lease is valid at `nowMs`, so that its commitIndex is the latest. */
 export function holdsLease(state: RaftState, nowMs: number): boolean {
   const { leasesSince, lease, log, config, progress } = state;
   if (state.role !== 'leader' || leasesSince === undefined || lease.isGivenUp) return false;
-  // What came before this term may forbid leases.
+  // An unapplied entry from an earlier term may have disabled leases.
   if (log.appliedIndex < state.termStartIndex) return false;
   const untilMs = quorumReached(log.configuration, (id) => {
     if (id === config.replicaId) return Number.POSITIVE_INFINITY;

@@ -1,11 +1,12 @@
 /**
- * The part of the log kept in memory (R6, "memory tail"), and the cursors into it:
+ * The in-memory part of the Raft log (the "tail") and its cursors:
  *
  *   base <= applying <= commit <= last,   applied <= applying,   persisted <= handed <= last
  *
- * Entries at or below the base were dropped, or came as a snapshot. `handed` is what Readys have
- * handed to the host, `persisted` what the host reported durable. A received snapshot moves the
- * base at once; `persisted` and `applied` stay below until the host reports it durable, restored.
+ * Entries at or below the base were dropped or replaced by a snapshot. `handed` is the last index
+ * that a Ready gave the host to write, and `persisted` the last one reported durable. A received
+ * snapshot moves the base immediately. `persisted` and `applied` stay below it until the host
+ * reports the snapshot durable and restored.
  */
 import { isVoter } from './configuration.js';
 import { ConfigurationHistory } from './configuration-history.js';
@@ -22,12 +23,12 @@ import type {
 } from './types.js';
 
 /**
- * What an entry costs in every byte bound beside its data: the memory of its objects, measured at
- * 470 bytes. A log of small entries would otherwise hold several times its bound.
+ * Per-entry object overhead (measured: 470 bytes), counted in every byte limit. Without it, a log
+ * of small entries would use several times its limit.
  */
 export const ENTRY_OVERHEAD_BYTES = 480;
 
-/** Dropped slots are released at once but the array is cut only in portions of this many. */
+/** Dropped entries are released immediately, but the array is compacted only after this many. */
 const DROPPED_SLOTS_MAX = 1024;
 
 const DROPPED: Entry = { term: 0, index: 0, kind: 'noop', data: new Uint8Array(0) };
@@ -117,7 +118,10 @@ export class Log {
     return this.#applyingBytes;
   }
 
-  /** The latest configuration, committed or not: it is in force once appended (section 6). */
+  /**
+   * The latest configuration, committed or not. It takes effect when appended (Raft paper, section
+   * 6).
+   */
   get configuration(): Configuration {
     return this.#history.latest.configuration;
   }
@@ -164,8 +168,8 @@ export class Log {
   }
 
   /**
-   * Bytes of the committed entries after `index`; Infinity when some have left the memory. Counting
-   * ends above `bytesMax`.
+   * Bytes of the committed entries after `index`, or Infinity if some are no longer in memory.
+   * Stops counting once the sum exceeds `bytesMax`.
    */
   bytesToCommit(index: LogIndex, bytesMax: number): number {
     if (index < this.#baseIndex) return Number.POSITIVE_INFINITY;
@@ -176,7 +180,7 @@ export class Log {
     return bytes;
   }
 
-  /** Section 5.4.1: at least as up-to-date as ours. */
+  /** Whether the given log is at least as up-to-date as this one (Raft paper, section 5.4.1). */
   isUpToDate(lastLogIndex: LogIndex, lastLogTerm: Term): boolean {
     const ownTerm = this.lastTerm;
     return lastLogTerm > ownTerm || (lastLogTerm === ownTerm && lastLogIndex >= this.lastIndex);
@@ -203,14 +207,14 @@ export class Log {
     for (const entry of entries) {
       assert(entry.index === this.lastIndex + 1, 'appended entry leaves a gap');
       assert(entry.term >= this.lastTerm, 'appended entry has an older term');
-      // Decoding may throw: a configuration this binary cannot read must stop the node (R11).
+      // Decoding may throw on purpose: a node must stop if it cannot read a configuration.
       if (entry.kind === 'configuration') this.#history.push(entry.index, entry.data);
       this.#entries.push(entry);
       this.#bytes += entryBytes(entry);
     }
   }
 
-  /** Removes `index` and everything after it; configurations revert with their entries (B34). */
+  /** Removes `index` and all later entries, and reverts the configurations they contained. */
   truncateFrom(index: LogIndex): void {
     assert(index > this.#commitIndex, 'truncation of a committed entry');
     const keep = this.#head + index - this.#baseIndex - 1;
@@ -223,7 +227,7 @@ export class Log {
     this.#history.truncateFrom(index);
   }
 
-  /** Raises commitIndex; says whether it moved. */
+  /** Raises commitIndex and returns whether it changed. */
   commitTo(index: LogIndex): boolean {
     if (index <= this.#commitIndex) return false;
     assert(index <= this.lastIndex, 'commit beyond the last entry');
@@ -231,14 +235,14 @@ export class Log {
     return true;
   }
 
-  /** Entries not handed to the host for persistence yet; marks them handed. */
+  /** Returns the entries not yet given to the host to persist, and advances `handedIndex`. */
   handUnpersisted(): Entry[] {
     const entries = this.slice(this.#handedIndex + 1, this.lastIndex, Number.MAX_SAFE_INTEGER);
     this.#handedIndex = this.lastIndex;
     return entries;
   }
 
-  /** Handed to the host, and not applied; none while a snapshot is being restored. */
+  /** Entries given to the host but not yet applied. Empty while a snapshot is being restored. */
   unapplied(): Entry[] {
     if (this.#appliedIndex < this.#baseIndex) return [];
     return this.slice(this.#appliedIndex + 1, this.#handedIndex, Number.MAX_SAFE_INTEGER);
@@ -251,8 +255,8 @@ export class Log {
   }
 
   /**
-   * Committed entries to apply next, so that those handed out and not applied stay within
-   * `applyingBytesMax` (one entry always fits).
+   * Returns the next committed entries to apply, keeping the total that is being applied within
+   * `applyingBytesMax`. One entry always fits.
    */
   handCommitted(applyingBytesMax: number): Entry[] {
     if (!this.hasCommitted(applyingBytesMax)) return [];
@@ -264,23 +268,23 @@ export class Log {
   }
 
   persistedTo(index: LogIndex): void {
-    assert(index <= this.#handedIndex, 'persisted beyond what was handed out');
+    assert(index <= this.#handedIndex, 'persisted index is beyond the last Ready');
     this.#persistedIndex = Math.max(this.#persistedIndex, index);
   }
 
   appliedTo(index: LogIndex): void {
-    assert(index <= this.#applyingIndex, 'applied beyond what was handed out');
+    assert(index <= this.#applyingIndex, 'applied index is beyond the last Ready');
     for (let i = Math.max(this.#appliedIndex, this.#baseIndex) + 1; i <= index; i += 1) {
       this.#applyingBytes -= entryBytes(this.entryAt(i));
     }
     this.#appliedIndex = Math.max(this.#appliedIndex, index);
   }
 
-  /** Replaces everything by a snapshot, which the host still has to persist and to restore. */
+  /** Replaces the whole log with a snapshot, which the host has yet to persist and restore. */
   restore(meta: SnapshotMeta): void {
     assert(meta.lastIncludedIndex > this.#commitIndex, 'snapshot is not ahead of commitIndex');
     const index = meta.lastIncludedIndex;
-    // What was committed is the same in the snapshot's log; anything above may differ.
+    // Only committed entries are known to match the snapshot's history.
     this.#persistedIndex = Math.min(this.#persistedIndex, this.#commitIndex);
     this.#entries = [];
     this.#head = 0;
@@ -313,7 +317,7 @@ export class Log {
     }
   }
 
-  /** The meta of a snapshot taken at `index`. */
+  /** The metadata of a snapshot taken at `index`. */
   metaAt(index: LogIndex): SnapshotMeta {
     const lastIncludedTerm = this.termAt(index);
     assert(lastIncludedTerm !== undefined, 'snapshot index is not in memory');

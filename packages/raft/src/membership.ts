@@ -1,10 +1,10 @@
 /**
- * Membership changes at the leader (R3, R26; thesis chapter 4).
+ * Membership changes at the leader (thesis chapter 4).
  *
- * A configuration is in force once it is appended, and nothing takes it back if its voters are no
- * quorum that lives: the group would never commit again. Silence says too late that one of them has
- * just gone. So those who will vote are asked first, by a round of heartbeats that is sent after
- * the change was asked for, and the change waits for the answers.
+ * A configuration takes effect when it is appended and cannot be taken back. If its voters have no
+ * live quorum, the group never commits again, and timeouts detect a recent failure too late. So the
+ * leader first sends a fresh heartbeat round, and appends a change of voters only after a quorum of
+ * the new configuration has responded. See docs/internals.md#membership.
  */
 import { appendConfiguration } from './append.js';
 import { maybeCommit } from './commit.js';
@@ -17,7 +17,7 @@ import type { Configuration, LogIndex, MembershipChange, MembershipResult } from
 
 type Outcome = ReturnType<typeof changeConfiguration> | MembershipResult;
 
-/** Makes the change, or asks whether its voters live, unless a rule forbids it now. */
+/** Validates the change, then appends it or starts the liveness check of its voters. */
 export function changeMembership(
   state: RaftState,
   change: MembershipChange,
@@ -36,7 +36,10 @@ export function changeMembership(
   return append(state, configuration);
 }
 
-/** Somebody answered a heartbeat: a change that waited for it takes place, if it still may. */
+/**
+ * Called on each heartbeat response. Appends the pending change if it is still valid and its voters
+ * have responded.
+ */
 export function maybeChangeMembers(state: RaftState): void {
   const { askedChange } = state;
   if (askedChange === undefined) return;
@@ -47,7 +50,7 @@ export function maybeChangeMembers(state: RaftState): void {
   if (isAllowed) append(state, outcome.configuration);
 }
 
-/** Gives up after an election timeout: by then silence says who is gone. */
+/** Abandons the pending change after an election timeout. By then, dead voters show as silent. */
 export function tickChange(state: RaftState): void {
   const { askedChange, config, patience } = state;
   if (askedChange === undefined) return;
@@ -63,7 +66,8 @@ function outcomeOf(state: RaftState, change: MembershipChange, expectedIndex: Lo
   if (expectedIndex !== log.configurationIndex) return refused('versionMismatch');
   if (log.configurationIndex > log.commitIndex) return refused('changePending');
   if (isJoint(log.configuration)) return refused('changePending');
-  // A change made before an own-term commit can race one of an earlier leader (B33).
+  // Before the leader commits an entry of its own term, a change could conflict with an earlier
+  // leader's uncommitted change.
   if (!ownTermCommitted(state)) return refused('noOwnTermCommit');
   const outcome = changeConfiguration(log.configuration, change);
   if (outcome.kind === 'refused') return outcome;
@@ -77,7 +81,7 @@ function append(state: RaftState, configuration: Configuration): MembershipResul
   appendConfiguration(state, configuration);
   const firstIndex = state.log.lastIndex;
   const term = state.currentTerm;
-  // A smaller quorum may already hold what the larger one did not.
+  // The new quorum may be smaller, and already satisfied for pending reads and entries.
   confirmReads(state);
   maybeCommit(state);
   return { kind: 'appended', term, firstIndex };
@@ -87,7 +91,7 @@ function changesVoters({ kind }: MembershipChange): boolean {
   return kind === 'removeVoter' || kind === 'joint';
 }
 
-/** Whether a quorum of `configuration`, of both halves if it is joint, answered that round. */
+/** Whether a quorum of `configuration` (of both halves, if joint) has responded to `round`. */
 function isAnswered(state: RaftState, configuration: Configuration, round: number): boolean {
   const { config, progress } = state;
   const answered = quorumReached(configuration, (id) =>

@@ -17,61 +17,66 @@ interface Repair {
 }
 
 /**
- * The leader's view of one other member.
+ * The leader's replication state for one other member.
  *
- * - `probe`: the match point is unknown; one message at a time, the next after an answer.
- * - `replicate`: known; messages are pipelined and `nextIndex` runs ahead of the answers.
- * - `snapshot`: new, or below what the log on disk holds; nothing is appended until the snapshot
- *   arrived or failed.
+ * - `probe`: the match index is unknown. The leader sends one message and waits for the response.
+ * - `replicate`: the match index is known. Messages are pipelined and `nextIndex` runs ahead.
+ * - `snapshot`: the follower is new or needs compacted entries. No entries are sent until the
+ *   snapshot transfer ends.
  */
 export class Progress {
   readonly replicaId: ReplicaId;
   readonly inflights: Inflights;
   state: ProgressState = 'probe';
   hasVote = false;
-  /** Since the leader has known it, in this term, but for its waits for a snapshot. */
+  /** Ticks for which this leader has tracked the member, excluding time in the `snapshot` state. */
   ticks = 0;
-  /** The log's end some time ago, and how long ago that is; the one before took `#lagTicks`. */
+  /** The current catch-up round: its target index and age. The previous round took `#lagTicks`. */
   #markIndex: LogIndex;
   #markTicks = 0;
   #lagTicks = Number.POSITIVE_INFINITY;
   /** Invariant: matchIndex < nextIndex; matchIndex decreases only when a repair begins. */
   matchIndex: LogIndex = 0;
   nextIndex: LogIndex;
-  /** Probe only: a message is out and neither an answer nor a heartbeat response came yet. */
+  /** Probe only: a probe is in flight, and no append or heartbeat response has arrived since. */
   probePaused = false;
   /** Snapshot only: the lowest snapshot that would let the follower catch up; otherwise 0. */
   pendingSnapshotIndex: LogIndex = 0;
-  /** The host had no snapshot for it, and could take none. */
+  /** The host had no snapshot for this follower and could not take one. */
   lacksSnapshot = false;
-  /** What its state machine could serve when it last answered; undefined: it never said (R45). */
+  /** The follower's last reported applied index, or undefined if it never reported one. */
   appliedIndex: LogIndex | undefined;
-  /** Ticks since the last answer of any kind; counted from the start of the term (R3). */
+  /** Ticks since the last response of any kind, or since the start of the term. */
   silentTicks = 0;
-  /** Ticks since the last acknowledged append (R9). */
+  /** Ticks since the last acknowledged append. */
   appendSilentTicks = 0;
-  /** It answered at least once in this term: only then a snapshot is worth sending. */
+  /** Whether the follower has responded in this term. Only then is a snapshot worth sending. */
   answered = false;
   /** Ticks since a probe, or an empty append that verifies the pipeline, was last sent. */
   probeTicks = 0;
-  /** Replicate only: answers are missing; an empty append is due that finds out what was lost. */
+  /**
+   * Replicate only: acknowledgements are overdue, so send an empty append to detect lost messages.
+   */
   verifyDue = false;
-  /** The read of stored entries under way for it; 0 = none. At most one (R6). */
+  /** The number of the in-flight disk read for this follower (at most one), or 0. */
   fetchNumber = 0;
-  /** The last stored entry that was read for it: what follows needs its term. */
+  /** The last entry read from disk for this follower. The next append needs it as prevLogTerm. */
   storedIndex: LogIndex = 0;
   storedTerm: Term = 0;
-  /** Highest read round this member confirmed in this term (R4). */
+  /** Highest read round this member confirmed in this term. */
   readRound = 0;
-  /** Until then it elects nobody else, by the clock of the leader's host (R57). */
+  /** When this member's lease grant expires, on the leader's clock. */
   promisedUntilMs: number = Number.NEGATIVE_INFINITY;
-  /** The last commit, and the last confirmed read, came about without it (spares.ts). */
+  /**
+   * Whether the last commit, or the last read confirmation, reached a quorum without this member
+   * (see spare-followers.ts).
+   */
   isSpareForCommits = false;
   isSpareForReads = false;
-  /** Sent to it since the last tick. */
+  /** Messages sent to this member since the last tick. */
   appendsInTick = 0;
   roundsInTick = 0;
-  /** Entries, or the latest round of reads, wait for the next tick. */
+  /** Whether entries, or the latest read round, are being held back until the next tick. */
   hasHeldEntries = false;
   hasHeldRound = false;
   /** Set while the follower is rolled back: it then counts towards no quorum. */
@@ -113,7 +118,9 @@ export class Progress {
     this.inflights.clear();
   }
 
-  /** Entries from `nextIndex` on have left: a probe waits for its answer, a pipeline goes on. */
+  /**
+   * Records that `entries` were sent. A probe pauses until the response, and a pipeline advances.
+   */
   sent(entries: readonly Entry[]): void {
     if (this.state === 'probe') {
       this.probePaused = true;
@@ -133,13 +140,18 @@ export class Progress {
     this.storedTerm = entry.term;
   }
 
-  /** A learner is sent less at a time, while it has not taken too long to catch up (R46). */
+  /**
+   * Gives a learner a smaller in-flight window, until it has been catching up for
+   * `learnerTicksMax`.
+   */
   boundInflights({ inflightBytesMax, learnerBytesMax, learnerTicksMax }: RaftConfig): void {
     const isThrottled = !this.hasVote && this.ticks < learnerTicksMax;
     this.inflights.bytesMax = isThrottled ? learnerBytesMax : inflightBytesMax;
   }
 
-  /** Of one message: several fit into what may be under way, so a learner's are small, too. */
+  /**
+   * The size limit of one append. A throttled learner gets smaller ones, so several fit its window.
+   */
   appendBytesMax({ appendBytesMax, inflightBytesMax }: RaftConfig): number {
     const { bytesMax } = this.inflights;
     if (bytesMax >= inflightBytesMax) return appendBytesMax;
@@ -157,7 +169,10 @@ export class Progress {
     this.roundsInTick = 0;
   }
 
-  /** Has what it acknowledged; `lastIndex`: where the log ends now. */
+  /**
+   * Starts a new catch-up round, targeting `lastIndex`, if the follower has finished the current
+   * one.
+   */
   noteLag(lastIndex: LogIndex): void {
     if (this.matchIndex < this.#markIndex) return;
     this.#lagTicks = this.#markTicks;
@@ -165,14 +180,17 @@ export class Progress {
     this.#markTicks = 0;
   }
 
-  /** Whether it has all that the log had so long ago (thesis section 4.2.1: its last round). */
+  /**
+   * Whether the follower lags the leader by at most `ticks`, judged by its last catch-up round
+   * (thesis section 4.2.1).
+   */
   isWithin(ticks: number, lastIndex: LogIndex): boolean {
     if (this.matchIndex >= lastIndex) return true;
     const isLate = this.matchIndex < this.#markIndex && this.#markTicks > ticks;
     return !isLate && this.#lagTicks <= ticks;
   }
 
-  /** Notes an answer of any kind. */
+  /** Records a response of any kind. */
   heard(): void {
     // A rolled-back follower must not keep a leader in office that may have been deposed.
     if (this.repair?.isConfirmed === false) return;
@@ -180,7 +198,9 @@ export class Progress {
     this.answered = true;
   }
 
-  /** The follower holds everything up to `index`; says whether that is news. */
+  /**
+   * Records that the follower has all entries up to `index`. Returns whether matchIndex advanced.
+   */
   maybeMatch(index: LogIndex): boolean {
     this.appendSilentTicks = 0;
     const advanced = index > this.matchIndex;
@@ -191,8 +211,8 @@ export class Progress {
   }
 
   /**
-   * Handles a rejected append that followed `prevLogIndex`; `hintIndex` is the best guess of the
-   * match point. Says whether it was news: late rejections of pipelined messages are stale.
+   * Handles the rejection of the append at `prevLogIndex`. `hintIndex` is the best guess of the
+   * match index. Returns false for a stale rejection of an earlier pipelined message.
    */
   maybeReject(prevLogIndex: LogIndex, hintIndex: LogIndex): boolean {
     if (this.state === 'snapshot' || prevLogIndex <= this.matchIndex) return false;

@@ -5,7 +5,7 @@ import type { RaftState } from './state.js';
 import { isHandingOver } from './transfer.js';
 import type { ProposeResult } from './types.js';
 
-/** Appends one entry per payload, all or none; they leave with the next Ready. */
+/** Appends one entry per payload, all or none. The next Ready replicates them. */
 export function propose(state: RaftState, payloads: readonly Uint8Array[]): ProposeResult {
   assert(payloads.length > 0, 'propose without a payload');
   if (state.role !== 'leader') return { kind: 'notLeader', leaderId: state.leaderId };
@@ -16,7 +16,7 @@ export function propose(state: RaftState, payloads: readonly Uint8Array[]): Prop
   return { kind: 'appended', term: state.currentTerm, firstIndex };
 }
 
-/** Drops old entries for new ones (R6). With nothing left that may not go, anything fits. */
+/** Drops old entries from memory to fit the payloads. If the log ends up empty, any size fits. */
 function makeRoom(state: RaftState, payloads: readonly Uint8Array[]): boolean {
   let bytes = 0;
   for (const data of payloads) bytes += data.length + ENTRY_OVERHEAD_BYTES;

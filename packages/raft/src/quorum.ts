@@ -3,8 +3,8 @@ import type { Configuration, ReplicaId } from './types.js';
 type VoteResult = 'won' | 'lost' | 'pending';
 
 /**
- * The highest number that a majority of `voters` has reached. An empty set decides nothing and
- * therefore never holds back the other half of a joint configuration.
+ * The highest value that a majority of `voters` has reached. An empty set returns the maximum, so
+ * it never limits the other half of a joint configuration.
  */
 export function majorityReached(
   voters: readonly ReplicaId[],
@@ -23,11 +23,11 @@ export function quorumReached(
 ): number {
   const incoming = majorityReached(configuration.voters, reached);
   const value = Math.min(incoming, majorityReached(configuration.votersOutgoing, reached));
-  // No voters at all: a blank joiner's configuration, in which nothing can be decided.
+  // There are no voters, as on a joining replica with an empty log, so nothing reaches a quorum.
   return value === Number.MAX_SAFE_INTEGER ? 0 : value;
 }
 
-/** What a majority of `voters` says; an id without an answer is absent from `votes`. */
+/** Tallies the votes of `voters`. A voter that has not responded is absent from `votes`. */
 export function majorityVote(
   voters: readonly ReplicaId[],
   votes: ReadonlyMap<ReplicaId, boolean>,

@@ -55,12 +55,15 @@ import type {
 } from './types.js';
 import { listensTo } from './unknown-peers.js';
 
-/** After a snapshot the memory tail shrinks to this share of its bound: idle groups cost less. */
+/**
+ * After a snapshot, the in-memory log shrinks to this fraction of its limit, so idle groups use
+ * less memory.
+ */
 const COMPACTED_TAIL_SHARE = 0.5;
 
 /**
- * One replica of one group. A thin dispatch: the rules are functions over RaftState in the files
- * named after them. Synchronous, single owner; see RaftCore for the contract of every method.
+ * One replica of one Raft group. This class only delegates: the algorithm is implemented as
+ * functions over RaftState in the other files. RaftCore documents each method.
  */
 export class Raft implements RaftCore {
   readonly #state: RaftState;
@@ -141,7 +144,7 @@ export class Raft implements RaftCore {
 
   compact(index: LogIndex): void {
     const state = this.#state;
-    assert(index <= state.log.appliedIndex, 'snapshot of what is not applied');
+    assert(index <= state.log.appliedIndex, 'snapshot index is not applied yet');
     state.log.trim(Math.floor(state.config.tailBytesMax * COMPACTED_TAIL_SHARE), index);
     checkCheap(state);
   }
@@ -152,7 +155,7 @@ export class Raft implements RaftCore {
   }
 
   snapshotMeta(index: LogIndex): SnapshotMeta {
-    assert(index <= this.#state.log.appliedIndex, 'snapshot of what is not applied');
+    assert(index <= this.#state.log.appliedIndex, 'snapshot index is not applied yet');
     return this.#state.log.metaAt(index);
   }
 
@@ -206,9 +209,9 @@ export class Raft implements RaftCore {
   }
 
   /**
-   * Throws an InvariantError unless this state, and the change since the last call, satisfy every
-   * invariant (R10): for tests and, after every turn, the simulator. Linear in the memory tail
-   * unless `scan` is false, which leaves out the sums over its entries.
+   * Throws an InvariantError if the current state, or the change since the last call, violates an
+   * invariant. For tests and the simulator. Takes time linear in the in-memory log unless `scan` is
+   * false.
    */
   checkInvariants(scan: boolean = true): void {
     if (scan) checkState(this.#state);
@@ -221,9 +224,9 @@ export class Raft implements RaftCore {
 /** One tick of the leader: CheckQuorum, transfer, heartbeats. */
 function tickLeader(state: RaftState, isBeat: boolean): void {
   for (const progress of state.progress.values()) progress.tick(state.config);
-  // CheckQuorum (thesis section 6.2), checked continuously. The longest election timeout is the
-  // limit: whoever can reach a quorum has had time to campaign, and a short stall of the followers
-  // costs no election.
+  // CheckQuorum (thesis section 6.2), evaluated on every tick. The limit is the longest election
+  // timeout: by then any replica that can reach a quorum has campaigned, and a short follower stall
+  // causes no election.
   const silentTicks = quorumSilentTicks(state);
   state.patience.watchQuorum(silentTicks);
   if (silentTicks >= state.config.electionTicksMax + state.patience.ticks) {

@@ -1,7 +1,7 @@
 /**
- * Linearizable reads without log entries (thesis section 6.4, R4): the leader proves by a round of
- * heartbeats, sent after the read arrived, that it still was the leader then. A round's number is
- * never used twice, so a late answer to an earlier round cannot confirm a later read (B3).
+ * ReadIndex: linearizable reads without log entries (thesis section 6.4). The leader confirms its
+ * leadership with a heartbeat round sent after the read arrived. Round numbers are never reused, so
+ * a late response to an earlier round cannot confirm a later read.
  */
 import { isLoneVoter, isVoter } from './configuration.js';
 import { holdsLease, notePromise } from './lease.js';
@@ -12,19 +12,19 @@ import { holdsRound } from './spare-followers.js';
 import { ownTermCommitted, type RaftState } from './state.js';
 import type { HeartbeatResponse, HeldIndex, ReadResult, ReplicaId } from './types.js';
 
-/** Accepts a read at `nowMs`; a ReadState or `readsAborted` answers it. */
+/** Accepts a read at `nowMs`. A later Ready reports it in `readStates` or `readsAborted`. */
 export function readIndex(state: RaftState, context: number, nowMs: number): ReadResult {
   if (state.role !== 'leader') return 'notLeader';
   const { waiting, unsent, sent } = state.reads;
   const pending = waiting.length + unsent.length + sent.length + state.outbox.readStates.length;
   if (pending >= state.config.pendingReadsMax) return 'full';
-  // Section 8: before its own-term entry commits a leader may not know the latest commit (B1).
+  // Raft paper, section 8: a leader may not know the latest commit until its no-op commits.
   if (ownTermCommitted(state)) acceptRead(state, context, holdsLease(state, nowMs));
   else waiting.push(context);
   return 'accepted';
 }
 
-/** Lets the reads go on that waited for the first commit of this term. */
+/** Resumes the reads that were waiting for the first commit of this term. */
 export function releaseWaitingReads(state: RaftState): void {
   if (state.reads.waiting.length === 0 || !ownTermCommitted(state)) return;
   const { waiting } = state.reads;
@@ -32,7 +32,10 @@ export function releaseWaitingReads(state: RaftState): void {
   for (const context of waiting) acceptRead(state, context, false);
 }
 
-/** Sends the heartbeats that are due: a new round while reads, leases or new voters need one. */
+/**
+ * Sends heartbeats to all members. They start a new numbered round if reads, leases, a membership
+ * change or a repair need one.
+ */
 export function broadcastHeartbeats(state: RaftState): void {
   state.heartbeatElapsed = 0;
   const { reads, askedChange, leasesSince } = state;
@@ -48,7 +51,7 @@ export function broadcastHeartbeats(state: RaftState): void {
   }
 }
 
-/** Sends the round that the reads accepted since the last one are waiting for. */
+/** Starts one heartbeat round for all reads accepted since the previous round. */
 export function flushReads(state: RaftState): void {
   const { reads, log } = state;
   if (reads.unsent.length === 0) return;
@@ -62,7 +65,7 @@ export function flushReads(state: RaftState): void {
   confirmReads(state);
 }
 
-/** Once per tick: spare voters get the latest round, which also tells what is committed. */
+/** Called once per tick. Sends the held-back round, with the commit index, to spare voters. */
 export function releaseHeldRound(state: RaftState): void {
   const { reads } = state;
   for (const progress of state.progress.values()) {
@@ -88,7 +91,7 @@ export function handleHeartbeatResponse(state: RaftState, message: HeartbeatResp
   confirmReads(state);
 }
 
-/** Confirms every read whose round, or a later one, a quorum has answered. */
+/** Confirms every read for which a quorum has acknowledged its round or a later one. */
 export function confirmReads(state: RaftState): void {
   const { reads, log, config, progress, outbox } = state;
   if (reads.sent.length === 0) return;
@@ -129,7 +132,7 @@ function sendHeartbeat(
   heldIndexes?: readonly HeldIndex[],
 ): void {
   const progress = state.progress.get(to);
-  // A follower cannot check that its log matches, so it is told no more than it acknowledged.
+  // A heartbeat has no log-matching check, so cap leaderCommit at the follower's matchIndex.
   const matchIndex = progress?.matchIndex ?? 0;
   send(state, {
     kind: 'heartbeatRequest',
@@ -146,8 +149,8 @@ function sendHeartbeat(
 }
 
 /**
- * The follower lives: a lost probe may be repeated, and a silent pipeline verified. Both at most
- * once per heartbeat, however many read rounds are answered.
+ * The follower is alive, so repeat a lost probe or verify a stalled pipeline. This happens at most
+ * once per heartbeat interval, however many read rounds there are.
  */
 function resumeReplication(state: RaftState, from: ReplicaId): void {
   const progress = state.progress.get(from);

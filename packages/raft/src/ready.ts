@@ -1,4 +1,4 @@
-/** Readys: what a turn hands to the host, and what the host reports back. */
+/** Builds each Ready (the core's batched output) and handles the host's acknowledgements. */
 import { trimTail } from './append.js';
 import { maybeCommit } from './commit.js';
 import { decideElection } from './election.js';
@@ -27,10 +27,10 @@ export function hasReady(state: RaftState): boolean {
   );
 }
 
-/** Hands out everything that gathered since the last Ready; the host's clock shows `nowMs`. */
+/** Returns all output accumulated since the last Ready. `nowMs` is the host's clock. */
 export function ready(state: RaftState, nowMs: number): Ready {
   if (state.role === 'leader') {
-    // Heartbeats first: they never wait behind bulk data (R5).
+    // Queue heartbeats first, so that they never wait behind entries.
     flushReads(state);
     stampRound(state, nowMs);
     if (state.replicationDue) replicate(state);
@@ -71,9 +71,9 @@ export function ready(state: RaftState, nowMs: number): Ready {
   return output;
 }
 
-/** Everything up to Ready `number` is durable: it may be counted, and votes may be. */
+/** Marks all Readys up to `number` durable. Their entries and votes now count towards quorums. */
 export function persisted(state: RaftState, number: number): void {
-  assert(number <= state.readyNumber, 'persisted a Ready that was not handed out');
+  assert(number <= state.readyNumber, 'persisted a Ready that was never issued');
   const { outstanding, log } = state;
   let count = 0;
   for (const item of outstanding) {

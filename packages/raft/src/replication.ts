@@ -1,4 +1,4 @@
-/** The leader's side of log replication (section 5.3), pipelined under Progress (R5). */
+/** The leader's side of pipelined log replication (Raft paper, section 5.3). */
 import { sendAppendEntries, sendSnapshot } from './append-messages.js';
 import { maybeCommit } from './commit.js';
 import type { Progress } from './progress.js';
@@ -16,10 +16,12 @@ import type {
   ReplicaId,
 } from './types.js';
 
-/** Slices already cut in this Ready: followers at the same position share one array. */
+/** Log slices built for this Ready. Followers at the same position share one array. */
 type SliceCache = Map<LogIndex, readonly Entry[]>;
 
-/** Sends every follower what it may be sent now. Called once per Ready, so turns batch (R5). */
+/**
+ * Sends each follower as much as flow control allows. Called once per Ready, so proposals batch.
+ */
 export function replicate(state: RaftState): void {
   state.replicationDue = false;
   const slices: SliceCache = new Map();
@@ -37,7 +39,7 @@ export function replicate(state: RaftState): void {
   }
 }
 
-/** Once per tick: spare followers get what was held back. */
+/** Called once per tick. Releases the entries held back from spare followers. */
 export function releaseHeldEntries(state: RaftState): void {
   for (const progress of state.progress.values()) {
     if (progress.hasHeldEntries) state.replicationDue = true;
@@ -56,7 +58,8 @@ export function handleAppendEntriesResponse(
   progress.appliedIndex = message.appliedIndex;
   const { log } = state;
   if (!message.success) {
-    // It rejects what it acknowledged during the repair: it may have been rolled back again.
+    // The follower rejects entries it acknowledged during the repair: it may have been rolled back
+    // again.
     if (progress.repair !== undefined && message.prevLogIndex <= progress.matchIndex) {
       beginRepair(state, progress);
       return;
@@ -79,28 +82,30 @@ export function handleInstallSnapshotResponse(
   progress.heard();
   if (message.matchIndex > state.log.lastIndex) return;
   acknowledged(state, progress, message.matchIndex);
-  // What follows it is no longer in memory: it comes from the log, or with another snapshot.
+  // The entries after the snapshot are no longer in memory. Probe, then read them from disk or send
+  // another snapshot.
   if (progress.state === 'snapshot') progress.becomeProbe(progress.matchIndex + 1, false);
 }
 
-/** The host's transfer of a snapshot ended. */
+/** Handles the end of a snapshot transfer. */
 export function reportSnapshot(state: RaftState, to: ReplicaId, succeeded: boolean): void {
   const progress = state.progress.get(to);
   if (state.role !== 'leader' || progress?.state !== 'snapshot') return;
   const next = succeeded ? progress.pendingSnapshotIndex + 1 : progress.matchIndex + 1;
-  // Paused: the response is on its way, or the next attempt waits for a sign of life.
+  // Pause until the snapshot response arrives or, after a failure, until the next heartbeat
+  // response.
   progress.becomeProbe(next, true);
   progress.probeTicks = 0;
 }
 
-/** The host has none to send, and cannot take one. */
+/** Handles the host's report that it has no snapshot to send and cannot take one. */
 export function reportNoSnapshot(state: RaftState, to: ReplicaId): void {
   const progress = state.progress.get(to);
   if (progress !== undefined) progress.lacksSnapshot = true;
   reportSnapshot(state, to, false);
 }
 
-/** Messages to `to` may be lost: pipelining would only lose more. */
+/** Messages to `to` may have been lost, so stop pipelining and probe. */
 export function reportUnreachable(state: RaftState, to: ReplicaId): void {
   const progress = state.progress.get(to);
   if (state.role !== 'leader' || progress?.state !== 'replicate') return;
@@ -123,14 +128,14 @@ function acknowledged(state: RaftState, progress: Progress, matchIndex: LogIndex
   maybeSendTimeoutNow(state);
 }
 
-/** Also when nothing is missing: only an answer to an append makes the follower count again. */
+/** Probes even if no entries are missing, because only an append response ends the probe state. */
 function sendProbe(state: RaftState, progress: Progress, slices: SliceCache): void {
   if (progress.probePaused) return;
   if (beginsWithSnapshot(state, progress)) sendSnapshot(state, progress);
   else sendEntries(state, progress, slices);
 }
 
-/** A new learner is spared a long log (R27); that is what is left if no snapshot can be had. */
+/** A new learner gets a snapshot instead of a long log, unless the host cannot provide one. */
 function beginsWithSnapshot(state: RaftState, progress: Progress): boolean {
   const isNew = progress.nextIndex === 1 && !progress.hasVote && !progress.lacksSnapshot;
   return isNew && !isNearCommit(state, 0);
@@ -151,12 +156,16 @@ function sendPipelined(state: RaftState, progress: Progress, slices: SliceCache)
     sendAppendEntries(state, progress, prevLogTerm, []);
     return;
   }
-  // What it missed, if anything, may have left the tail meanwhile: from what it surely has on.
+  // The entries it may have missed are no longer in memory. Restart from matchIndex, reading from
+  // disk.
   progress.becomeProbe(progress.matchIndex + 1, false);
   fetchStored(state, progress);
 }
 
-/** One AppendEntries from nextIndex on; false when its entries must be read from the log first. */
+/**
+ * Sends one AppendEntries from nextIndex. Returns false if the entries must be read from disk
+ * first.
+ */
 function sendEntries(state: RaftState, progress: Progress, slices: SliceCache): boolean {
   const { log, config } = state;
   const prevLogTerm = log.termAt(progress.nextIndex - 1);

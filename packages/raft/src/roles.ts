@@ -1,4 +1,4 @@
-/** Role transitions: what is reset when. They send nothing and append nothing. */
+/** Role transitions and the state they reset. They send no messages and append no entries. */
 import { isVoter, memberIds } from './configuration.js';
 import { assert } from './errors.js';
 import { Progress } from './progress.js';
@@ -6,10 +6,10 @@ import { newLease, type RaftState } from './state.js';
 import type { ReplicaId, Term } from './types.js';
 
 /**
- * Follows `leaderId` (0: nobody yet) in `term`. Only a former leader or candidate gets a new
- * election timeout: a mere term bump must not push away a follower's own campaign (section 5.2
- * resets the timer on contact with a leader or a granted vote only), and after a lost pre-vote the
- * timer of that round goes on, so that the retry comes within a heartbeat (R7).
+ * Becomes a follower of `leaderId` (0 if unknown) in `term`. Only a former leader or candidate
+ * resets its election timer. A term bump alone must not postpone a follower's campaign (Raft paper,
+ * section 5.2). After a lost pre-vote, that round's timer keeps running, so the retry comes within
+ * a heartbeat.
  */
 export function becomeFollower(state: RaftState, term: Term, leaderId: ReplicaId): void {
   assert(term >= state.currentTerm, 'a term never decreases');
@@ -25,7 +25,7 @@ export function becomeFollower(state: RaftState, term: Term, leaderId: ReplicaId
   state.votes.clear();
 }
 
-/** Asks for pre-votes next: neither term nor vote change (thesis section 9.6). */
+/** Starts a pre-vote round, which changes neither term nor vote (thesis section 9.6). */
 export function becomePreCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
   state.role = 'preCandidate';
@@ -39,7 +39,7 @@ export function becomePreCandidate(state: RaftState): void {
   state.electionTimeout = state.config.heartbeatTicks;
 }
 
-/** Section 5.2: increments the term and votes for itself. */
+/** Increments the term and votes for this replica (Raft paper, section 5.2). */
 export function becomeCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
   state.role = 'candidate';
@@ -52,10 +52,10 @@ export function becomeCandidate(state: RaftState): void {
   resetElectionTimer(state);
 }
 
-/** Leads currentTerm; the caller appends the no-op that opens the term (section 8). */
+/** Becomes leader of currentTerm. The caller appends the term's no-op (Raft paper, section 8). */
 export function becomeLeader(state: RaftState): void {
   assert(state.role === 'candidate', 'only a candidate becomes leader');
-  assert(state.durableTerm === state.currentTerm, 'a leader has a durable term (R1)');
+  assert(state.durableTerm === state.currentTerm, 'a leader has a durable term');
   state.role = 'leader';
   state.leaderId = state.config.replicaId;
   state.votes.clear();
@@ -65,7 +65,9 @@ export function becomeLeader(state: RaftState): void {
   syncProgress(state);
 }
 
-/** Gives every member of the latest configuration a Progress, and drops everybody else's. */
+/**
+ * Creates a Progress for every member of the latest configuration, and drops those of non-members.
+ */
 export function syncProgress(state: RaftState): void {
   const members = memberIds(state.log.configuration);
   for (const id of state.progress.keys()) {
@@ -89,7 +91,7 @@ export function clearTransfer(state: RaftState): void {
   state.timeoutNowSent = false;
 }
 
-/** A fresh timeout; also ends what a failed or deferred campaign left behind. */
+/** Picks a new random election timeout and clears the state of a failed or postponed campaign. */
 export function resetElectionTimer(state: RaftState): void {
   const { electionTicksMin, electionTicksMax } = state.config;
   state.electionElapsed = 0;

@@ -3,8 +3,8 @@ import type { RaftState } from './state.js';
 import type { Message } from './types.js';
 
 /**
- * Queues a message for the next Ready. This is the only place that decides whether a message may
- * leave before the writes of its Ready are durable (R1).
+ * Queues a message for the next Ready. This is the only place that decides whether a message may be
+ * sent before that Ready's writes are durable.
  */
 export function send(state: RaftState, message: Message): void {
   if (leavesBeforePersist(state, message)) state.outbox.messages.push(message);
@@ -21,15 +21,17 @@ function leavesBeforePersist(state: RaftState, message: Message): boolean {
     case 'timeoutNowRequest':
     case 'goneNotice':
       return true;
-    // It asks, and promises nothing: the own vote counts once it is durable (election.ts), so a
-    // candidate that crashes before has not led. It may ask again in the same term then, and a late
-    // answer to the first time must not vouch for a log that is gone: what it names is durable.
+    // A vote request may be sent before the candidate's own vote is durable, because the candidate
+    // cannot lead until it is (election.ts). After a crash it may campaign again in the same term
+    // and receive a late grant for the first request, so the log position in the request must be
+    // durable.
     case 'requestVoteRequest':
       return message.preVote || state.log.persistedIndex === message.lastLogIndex;
     case 'requestVoteResponse':
     case 'installSnapshotResponse':
       return false;
-    // Only a success can raise matchIndex. What else these say is that the sender is in `term`.
+    // Only a success can raise matchIndex. Rejections and heartbeat responses need only a durable
+    // term.
     case 'appendEntriesResponse':
       return !message.success && state.durableTerm >= message.term;
     case 'heartbeatResponse':

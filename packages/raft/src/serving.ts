@@ -1,20 +1,23 @@
 /**
- * Able to vote means able to serve (R45). A replica that restores a snapshot, or has much committed
- * left to apply, would lead a group that answers nobody until it is done (B15): it is not promoted,
- * nobody hands it leadership, and it campaigns only after everybody else had the time to. So does
- * who is cordoned (R46), and is handed leadership only when nobody else could take it.
+ * Keeps leadership away from replicas that could not serve requests. A replica that is restoring a
+ * snapshot or has a large apply backlog would make its group unavailable as leader. Such a replica
+ * is not promoted, is not a transfer target, and campaigns only after the others have had time to.
+ * A cordoned replica also campaigns late, and receives leadership only if no other replica can take
+ * it.
  */
 import { isLoneVoter } from './configuration.js';
 import type { Progress } from './progress.js';
 import type { RaftState } from './state.js';
 import type { LogIndex, ReplicaId } from './types.js';
 
-/** What this replica could serve: nothing while it restores a snapshot. */
+/** The index up to which this replica can serve reads: 0 while it restores a snapshot. */
 export function servableIndex({ log }: RaftState): LogIndex {
   return log.appliedIndex < log.baseIndex ? 0 : log.appliedIndex;
 }
 
-/** The leader's peers that answer and could serve: cordoned ones last, the longest log first. */
+/**
+ * The responsive peers that could serve as leader: cordoned ones last, otherwise longest log first.
+ */
 export function ablePeers(state: RaftState): Progress[] {
   const rank = ({ replicaId }: Progress): number => (state.cordoned.has(replicaId) ? 1 : 0);
   return [...state.progress.values()]
@@ -33,9 +36,10 @@ export function isAble(state: RaftState, progress: Progress): boolean {
 }
 
 /**
- * Whether it votes, or could: it replicates, could serve, and has nearly all of the log. One
- * further behind would hold back every commit that needs it (thesis section 4.2.1). Whoever is late
- * with each part of it, for its disk or for all that is written, votes after a while, too.
+ * Whether the replica is a voter or may be promoted: it is replicating, could serve, and has nearly
+ * caught up. A voter further behind would delay every commit that needs it (thesis section 4.2.1).
+ * A learner that never gets that close, because of a slow disk or heavy writes, qualifies after
+ * `learnerTicksMax`.
  */
 export function mayVote(state: RaftState, replicaId: ReplicaId): boolean {
   const { config, log, patience } = state;
@@ -46,14 +50,15 @@ export function mayVote(state: RaftState, replicaId: ReplicaId): boolean {
   return progress.isWithin(config.electionTicksMin + patience.ticks, log.lastIndex);
 }
 
-/** Whether this replica could serve at once if it led now. */
+/** Whether this replica could serve requests immediately if it became leader now. */
 export function couldServe(state: RaftState): boolean {
   return isNearCommit(state, servableIndex(state));
 }
 
 /**
- * True when a campaign is due that this replica puts off, once: who should lead campaigns within
- * that time. Afterwards it stands like everybody else, since it may be the only one that can win.
+ * Postpones the campaign of a lagging or cordoned replica once, by one election timeout, so that a
+ * better candidate can win. Returns whether it did. Afterwards the replica campaigns normally,
+ * since it may be the only one that can win.
  */
 export function letsOthersLead(state: RaftState): boolean {
   const { config, cordoned, log } = state;

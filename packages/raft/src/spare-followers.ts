@@ -1,17 +1,19 @@
 /**
- * A busy leader keeps a quorum up to date at once, and the others once per tick (R5). What a
- * message costs both ends hardly depends on what it carries, so a follower that nobody waits for
- * does in one message and one sync what would be a dozen. Nothing is decided here: to Raft it is a
- * network that delays.
+ * Batching for followers that the quorum does not need. A busy leader updates a quorum immediately,
+ * and the other ("spare") followers once per tick. A message costs about the same whatever it
+ * carries, so a spare follower handles one message and one fsync instead of a dozen. Safety is
+ * unaffected: to Raft this looks like network delay.
  *
- * Spare is whom the last commit, or the last confirmed read, did not need: the others are a quorum
- * by that very fact. The first messages of each tick go to everybody, so the quickest become that
- * quorum, and one of them that stops answering is waited for until the next tick only.
+ * A follower is spare if the last commit, or the last read confirmation, reached a quorum without
+ * it. The first messages of each tick go to all followers, so the fastest ones form the quorum. If
+ * one of those stops responding, the delay lasts only until the next tick.
  */
 import type { Progress } from './progress.js';
 import type { RaftState } from './state.js';
 
-/** What has been committed without a spare follower; more is worth a message of its own. */
+/**
+ * Entries are sent to a spare follower immediately once it lacks more committed bytes than this.
+ */
 const HELD_BYTES_MAX = 64 * 1024;
 
 /** Whether the follower's next entries wait for the next tick. */
@@ -19,12 +21,12 @@ export function holdsEntries(state: RaftState, progress: Progress): boolean {
   const { config, log } = state;
   if (progress.appendsInTick < config.spareMessagesMax || !progress.isSpareForCommits) return false;
   if (progress.replicaId === state.transferTarget) return false;
-  // The quorum is another one now, and this follower may be named to lead next.
+  // The quorum is changing, and this follower may be chosen as the next leader.
   if (log.configurationIndex > log.commitIndex) return false;
   return log.bytesToCommit(progress.nextIndex - 1, HELD_BYTES_MAX) <= HELD_BYTES_MAX;
 }
 
-/** Whether the voter hears of this round of reads, or of a later one, only at the next tick. */
+/** Whether to hold back this read round from the voter until the next tick. */
 export function holdsRound({ config }: RaftState, progress: Progress): boolean {
   return progress.roundsInTick >= config.spareMessagesMax && progress.isSpareForReads;
 }

@@ -27,11 +27,11 @@ interface PendingRead {
   readonly round: number;
 }
 
-/** Linearizable reads at the leader (R4); all empty elsewhere. */
+/** The leader's pending linearizable reads. Empty on other replicas. */
 interface Reads {
   /** Contexts that wait for the first commit of the leader's own term. */
   waiting: number[];
-  /** Accepted since the last round left; they join the next one. */
+  /** Reads accepted since the last round was sent. They join the next round. */
   unsent: PendingRead[];
   /** Sent and unconfirmed. Invariant: ascending by round. */
   sent: PendingRead[];
@@ -39,35 +39,37 @@ interface Reads {
   round: number;
 }
 
-/** What the leader's lease rests on (lease.ts); empty elsewhere. */
+/** The leader's lease bookkeeping (lease.ts). Empty on other replicas. */
 interface Lease {
-  /** The latest rounds, by their first numbers, and when they left at the earliest. */
+  /** Recent groups of heartbeat rounds: each group's first round number and earliest send time. */
   readonly rounds: { readonly first: number; readonly sentMs: number }[];
   /** The last round in `rounds`. */
   stampedRound: number;
-  /** Somebody was called to take over. Invariant: final for the term. */
+  /** TimeoutNow was sent, which voids the lease. Invariant: stays true for the rest of the term. */
   isGivenUp: boolean;
 }
 
-/** A change of the voters that waits for signs of life of those who will vote (membership.ts). */
+/**
+ * A change of voters that is waiting for the new voters to prove they are alive (membership.ts).
+ */
 interface AskedChange {
   readonly change: MembershipChange;
   readonly expectedIndex: LogIndex;
-  /** The first round of heartbeats that was sent after the change was asked for. */
+  /** The first heartbeat round sent after the change was requested. */
   readonly round: number;
   elapsedTicks: number;
 }
 
-/** What a Ready makes durable; kept until the host acknowledges it. */
+/** The state that a Ready will make durable. Kept until the host acknowledges that Ready. */
 interface Outstanding {
   readonly number: number;
   readonly term: Term;
   readonly votedFor: ReplicaId;
-  /** Last log index it covers; lowered when the log is truncated below it (B18). */
+  /** The last log index the Ready covers. Lowered if the log is truncated below it. */
   lastIndex: LogIndex;
 }
 
-/** Output gathered since the last Ready. */
+/** Output accumulated since the last Ready. */
 interface Outbox {
   messages: Message[];
   messagesAfterPersist: Message[];
@@ -99,7 +101,9 @@ export interface RaftState {
   outstanding: Outstanding[];
   /** Number of the last Ready. */
   readyNumber: number;
-  /** Last hard and soft state handed out: a Ready repeats neither. */
+  /**
+   * The hard and soft state last returned in a Ready. A Ready includes them only if they changed.
+   */
   handedTerm: Term;
   handedVotedFor: ReplicaId;
   handedCommitIndex: LogIndex;
@@ -114,24 +118,32 @@ export interface RaftState {
   /** Ticks since the leader was last heard from; meaningful while leaderId is set. */
   leaderSilentTicks: number;
   readonly patience: Patience;
-  /** Ticks for which it elects nobody, as it promised or may have before it started (R57). */
+  /**
+   * Ticks left of a lease grant (possibly from before a restart), during which this replica does
+   * not vote.
+   */
   promisedTicks: number;
-  /** The entry since which leases are allowed, or a later one that is applied; undefined: never. */
+  /**
+   * The index of the entry that enabled leases, or a later applied index. Undefined if they are
+   * disabled.
+   */
   leasesSince: LogIndex | undefined;
-  /** This replica put off its own campaign once because it granted a pre-vote (see election.ts). */
+  /** This replica postponed its campaign once because it granted a pre-vote (see election.ts). */
   campaignDeferred: boolean;
-  /** It put off its own campaign once for the sake of others (see serving.ts). */
+  /** This replica postponed its campaign once because it lags or is cordoned (see serving.ts). */
   letOthersLead: boolean;
   /** Consecutive pre-vote rounds without contact to a leader; 0 = none. */
   preVoteRound: number;
-  /** Answers to the campaign in progress, own vote included; empty at followers and leaders. */
+  /**
+   * Votes in the current campaign, including this replica's own. Empty on followers and leaders.
+   */
   readonly votes: Map<ReplicaId, boolean>;
   mayCampaign: boolean;
   cordoned: ReadonlySet<ReplicaId>;
-  /** A member answered GONE (R8). Invariant: never becomes false again. */
+  /** A member reported that this replica was removed. Invariant: never becomes false again. */
   gone: boolean;
 
-  /** The log equals the leader's of currentTerm up to here, as its appends have shown. */
+  /** Appends have shown that the log matches the current leader's up to this index. */
   verifiedIndex: LogIndex;
   /** What each voter is known to have held: the evidence of rollbacks (rollback.ts). */
   heldIndexes: readonly HeldIndex[];
@@ -149,15 +161,15 @@ export interface RaftState {
   heartbeatElapsed: number;
   /** Index of the no-op that opened this leader's term; 0 elsewhere. */
   termStartIndex: LogIndex;
-  /** Number of the last read of stored entries asked for. Invariant: never decreases. */
+  /** The number of the last disk fetch issued. Invariant: never decreases. */
   fetchNumber: number;
   /** Something may have become sendable to followers; cleared by ready(). */
   replicationDue: boolean;
-  /** Where leadership is going; 0 = nowhere. */
+  /** The target of the leader transfer in progress, or 0. */
   transferTarget: ReplicaId;
-  /** Ticks since the target was named, then since proposals wait. */
+  /** Ticks since the transfer started. Restarts at 0 when proposals become blocked. */
   transferElapsed: number;
-  /** What the target must hold before proposals wait; 0 once it does. */
+  /** The index the target must reach before proposals are blocked. 0 once it has. */
   transferIndex: LogIndex;
   timeoutNowSent: boolean;
   /** Invariant: undefined unless this replica leads. */
@@ -170,7 +182,7 @@ export function newLease(): Lease {
   return { rounds: [], stampedRound: 0, isGivenUp: false };
 }
 
-/** Builds the state a replica starts from: a follower that knows no leader (section 5.2). */
+/** Builds a replica's initial state: a follower with no known leader (Raft paper, section 5.2). */
 export function createState(config: RaftConfig, restored: RestoredState): RaftState {
   checkConfig(config);
   const { hardState } = restored;
@@ -237,7 +249,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
   };
 }
 
-/** True once an entry of the leader's own term is committed (sections 5.4.2 and 8). */
+/** Whether an entry of the leader's own term is committed (Raft paper, sections 5.4.2 and 8). */
 export function ownTermCommitted(state: RaftState): boolean {
   return state.role === 'leader' && state.log.commitIndex >= state.termStartIndex;
 }

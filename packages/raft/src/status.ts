@@ -4,7 +4,7 @@ import { ownTermCommitted, type RaftState } from './state.js';
 import { isHandingOver } from './transfer.js';
 import type { ProgressStatus, RaftStatus } from './types.js';
 
-/** A copy of what may interest others; O(members). */
+/** Returns a copy of the externally visible state. O(members). */
 export function status(state: RaftState): RaftStatus {
   const { config, log } = state;
   const configurationCommitted = log.configurationCommitted;

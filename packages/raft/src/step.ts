@@ -1,4 +1,4 @@
-/** The entry of every message: addressing and term rules here, the rest in one handler each. */
+/** Entry point for all messages. Checks addressing and terms, then dispatches by message kind. */
 import { maybeCommit } from './commit.js';
 import { isGone, isMember } from './configuration.js';
 import {
@@ -30,8 +30,8 @@ export function step(state: RaftState, message: Message): void {
   if (message.kind === 'goneNotice') {
     if (isOurs) handleGone(state);
   } else if (senderIsGone(state, message)) {
-    // Whomever it was meant for: a node that rejoined is asked under the id it had before, maybe by
-    // one that slept meanwhile and knows nobody else (R8).
+    // Respond even if the message is for another replica id. A node that rejoined may be addressed
+    // by its old id, by a removed replica that was offline and knows no other member.
     answerGone(state, message);
   } else if (isOurs && listensTo(state, message.from) && settleTerm(state, message)) {
     dispatch(state, message);
@@ -39,10 +39,10 @@ export function step(state: RaftState, message: Message): void {
 }
 
 /**
- * True of a sender that the committed configuration has removed (R8). Safe even at a node that
- * lags: ids only grow, so what one committed configuration excludes no later one readmits. A joiner
- * whose addition is not committed here is above replicaIdMax; one that is about to be removed is
- * still a member of the latest configuration or of the committed one.
+ * Whether the committed configuration has removed the sender. This is safe even on a lagging node,
+ * because ids only increase and a removed id is never readmitted. A joining replica whose addition
+ * is not committed here is above replicaIdMax. A replica being removed is still in the latest or
+ * the committed configuration.
  */
 function senderIsGone(state: RaftState, message: Message): boolean {
   const { log } = state;
@@ -52,18 +52,20 @@ function senderIsGone(state: RaftState, message: Message): boolean {
 }
 
 /**
- * The term rules of all roles (section 5.1): a newer term is adopted, an older one answered or
- * ignored. False when nothing is left to do with the message.
+ * Applies the term rules (Raft paper, section 5.1): adopts a newer term, and rejects or ignores an
+ * older one. Returns false if the message needs no further handling.
  */
 function settleTerm(state: RaftState, message: Exclude<Message, GoneNotice>): boolean {
-  // A pre-vote's term is only prospective, its answer is judged by requestTerm.
+  // A pre-vote's term is only prospective, so it is not adopted. Responses are matched by
+  // requestTerm.
   if (message.kind === 'requestVoteRequest' && message.preVote) return true;
   if (message.term > state.currentTerm) {
     if (message.kind === 'requestVoteRequest' && isSticky(state, message)) {
       denyVote(state, message);
       return false;
     }
-    // A leader names only who has answered it, in its own term.
+    // A leader sends TimeoutNow only to a follower that has responded in its term, so this is
+    // invalid.
     if (message.kind === 'timeoutNowRequest') return false;
     becomeFollower(state, message.term, 0);
     return true;
@@ -122,7 +124,10 @@ function dispatch(state: RaftState, message: Exclude<Message, GoneNotice>): void
   }
 }
 
-/** Without this a replica that reached a newer term alone could never be led again (B10). */
+/**
+ * Sends our newer term to a stale leader. Otherwise a replica that alone reached a newer term could
+ * never rejoin.
+ */
 function answerStaleLeader(state: RaftState, message: Message): void {
   send(state, {
     kind: 'appendEntriesResponse',

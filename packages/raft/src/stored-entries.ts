@@ -1,7 +1,7 @@
 /**
- * Entries that left the memory tail but are still in the log on disk (R6): the leader asks its host
- * for them, one read per follower at a time, and sends what comes back. Below the tail everything
- * is committed and durable here, so what a read returns stays true however late it arrives.
+ * Replication of entries that are on disk but no longer in memory. The leader asks the host to
+ * fetch them, one fetch per follower at a time, and sends the result. These entries are all
+ * committed and durable, so a fetch result stays valid however late it arrives.
  */
 import { sendAppendEntries, sendSnapshot } from './append-messages.js';
 import { assert } from './errors.js';
@@ -10,11 +10,11 @@ import type { Progress } from './progress.js';
 import type { RaftState } from './state.js';
 import type { Entry, StoredEntries, Term } from './types.js';
 
-/** Asks for the entries from `nextIndex` on, unless a read for this follower is under way. */
+/** Requests the entries from `nextIndex` on, unless a fetch for this follower is in flight. */
 export function fetchStored(state: RaftState, progress: Progress): void {
   if (progress.fetchNumber !== 0) return;
   const { log, config, outbox } = state;
-  assert(progress.nextIndex <= log.baseIndex, 'what is in memory is not read from disk');
+  assert(progress.nextIndex <= log.baseIndex, 'only entries below the base are fetched');
   state.fetchNumber += 1;
   progress.fetchNumber = state.fetchNumber;
   outbox.fetches.push({
@@ -27,12 +27,12 @@ export function fetchStored(state: RaftState, progress: Progress): void {
   });
 }
 
-/** The host's answer to fetch `number`; undefined: the log no longer reaches back so far. */
+/** Handles the result of fetch `number`. `stored` is undefined if the entries were compacted. */
 export function fetched(state: RaftState, number: number, stored: StoredEntries | undefined): void {
   const progress = waitingFor(state, number);
   if (progress === undefined) return;
   progress.fetchNumber = 0;
-  // Whatever it needs next is decided by the next Ready.
+  // The next Ready decides what to send this follower next.
   state.replicationDue = true;
   const isWanted = progress.state !== 'snapshot' && progress.nextIndex <= state.log.baseIndex;
   if (!isWanted || isHeldBack(progress)) return;
@@ -42,14 +42,17 @@ export function fetched(state: RaftState, number: number, stored: StoredEntries 
   }
   const entries = takeStored(state, progress, stored.entries);
   const last = entries.at(-1);
-  // For a place it has left since: asked for again.
+  // The follower's nextIndex changed during the fetch. The next Ready fetches again.
   if (last === undefined) return;
   sendAppendEntries(state, progress, stored.prevLogTerm, entries);
   progress.sent(entries);
   progress.noteStored(last);
 }
 
-/** Entries from `nextIndex` on: contiguous, below the memory tail, within one message. */
+/**
+ * Takes the contiguous entries from `nextIndex` that are below the in-memory log and fit one
+ * message.
+ */
 function takeStored(state: RaftState, progress: Progress, entries: readonly Entry[]): Entry[] {
   const { log, config } = state;
   const taken: Entry[] = [];
@@ -66,7 +69,7 @@ function takeStored(state: RaftState, progress: Progress, entries: readonly Entr
   return taken;
 }
 
-/** The term before `nextIndex` if a read for this follower has told it. */
+/** The term of the entry before `nextIndex`, if an earlier fetch for this follower returned it. */
 function storedTermBefore(progress: Progress): Term | undefined {
   const prevLogIndex = progress.nextIndex - 1;
   if (prevLogIndex === 0) return 0;

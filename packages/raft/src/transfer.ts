@@ -1,6 +1,7 @@
 /**
- * Leadership transfer (thesis section 3.10). The target first gets what the log holds when it is
- * named, at the pace of its disk, and proposals go on; only then do they wait for the next leader.
+ * Leader transfer (thesis section 3.10), in two phases. First the target catches up to the log as
+ * it was when the transfer began, while proposals continue. Only then are proposals blocked until
+ * the new leader takes over.
  */
 import { clearTransfer } from './roles.js';
 import { send } from './send.js';
@@ -8,7 +9,7 @@ import { ablePeers, answers, isAble } from './serving.js';
 import type { RaftState } from './state.js';
 import type { ReplicaId, TransferResult } from './types.js';
 
-/** Starts handing leadership to `to`, which must be a voter of the latest configuration. */
+/** Starts transferring leadership to `to`, which must be a voter in the latest configuration. */
 export function transferLeadership(state: RaftState, to: ReplicaId): TransferResult {
   if (state.role !== 'leader') return 'notLeader';
   if (to === state.config.replicaId) return 'self';
@@ -26,12 +27,12 @@ export function transferLeadership(state: RaftState, to: ReplicaId): TransferRes
   return 'started';
 }
 
-/** True while proposals wait for the next leader. */
+/** Whether a transfer is in its second phase, in which proposals are blocked. */
 export function isHandingOver({ transferTarget, transferIndex }: RaftState): boolean {
   return transferTarget !== 0 && transferIndex === 0;
 }
 
-/** Tells the target to campaign once it holds every entry. */
+/** Sends TimeoutNow once the target has every entry. */
 export function maybeSendTimeoutNow(state: RaftState): void {
   if (state.transferTarget === 0 || state.timeoutNowSent) return;
   const progress = state.progress.get(state.transferTarget);
@@ -45,13 +46,17 @@ export function maybeSendTimeoutNow(state: RaftState): void {
   sendTimeoutNow(state, state.transferTarget);
 }
 
-/** Gives up when proposals waited for an election timeout: the target may be down. */
+/**
+ * Aborts a transfer that stalls or has blocked proposals for an election timeout: the target may be
+ * down.
+ */
 export function tickTransfer(state: RaftState): void {
   if (state.transferTarget === 0) return;
   state.transferElapsed += 1;
   const isOver = isHandingOver(state) ? ticksLeft(state) <= 0 : !catchesUp(state);
   if (isOver) clearTransfer(state);
-  // Again with each heartbeat: a target that stood still may find the first call too old.
+  // Resend on each heartbeat, because a target that was paused may drop the first TimeoutNow as
+  // stale.
   else if (state.timeoutNowSent && state.transferElapsed % state.config.heartbeatTicks === 0) {
     sendTimeoutNow(state, state.transferTarget);
   }
@@ -78,11 +83,11 @@ export function nominateSuccessor(state: RaftState): void {
 }
 
 function sendTimeoutNow(state: RaftState, to: ReplicaId): void {
-  // Its campaign breaks the promises that leases rest on, however late it comes (R57).
+  // The target's campaign overrides lease grants, however late it starts, so stop using the lease.
   state.lease.isGivenUp = true;
   const { replicaId: from } = state.config;
   const term = state.currentTerm;
-  // The other half is for the campaign.
+  // Leave the other half of the remaining time for the campaign itself.
   const validTicks = Math.floor(ticksLeft(state) / 2);
   send(state, { kind: 'timeoutNowRequest', from, to, term, validTicks, clusterTime: 0 });
 }

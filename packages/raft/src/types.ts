@@ -11,10 +11,10 @@
 export type Term = number;
 /** A position in the log; the first entry has index 1, index 0 stands for "before the log". */
 export type LogIndex = number;
-/** Identifies one replica of a group, for ever: never reused (R8). 0 stands for "none". */
+/** Identifies one replica of a group. Ids are never reused. 0 means "none". */
 export type ReplicaId = number;
 
-/** What an entry is for: `noop` opens a term, `configuration` changes the members. */
+/** The kind of a log entry: `noop` starts a leader's term, `configuration` changes the members. */
 export type EntryKind = 'normal' | 'configuration' | 'noop';
 
 /** One position of the log. `data` is opaque to the core and never changed once appended. */
@@ -33,7 +33,10 @@ export interface Configuration {
   readonly voters: readonly ReplicaId[];
   readonly votersOutgoing: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
-  /** Highest id that ever was a member; a sender at or below it that is no member is GONE (R8). */
+  /**
+   * The highest id that was ever a member. A non-member at or below it is treated as removed
+   * (GONE).
+   */
   readonly replicaIdMax: ReplicaId;
 }
 
@@ -50,7 +53,7 @@ export interface HardState {
   readonly commitIndex: LogIndex;
 }
 
-/** What a snapshot replaces: everything up to and including `lastIncludedIndex`. */
+/** Describes a snapshot, which replaces all entries up to and including `lastIncludedIndex`. */
 export interface SnapshotMeta {
   readonly lastIncludedIndex: LogIndex;
   readonly lastIncludedTerm: Term;
@@ -60,8 +63,8 @@ export interface SnapshotMeta {
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
 /**
- * Fields of every message. `clusterTime` (R16, ms) is opaque to the core: the host fills it in on
- * what it sends and reads it from what it receives; the core writes 0 and ignores it.
+ * Fields common to all messages. Some also have `clusterTime` (ms), which the core sets to 0 and
+ * ignores: the host fills it in when sending and reads it when receiving.
  */
 interface MessageBase {
   readonly from: ReplicaId;
@@ -93,11 +96,11 @@ export interface RequestVoteResponse extends MessageBase {
   readonly voteGranted: boolean;
   /** Replaces `voteGranted` for a rolled-back voter: it counts only if all voters agree. */
   readonly grantedAfterRollback?: boolean | undefined;
-  /** The term of the request this answers; a response to another campaign is ignored. */
+  /** The term of the request being responded to. Responses to other campaigns are ignored. */
   readonly requestTerm: Term;
-  /** Voter's estimate of cluster time, ms; filled in by the host (R16). */
+  /** The voter's estimate of cluster time in ms. Filled in by the host. */
   clusterTime: number;
-  /** Of the leader that time comes from; filled in by the host. */
+  /** The term of the leader from which `clusterTime` was learned. Filled in by the host. */
   clusterTimeTerm: Term;
 }
 
@@ -107,7 +110,7 @@ export interface AppendEntriesRequest extends MessageBase {
   readonly prevLogTerm: Term;
   readonly entries: readonly Entry[];
   readonly leaderCommit: LogIndex;
-  /** Cluster time, ms; filled in by the host (R16). */
+  /** Cluster time in ms. Filled in by the host. */
   clusterTime: number;
 }
 
@@ -121,26 +124,26 @@ export interface AppendEntriesResponse extends MessageBase {
   /** On rejection: where to probe next (the follower's best guess), with its term there. */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
-  /** What the sender could serve (R45); undefined: it is of a release that does not say. */
+  /** The sender's applied index (0 while it restores a snapshot). Older releases omit it. */
   readonly appliedIndex: LogIndex | undefined;
   /** The sender has lost entries that it acknowledged, and has not caught up yet. */
   readonly rolledBack?: boolean | undefined;
 }
 
-/** Liveness, commit index and read round, without entries; never waits behind bulk data (R5). */
+/** Carries the commit index and read round but no entries, so it never waits behind bulk data. */
 export interface HeartbeatRequest extends MessageBase {
   readonly kind: 'heartbeatRequest';
-  /** What the receiver may commit: never above what it acknowledged. */
+  /** The index the receiver may commit. Never above the index it has acknowledged. */
   readonly leaderCommit: LogIndex;
-  /** The leader's commit index as it is; tells the receiver only how old its state is (R24). */
+  /** The leader's actual commit index. The receiver uses it only to measure its own staleness. */
   readonly commitIndex: LogIndex;
-  /** Read round this heartbeat belongs to; strictly increasing within a term, 0 = none (R4). */
+  /** The read round of this heartbeat, or 0 for none. Rounds strictly increase within a term. */
   readonly readRound: number;
   /** The held index of every voter; in periodic heartbeats only. */
   readonly heldIndexes?: readonly HeldIndex[] | undefined;
   /** For a rolled-back receiver: it may vote again once it holds this index; 0 = not yet. */
   readonly caughtUpIndex?: LogIndex | undefined;
-  /** Cluster time, ms; filled in by the host (R16). */
+  /** Cluster time in ms. Filled in by the host. */
   clusterTime: number;
 }
 
@@ -149,24 +152,27 @@ export interface HeartbeatResponse extends MessageBase {
   readonly readRound: number;
   /** As in AppendEntriesResponse. */
   readonly appliedIndex: LogIndex | undefined;
-  /** For so long the sender elects nobody but in a hand-over (R57); 0: it promises nothing. */
+  /**
+   * Lease grant: for this long the sender will not vote, except in a leader transfer. 0 means no
+   * grant.
+   */
   readonly promisedMs: number;
   /** As in AppendEntriesResponse. */
   readonly rolledBack?: boolean | undefined;
 }
 
 /**
- * Asks the follower to replace its log by a snapshot. The bytes travel outside the core. The
- * leader's core emits it once per follower whose next entry is nowhere in its log any more;
- * `snapshot` then describes the base of its memory tail: the host streams that or a newer one, or
- * an older one after which it still has every entry on disk, and puts the meta of what it sent in
- * place. On the receiver the host steps this message only once the bytes are complete, verified
- * and synced.
+ * Tells the follower to replace its log with a snapshot, whose bytes travel outside the core. The
+ * leader's core emits this once for a follower whose next entry was compacted, with `snapshot`
+ * describing the base of the in-memory log. The host may stream that snapshot, a newer one, or an
+ * older one whose following entries are all still on disk, and substitutes the metadata of what it
+ * sent. The receiving host steps this message only after the bytes are complete, verified and
+ * synced.
  */
 export interface InstallSnapshotRequest extends MessageBase {
   readonly kind: 'installSnapshotRequest';
   readonly snapshot: SnapshotMeta;
-  /** Cluster time, ms; filled in by the host (R16). */
+  /** Cluster time in ms. Filled in by the host. */
   clusterTime: number;
 }
 
@@ -179,12 +185,12 @@ export interface InstallSnapshotResponse extends MessageBase {
 /** Thesis section 3.10: campaign now, without PreVote. */
 export interface TimeoutNowRequest extends MessageBase {
   readonly kind: 'timeoutNowRequest';
-  /** For so long a campaign may still succeed: what arrives later is dropped by the host. */
+  /** How long a campaign can still succeed. The host drops the message if it arrives later. */
   readonly validTicks: number;
   clusterTime: number;
 }
 
-/** Tells a sender that it is no longer a member of the committed configuration (R8). */
+/** Notifies a replica that the committed configuration has removed it. */
 export interface GoneNotice extends MessageBase {
   readonly kind: 'goneNotice';
 }
@@ -201,7 +207,7 @@ export type Message =
   | TimeoutNowRequest
   | GoneNotice;
 
-/** Settings of one replica's core. Times are in ticks (10 ms by default, R7). */
+/** Settings of one replica's core. Times are in ticks (10 ms by default). */
 export interface RaftConfig {
   readonly tickMs: number;
   readonly replicaId: ReplicaId;
@@ -209,40 +215,53 @@ export interface RaftConfig {
   /** Seed of the generator behind election timeouts; any 32-bit number. */
   readonly seed: number;
   readonly heartbeatTicks: number;
-  /** Stickiness T: a voter that heard from a leader within T denies (pre-)votes (R3, R7). */
+  /** A voter that heard from a leader within this many ticks denies votes and pre-votes. */
   readonly stickinessTicks: number;
-  /** The host makes up for late ticks: so many may come at once (R57). */
+  /**
+   * The most ticks that the host may deliver in one burst to catch up. Lease grants allow for this.
+   */
   readonly lateTicksMax: number;
   /** The election timeout is uniform in [electionTicksMin, electionTicksMax]. */
   readonly electionTicksMin: number;
   readonly electionTicksMax: number;
-  /** What electionTicksMax may grow to while living replicas are heard late (R7, patience.ts). */
+  /**
+   * The limit to which the adaptive election timeout may raise electionTicksMax
+   * (adaptive-timeout.ts).
+   */
   readonly electionTicksLimit: number;
   /** Bytes of entry data per AppendEntries; one entry always fits. */
   readonly appendBytesMax: number;
-  /** AppendEntries (messages, and bytes of their entries) on the way to one follower (R5). */
+  /** Limits on in-flight AppendEntries per follower, in messages and in entry bytes. */
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;
   /**
-   * Bytes of entries on the way to a follower without a vote: what it gets to catch up leaves its
-   * node time for other groups, and a busy one is sent less. After so many ticks it gets what a
-   * voter does, since it may be far away, or much be written.
+   * Limit on in-flight entry bytes to a learner, so that catching up does not starve the other
+   * groups on its node. After `learnerTicksMax` the learner gets a voter's limit, since it may be
+   * far away or the write rate may be high.
    */
   readonly learnerBytesMax: number;
   readonly learnerTicksMax: number;
-  /** Appends, and rounds of reads, per tick for a follower that no quorum needs; at least 1. */
+  /**
+   * Appends, and read rounds, sent per tick to a follower that the quorum does not need. At least
+   * 1.
+   */
   readonly spareMessagesMax: number;
   /** Bytes of committed entries handed to the host and not yet reported by `applied()`. */
   readonly applyingBytesMax: number;
-  /** Bytes of committed entries that a replica may have to apply yet and still lead next (R45). */
+  /** The largest apply backlog, in bytes, with which a replica still counts as ready to lead. */
   readonly applyLagBytesMax: number;
-  /** Memory tail (R6): bytes of entry data kept; the oldest go once applied and durable. */
+  /**
+   * Size limit of the in-memory log in bytes. The oldest entries are dropped once applied and
+   * durable.
+   */
   readonly tailBytesMax: number;
-  /** Reads waiting for a round, and for the own-term no-op; more are refused (R4, R35). */
+  /**
+   * Limit on reads awaiting a heartbeat round or the leader's no-op. Further reads are rejected.
+   */
   readonly pendingReadsMax: number;
 }
 
-/** What a replica starts from: read back from stable storage, or the genesis of a group. */
+/** A replica's initial state, read from stable storage or created for a new group. */
 export interface RestoredState {
   readonly hardState: HardState;
   /** The log before `entries[0]`: its last index and term, and the configuration in force there. */
@@ -251,23 +270,28 @@ export interface RestoredState {
   readonly entries: readonly Entry[];
   /** The state machine already contains everything up to here (base <= applied <= commit). */
   readonly appliedIndex: LogIndex;
-  /** It may have promised to elect nobody before it stopped (R57). */
+  /** Whether the replica may have granted a leader lease before it stopped. */
   readonly mayHavePromised?: boolean;
 }
 
-/** Outcome of asking the core to append. */
+/** The result of a proposal. */
 export type ProposeResult =
   | { readonly kind: 'appended'; readonly term: Term; readonly firstIndex: LogIndex }
   | { readonly kind: 'notLeader'; readonly leaderId: ReplicaId }
-  /** The memory tail is full of entries that may not go, or leadership is being transferred. */
+  /**
+   * The in-memory log is full of entries that cannot be dropped yet, or leadership is being
+   * transferred.
+   */
   | { readonly kind: 'busy'; readonly reason: 'tailFull' | 'transferring' };
 
-/** Changes of the members (R3): plain, or joint when more than one voter changes. */
+/** A membership change. Changing more than one voter requires joint consensus. */
 export type MembershipChange =
   | { readonly kind: 'addLearner'; readonly replicaId: ReplicaId }
   | { readonly kind: 'removeLearner'; readonly replicaId: ReplicaId }
   | { readonly kind: 'removeVoter'; readonly replicaId: ReplicaId }
-  /** Joint: the complete new set of voters and learners; the leader leaves it by itself. */
+  /**
+   * The complete new set of voters and learners. The leader leaves the joint state automatically.
+   */
   | {
       readonly kind: 'joint';
       readonly voters: readonly ReplicaId[];
@@ -276,7 +300,7 @@ export type MembershipChange =
 
 export type MembershipResult =
   | ProposeResult
-  /** It is appended once a quorum of those who will vote has shown that it lives. */
+  /** The change will be appended once a quorum of the new voters has responded to a heartbeat. */
   | { readonly kind: 'asking' }
   | {
       readonly kind: 'refused';
@@ -298,7 +322,9 @@ export type TransferResult =
   | 'notVoter'
   | 'pending'
   | 'self'
-  /** It does not answer; it answers and could not serve yet (R45). */
+  /**
+   * `silent`: the target does not respond. `behind`: it responds but could not serve requests yet.
+   */
   | 'silent'
   | 'behind';
 
@@ -306,35 +332,38 @@ export type TransferResult =
 export interface ReadState {
   readonly context: number;
   readonly index: LogIndex;
-  /** What confirmed that nobody else leads (R57). */
+  /** How leadership was confirmed: by a heartbeat round or by the leader's lease. */
   readonly by: 'quorum' | 'lease';
 }
 
-/** What others may need to know at once when it changes. */
+/** Volatile state whose changes the host must learn immediately. */
 export interface SoftState {
   readonly role: Role;
   readonly leaderId: ReplicaId;
   readonly term: Term;
 }
 
-/** Entries that left the memory tail and that the leader needs for a follower (R6). */
+/** A request to read entries from disk that a follower needs and that are no longer in memory. */
 export interface Fetch {
-  /** Strictly increasing; `fetched(number, …)` answers it, once. */
+  /** Strictly increasing. The host completes the fetch by calling `fetched(number, …)` once. */
   readonly number: number;
-  /** The follower; at most one fetch per follower is unanswered. */
+  /** The follower. At most one fetch per follower is in flight. */
   readonly to: ReplicaId;
-  /** Term of the entry before `fromIndex` where the core knows it; else the answer must say it. */
+  /**
+   * The term of the entry before `fromIndex`, if the core knows it. Otherwise the host must read
+   * it.
+   */
   readonly prevLogTerm: Term | undefined;
   readonly fromIndex: LogIndex;
-  /** Nothing above it is wanted; all of it is committed and durable. */
+  /** The last index wanted. All entries up to it are committed and durable. */
   readonly toIndex: LogIndex;
-  /** Bytes of data after which no further entry is wanted; the first always is. */
+  /** Stop reading after this many bytes of entry data. The first entry is always included. */
   readonly bytesMax: number;
 }
 
-/** The answer to a fetch. */
+/** The result of a fetch. */
 export interface StoredEntries {
-  /** Of the entry before the first one. */
+  /** The term of the entry before `entries[0]`. */
   readonly prevLogTerm: Term;
   /** At least one; contiguous from the fetch's `fromIndex`. */
   readonly entries: readonly Entry[];
@@ -348,7 +377,10 @@ export interface StoredEntries {
  */
 export interface Ready {
   readonly number: number;
-  /** True when something here must reach the disk; otherwise `hardState` may ride along later. */
+  /**
+   * Whether this Ready must be synced to disk. If false, `hardState` may be written with a later
+   * one.
+   */
   readonly mustSync: boolean;
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
@@ -360,7 +392,7 @@ export interface Ready {
   /** Contexts of reads that will never be confirmed (term or role change): retryable. */
   readonly readsAborted: readonly number[];
   readonly softState: SoftState | undefined;
-  /** Reads of the log on disk, to be answered by `fetched`. */
+  /** Requests to read the log from disk. The host completes each with `fetched`. */
   readonly fetches: readonly Fetch[];
 }
 
@@ -372,9 +404,9 @@ export interface ProgressStatus {
   readonly state: ProgressState;
   readonly matchIndex: LogIndex;
   readonly nextIndex: LogIndex;
-  /** Ticks since its last answer. */
+  /** Ticks since the member's last response. */
   readonly silentTicks: number;
-  /** Ticks since it last acknowledged an append (R9). */
+  /** Ticks since the member last acknowledged an append. */
   readonly appendSilentTicks: number;
   readonly learner: boolean;
   /** It has lost entries that it acknowledged, and counts towards no quorum until it catches up. */
@@ -391,9 +423,11 @@ export interface RaftStatus {
   readonly leaderId: ReplicaId;
   /** Ticks since the current leader was last heard from (0 on the leader itself). */
   readonly leaderSilentTicks: number;
-  /** What is added now to every time after which silence means absence (R7). */
+  /**
+   * The ticks that the adaptive election timeout currently adds to every failure-detection timeout.
+   */
   readonly patienceTicks: number;
-  /** Ticks for which it elects nobody but in a hand-over (R57). */
+  /** Ticks left of this replica's lease grant, during which it votes only in a leader transfer. */
   readonly promisedTicks: number;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
@@ -407,10 +441,12 @@ export interface RaftStatus {
   readonly configuration: Configuration;
   readonly configurationIndex: LogIndex;
   readonly configurationCommitted: Configuration;
-  /** The committed configuration no longer contains this replica, or a member said GONE (R8). */
+  /**
+   * The committed configuration no longer contains this replica, or a member reported it removed.
+   */
   readonly removed: boolean;
   readonly transferTarget: ReplicaId;
-  /** The target has the log as it was when it was named: proposals are refused. */
+  /** The transfer target has caught up, and proposals are rejected until the transfer ends. */
   readonly handingOver: boolean;
   /** Positive while this replica is rolled back: an index that it acknowledged and then lost. */
   readonly lostIndex: LogIndex;

@@ -1,8 +1,8 @@
 /**
- * A replica has to hear others that its log does not name yet, or one that slept while the members
- * changed could never be led again (R8). But whoever can reach it could then lead it, set its clock
- * or replace its log. So a stranger waits until the members that the replica knows had the time of
- * two elections to be heard: in a group that works that time never comes.
+ * A replica must accept messages from peers that are not in its log yet, or it could never rejoin
+ * after missing a membership change. But then anyone who can reach it could become its leader, set
+ * its clock or replace its log. So unknown peers are accepted only after the known members have
+ * been silent for this many election timeouts, which never happens in a healthy group.
  */
 import { isMember } from './configuration.js';
 import { quorumSilentTicks } from './election.js';
@@ -11,11 +11,11 @@ import type { ReplicaId } from './types.js';
 
 const ELECTIONS = 2;
 
-/** Whether what `from` sends counts. */
+/** Whether messages from `from` are accepted. */
 export function listensTo(state: RaftState, from: ReplicaId): boolean {
   const { log, config, patience, leaderId } = state;
   if (isMember(log.configuration, from) || from === leaderId) return true;
-  // One that has no log yet cannot know anybody.
+  // A replica with an empty log knows no members yet, so it accepts any peer.
   if (log.lastIndex === 0 || isMember(log.configurationCommitted, from)) return true;
   const silentTicks = state.role === 'leader' ? quorumSilentTicks(state) : state.leaderSilentTicks;
   return silentTicks >= ELECTIONS * config.electionTicksMax + patience.ticks;

@@ -1,7 +1,8 @@
 /**
- * Who may do what, at the node that serves it (R40). Decided with the policy this node has applied,
- * anew for every batch and call, so that a change is in force on streams that are open already.
- * Forwarded calls carry who asked: they are taken from members alone.
+ * Authorization checks on the node that serves a request. Every batch and call is checked against
+ * the policy this node has currently applied, so a policy change also affects streams that are
+ * already open. Forwarded calls carry the original principal and are accepted only from cluster
+ * members. See docs/internals.md#access-control.
  */
 import {
   AccessChecks,
@@ -22,38 +23,38 @@ import {
 import type { AdminCall } from '../ports.js';
 import type { Changes } from './audited-changes.js';
 
-/** What a line of the audit log tells. */
+/** One record of the audit log. */
 export interface AuditEvent {
   readonly origin: Origin;
   /** `read`, `write`, `session`, `forward`, or the name of a call. */
   readonly action: string;
-  /** The (first) key, or what else the call is about; the log shortens it. */
+  /** The first key, or the node that the call concerns. The audit log truncates it. */
   readonly target: string;
-  /** How many ops of one batch this tells of. */
+  /** How many ops of the batch this event covers. */
   readonly ops: number;
   readonly outcome: 'allowed' | 'denied' | 'done' | 'failed' | 'unauthenticated';
   readonly changes?: Changes | undefined;
 }
 
-/** Where enforcement is told of; must not throw. */
+/** Receives audit events. Must not throw. */
 export interface AccessAudit {
-  /** Whether reads and writes that are allowed are told too. */
+  /** Whether permitted reads and writes are audited too. */
   readonly withDataOps: boolean;
   record(event: AuditEvent): void;
 }
 
 export const noAudit: AccessAudit = { withDataOps: false, record: () => undefined };
 
-/** What a node knows about access before it belongs to a cluster. */
+/** The access control dependencies that exist before the node belongs to a cluster. */
 export interface AccessPorts {
-  /** Whether clients and peers can prove who they are by certificate. */
+  /** Whether clients and peers can authenticate with a TLS certificate. */
   readonly tlsOn: boolean;
   readonly audit: AccessAudit;
 }
 
-/** Ops of a batch that passed the decoder, and those that were refused (R13). */
+/** The ops of a batch that passed validation, and the errors of those that were rejected. */
 interface CheckedOps {
-  /** undefined where there is a verdict. */
+  /** A rejected op is undefined here. */
   readonly ops: readonly (DecodedOp | undefined)[];
   /** Ascending by index. */
   readonly verdicts: readonly RejectedOp[];
@@ -65,7 +66,7 @@ export interface AccessRejection {
 }
 
 export class AccessGuard {
-  /** The policy applied here. */
+  /** Returns the policy that this node has applied. */
   readonly policy: () => AccessPolicy;
   readonly #audit: AccessAudit;
   readonly #tlsOn: boolean;
@@ -73,7 +74,7 @@ export class AccessGuard {
   #seen: AccessPolicy = openPolicy;
   #isOpen = true;
 
-  /** `policy` answers with the same object until the policy changes. */
+  /** `policy` must return the same object until the policy changes. */
   constructor(policy: () => AccessPolicy, { tlsOn, audit }: AccessPorts) {
     this.policy = policy;
     this.#audit = audit;
@@ -81,7 +82,7 @@ export class AccessGuard {
     this.#checks = new AccessChecks(tlsOn);
   }
 
-  /** The batch itself, or with a verdict for each op that the principal may not do. */
+  /** Returns the batch with each forbidden op rejected, or the same batch if all are permitted. */
   checkOps(origin: Origin, right: 'read' | 'write', batch: CheckedOps): CheckedOps {
     const { principal } = origin;
     const rights = this.#dataRightsOf(principal);
@@ -99,7 +100,7 @@ export class AccessGuard {
     return checked === write ? write : { ...write, ...checked };
   }
 
-  /** How many of the ops the principal may not write, as far as is known now; nobody is told. */
+  /** Counts the ops that the principal may not write under the current policy, without auditing. */
   countDenied({ principal }: Origin, ops: CheckedOps['ops']): number {
     const rights = this.#dataRightsOf(principal);
     if (rights === undefined) return 0;
@@ -109,7 +110,9 @@ export class AccessGuard {
     return count;
   }
 
-  /** Why the principal may not open a session, which is for writing; undefined: it may. */
+  /**
+   * Returns an error message unless the principal may open a session, which needs write permission.
+   */
   checkOpen(origin: Origin): string | undefined {
     const { principal } = origin;
     const rights = this.#dataRightsOf(principal);
@@ -118,13 +121,13 @@ export class AccessGuard {
     return denial(principal, 'write on some prefix');
   }
 
-  /** Whether the caller may read or write any key. */
+  /** Whether the caller may read or write at least one key. */
   mayUseKeys({ principal }: Origin): boolean {
     const rights = this.#dataRightsOf(principal);
     return rights === undefined || rights.allowsSome('read') || rights.allowsSome('write');
   }
 
-  /** Why the caller may not see the members and the state of the cluster. */
+  /** Returns an error unless the caller may see the cluster's members and status. */
   checkView(origin: Origin, action: string): AccessRejection | undefined {
     if (this.mayView(origin)) return undefined;
     this.#audit.record({ origin, action, target: '', ops: 0, outcome: 'denied' });
@@ -132,14 +135,14 @@ export class AccessGuard {
     return { code: Code.PERMISSION_DENIED, message };
   }
 
-  /** As `checkView`, for what nobody asked to see: the audit log hears nothing of it. */
+  /** Like `checkView`, but not audited. For information that the caller did not request. */
   mayView({ principal }: Origin): boolean {
     if (principal !== 'anonymous') return true;
     const rights = this.#permissionsOf(principal);
     return VIEWING.some((right) => rights.allowsSome(right));
   }
 
-  /** Why the caller may not ask for a change of members, leadership, settings or access. */
+  /** Returns an error unless the caller may make this admin call. */
   checkAdmin(origin: Origin, call: AdminCall): AccessRejection | undefined {
     const { principal } = origin;
     if (call.kind === 'listMembers') return this.checkView(origin, call.kind);
@@ -150,7 +153,10 @@ export class AccessGuard {
     return adminDenial(principal);
   }
 
-  /** Why the caller may not change what counts for this node alone; `changes`: what it would. */
+  /**
+   * Returns an error unless the caller may change this node's local state. `changes` is for the
+   * audit log.
+   */
   checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined {
     const { principal } = origin;
     const isAllowed = this.#permissionsOf(principal).allows('admin', '');
@@ -159,12 +165,12 @@ export class AccessGuard {
     return isAllowed ? undefined : adminDenial(principal);
   }
 
-  /** Tells of a call that was not looked at: a node that is no member forwarded it. */
+  /** Audits a forwarded call that was rejected because the forwarding node is not a member. */
   unknownPeerRejected(origin: Origin, kind: string): void {
     this.#audit.record({ origin, action: 'forward', target: kind, ops: 0, outcome: 'denied' });
   }
 
-  /** Tells of a change that was asked for, and what it made of what was there. */
+  /** Audits the outcome of an admin call and the values it changed. */
   adminEnded(
     origin: Origin,
     call: AdminCall,
@@ -177,7 +183,9 @@ export class AccessGuard {
     this.#audit.record({ origin, action: call.kind, target, ops: 0, outcome, changes });
   }
 
-  /** undefined: every key may be read and written. */
+  /**
+   * The principal's permissions, or undefined if the policy lets everyone read and write every key.
+   */
   #dataRightsOf(principal: string): Permissions | undefined {
     const policy = this.policy();
     if (policy !== this.#seen) {
@@ -191,7 +199,7 @@ export class AccessGuard {
     return this.#checks.permissionsOf(this.policy(), principal);
   }
 
-  /** One line for what was denied of a batch, and one for what was not. */
+  /** Audits a batch: one event for its denied ops, and one for its permitted ops. */
   #tell(
     origin: Origin,
     action: 'read' | 'write',
@@ -250,7 +258,7 @@ function withDenials(
   return { ops, verdicts: verdicts.sort((a, b) => a.index - b.index) };
 }
 
-/** The right that an op lacks, in words; undefined: none. */
+/** Describes the permission that an op lacks, or returns undefined if the op is permitted. */
 function missingFor(
   op: DecodedOp,
   right: 'read' | 'write',
@@ -261,14 +269,16 @@ function missingFor(
   const { isRange, isRemoval } = opRule(op.kind);
   const kind = isRange ? 'prefix' : 'key';
   if (!rights.allows(right, key)) return missingPermission(right, kind, key);
-  // Before the first key goes: who may not remove all of them removes none.
+  // Check before deleting anything: a caller that may not delete the whole range deletes nothing.
   if (isRemoval && !rights.allows('write', key)) return missingPermission('write', kind, key);
-  // Who is told what was there has to have the right to read it.
+  // Returning the previous value needs read permission.
   if (returnPrevious && !rights.allows('read', key)) return missingPermission('read', kind, key);
   return undefined;
 }
 
-/** Whoever may write a key learns nothing of it by that: a condition reads its key. */
+/**
+ * Checks a transaction's parts. Conditions need read permission, because they reveal a key's state.
+ */
 function missingInside(op: DecodedOp, rights: Permissions): string | undefined {
   const { conditions, ops, elseOps } = decodeTransaction(op);
   const read = conditions.find(({ key }) => !rights.allows('read', key));
@@ -288,12 +298,14 @@ function adminDenial(principal: string): AccessRejection {
   return { code: Code.PERMISSION_DENIED, message: denial(principal, 'admin') };
 }
 
-/** What a node may ask for without admin: the settings, to hold splits, to join, and to leave. */
+/**
+ * The calls a node may make without admin permission: read settings, hold splits, join and leave.
+ */
 function isNodesOwn(principal: string, call: AdminCall, tlsOn: boolean): boolean {
   if (call.kind === 'getSettings' || call.kind === 'holdSplits') return true;
   if (call.kind !== 'addMember' && call.kind !== 'removeMember') return false;
   if (principal === `node/${call.nodeId}`) return true;
-  // Without TLS no joiner can show who it is, and the peer port takes any.
+  // Without TLS a joining node cannot authenticate, and the peer port accepts any node.
   return !tlsOn && call.kind === 'addMember';
 }
 

@@ -1,12 +1,12 @@
 /**
- * What a call changed, for the audit log: old and new value by name. Never a secret, and of a large
- * policy only the beginning.
+ * Describes what an admin call changed, as old and new values for the audit log. Secrets are never
+ * included, and large policy changes are truncated.
  */
 import type { AccessPolicy, AccessRole, Settings } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import type { AdminCall } from '../ports.js';
 
-/** By name; a side is absent where there was or is nothing. */
+/** Changes by name. `from` is absent for an addition, and `to` for a removal. */
 export type Changes = Readonly<Record<string, Change>>;
 
 interface Change {
@@ -14,7 +14,7 @@ interface Change {
   readonly to?: unknown;
 }
 
-/** What group 0 had when the call was executed. */
+/** The meta group's state before the call takes effect. */
 interface StateBefore {
   settings(): Settings;
   access(): AccessPolicy;
@@ -24,7 +24,7 @@ interface StateBefore {
 const CHANGES_MAX = 32;
 const VALUE_CHARACTERS_MAX = 256;
 
-/** Takes what was there now; the answer is asked for once the call is done. */
+/** Must be called before the call is applied, so that it captures the old values. */
 export function changesOf(call: AdminCall, state: StateBefore): Changes | undefined {
   switch (call.kind) {
     case 'changeSettings':
@@ -57,7 +57,7 @@ export function changesOf(call: AdminCall, state: StateBefore): Changes | undefi
 
 type Values = Readonly<Record<string, unknown>>;
 
-/** `whole`: what only `before` has is gone. */
+/** With `whole`, a name that appears only in `before` is reported as removed. */
 export function differences(before: Values, after: Values, whole = false): Changes {
   const names = new Set([...(whole ? Object.keys(before) : []), ...Object.keys(after)]);
   const changes: Record<string, Change> = {};
@@ -80,7 +80,7 @@ function policyChanges(before: AccessPolicy, after: AccessPolicy): Changes {
   return bounded({ ...parts, ...Object.fromEntries(secrets) });
 }
 
-/** Texts by which two policies are compared; the hashes of tokens are left out. */
+/** Flattens a policy into strings for comparison, leaving out token hashes. */
 function policyParts({ roles, bindings, tokens }: AccessPolicy): Values {
   return Object.fromEntries([
     ...roles.map((role) => [`role ${role.name}`, grantsText(role)]),

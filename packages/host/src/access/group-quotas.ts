@@ -1,11 +1,11 @@
-/** Who holds how much of what the callers of a group's leader share (R35). */
+/** The fair-share quotas that a group's leader enforces on its clients. */
 import type { Origin } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 import { Quotas } from './quotas.js';
 import { SessionQuotas } from './session-quotas.js';
 
-/** An idle session is closed to make room: nobody waits for it. */
+/** Deadline for proposing the eviction of an idle session. No client waits for the result. */
 const EVICTION_MS = 1000;
 
 export class GroupQuotas {
@@ -26,7 +26,7 @@ export class GroupQuotas {
     this.sessionCalls = new Quotas('sessionCalls', () => config.sessionCallsMax);
   }
 
-  /** Those of the state machine that is in use: a snapshot brings another one. */
+  /** The session quotas of the current state machine. Restoring a snapshot replaces both. */
   get sessions(): SessionQuotas {
     const { store } = this.#replica;
     if (this.#sessions !== undefined && store === this.#store) return this.#sessions;
@@ -39,7 +39,9 @@ export class GroupQuotas {
     return this.#sessions;
   }
 
-  /** Charges a write batch; how to give it back, or undefined: it is more than a share. */
+  /**
+   * Charges a write batch. Returns a function that releases the charge, or undefined if over quota.
+   */
   takeWrite(origin: Origin, bytes: number): (() => void) | undefined {
     if (!this.writeBatches.take(origin, 1)) return undefined;
     if (!this.writeBytes.take(origin, bytes)) {

@@ -1,22 +1,21 @@
 /**
- * Every bound that callers share is also somebody's share of it (R35). What each caller holds is
- * charged here before it grows: to who it is, and there to the connection it came on. Anonymous
- * callers are told apart by their network address.
+ * Fair-share quotas on a limit that clients share. Usage is charged before it is incurred, both to
+ * the principal and to its connection. Anonymous clients are told apart by network address.
  *
- * The rule is that of dynamic thresholds (Choudhury and Hahne, 1998): a caller may hold up to
- * FAVOUR times what is still free, and each of its connections as much as the caller has left of
- * that. So whoever is alone may use four fifths, several who want everything get equal parts, and
- * there is always room for somebody who holds little: the one who holds most is refused first, and
- * nothing that was granted is taken away. A caller that has its share may still give each of its
- * connections a small part of what is free: who wants little is served beside greedy ones of the
- * same address.
+ * The algorithm is dynamic thresholds (Choudhury and Hahne, 1998): a client may hold up to FAVOUR
+ * times the capacity that is still free, and each of its connections may hold as much as the client
+ * has left of that. So a single connection can use four fifths, competing clients get equal shares,
+ * and a light user always finds capacity. The heaviest user is rejected first, and nothing granted
+ * is revoked. A client at its quota may still give each connection a small part of the free
+ * capacity, so a light connection is not starved by greedy ones from the same address. See
+ * docs/internals.md#quotas.
  */
 import type { Origin } from '@cashe/codec';
 import { type SharedLimit, sharedLimits } from './shared-limits.js';
 
 const FAVOUR = 8;
 
-/** Who calls when neither a certificate nor a token says so. */
+/** The principal of a client with neither a certificate nor a token. */
 export const ANONYMOUS = 'anonymous';
 
 interface Caller {
@@ -30,26 +29,27 @@ export class Quotas {
   readonly #callers = new Map<string, Caller>();
   #total = 0;
 
-  /** `max` is asked each time: it may change while the node runs. */
+  /** `max` is called on every check, because the limit may change at run time. */
   constructor(bound: SharedLimit, max: () => number) {
     this.#bound = bound;
     this.#max = max;
   }
 
-  /** What somebody is told who may not have more now. */
+  /** The error message for a client that is over quota. */
   get refusal(): string {
     return `at most ${this.#max()} ${sharedLimits[this.#bound]}, and your share is in use`;
   }
 
-  /** What all callers hold. */
+  /** Total usage of all clients. */
   get total(): number {
     return this.#total;
   }
 
   /**
-   * Charges the amount; false when it would be more than a share, and then nothing was charged. Who
-   * holds nothing may exceed a share by this once, and even the bound: else what is large would
-   * never pass where little is allowed. `beside`: what may be the caller's, too.
+   * Charges `amount`, or returns false and charges nothing if that would exceed the quota. A client
+   * that holds nothing may exceed its quota, and even the limit, with one request. Otherwise a
+   * large request could never pass a small limit. `beside` is extra usage to count against the
+   * client.
    */
   take(origin: Origin, amount: number, beside = 0): boolean {
     const name = callerName(origin);
@@ -65,18 +65,18 @@ export class Quotas {
     return true;
   }
 
-  /** Charges what is there already, whatever the bound. */
+  /** Records existing usage without checking the limit. */
   add(origin: Origin, amount: number): void {
     const name = callerName(origin);
     this.#charge(name, this.#callers.get(name), origin.address, amount);
   }
 
-  /** What the caller holds, over its connections. */
+  /** The client's usage across all its connections. */
   heldBy(origin: Origin): number {
     return this.#callers.get(callerName(origin))?.amount ?? 0;
   }
 
-  /** Gives back what was charged before. */
+  /** Releases an earlier charge. */
   give(origin: Origin, amount: number): void {
     const name = callerName(origin);
     const caller = this.#callers.get(name);
@@ -98,21 +98,24 @@ export class Quotas {
   }
 }
 
-/** `grown`: what the connection would hold; `held`: its caller now; `free`: left for all then. */
+/**
+ * `grown` is the connection's usage after the request, `held` the client's usage before it, and
+ * `free` the capacity left after it.
+ */
 function mayGrow(grown: number, held: number, free: number, connections: number): boolean {
   if (free < 0) return false;
-  // One more than is free: a bound of a few can be used up.
+  // The + 1 lets a very small limit be used up completely.
   return grown <= FAVOUR * (free + 1) - held || grown <= free / (FAVOUR * (connections + 1));
 }
 
-/** The principal; of anonymous callers the network address. */
+/** The name that usage is charged to: the principal, or an anonymous client's network address. */
 export function callerName({ principal, address, network }: Origin): string {
   return principal === ANONYMOUS ? (network ?? networkOf(address)) : principal;
 }
 
 /**
- * Tells once who is charged for what comes from there: a call is charged many times. `via`: the
- * node that forwarded it, whose own session all its anonymous unary calls share.
+ * Builds an Origin, precomputing the network because a call is charged many times. `via` is the
+ * forwarding node. Its anonymous unary calls share one proxy session and are charged to it.
  */
 export function originAt(principal: string, address: string, via?: string): Origin {
   const origin = via === undefined ? { principal, address } : { principal, address, via };
@@ -123,7 +126,7 @@ export function originAt(principal: string, address: string, via?: string): Orig
 const IPV6_GROUPS = 8;
 const MAPPED = '::ffff:';
 
-/** The address without its port; of IPv6 the 64 bits that one site has for itself. */
+/** The address without its port. For IPv6, the /64 prefix, which one site controls. */
 function networkOf(address: string): string {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   if (!host.includes(':')) return host;

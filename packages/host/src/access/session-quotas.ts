@@ -1,11 +1,12 @@
 /**
- * Who holds how much of a group's session table (R14, R35): sessions, and bytes of answers that are
- * remembered. The leader decides with it before it proposes; the table itself is the same on all
- * replicas and knows bounds only. Answers that are remembered stay: what is refused is more.
+ * Fair-share quotas on a group's session table: the number of sessions, and the bytes of responses
+ * cached for deduplication. The leader checks them before proposing. The replicated table itself
+ * enforces only global limits. Cached responses are never dropped to meet a quota: new writes are
+ * rejected instead.
  *
- * A session's record names the principal that owns it. The address, by which anonymous owners are
- * told apart, is learned from what comes: a new leader knows it once a session is used again. Until
- * then it may be any anonymous caller's: who was greedy before has no second share now.
+ * A session record names its principal but not its address, which distinguishes anonymous clients.
+ * A new leader learns the address when the session is next used. Until then the session counts
+ * against every anonymous client, so a leader change does not give a greedy client a second quota.
  */
 import {
   Code,
@@ -20,24 +21,28 @@ import {
 import { mostWithPrevious, type SessionWatcher, type StateMachine } from '@cashe/store';
 import { ANONYMOUS, originAt, Quotas } from './quotas.js';
 
-/** Bounds of what apply remembers (sessions/response-bytes.ts of the store). */
+/** Upper bounds on the size of cached responses (see sessions/response-bytes.ts in the store). */
 const RESPONSE_BYTES = 48;
 const EXCEPTION_BYTES = 16;
 const REJECTED_OP_BYTES = 64;
 const REJECTED_TRANSACTION_BYTES = 192;
-/** What a step of a transaction answers beside a value. */
+/** The size of one transaction op's result, excluding its value. */
 const STEP_RESULT_BYTES = 32;
 const PREVIOUS_BYTES = 112;
-/** Idle sessions that make room for what is refused now and comes again. */
+/** The most idle sessions evicted at once to free space for a rejected request's retry. */
 const EVICTED_MAX = 64;
 
-/** Where a session was used that nobody used since this node leads; no connection has this name. */
+/**
+ * Placeholder address of a session not used since this node became leader. No connection has it.
+ */
 const UNKNOWN = 'unknown:0';
 
 interface Held {
   origin: Origin;
   bytes: number;
-  /** What batches under way may cost that were let pass for what they settle. */
+  /**
+   * Response bytes of in-flight batches that were admitted only because they free older responses.
+   */
   settling: number;
 }
 
@@ -46,14 +51,14 @@ interface QuotaRejection {
   readonly message: string;
 }
 
-/** What a batch's answer may cost to remember. */
+/** The worst-case cost of caching a batch's response. */
 interface ResponseCost {
   readonly bytes: number;
-  /** It is to tell values that were there. */
+  /** Whether the response includes previous values. */
   readonly isTelling: boolean;
 }
 
-/** Calls back when the command took effect, or will not. */
+/** Proposes a command. Calls `done` once it has been applied or has failed. */
 type Evict = (command: EntryCommand, done: () => void) => void;
 
 export class SessionQuotas implements SessionWatcher {
@@ -62,13 +67,13 @@ export class SessionQuotas implements SessionWatcher {
   readonly #evict: Evict;
   readonly #sessions: Quotas;
   readonly #bytes: Quotas;
-  /** By session. */
+  /** Keyed by session id. */
   readonly #held = new Map<number, Held>();
   readonly #evicted = new Set<number>();
 
   /**
-   * `evict` proposes to close a session that is idle for long enough to be evicted. That is judged
-   * by cluster time as it is: the log of an idle group does not know how late it is.
+   * `evict` proposes closing an idle session. Idleness is judged by the current cluster time,
+   * because the time in an idle group's log is out of date.
    */
   constructor(store: StateMachine, clusterTimeMs: () => number, evict: Evict) {
     this.#store = store;
@@ -102,22 +107,23 @@ export class SessionQuotas implements SessionWatcher {
     this.#bytes.give(held.origin, held.bytes);
   }
 
-  /** Charges a session that is about to be opened; `opened` follows. */
+  /** Reserves quota for a session about to be opened. On success the caller must call `opened`. */
   open(origin: Origin): QuotaRejection | undefined {
     if (take(this.#sessions, origin, 1)) return undefined;
     return this.#rejection(this.#sessions);
   }
 
-  /** The session is in the table under this number; 0: it was not opened. */
+  /** Ends the reservation made by `open`. `id` is the new session, or 0 if opening failed. */
   opened(origin: Origin, id: number): void {
     this.#sessions.give(origin, 1);
     this.#learn(id, origin);
   }
 
   /**
-   * Charges what the batch's answer may cost to remember; returns what to call once it is there.
-   * Never refused: a batch that was executed before, which costs nothing more, and one that settles
-   * as much as it costs. Values that are to be told wait while others take what there is for them.
+   * Reserves quota for a batch's cached response and returns the function that releases it. Two
+   * kinds of batch are never rejected: a duplicate, which costs nothing, and one that frees at
+   * least as many cached bytes as it adds. A batch that returns previous values gets BUSY while the
+   * budget for such responses is used up.
    */
   write(
     batch: WriteBatch,
@@ -132,7 +138,7 @@ export class SessionQuotas implements SessionWatcher {
     }
     const position = this.#store.session(session);
     if (position !== undefined && sequence <= position.appliedSequence) return () => undefined;
-    // What is settled makes room once, however many batches say so.
+    // Count the freed bytes only once, however many batches acknowledge the same responses.
     const settled = this.#store.settledBytes(session, firstOutstanding);
     if (held === undefined || held.settling + bytes > settled) {
       const refusal = this.#rejection(this.#bytes);
@@ -144,10 +150,13 @@ export class SessionQuotas implements SessionWatcher {
     };
   }
 
-  /** A session is where it was used last; undefined: the caller has none with this number. */
+  /**
+   * Charges the session to the address that used it last. Returns undefined if the caller does not
+   * own it.
+   */
   #learn(id: number, origin: Origin): Held | undefined {
     const held = this.#held.get(id);
-    // Whoever names a session of somebody else is refused by the table, and charged for nothing.
+    // The session table will reject a client that names another's session, so move no charge to it.
     if (held === undefined || held.origin.principal !== origin.principal) return undefined;
     if (held.origin.address === origin.address) return held;
     this.#sessions.give(held.origin, 1);
@@ -158,7 +167,7 @@ export class SessionQuotas implements SessionWatcher {
     return held;
   }
 
-  /** What is idle goes first: then the call may be repeated. */
+  /** Starts evicting idle sessions. Returns the retryable BUSY if there are any. */
   #rejection(quotas: Quotas): QuotaRejection {
     if (this.#evicted.size === 0) {
       const idle = this.#store.idleSessions(this.#clusterTimeMs(), EVICTED_MAX);
@@ -173,7 +182,7 @@ export class SessionQuotas implements SessionWatcher {
   }
 }
 
-/** What anonymous callers left behind before this node led counts for each of them. */
+/** Anonymous sessions with an unknown address count against every anonymous client. */
 function take(quotas: Quotas, origin: Origin, amount: number): boolean {
   const isAnonymous = origin.principal === ANONYMOUS;
   return quotas.take(origin, amount, isAnonymous ? quotas.heldBy(leftBehind) : 0);
@@ -181,7 +190,10 @@ function take(quotas: Quotas, origin: Origin, amount: number): boolean {
 
 const leftBehind: Origin = originAt(ANONYMOUS, UNKNOWN);
 
-/** What one op that is not refused may add; an increment may meet a value that is no number. */
+/**
+ * The most bytes that a valid op can add to the response. An increment can fail on a non-numeric
+ * value.
+ */
 function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevious }: Op): number {
   const { isCount, needsKey } = opRule(kind);
   if (returnPrevious) return PREVIOUS_BYTES;
@@ -189,7 +201,10 @@ function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevio
   return needsKey || ifAbsent || ifPresent || ifRevision > 0 ? EXCEPTION_BYTES : 0;
 }
 
-/** By the values that are there now: what they are when it is done is charged then. */
+/**
+ * Estimates from the current value sizes. The actual size is charged when the transaction is
+ * applied.
+ */
 function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>): number {
   const { ops, elseOps } = decodeTransaction(op);
   const listBytes = (list: readonly DecodedOp[]): number =>
@@ -201,8 +216,8 @@ function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>
 }
 
 /**
- * What the answer may cost to remember beside values that it tells when `rejectedCount` of the ops
- * are refused, and all sets if the cache may be full for them.
+ * Estimates the worst-case size of a batch's cached response, given that `rejectedCount` ops are
+ * rejected. Under `noeviction`, any op may also fail because the cache is full.
  */
 export function answerBytesMax(
   ops: readonly (DecodedOp | undefined)[],
@@ -214,7 +229,7 @@ export function answerBytesMax(
   for (const op of ops) {
     if (op?.kind === 'transaction') bytes += transactionBytes(op, store);
     else if (op !== undefined) bytes += Math.max(setBytes, exceptionBytesMax(op));
-    // As it is now: one that grows before the op is done costs more, and apply has the last word.
+    // Use the value's current size. It may grow before the op runs, so apply makes the final check.
     if (op?.returnPrevious) bytes += store.valueBytes(op);
   }
   return bytes;

@@ -1,6 +1,6 @@
 /**
- * What callers share, as the table in docs/semantics.md lists it; a test holds the two together and
- * lets one caller want all of each while another one's calls succeed.
+ * Descriptions of the limits that clients share under fair-share quotas. A test checks that the
+ * manual lists each one, and that one greedy client cannot exhaust it for others.
  */
 export const sharedLimits = {
   connections: 'connections per listen address',

@@ -6,8 +6,8 @@ import type { CommandResult } from '../requests/writes.js';
 import { refusal } from './rejection.js';
 
 /**
- * Logs a command for a call on the leader of group 0: `done` hears of a refusal, `next` goes on
- * once it is applied.
+ * Proposes a command for an admin call on the meta group's leader. Calls `next` once it is applied,
+ * or `done` with the error.
  */
 export function runCommand(
   replica: Pick<Replica, 'command' | 'store'>,

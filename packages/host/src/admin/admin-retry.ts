@@ -1,12 +1,12 @@
-/** Calls about the cluster that are asked for again: when, and what the last answer then means. */
+/** Retries admin calls, and works out the outcome when an earlier attempt may have succeeded. */
 
 import { Code, Outcome } from '@cashe/codec';
 import type { AdminCall, AdminResponse, Clock, LeaveSignal, Scheduler } from '../ports.js';
 import { unknown } from './rejection.js';
 
-/** Pause before a call is asked for again, ms. */
+/** Delay between attempts. */
 const RETRY_MS = 100;
-/** The leader's own answer at the deadline says more than ours. */
+/** Extra wait after the deadline, because the leader's own timeout error is more informative. */
 const GRACE_MS = 50;
 
 export const RETRYABLE: ReadonlySet<Code> = new Set([
@@ -22,9 +22,9 @@ type Done = (answer: AdminResponse) => void;
 interface AskingPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Whether a refusal with this code would be repeated, too. */
+  /** Whether an error with this code is final, so that retrying would not help. */
   isLasting(code: Code): boolean;
-  /** One attempt. */
+  /** Makes one attempt. */
   ask(remainingMs: number, done: Done): void;
 }
 
@@ -34,9 +34,9 @@ interface Waiting {
 }
 
 /**
- * Changes of the members are idempotent: asked for again until the deadline while no leader is
- * there or it cannot be reached (it may be heard before), or while leadership moves under them.
- * A leader that is paused with the call ends nothing: then the deadline does, or the caller leaves.
+ * Retries an admin call until its deadline while there is no leader, the leader is unreachable, or
+ * leadership is changing. This is safe because admin calls are idempotent. If the leader hangs
+ * during an attempt, the call ends at the deadline or when the caller cancels.
  */
 export function retryAdminCall(
   { clock, scheduler, isLasting, ask }: AskingPorts,
@@ -77,7 +77,10 @@ export function retryAdminCall(
   else attempt();
 }
 
-/** One answer, at the latest when the caller leaves: a quorum may be long in coming. */
+/**
+ * Wraps `done` so that it is called once, at the latest when the caller cancels. A quorum may take
+ * arbitrarily long.
+ */
 export function untilLeft(signal: LeaveSignal | undefined, done: Done): Done {
   if (signal === undefined) return done;
   let isOver = false;
@@ -93,25 +96,28 @@ export function untilLeft(signal: LeaveSignal | undefined, done: Done): Done {
 }
 
 /**
- * Leadership that goes to whoever can take it would move once more, maybe back: an attempt whose
- * outcome is unknown is the last.
+ * A leader transfer without a named target is not idempotent: a retry could move leadership again,
+ * possibly back. It is retried only if the attempt certainly had no effect.
  */
 function isRepeatable(call: AdminCall, answer: Refusal): boolean {
   if (call.kind !== 'transferLeadership' || call.nodeId !== '') return true;
   return answer.outcome === Outcome.NOT_COMMITTED;
 }
 
-/** An earlier attempt may have been carried out: then "not a member" means it was. */
+/**
+ * Adjusts the response when an earlier attempt may have succeeded. NOT_FOUND then means that it
+ * did.
+ */
 function afterUnknown(call: AdminCall, answer: AdminResponse): AdminResponse {
   if (answer.result !== 'refused') return answer;
-  // Another policy is in force now, but the one asked for may have been before.
+  // The revision has changed, but the earlier attempt may have set the requested policy in between.
   if (call.kind === 'setAccess' && answer.code === Code.ABORTED) {
     return { ...answer, outcome: Outcome.UNKNOWN };
   }
   const gone = answer.code === Code.NOT_FOUND;
   if (call.kind === 'removeMember' && gone) return { kind: 'admin', result: 'removed' };
   if (call.kind === 'readmitMember' && gone) return { kind: 'admin', result: 'readmitted' };
-  // Nobody was there to say what became of the earlier one.
+  // No leader responded, so the outcome of the earlier attempt is still unknown.
   const untold = answer.code === Code.UNAVAILABLE || RETRYABLE.has(answer.code);
   return untold ? { ...answer, outcome: Outcome.UNKNOWN } : answer;
 }

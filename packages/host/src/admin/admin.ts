@@ -1,7 +1,8 @@
 /**
- * Members and leadership (R26), executed on the leader of group 0; admission, access and settings
- * are handed on. What takes more than one entry is recorded in group 0 and driven by `tick`, so
- * that a new leader goes on with it; callers wait here for the result, bounded in number and time.
+ * Executes admin calls on the meta group's leader. Handles member removal and leader transfer
+ * itself, and delegates the rest. Multi-step changes are recorded in the meta group and driven by
+ * `tick`, so a new leader continues them. Callers wait here for the result, limited in number and
+ * by their deadline.
  */
 
 import { Code, packSlots } from '@cashe/codec';
@@ -42,9 +43,9 @@ type Done = (answer: AdminResponse) => void;
 interface Wait {
   readonly caller: Caller;
   readonly done: Done;
-  /** The answer once there is one. */
+  /** Returns the response, or undefined while the change is still in progress. */
   readonly check: () => AdminResponse | undefined;
-  /** What is still to come, for whoever waited in vain. */
+  /** Describes the remaining work, for the timeout error. */
   readonly missing?: () => string;
   /** Whether losing leadership leaves the outcome open. */
   readonly leaderOnly: boolean;
@@ -61,21 +62,21 @@ interface AdminParts {
   readonly settingsError?: SettingsRule | undefined;
   readonly ownRoom: Room;
   readonly otherRooms: () => readonly Room[];
-  /** The replication factor that the cluster was founded with. */
+  /** The replication factor at bootstrap. */
   readonly foundingFactor: number;
   readonly growsByItself: boolean;
   readonly isFoundedOpen: boolean;
   readonly splitAfterMs: number;
-  /** As it is now. */
+  /** The current number of groups. */
   readonly groupCount: number;
-  /** Those that run. */
+  /** The replicas running on this node. */
   readonly replicas: () => Iterable<Replica>;
-  /** What the leader of a group of keys told last. */
+  /** The latest report from a shard's leader. */
   readonly heard: (group: number) => ReportedGroup | undefined;
   readonly places: () => readonly ReplicaPlace[];
 }
 
-/** Calls waiting for a result; more are refused. */
+/** Limit on admin calls waiting for a result. Further calls are rejected. */
 const WAITS_MAX = 256;
 const LATE = 'the change goes on, but took too long to wait for';
 const NOTHING_MOVES = { replicasInPlace: 0, replicasWanted: 0, slotsMoved: 0, slotsToMove: 0 };
@@ -92,10 +93,10 @@ export class Admin {
   #waits: Wait[] = [];
   readonly #waitShares = new Quotas('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
-  /** The command that drops a node's record is on its way. */
+  /** Whether a command to drop a node record is in flight. */
   #dropping = false;
 
-  /** `meta` is this node's replica of group 0. */
+  /** `meta` is this node's replica of the meta group. */
   constructor(parts: AdminParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
@@ -110,7 +111,7 @@ export class Admin {
     this.#splits = new Splits(parts, meta);
   }
 
-  /** As the leader of group 0 sees it; elsewhere it says nothing of use. */
+  /** Describes the cluster changes still pending. Meaningful only on the meta group's leader. */
   get waitsFor(): readonly string[] {
     const leavingNodes = this.#meta.isSettled
       ? leavingNodeBlockers(this.#meta, (one) => this.#isHost(one))
@@ -128,7 +129,9 @@ export class Admin {
     return { ...NOTHING_MOVES, ...replicas, ...slots };
   }
 
-  /** Only on the leader of group 0; elsewhere it answers NOT_LEADER. */
+  /**
+   * Responds NOT_LEADER unless this node leads the meta group or, for a transfer, the given group.
+   */
   execute(call: AdminCall, caller: Caller, answer: Done): void {
     const { deadlineMs } = caller;
     const done = untilLeft(caller.signal, answer);
@@ -175,7 +178,7 @@ export class Admin {
     this.#dropNode();
   }
 
-  /** Something changed: some waits may be over. */
+  /** Completes the waiting calls that have a result or have expired. */
   checkWaits(): void {
     if (this.#waits.length === 0) return;
     const waits = this.#waits;
@@ -213,8 +216,8 @@ export class Admin {
   }
 
   /**
-   * Who has replicas of other groups: group 0 lets a node go last, since its process ends then, and
-   * the others may need its vote until they have let it go.
+   * The nodes that still have shard replicas. A node leaves the meta group last, because its
+   * process then exits and the shards may need its vote until they have removed it.
    */
   #held(nodes: readonly NodeRecord[]): ReadonlySet<ReplicaId> {
     const hosts = nodes.filter((node) => this.#isHost(node));
@@ -225,7 +228,10 @@ export class Admin {
     return this.#meta.store.placement().some((replica) => replica.nodeUid === nodeUid);
   }
 
-  /** One record at a time: a second command could hit a node that joined again meanwhile. */
+  /**
+   * Drops one removed node's record at a time. A duplicate command could hit a node that has
+   * rejoined.
+   */
   #dropNode(): void {
     if (this.#dropping || !this.#meta.isSettled) return;
     const { configurationCommitted } = this.#meta.raft.status();
@@ -253,7 +259,8 @@ export class Admin {
         done(refusal(code, message));
         return;
       }
-      // A node may have joined since the last tick: nobody is to read that all is balanced.
+      // Replan first: a node may have joined since the last tick, and the cluster must not look
+      // balanced.
       this.#placement.look();
       const members = memberViews(this.#meta);
       const { later, slots: map, split } = this.#meta.store.groups();

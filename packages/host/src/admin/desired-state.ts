@@ -1,7 +1,7 @@
 /**
- * The access policy and the settings that the operators intend (R11, R40), read and changed on the
- * leader of group 0. Both are part of every group's own state (R49): other groups get them by an
- * entry of their own, from whoever leads them, and a change is done when all have it.
+ * Reads and changes the access policy and the settings on the meta group's leader. Every shard
+ * keeps its own replicated copy of both, which its leader updates with a log entry. A change
+ * completes once all shards have applied it.
  */
 
 import {
@@ -27,7 +27,7 @@ import { runCommand } from './admin-command.js';
 import { memoryBudgetError, type Room, takenBytes } from './memory-budget.js';
 import { refusal } from './rejection.js';
 
-/** A replica as far as it matters here. */
+/** The part of Replica that this module uses. */
 export type StateReplica = Pick<
   Replica,
   'group' | 'leads' | 'store' | 'barrier' | 'readRefusal' | 'command'
@@ -46,27 +46,31 @@ interface DesiredStateParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly tlsOn: boolean;
-  /** How long an entry for another group may wait to be proposed. */
+  /** How long a shard's update may wait to be proposed. */
   readonly membershipMs: number;
   readonly settingsError?: SettingsRule | undefined;
   readonly ownRoom: Room;
   readonly otherRooms: () => readonly Room[];
   readonly groupCount: number;
-  /** What the leader of a group of keys told last. */
+  /** The latest report from a shard's leader. */
   readonly heard: (group: number) => ReportedRevisions | undefined;
 }
 
-/** Why nobody should ask for settings that the log may hold. */
+/**
+ * Extra validation of requested settings, stricter than the log format. Returns an error message.
+ */
 export type SettingsRule = (stated: SettingsChanges) => string | undefined;
 
-/** Who asks, and how long they wait: until the deadline, or until they leave. */
+/** The caller of an admin call, with its deadline and cancellation signal. */
 export interface Caller {
   readonly origin: Origin;
   readonly deadlineMs: number;
   readonly signal?: LeaveSignal | undefined;
 }
 
-/** Asks `check` until it has an answer; `missing` says what a caller waited for in vain. */
+/**
+ * Polls `check` until it returns a response. `missing` describes the remaining work on a timeout.
+ */
 type WaitForGroups = (wait: {
   readonly caller: Caller;
   readonly done: Done;
@@ -80,9 +84,12 @@ export class DesiredState {
   readonly #parts: DesiredStateParts;
   readonly #meta: StateReplica;
   readonly #wait: WaitForGroups;
-  /** Groups whose entry is on its way. */
+  /** Shards with an update in flight. */
   readonly #telling: Set<number> = new Set();
-  /** Settings that were looked at: what does not fit is told once. */
+  /**
+   * The last settings revision checked against this node's memory, so that the warning appears
+   * once.
+   */
   #checkedRevision = 0;
 
   constructor(parts: DesiredStateParts, meta: StateReplica, wait: WaitForGroups) {
@@ -91,7 +98,10 @@ export class DesiredState {
     this.#wait = wait;
   }
 
-  /** On the leader of group 0. What is read, and what a change starts from, is linearizable. */
+  /**
+   * Runs on the meta group's leader, after a read barrier, so reads and updates see the latest
+   * state.
+   */
   execute(call: DesiredStateCall, caller: Caller, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) done(refusal(code, message));
@@ -101,7 +111,7 @@ export class DesiredState {
     done(refusal(Code.BUSY, this.#meta.readRefusal));
   }
 
-  /** Brings a group that this node leads to what group 0 has. */
+  /** Copies the meta group's policy and settings to a shard that this node leads. */
   step(replica: StateReplica): void {
     const { group } = replica;
     if (replica === this.#meta) this.#checkFit();
@@ -118,7 +128,10 @@ export class DesiredState {
     if (!queued) this.#telling.delete(group);
   }
 
-  /** Permissions first: what was taken away counts at once. */
+  /**
+   * The next update that the shard lacks. The policy goes first, so that revocations apply
+   * promptly.
+   */
   #missing(replica: StateReplica): EntryCommand | undefined {
     const { store } = this.#meta;
     const accessRevision = store.accessRevision();
@@ -133,9 +146,12 @@ export class DesiredState {
     return { kind: 'changeSettings', changes, revision };
   }
 
-  /** Answers once no group is behind; who waits in vain is told which are. */
+  /**
+   * Responds once all shards have applied the change. On a timeout, the error names the lagging
+   * shards.
+   */
   #whenTold(caller: Caller, done: Done, answer: () => AdminResponse): void {
-    // Also those that come meanwhile, by a split.
+    // Recomputed on each check, to include shards created by a split in the meantime.
     const groups = (): number[] => {
       return Array.from({ length: this.#parts.groupCount - 1 }, (_, i) => i + 1);
     };
@@ -154,7 +170,10 @@ export class DesiredState {
     return accessRevision < store.accessRevision() || settingsRevision < store.settingsRevision();
   }
 
-  /** They may come from a time with more memory, or from before this node told its own. */
+  /**
+   * Warns if the settings exceed this node's memory. They may predate a memory reduction or this
+   * node's report of its budget.
+   */
   #checkFit(): void {
     const { store } = this.#meta;
     const revision = store.settingsRevision();
@@ -174,7 +193,7 @@ export class DesiredState {
   #accessResponse(): AdminResponse {
     const { store } = this.#meta;
     const { roles, bindings, tokens } = store.access();
-    // Hashes leave the cluster for nobody: a weak token could be guessed from one.
+    // Never return token hashes: a weak token could be brute-forced from its hash.
     const policy = { roles, bindings, tokens: tokens.map(({ name }) => ({ name, sha256: '' })) };
     return { kind: 'admin', result: 'access', policy, revision: store.accessRevision() };
   }
@@ -199,7 +218,7 @@ export class DesiredState {
       return;
     }
     if (expectedRevision !== revision) {
-      // A policy that is set again right after it was set: the call was repeated.
+      // If the next revision holds exactly this policy, the call is a retry that already succeeded.
       const isSet = expectedRevision + 1 === revision && isSame(policy, store.access());
       if (isSet) this.#whenTold(caller, done, () => accessSet(revision));
       else done(refusal(Code.ABORTED, replacedBefore(revision, expectedRevision)));
@@ -214,7 +233,7 @@ export class DesiredState {
     });
   }
 
-  /** Nobody takes admin away from themselves: the next policy could not be set any more. */
+  /** Rejects a policy that would revoke the caller's own admin permission and so lock them out. */
   #lockOut(policy: AccessPolicy, principal: string): string | undefined {
     if (permissionsOf(policy, principal, this.#parts.tlsOn).allows('admin', '')) return undefined;
     const loss = `this policy would take admin away from ${principal}, who sets it`;
@@ -242,7 +261,7 @@ export class DesiredState {
     });
   }
 
-  /** Where there is too little room already, all can be set that does not let in more. */
+  /** Allows any change that does not increase memory use, even if a node is already over budget. */
   #memoryBudgetError(before: Settings, settings: Settings): string | undefined {
     if (takenBytes(settings) <= takenBytes(before)) return undefined;
     const { ownRoom, otherRooms } = this.#parts;
@@ -260,7 +279,10 @@ function accessSet(revision: number): AdminResponse {
   return { kind: 'admin', result: 'accessSet', revision };
 }
 
-/** Tokens that are named without their hash keep the one they have; or whose name has none. */
+/**
+ * Fills in the stored hash of each token given without one. Returns an error message for an unknown
+ * token.
+ */
 function withKnownHashes(
   policy: AccessPolicy,
   known: readonly AccessToken[],

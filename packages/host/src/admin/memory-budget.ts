@@ -1,22 +1,22 @@
 /**
- * Whether the memory of each node has room for what the settings let in (R51): every node holds
- * everything, so the smallest one counts.
+ * Checks that the cache limits fit in every node's memory. The limits apply per node, so the
+ * smallest node decides.
  */
 import { initialSettings, type Settings } from '@cashe/codec';
 import { recordBytes } from '@cashe/store';
 
 export interface Room {
   readonly nodeId: string;
-  /** The most of `bytesMax` that its memory holds; 0: not told. */
+  /** The largest `bytesMax` that fits in the node's memory, or 0 if not reported. */
   readonly roomBytes: number;
 }
 
-/** Bytes of the smallest entry that is there for long: a key of one byte. */
+/** Key and value bytes of the smallest possible entry: a one-byte key. */
 const DATA_BYTES_MIN = 1;
 
 /**
- * What `bytesMax` lets in, as new clusters count it: where entries count for less than they take,
- * many small ones take more.
+ * The worst-case memory use that the settings allow. It exceeds `bytesMax` if the per-entry
+ * overhead is set below the default and the cache fills with small entries.
  */
 export function takenBytes(settings: Settings): number {
   const counted = recordBytes(settings, DATA_BYTES_MIN, true);
@@ -26,7 +26,10 @@ export function takenBytes(settings: Settings): number {
   return settings.bytesMax + entriesMax * Math.max(0, uncounted);
 }
 
-/** Why a node could die of what the settings let in; undefined: all that told have room. */
+/**
+ * Returns an error message if the settings could exhaust the memory of a node that reported its
+ * budget.
+ */
 export function memoryBudgetError(settings: Settings, rooms: readonly Room[]): string | undefined {
   const taken = takenBytes(settings);
   const small = rooms.find(({ roomBytes }) => roomBytes > 0 && roomBytes < taken);

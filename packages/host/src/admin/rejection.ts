@@ -1,12 +1,12 @@
 import { type Code, Outcome } from '@cashe/codec';
 import type { AdminResponse } from '../ports.js';
 
-/** The answer to a call that changed nothing. */
+/** The error response for a call that changed nothing. */
 export function refusal(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 
-/** The answer to a call that may have changed something, or may still do so. */
+/** The error response for a call that may have taken effect, or may still do so. */
 export function unknown(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.UNKNOWN, message };
 }

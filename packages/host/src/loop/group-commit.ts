@@ -1,28 +1,28 @@
 /**
- * Group commit (section 3 of the architecture): what all replicas must persist, one write at a
- * time. Readys taken while one is in flight join the next; after it is durable each replica learns
- * the highest Ready it covers.
+ * Group commit: combines the WAL writes of all replicas, with one write in flight at a time. Readys
+ * that arrive during a write join the next one. When a write is durable, each replica is notified
+ * of the highest Ready it covers.
  */
 import type { Entry } from '@cashe/raft';
 import type { GroupRecords, Wal } from '../storage-ports.js';
 import type { HostObserver } from '../telemetry/observer.js';
 
-/** A replica as group commit sees it. */
+/** The part of a replica that group commit uses. */
 interface CommitClient {
   readonly group: number;
   durable(number: number): void;
 }
 
 interface Pending {
-  /** undefined: they belong to none that runs. */
+  /** Undefined if the records belong to no running replica. */
   readonly client: CommitClient | undefined;
   readonly records: GroupRecords;
-  /** Ready these records complete; 0: they belong to none. */
+  /** The number of the Ready that these records complete, or 0. */
   readonly number: number;
   readonly done: RecordsDone | undefined;
 }
 
-/** `counts`: the records are durable, and those of a replica that runs. */
+/** `counts` is false if the replica stopped before the records were reported durable. */
 type RecordsDone = (counts: boolean) => void;
 
 export class GroupCommit {
@@ -38,16 +38,16 @@ export class GroupCommit {
   /** Record bytes of the write in flight. */
   #inFlightBytes = 0;
   #failed = false;
-  /** Replicas that ended: nothing they ask for is written any more. */
+  /** Stopped replicas. Their records are no longer written. */
   readonly #ended: WeakSet<CommitClient> = new WeakSet();
   #onIdle: (() => void) | undefined;
 
   constructor(options: {
     readonly wal: Wal;
     readonly nowMs: () => number;
-    /** A write became durable: run a turn. */
+    /** Called when a write has become durable, to schedule a turn. */
     readonly onDurable: () => void;
-    /** A write or sync failed: the node must stop (R39). */
+    /** Called when a write or fsync has failed. The node must stop. */
     readonly onFailed: (error: Error) => void;
     readonly observer?: HostObserver | undefined;
   }) {
@@ -58,7 +58,7 @@ export class GroupCommit {
     this.#observer = options.observer;
   }
 
-  /** How long the write in flight has been waiting for its sync, ms (R9). */
+  /** How long the in-flight write has been waiting for its fsync. */
   waitingMs(): number {
     return this.#inFlight.length === 0 ? 0 : this.#nowMs() - this.#sinceMs;
   }
@@ -68,8 +68,8 @@ export class GroupCommit {
   }
 
   /**
-   * Queues what Ready `number` of `client` must persist. More than a block's worth goes in pieces,
-   * in order; only the last one makes the Ready durable.
+   * Queues the records of `client`'s Ready `number`. Records larger than a WAL block are split into
+   * ordered chunks, and the Ready is durable only when the last one is.
    */
   add(client: CommitClient, records: GroupRecords, number: number): void {
     const pieces = this.#pieces(records);
@@ -80,8 +80,8 @@ export class GroupCommit {
   }
 
   /**
-   * What is committed is said last, together with the last entries: a boot between two pieces would
-   * otherwise take for committed what these entries were to replace.
+   * Splits records into blocks. The new commit index goes in the last chunk. Otherwise a restart
+   * between two chunks could treat the old entries that these replace as committed.
    */
   #pieces(records: GroupRecords): readonly GroupRecords[] {
     const { hardState, entries } = records;
@@ -111,15 +111,17 @@ export class GroupCommit {
   }
 
   /**
-   * Queues records that belong to no Ready: an own snapshot's marker, a tombstone. Those of a
-   * replica that ended are not written; `done` is called all the same.
+   * Queues records outside any Ready, such as a local snapshot's marker or a tombstone. A stopped
+   * replica's records are not written, but `done` is still called.
    */
   addRecords(client: CommitClient | undefined, records: GroupRecords, done: RecordsDone): void {
     if (client !== undefined && this.#ended.has(client)) done(false);
     else this.#pending.push({ client, records, number: 0, done });
   }
 
-  /** Tells the replicas what became durable, each by `tell`; called at the start of a turn. */
+  /**
+   * Notifies replicas of completed writes at the start of a turn. `tell` runs each notification.
+   */
   deliver(tell: (group: number, step: () => void) => void): void {
     const completed = this.#completed;
     if (completed.length === 0) return;
@@ -136,7 +138,7 @@ export class GroupCommit {
     }
   }
 
-  /** What waits of the replica is not written; what is being written already was asked for. */
+  /** Discards a stopped replica's queued records. A write already in flight still completes. */
   forget(client: CommitClient): void {
     this.#ended.add(client);
     const dropped = this.#pending.filter((pending) => pending.client === client);
@@ -144,13 +146,16 @@ export class GroupCommit {
     for (const { done } of dropped) done?.(false);
   }
 
-  /** Calls `run` once no write is in flight; only after the host stopped, so that none follows. */
+  /**
+   * Calls `run` once no write is in flight. Use only after the host has stopped, so that no write
+   * follows.
+   */
   whenIdle(run: () => void): void {
     if (this.#inFlight.length === 0) run();
     else this.#onIdle = run;
   }
 
-  /** Starts the next write when none is in flight: about one block's worth, in order. */
+  /** Starts the next write, of about one block, unless one is in flight. */
   flush(): void {
     if (this.#failed || this.#inFlight.length > 0 || this.#pending.length === 0) return;
     let bytes = 0;
@@ -168,7 +173,8 @@ export class GroupCommit {
     try {
       this.#wal.append(records, (error) => this.#written(error));
     } catch (error) {
-      // A broken rule of the log: nothing was written, and nothing will be.
+      // The WAL rejected the records as invalid. Nothing was written, and no further write is
+      // attempted.
       this.#inFlight = [];
       this.#failed = true;
       throw error;

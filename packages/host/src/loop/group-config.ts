@@ -1,6 +1,7 @@
 /**
- * What a node may hold in memory for its groups is divided among them (R48). Each can still take
- * its largest entry while others wait to be proposed, so many groups need a little more.
+ * Divides the node's buffer limits among its shards. Each shard keeps enough for one maximum-size
+ * entry besides its queued proposals, so with many shards the total slightly exceeds the node's
+ * limit.
  */
 import { deriveLimits, keyGroupCount } from '@cashe/codec';
 import type { HostConfig } from './host-config.js';

@@ -1,64 +1,69 @@
 import type { RaftConfig } from '@cashe/raft';
 
-/** What the cores of a node have in common: all but who each of them is. */
+/** The Raft settings that all replicas of a node share. */
 type CoreConfig = Omit<Required<RaftConfig>, 'replicaId' | 'configurationCodec' | 'seed'>;
 
-/** Bounds and times of a host; defaults are the rules' (R6, R7, R34, R35). All ms unless named. */
+/** The host's limits and timers. `hostConfig` has the defaults. */
 export interface HostConfig extends CoreConfig {
-  /** Messages of peers waiting for the next turn, per replica; more are dropped as lost. */
+  /** Peer messages queued for the next turn, per replica. Further messages are dropped. */
   readonly inboxMax: number;
-  /** Messages stepped per replica and turn. */
+  /** Messages processed per replica and turn. */
   readonly inboxPerStepMax: number;
-  /** Write batches and commands waiting to be proposed, per replica; more are refused BUSY. */
+  /** Write batches and commands waiting to be proposed, per replica. Further ones get BUSY. */
   readonly proposalsMax: number;
   readonly proposalBytesMax: number;
-  /** Sessions being opened or closed, per replica: each takes an entry. */
+  /** Sessions being opened or closed, per replica. Each needs its own log entry. */
   readonly sessionCallsMax: number;
-  /** Ops per entry: what apply does in one piece. */
+  /** Ops per log entry. An entry is applied without yielding. */
   readonly entryOpsMax: number;
   /** Entries proposed and ops applied per replica and turn. */
   readonly entriesPerStepMax: number;
   readonly appliedOpsPerStepMax: number;
-  /** Longest time that a replica applies entries in one turn, but for the last of them. */
+  /** Time budget for applying entries, per replica and turn. The last entry may overrun it. */
   readonly applyStepMs: number;
-  /** Read batches waiting, per replica; more are refused BUSY. */
+  /** Read batches waiting, per replica. Further ones get BUSY. */
   readonly readBatchesMax: number;
   /** Read ops served per replica and turn. */
   readonly readOpsPerStepMax: number;
-  /** Bytes of values in one read answer; ops beyond it answer RETRY. */
+  /** Value bytes in one read response. Ops beyond the limit get RETRY. */
   readonly readAnswerBytesMax: number;
-  /** How long a read batch waits for its session's writes before RETRY (R13). */
+  /** How long a read batch waits for its session's earlier writes before it gets RETRY. */
   readonly readWaitMs: number;
-  /** Changes remembered for watches, with who waits for them, per replica (R23). */
+  /** Size limit of the change history kept for watches, including waiting polls, per replica. */
   readonly changeBytesMax: number;
-  /** Age of the oldest unsynced block from which the disk counts as stalled (R9). */
+  /** The disk counts as stalled once a WAL write has waited this long for its fsync. */
   readonly slowSyncMs: number;
-  /** Longest time without an entry while a clock is needed (R16). */
+  /** Longest interval between log entries while expiry needs cluster time to advance. */
   readonly clockEntryMs: number;
-  /** Entries between two digests (R12). */
+  /** Entries between two state digests, which replicas compare to detect divergence. */
   readonly digestEntries: number;
-  /** Log bytes since the last snapshot that trigger one (R6); the last one's size if larger. */
+  /** Log growth that triggers a snapshot. The previous snapshot's size is used if it is larger. */
   readonly snapshotTriggerBytes: number;
-  /** Bytes sealed, read or restored per step. */
+  /** Snapshot bytes serialized, read or restored per step. */
   readonly snapshotStepBytes: number;
-  /** Rests while the snapshot for a new replica is written, or sent, or read in (R27). */
+  /**
+   * Limit on the total throttling delay while a new replica's snapshot is written, sent or
+   * restored.
+   */
   readonly snapshotRestMsMax: number;
-  /** How long a follower that is sent a snapshot keeps the log behind it (R6). */
+  /**
+   * How long the log after a snapshot is retained for the follower that is being sent the snapshot.
+   */
   readonly snapshotPinMs: number;
-  /** Bytes of log up to which entries are kept for followers that are behind (R6). */
+  /** Limit on the log bytes retained for lagging followers. */
   readonly followerLogBytesMax: number;
-  /** Members are looked at, and moved on, this often (R26). */
+  /** Interval of the membership and placement reconciliation loops. */
   readonly membershipMs: number;
   /**
-   * Nodes are the same ones for so long before a group is split for them: several that join one
-   * after the other are one reason (R41). Infinity: only operators split groups.
+   * How long the set of nodes must be stable before an automatic split, so that several joins cause
+   * one split. Infinity disables automatic splits.
    */
   readonly splitAfterMs: number;
 }
 
 const MIB = 1024 * 1024;
 
-/** Ticks missed from which a node first drains its sockets before it may campaign (R7). */
+/** After missing more ticks than this, a node reads its sockets before it may campaign. */
 export const STALL_TICKS = 2;
 
 export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
@@ -66,21 +71,21 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     tickMs: 10,
     heartbeatTicks: 4,
     stickinessTicks: 16,
-    // The first after a stall, those that are made up for, and the one that is due then.
+    // The first tick after a stall, the catch-up ticks, and the tick that falls due meanwhile.
     lateTicksMax: STALL_TICKS + 2,
     electionTicksMin: 20,
     electionTicksMax: 32,
     electionTicksLimit: 200,
     appendBytesMax: MIB / 4,
-    // One leaves each turn: as many as there are within a round trip between distant places.
+    // One append is sent per turn, so this must cover the turns in a wide-area round trip.
     inflightAppendsMax: 256,
     inflightBytesMax: 16 * MIB,
     learnerBytesMax: MIB / 4,
     learnerTicksMax: 6000,
-    // What was held back, and one in which it may show that it is the quicker one.
+    // One message for the held-back entries, and one that lets the follower prove it is the faster.
     spareMessagesMax: 2,
     applyingBytesMax: 16 * MIB,
-    // Of small ops about as much as a node applies within an election timeout.
+    // Roughly the amount of small ops that a node applies within one election timeout.
     applyLagBytesMax: 8 * MIB,
     tailBytesMax: 64 * MIB,
     pendingReadsMax: 4096,

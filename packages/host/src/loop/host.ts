@@ -1,7 +1,7 @@
 /**
- * The turn loop: one thread serves every replica of this node. I/O callbacks only enqueue and wake
- * it; a turn steps all replicas, sends one batch per peer and starts one write with one sync for
- * all of them, then applies what is committed and answers.
+ * The host's main loop: one thread drives every replica on this node. I/O callbacks only enqueue
+ * work and wake the loop. Each turn steps all replicas, sends one frame per peer, starts one WAL
+ * write and fsync for all groups, then applies committed entries and responds to clients.
  */
 import type { InstallSnapshotRequest, SoftState } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
@@ -35,12 +35,12 @@ interface HostPorts {
   readonly transport: Transport;
   readonly wal: Wal;
   readonly access: AccessPorts;
-  /** As far as this node has applied. */
+  /** The member records that this node has applied. */
   readonly members: () => readonly NodeRecord[];
-  /** Whether the replica is one of a node that is, or lately was, a member. */
+  /** Whether the replica belongs to a current or recent member. */
   readonly isKnown: (replica: ReplicaAddress) => boolean;
   readonly putsOffNewReplicas: ReplicaContext['putsOffNewReplicas'];
-  /** The node must stop at once: its disk or its state cannot be trusted (R10, R12, R39). */
+  /** Stops the node immediately, because its disk or state cannot be trusted. */
   readonly fatal: (error: Error) => void;
   readonly onLeadership: (replica: ReplicaView, state: SoftState) => void;
   readonly onMembership: (replica: ReplicaView) => void;
@@ -48,13 +48,13 @@ interface HostPorts {
   readonly onApplied?: ApplyObserver;
   readonly observer?: HostObserver;
   readonly tracer?: HostTracer;
-  /** Once per tick, after the replicas' own. */
+  /** Called once per tick, after the replicas have ticked. */
   readonly onTick: () => void;
-  /** At the end of each turn; true: it has more to do at once. */
+  /** Called at the end of each turn. Returning true schedules another turn immediately. */
   readonly onTurn: () => boolean;
 }
 
-/** Turns that drain them. */
+/** Turns spent reading sockets after a stall, during which no replica may campaign. */
 const QUIET_TURNS = 2;
 
 export class Host {
@@ -72,7 +72,10 @@ export class Host {
   #ticks = 0;
   #quietTurns = 0;
   #stalled = false;
-  /** Too slow or without space to lead at all: stalled, but not merely at the log's bound. */
+  /**
+   * The disk is too slow or full for this node to campaign. Unlike `#stalled`, excludes the WAL
+   * size limit.
+   */
   #unfit = false;
   #stopped = false;
 
@@ -118,12 +121,12 @@ export class Host {
     return this.#replicas.all;
   }
 
-  /** Why a group has no replica here that runs, by group (R49). */
+  /** The error that stopped each failed replica, by group. */
   get failures(): ReadonlyMap<number, string> {
     return this.#replicas.failures;
   }
 
-  /** True while the disk is too slow or too full to take proposals (R9). */
+  /** Whether the disk is too slow or too full to accept proposals. */
   get stalled(): boolean {
     return this.#stalled;
   }
@@ -133,7 +136,7 @@ export class Host {
     this.wake();
   }
 
-  /** Nothing of the group's replica runs any more, and nothing of it is written. */
+  /** Stops the group's replica and discards its queued writes. */
   retire(group: number): void {
     this.#replicas.retire(group);
   }
@@ -160,8 +163,9 @@ export class Host {
   }
 
   /**
-   * Whether a turn may come before the other sockets were read: not right behind another one (R34),
-   * not where it would judge silence (R7), and not where groups share its messages and its sync.
+   * Whether a turn may run before the other sockets have been read. Not directly after another turn
+   * (it would starve I/O), not when a tick is due (unread heartbeats would look like silence), and
+   * not with several groups (they gain more from sharing frames and fsyncs).
    */
   #mayHurry(): boolean {
     if (this.#isTurning || this.#quietTurns > 0 || this.replicas.size > 1) return false;
@@ -174,7 +178,7 @@ export class Host {
     this.#ports.fatal(error);
   }
 
-  // ---- what the transport enqueues ----
+  // ---- transport callbacks ----
 
   receive(group: number, message: PeerMessage): void {
     if (message.kind === 'groupNotice') {
@@ -195,14 +199,15 @@ export class Host {
   #receiver(group: number, message: PeerMessage): Replica | undefined {
     const replica = this.replicas.get(group);
     if (replica === undefined) return undefined;
-    // It ends the node for good (R8). Whoever may say so was asked, hence is known.
+    // A GONE notice removes the node permanently, so accept it only from a known replica. It is
+    // always a response to a message from this node.
     if (message.kind === 'goneNotice') {
       if (!this.#ports.isKnown({ group, replicaId: message.from })) return undefined;
     }
     return this.#terms.admits(message, group, replica.term) ? replica : undefined;
   }
 
-  /** A connection to a peer is open, for the first time or again. */
+  /** Called when a connection to a peer is opened or reopened. */
   connected(): void {
     if (this.#stopped) return;
     for (const { changes } of this.replicas.values()) changes.remind();
@@ -213,7 +218,7 @@ export class Host {
     this.#replicas.one(group, ({ raft }) => raft.reportUnreachable(replicaId));
   }
 
-  /** The peer's process is gone: whoever follows it may look for a new leader at once (R7). */
+  /** The peer's process is dead, so replicas that follow it may start an election early. */
   refused({ group, replicaId }: ReplicaAddress): void {
     this.#replicas.one(group, ({ raft }) => raft.forgetLeader(replicaId));
     this.wake();
@@ -232,7 +237,7 @@ export class Host {
     try {
       step();
     } catch (error) {
-      // A broken invariant: nothing this process does from here on can be trusted (R10).
+      // An invariant is broken, so nothing this process does from now on can be trusted.
       this.fatal(error as Error);
     }
     this.#isTurning = false;
@@ -246,12 +251,12 @@ export class Host {
       replica.propose(this.#stalled);
       return replica.takeReady();
     });
-    // It stopped on the way: nothing leaves any more, and the log is another's to write.
+    // The host stopped during this turn. Send nothing, and leave the WAL to its next owner.
     if (this.#stopped) return;
     this.#replicas.release();
     this.#ports.transport.flush();
-    // Sockets are written after this turn, and the followers' disks are waited for longest: their
-    // entries leave before this node goes on.
+    // Sockets are flushed only after this callback returns, and the followers' fsync is the
+    // critical path. So yield to let the entries go out before finishing the turn.
     if (sentEntries) this.#ports.scheduler.defer(() => this.#guarded(() => this.#finish(more)));
     else this.#finish(more);
   }
@@ -265,8 +270,8 @@ export class Host {
   }
 
   /**
-   * At most one tick per turn, after what was received; a few late ones are made up for in the
-   * turns that follow, more are dropped: a stall is no silence of the leader (R7).
+   * Runs at most one tick per turn, after received messages. A few missed ticks are made up in
+   * later turns and the rest are dropped, so that a local stall is not mistaken for leader silence.
    */
   #maybeTick(): boolean {
     const { tickMs } = this.#ports.config;
@@ -313,7 +318,8 @@ export class Host {
       return;
     }
     const waitingMs = Math.round(this.commit.waitingMs());
-    // A log at its bound (R6) may be the newest: unless it leads, nothing commits what fills it.
+    // A node at its WAL size limit may still campaign: it may have the newest log, which only it
+    // can commit.
     const unfit = waitingMs > this.#ports.config.slowSyncMs || state === 'waitingForSpace';
     const stalled = unfit || state !== 'ready';
     for (const replica of this.replicas.values()) replica.setLogFull(state === 'full');
@@ -328,7 +334,10 @@ export class Host {
     else this.#ports.log.info('disk answers again');
   }
 
-  /** R9: only to a follower whose disk has just shown that it works. */
+  /**
+   * Transfers leadership away from a stalled disk, only to a voter that recently acknowledged an
+   * append.
+   */
   #handOver(): void {
     const ticks = this.#ports.config.slowSyncMs / this.#ports.config.tickMs;
     for (const replica of this.replicas.values()) {

@@ -1,21 +1,24 @@
 /**
- * How late a message of the leader arrives, by the cluster time that it carries and that others
- * carried a moment ago. Not by the estimate of that time (cluster-clock.ts), which never goes back:
- * beside a leader whose clock stood still, or is the slower one, it would call all messages late
- * for minutes, or for ever.
+ * Estimates how late a leader's message is, by comparing its cluster time with that of recent
+ * messages. It does not use the local cluster time estimate (cluster-clock.ts), which never goes
+ * back. With a leader whose clock paused or runs slower, that estimate would make every message
+ * look late for minutes, or forever.
  */
-/** Messages of so long are compared with each other, and with those of the same time before. */
+/** Window length. Messages are compared with those of the current and the previous window. */
 const SPAN_MS = 100;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 export class MessageDelay {
   #term = 0;
   #sinceMs = 0;
-  /** By how much the leader's time is ahead of the local clock, at least: now and before. */
+  /**
+   * The largest observed offset of the leader's time from the local clock, in this window and the
+   * previous one.
+   */
   #aheadMs = NEVER;
   #aheadBeforeMs = NEVER;
 
-  /** A message of the leader of `term` carried `timeMs`. */
+  /** Records the cluster time `timeMs` of a message from the leader of `term`. */
   observe(timeMs: number, term: number, nowMs: number): void {
     if (term < this.#term) return;
     if (term > this.#term) this.#aheadMs = NEVER;
@@ -28,7 +31,7 @@ export class MessageDelay {
     this.#aheadMs = Math.max(this.#aheadMs, timeMs - nowMs);
   }
 
-  /** 0 for the first of a term, and for one that does not say when it was sent. */
+  /** The message's delay in ms. 0 for the first message of a term, or if it has no timestamp. */
   of(timeMs: number, term: number, nowMs: number): number {
     if (timeMs === 0 || term !== this.#term) return 0;
     return Math.max(this.#aheadMs, this.#aheadBeforeMs) + nowMs - timeMs;

@@ -1,6 +1,6 @@
 /**
- * What a replica's Readys let out (R1): messages at once, others once their Ready is durable. Both
- * get the cluster time here, as late as possible.
+ * Sends a replica's Raft messages, either immediately or once their Ready is durable. Cluster time
+ * is stamped on them here, as late as possible.
  */
 import type { HardState, Message, Ready } from '@cashe/raft';
 import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../replica/replica-context.js';
@@ -15,11 +15,13 @@ export class Outbox {
   readonly #context: ReplicaContext;
   readonly #snapshots: ReplicaSnapshots;
   #held: HeldMessages[] = [];
-  /** Highest Ready taken, handed to group commit, and made durable by it. */
+  /** The highest Ready received, passed to group commit, and made durable. */
   #lastNumber = 0;
   #commitNumber = 0;
   #durableNumber = 0;
-  /** A commit index that only needs to reach the disk some time (R37): rides along. */
+  /**
+   * A commit index update that needs no fsync of its own. It is written with the next WAL record.
+   */
   #lazy: HardState | undefined;
 
   constructor(replica: ReplicaView, context: ReplicaContext, snapshots: ReplicaSnapshots) {
@@ -36,7 +38,7 @@ export class Outbox {
     if (ready.messagesAfterPersist.length > 0) {
       this.#held.push({ number: ready.number, messages: ready.messagesAfterPersist });
     }
-    // Nothing of this replica is on its way to the disk: the Ready is durable as it is.
+    // This replica has no write pending, so the Ready is already durable.
     if (this.#commitNumber <= this.#durableNumber) this.release(this.#commitNumber);
   }
 
@@ -55,7 +57,10 @@ export class Outbox {
     this.#context.commit.add(this.#replica, records, ready.number);
   }
 
-  /** Group commit made everything up to Ready `number` durable, and what needed no disk since. */
+  /**
+   * Marks Ready `number` durable, with any later Readys that needed no write, and sends their
+   * messages.
+   */
   release(number: number): void {
     this.#durableNumber = number;
     const through = number >= this.#commitNumber ? this.#lastNumber : number;

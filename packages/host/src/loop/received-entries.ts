@@ -1,20 +1,23 @@
 /**
- * Entries of peers, whose data is decoded where it arrives: what cannot be applied must not get
- * into the log, where it would end this node now and at every start (R12). Apply takes the decoded
- * form, so that no entry is decoded twice. It is several times as large as the data and may have to
- * wait for a commit, so only that of the newest entries is kept; apply decodes the others again.
+ * Caches the decoded form of entries received from peers. Entries are decoded on arrival, because
+ * an undecodable entry in the log would crash the node now and on every restart. Apply reuses the
+ * result. The decoded form is several times larger than the data and may wait long for a commit, so
+ * only the newest entries keep it. Apply decodes the others again.
  */
 import type { Entry } from '@cashe/raft';
 import type { DecodedEntry } from '@cashe/store';
 
 export interface ReceivedEntry extends Entry {
-  /** Of a normal entry, until it is applied or too many came after it. */
+  /** Set on a normal entry until it is applied or evicted by newer entries. */
   decoded: DecodedEntry | undefined;
 }
 
-/** In ops, and in 64 bytes of data: some 10 MB, and at full load a quarter of a second. */
+/**
+ * Cache limit, where each op and each 64 bytes of data count 1. About 10 MB, or 250 ms at full
+ * load.
+ */
 const KEPT_MAX = 65_536;
-/** Slots of entries that were let go, before the array is cut. */
+/** The array is compacted after this many entries have been evicted. */
 const DROPPED_SLOTS_MAX = 1024;
 
 interface Kept {
@@ -22,9 +25,9 @@ interface Kept {
   readonly cost: number;
 }
 
-/** The entries whose decoded form is kept. */
+/** A FIFO of the entries whose decoded form is cached. */
 export class DecodedEntries {
-  /** In the order in which they came; those before `#head` have been let go. */
+  /** In arrival order. Slots before `#head` have been evicted. */
   #kept: (Kept | undefined)[] = [];
   #head = 0;
   #cost = 0;
@@ -52,7 +55,7 @@ export class DecodedEntries {
   }
 }
 
-/** What was decoded when the entry arrived, if that is still there; for the one who applies it. */
+/** Removes and returns the entry's cached decoded form, if it still has one. */
 export function takeDecoded(entry: Entry): DecodedEntry | undefined {
   if (!isReceived(entry)) return undefined;
   const { decoded } = entry;
@@ -60,7 +63,7 @@ export function takeDecoded(entry: Entry): DecodedEntry | undefined {
   return decoded;
 }
 
-/** Those of this node itself, and those read from its log, are not. */
+/** False for entries that this node proposed or read from its own log. */
 function isReceived(entry: Entry): entry is ReceivedEntry {
   return 'decoded' in entry;
 }

@@ -3,10 +3,10 @@ import type { PeerMessage } from '../ports.js';
 import type { MessageDelay } from './message-delay.js';
 
 /**
- * Whether the consensus core gets the message. A call to take over the lead that waited in a
- * process that stood still, or in a network that was cut, is not for it: the leader has given that
- * attempt up, and a campaign now would end its term for nothing. A leader of an older release, or
- * one that tells nobody its time yet, does not say when it sent the call.
+ * Whether to pass the message to the Raft core. Drops a TimeoutNow that was delayed by a paused
+ * process or a partition: the leader has abandoned that transfer, and a campaign would end its term
+ * needlessly. A TimeoutNow without a timestamp (from an older release, or a leader that has no
+ * cluster time yet) always passes.
  */
 export function isForCore(
   message: PeerMessage,

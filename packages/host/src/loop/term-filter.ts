@@ -1,15 +1,20 @@
 /**
- * Keeps a message with an absurd term away from the core. A replica adopts the term of whatever a
- * peer sends (section 5.1) and writes it down: after the largest number there is, no campaign could
- * ever follow. Terms grow by one with an election, so no correct peer is that far ahead.
+ * Drops messages with an absurdly high term. A replica adopts and persists any higher term it sees
+ * (Raft paper, section 5.1), and after the largest representable term no election could follow.
+ * Terms grow by one per election, so no correct peer is that far ahead.
  */
 import type { Term } from '@cashe/raft';
 import type { Clock, Logger, PeerMessage } from '../ports.js';
 
-/** An election every 200 ms takes 27 years to get so far ahead of a replica that is away. */
+/**
+ * With an election every 200 ms, a group would need 27 years to get this far ahead of a replica.
+ */
 export const TERM_AHEAD_MAX: Term = 2 ** 32;
 
-/** Between two warnings; what is refused meanwhile is counted in the next one. */
+/**
+ * Minimum interval between warnings. Each warning counts the messages dropped since the previous
+ * one.
+ */
 const WARNING_MS = 60_000;
 
 export class TermFilter {
@@ -23,7 +28,7 @@ export class TermFilter {
     this.#log = log;
   }
 
-  /** False for a message that a replica in `currentTerm` must not see: as if it were lost. */
+  /** Whether a replica in `currentTerm` may process the message. If not, it is dropped. */
   admits(message: PeerMessage, group: number, currentTerm: Term): boolean {
     const { kind, from, term } = message;
     if (term <= currentTerm + TERM_AHEAD_MAX) return true;

@@ -1,6 +1,6 @@
 /**
- * Who becomes a member (R25), and under which ids of removed nodes nobody does until an admin
- * readmits them; decided on the leader of group 0.
+ * Admits joining nodes, and bans the ids of removed nodes until an admin readmits them. Runs on the
+ * meta group's leader.
  */
 import { Code, type EntryCommand, FORMAT_VERSION } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
@@ -23,7 +23,7 @@ interface AdmissionParts {
   readonly genesisRecord: Uint8Array;
 }
 
-/** Calls `done` as soon as `check` has an answer, while this node leads. */
+/** Calls `done` as soon as `check` returns a response, while this node leads. */
 type Wait = (caller: Caller, done: Done, check: () => AdminResponse | undefined) => void;
 
 export class Admission {
@@ -31,7 +31,7 @@ export class Admission {
   readonly #meta: Replica;
   readonly #wait: Wait;
 
-  /** `meta` is this node's replica of group 0. */
+  /** `meta` is this node's replica of the meta group. */
   constructor(parts: AdmissionParts, meta: Replica, wait: Wait) {
     this.#parts = parts;
     this.#meta = meta;
@@ -45,7 +45,8 @@ export class Admission {
       return;
     }
     const existing = this.#node((node) => node.nodeUid === call.nodeUid);
-    // The node tells its zone again once all members know what that is.
+    // Record the zone only if every member's release supports zones. The node reports it again
+    // later.
     const isKnown = knowZones([...this.#meta.store.nodes(), call]);
     const zone = isKnown ? call.zone : (existing?.zone ?? '');
     if (existing !== undefined && sameRecord(existing, { ...call, zone })) {
@@ -75,8 +76,8 @@ export class Admission {
   }
 
   /**
-   * Before a member is made to leave: nobody shall come back under its id, or one new directory
-   * may. A node that leaves by itself cannot undo what an admin said.
+   * Before a removal: bans the node's id or, with `replace`, frees it for one new data directory. A
+   * node that removes itself cannot lift an admin's ban.
    */
   settleId({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
     const isOwnCall = caller.origin.principal === `node/${nodeId}`;
@@ -102,7 +103,7 @@ export class Admission {
     const command = { kind: 'barNode', nodeId, barred } as const;
     const old = outdatedMember(this.#meta.store.nodes(), command);
     if (old !== undefined) {
-      // Removing a node must work during an upgrade, too.
+      // Skip the ban, because removing a node must also work during a rolling upgrade.
       const reason = `${old.nodeId} runs an older release`;
       this.#parts.log.warn('a removed id can join again', { nodeId, reason });
       next();
@@ -125,7 +126,7 @@ export class Admission {
       return refusal(Code.CLUSTER_MISMATCH, message);
     }
     const same = this.#node((node) => node.nodeUid === call.nodeUid);
-    // A member of an older release stays one, and may have moved.
+    // Only new nodes must be on the current format. An existing member may be updating its address.
     if (same === undefined && call.formatVersionMax < FORMAT_VERSION) {
       const formats = `the node applies log format ${call.formatVersionMax} at most`;
       const message = `${formats}, this cluster writes ${FORMAT_VERSION}: use a newer release`;
@@ -140,7 +141,7 @@ export class Admission {
       const message = `this data directory is member ${same.nodeId}: use --id=${same.nodeId}`;
       return refusal(Code.INVALID_ARGUMENT, message);
     }
-    // Whoever is a member serves with what memory it has, and says so.
+    // Only new nodes are checked. An existing member keeps serving and logs a warning instead.
     const small = same === undefined ? this.#memoryBudgetError(call) : undefined;
     if (small !== undefined) return refusal(Code.INVALID_ARGUMENT, small);
     const other = this.#node((node) => node.nodeId === call.nodeId);
@@ -161,7 +162,7 @@ export class Admission {
     return problem && `${problem}: give it more, or lower the cluster's limit first`;
   }
 
-  /** Answers when the configuration that holds the new replica is committed. */
+  /** Responds once a configuration that includes the new replica is committed. */
   #awaitMembership(replicaId: number, caller: Caller, done: Done): void {
     this.#wait(caller, done, () => {
       const { configurationCommitted } = this.#meta.raft.status();

@@ -1,4 +1,6 @@
-/** Nodes that were silent for too long leave, if the operator wants that (R47). */
+/**
+ * Automatically removes nodes that have been unresponsive for too long, if the operator enabled it.
+ */
 import { Code } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
@@ -7,7 +9,7 @@ import type { Replica } from '../replica/replica.js';
 
 interface RepairInput {
   readonly nodes: readonly Pick<NodeRecord, 'nodeUid' | 'replicaId' | 'leaving'>[];
-  /** How long each member has answered nothing; who is not in it is no member yet. */
+  /** How long each member has been unresponsive. Nodes that are not members yet are absent. */
   readonly silentMs: ReadonlyMap<ReplicaId, number>;
   readonly repairAfterMs: number;
   readonly replicationFactor: number;
@@ -20,14 +22,14 @@ interface RepairParts {
   readonly tickMs: number;
 }
 
-/** Whoever answered a moment ago can take over what the silent node had. */
+/** A node that responded within this time counts as live, and can take over replicas. */
 const RESPONSES_MS = 5_000;
 const KEEP_RECORD = { clientAddress: '', raftAddress: '', formatVersionMax: 0 };
 
 /**
- * One at a time, and only while most nodes answer: silence of many is the network's or this node's
- * own. Enough must be left to keep as many replicas as before, or a node that comes back is better
- * than none.
+ * Picks a node to remove: one at a time, and only while a majority responds, since many silent
+ * nodes suggest a network or local fault. Enough nodes must remain for the replication factor.
+ * Otherwise it is better to wait for the silent node to return.
  */
 export function nodeToRepair(input: RepairInput): string | undefined {
   const { nodes, silentMs, repairAfterMs, replicationFactor } = input;
@@ -44,7 +46,7 @@ export class Repair {
   readonly #parts: RepairParts;
   #isBusy = false;
 
-  /** `meta` is this node's replica of group 0. */
+  /** `meta` is this node's replica of the meta group. */
   constructor(meta: Replica, parts: RepairParts) {
     this.#meta = meta;
     this.#parts = parts;
@@ -55,7 +57,7 @@ export class Repair {
     const { repairAfterMs, replicationFactor } = store.settings();
     if (repairAfterMs === 0 || this.#isBusy || !this.#meta.isSettled) return;
     const { clock, log, membershipMs, tickMs } = this.#parts;
-    // Counted from when this node took the lead.
+    // Silence is counted from when this node became leader.
     const silentMs = new Map(
       raft.status().progress.map((peer) => [peer.replicaId, peer.silentTicks * tickMs]),
     );

@@ -1,4 +1,4 @@
-/** A node that an operator keeps leaders and new votes away from (R46): group 0 records it. */
+/** Cordons or uncordons a node. A cordoned node avoids leadership and promotion to voter. */
 import { Code } from '@cashe/codec';
 import { runCommand } from '../admin/admin-command.js';
 import { refusal } from '../admin/rejection.js';
@@ -10,7 +10,9 @@ interface Cordon {
   readonly cordoned: boolean;
 }
 
-/** On the leader of group 0; what follows from it the leaders of all groups do by themselves. */
+/**
+ * Records the flag on the meta group's leader. Each group's leader then acts on it independently.
+ */
 export function setCordon(
   { nodeId, cordoned }: Cordon,
   { meta, log }: { readonly meta: Pick<Replica, 'command' | 'store'>; readonly log: Logger },

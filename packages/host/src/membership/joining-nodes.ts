@@ -1,16 +1,20 @@
 /**
- * Nodes that join a cluster of one group wait for their replica of group 0 until that has given its
- * keys away (R41): else each would copy them all, only to delete them.
+ * Delays the meta group snapshot for nodes that join an unsharded cluster, until the first split
+ * has moved all keys out of that group. Otherwise each joining node would copy all keys only to
+ * delete them.
  */
 import type { ReplicaId } from '@cashe/raft';
 import { isMoving } from '../placement/group-heartbeats.js';
 import type { Replica } from '../replica/replica.js';
 import { targetVoters } from './membership-plan.js';
 
-/** If no slot has moved for so long, they get group 0 as it is. */
+/** If no slot has moved for this long, joining nodes get the snapshot anyway. */
 const JOIN_WAIT_MS_MAX = 60_000;
 
-/** Who answers, has nothing of group 0 yet, and could wait for it; `meta` leads it. */
+/**
+ * The responsive learners that are waiting for their first meta group snapshot. `meta` must be the
+ * leader.
+ */
 export function waitingJoiners(meta: Replica): readonly ReplicaId[] {
   if (needsVoter(meta)) return [];
   const { config, raft } = meta;
@@ -36,7 +40,7 @@ export class JoinWait {
     return this.#isOn;
   }
 
-  /** `isSplitComing`: group 0 is being split, or is about to be. */
+  /** `isSplitComing` is true if the meta group is being split or is about to be. */
   step(isSplitComing: boolean, nowMs: number): void {
     const { count, state } = this.#meta.store.slots;
     const isWorthIt = isSplitComing && (count > 0 || isMoving(state));
@@ -48,7 +52,10 @@ export class JoinWait {
   }
 }
 
-/** A newcomer may have to vote in group 0 soon: that comes before any split. */
+/**
+ * Whether a joining node may be needed as a meta group voter soon, which takes priority over a
+ * split.
+ */
 function needsVoter({ raft, store }: Replica): boolean {
   const { voters } = raft.status().configuration;
   if (voters.length < targetVoters(store.settings().replicationFactor, Infinity)) return true;

@@ -1,16 +1,19 @@
 /**
- * Leadership that an operator hands to another voter (thesis section 3.10): one attempt, which ends
- * within an election timeout whatever becomes of the target. Writes wait meanwhile and go on.
+ * A leader transfer requested by an operator (thesis section 3.10). It is a single attempt that
+ * ends even if the target fails. Writes pause for at most an election timeout and then resume.
  */
 import { Code, Outcome } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import type { AdminResponse } from '../ports.js';
 import type { ReplicaView } from '../replica/replica-context.js';
 
-/** Asked again and again: the answer once there is one. */
+/** Polled until it returns a response. */
 type Check = () => AdminResponse | undefined;
 
-/** Starts the attempt; says what came of it, at once or later. `nodeId` empty: the best voter. */
+/**
+ * Starts the transfer and returns a function that polls its outcome. An empty `nodeId` picks the
+ * best voter.
+ */
 export function startLeaderTransfer(
   replica: ReplicaView,
   nodes: readonly NodeRecord[],
@@ -46,7 +49,7 @@ function outcomeOf(
     const { nodeId, clientAddress } = target;
     return { kind: 'admin', result: 'transferred', group, term, nodeId, clientAddress };
   }
-  // Between two leaders: the election decides.
+  // The transfer or its election is still in progress.
   if (leaderId === 0 || transferTarget === target.replicaId) return undefined;
   const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId ?? `replica ${leaderId}`;
   const tried = `${target.nodeId} was asked to lead and did not take over in time`;
@@ -74,7 +77,7 @@ function namedTarget(
   return refused(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${wayOut}`);
 }
 
-/** Only one that answers now, could serve at once (R45), and is not cordoned (R46). */
+/** Picks a voter that is responsive, could serve immediately, and is not cordoned. */
 function bestTarget(
   replica: ReplicaView,
   nodes: readonly NodeRecord[],

@@ -1,8 +1,8 @@
-/** What keeps nodes that were asked to leave, once their groups of keys have let them go (R42). */
+/** Explains what still blocks a leaving node after its shard replicas have been drained. */
 import type { NodeRecord } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 
-/** A sentence each, for people. `meta` leads group 0. */
+/** Returns one human-readable sentence per node. `meta` must be the meta group's leader. */
 export function leavingNodeBlockers(
   meta: Pick<Replica, 'raft' | 'replicaId' | 'store'>,
   isHost: (node: NodeRecord) => boolean,

@@ -1,4 +1,4 @@
-/** Who the members are, as one replica of group 0 sees it. */
+/** Lists the cluster's members as seen by one replica of the meta group. */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { MemberPart, MemberView } from '../ports.js';
@@ -33,7 +33,10 @@ export function memberViews(
   return views.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
 }
 
-/** While a joint configuration is in force its old voters still decide: they are the voters. */
+/**
+ * The member's current role. In a joint configuration, only the outgoing voters are shown as
+ * voters.
+ */
 export function partNow(committed: Configuration, id: ReplicaId): MemberPart {
   const { voters, votersOutgoing, learners } = committed;
   if (votersOutgoing.length === 0) return partNext(committed, id);
@@ -41,7 +44,7 @@ export function partNow(committed: Configuration, id: ReplicaId): MemberPart {
   return voters.includes(id) || learners.includes(id) ? 'learner' : 'none';
 }
 
-/** Once the change that led to this configuration is over. */
+/** The member's role once the change that produced this configuration has finished. */
 function partNext({ voters, learners }: Configuration, id: ReplicaId): MemberPart {
   if (voters.includes(id)) return 'voter';
   return learners.includes(id) ? 'learner' : 'none';

@@ -1,12 +1,12 @@
 /**
- * What to do next about a group's members (R26): a pure decision, taken again and again by the
- * leader until there is nothing left to do, so that any new leader continues where the last one
- * stopped. Unreachable nodes never cause a change by themselves.
+ * Plans a group's next membership change. The leader calls this pure function repeatedly until
+ * nothing is left to do, so a new leader continues where the previous one stopped. An unreachable
+ * node never causes a change by itself.
  *
- * Nobody goes for lack of information (R42): only a record that says so makes a member leave, and
- * nothing takes that back, so an old table of nodes can delay a removal but not cause one. A record
- * is dropped last, once the removal is committed. So each member has a record; one that has none is
- * not known here yet, and stays.
+ * A member is removed only if its record is marked as leaving, never because a record is missing.
+ * That mark is permanent, so a stale node table can delay a removal but not cause one. A record is
+ * dropped only after the removal commits. A member without a record is therefore not known here
+ * yet, and stays. See docs/internals.md#membership.
  */
 import { type Configuration, isGone, type MembershipChange, type ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
@@ -18,20 +18,20 @@ interface MembershipInput {
   readonly nodes: readonly PlannedNode[];
   readonly configuration: Configuration;
   readonly replicationFactor: number;
-  /** Voters above the factor become learners. */
+  /** Whether voters beyond the replication factor are demoted to learners. */
   readonly demotes: boolean;
-  /** Of those that leave: members of other groups still. Here they stay, too, without a vote. */
+  /** Leaving nodes that are still members of other groups. They stay in this group as learners. */
   readonly held: ReadonlySet<ReplicaId>;
-  /** Members that answer and could serve if they led (R45); the leader is one of them. */
+  /** Responsive members that could serve as leader, including the leader itself. */
   readonly caughtUp: ReadonlySet<ReplicaId>;
 }
 
 export type MembershipAction =
   | { readonly kind: 'change'; readonly change: MembershipChange }
-  /** The leader itself must go: hand over first. */
+  /** The leader itself is leaving, so it transfers leadership first. */
   | { readonly kind: 'transfer'; readonly to: ReplicaId };
 
-/** Largest odd number not above both the factor and the nodes that stay. */
+/** The largest odd number that exceeds neither the replication factor nor the node count. */
 export function targetVoters(replicationFactor: number, nodeCount: number): number {
   const most = Math.max(1, Math.min(replicationFactor, nodeCount));
   return most % 2 === 1 ? most : most - 1;
@@ -49,8 +49,8 @@ export function planMembership(input: MembershipInput): MembershipAction | undef
 }
 
 /**
- * The first node whose record can be dropped: by the committed configuration it was a member and is
- * none any more. Ids are never used again, so that holds for ever.
+ * The first node whose removal is committed, so that its record can be dropped. Replica ids are
+ * never reused, so the removal is permanent.
  */
 export function nodeToDrop<Node extends Pick<PlannedNode, 'replicaId'>>(
   nodes: readonly Node[],
@@ -60,8 +60,9 @@ export function nodeToDrop<Node extends Pick<PlannedNode, 'replicaId'>>(
 }
 
 /**
- * In the order of their ids, since one below the highest that ever was a member is gone. Who leaves
- * before it was a member becomes one, too: its removal is then on record like any other.
+ * Adds new replicas in id order, because a non-member below the highest id ever added counts as
+ * removed. A node that is already leaving is added too, so that its removal is recorded like any
+ * other.
  */
 function planAdmission({ nodes, configuration }: MembershipInput): MembershipAction | undefined {
   const fresh = nodes.map((node) => node.replicaId).filter((id) => id > configuration.replicaIdMax);
@@ -70,7 +71,9 @@ function planAdmission({ nodes, configuration }: MembershipInput): MembershipAct
     : change({ kind: 'addLearner', replicaId: Math.min(...fresh) });
 }
 
-/** Nodes that nobody asked to leave: known ones, and members whose record has not arrived here. */
+/**
+ * Counts the nodes that are not leaving, including members whose record has not arrived here yet.
+ */
 function countStaying({ nodes, configuration }: MembershipInput): number {
   const { voters, learners } = configuration;
   const ids = new Set([...voters, ...learners]);
@@ -97,12 +100,13 @@ function planRemoval(input: MembershipInput): MembershipAction | undefined {
   if (learner !== undefined) return change({ kind: 'removeLearner', replicaId: learner });
   const alone = configuration.voters.length === 1;
   const target = targetVoters(input.replicationFactor, countStaying(input));
-  // Another member could vote instead: swap once it has caught up, in one joint change.
+  // If a learner can replace the voter, swap them in one joint change once the learner has caught
+  // up.
   const spares = configuration.learners.filter((id) => !mustGo(id));
   const swaps = spares.length > 0 && (alone || configuration.voters.length <= target);
   const able = swaps ? ableOf(input, spares) : [];
   const going = configuration.voters.filter(mustGo);
-  // The leader goes last, so that it can see the others off.
+  // The leader leaves last, so that it can remove the others.
   const others = going.filter((id) => id !== input.self);
   const canGo = (id: ReplicaId): boolean => canDoWithout(input, id, able.length > 0);
   const voter = others.length > 0 ? others.find(canGo) : going[0];
@@ -114,17 +118,17 @@ function planRemoval(input: MembershipInput): MembershipAction | undefined {
     if (able.length === 0) return undefined;
     return promote(voters, learners, choose(input, able, voters, 1));
   }
-  // The last voter cannot leave: it only stops (R26).
+  // The last voter cannot be removed.
   if (alone) return undefined;
   if (input.held.has(voter)) return change({ kind: 'joint', voters, learners });
   return change({ kind: 'removeVoter', replicaId: voter });
 }
 
 /**
- * Whether a quorum of the voters that remain, and of the one that comes instead, answered lately:
- * while one voter is lost, removing another that works would leave a group in which nothing commits
- * any more, its own repair included. Who was lost just now shows when the core asks them before it
- * makes the change.
+ * Whether the remaining voters, plus any replacement, have a responsive quorum. If one voter is
+ * down, removing a healthy one would leave a group that cannot commit anything, including its own
+ * repair. The Raft core catches more recent failures with a liveness check before it appends the
+ * change.
  */
 function canDoWithout(
   { configuration, caughtUp }: MembershipInput,
@@ -147,7 +151,9 @@ function planLeaderTransfer(
   return to === undefined ? undefined : { kind: 'transfer', to };
 }
 
-/** Who could serve; cordoned ones only if there is nobody else. */
+/**
+ * The replicas that could serve as leader. Cordoned ones are included only if there are no others.
+ */
 function ableOf(input: MembershipInput, replicas: readonly ReplicaId[]): readonly ReplicaId[] {
   const cordoned = cordonedOf(input);
   const able = replicas.filter((id) => input.caughtUp.has(id));
@@ -156,8 +162,9 @@ function ableOf(input: MembershipInput, replicas: readonly ReplicaId[]): readonl
 }
 
 /**
- * Caught-up learners are promoted together, and only when that reaches the target. Cordoned ones
- * get a vote where there would be fewer voters without them; but nobody waits for these.
+ * Promotes caught-up learners together, and only if that reaches the target voter count. Cordoned
+ * learners are promoted only if there would otherwise be fewer voters, and promotion never waits
+ * for them.
  */
 function planPromotion(input: MembershipInput): MembershipAction | undefined {
   const { voters, learners } = input.configuration;
@@ -178,8 +185,9 @@ function planPromotion(input: MembershipInput): MembershipAction | undefined {
 }
 
 /**
- * A cordoned voter changes places with a spare, so that there are never fewer voters for it; the
- * leader only when nobody else votes, since otherwise it hands over first (`leader-rebalance.ts`).
+ * Swaps a cordoned voter with a spare learner, so the voter count never drops. A cordoned leader is
+ * swapped only if it is the sole voter. Otherwise it transfers leadership first
+ * (`leader-rebalance.ts`).
  */
 function planRelief(input: MembershipInput): MembershipAction | undefined {
   const { self, configuration } = input;
@@ -194,7 +202,7 @@ function planRelief(input: MembershipInput): MembershipAction | undefined {
   return promote(voters, learners, choose(input, spares, voters, 1));
 }
 
-/** Learners that could vote, and shall if they are needed. */
+/** Caught-up learners that are neither leaving nor cordoned. */
 function sparesOf(input: MembershipInput): readonly ReplicaId[] {
   const [leaving, cordoned] = [leavingOf(input), cordonedOf(input)];
   return input.configuration.learners.filter((id) => {
@@ -202,7 +210,7 @@ function sparesOf(input: MembershipInput): readonly ReplicaId[] {
   });
 }
 
-/** So many of the candidates: first those whose zone no other voter has. */
+/** Picks `count` candidates, preferring zones that no other voter is in. */
 function choose(
   { nodes }: MembershipInput,
   candidates: readonly ReplicaId[],
@@ -234,8 +242,9 @@ function promote(
 }
 
 /**
- * After the factor was lowered: the leader stays, then who answers, cordoned ones last. All others
- * become learners in one change; not while those that stay would have no quorum that answers.
+ * Demotes surplus voters in one change after the replication factor was lowered. Keeps the leader
+ * first, then responsive voters, preferring uncordoned ones. Waits if the kept voters have no
+ * responsive quorum.
  */
 function planDemotion(input: MembershipInput): MembershipAction | undefined {
   const { self, configuration, replicationFactor, caughtUp } = input;

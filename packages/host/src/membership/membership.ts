@@ -1,4 +1,4 @@
-/** Moves a group towards the members it should have (R26): the leader takes one step at a time. */
+/** Reconciles a group's membership with the desired state. The leader takes one step at a time. */
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { Logger } from '../ports.js';
@@ -12,10 +12,10 @@ interface MembershipTerms {
 }
 
 /**
- * The next step for the group that `replica` leads; undefined: nothing to do, or not now. A leader
- * that still applies what came before it knows neither its group nor the nodes (R42). With the
- * factor that the cluster was founded with its founders vote, however many they are; only another
- * one takes votes away.
+ * The next step for the group that `replica` leads, or undefined if there is none right now. A
+ * leader waits until it has applied the entries of earlier terms, because until then its view is
+ * stale. Voters are demoted only if the replication factor differs from its bootstrap value, so all
+ * initial members vote by default.
  */
 export function nextMembershipStep(
   replica: ReplicaView,

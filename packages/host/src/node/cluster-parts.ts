@@ -1,4 +1,4 @@
-/** What the calls of a node are served by, once it belongs to a cluster. */
+/** What NodeCalls needs to serve requests once the node belongs to a cluster. */
 import type { GroupLeader } from '@cashe/codec';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { Admin } from '../admin/admin.js';
@@ -22,9 +22,11 @@ export interface ClusterParts {
   holdSplits(holds: number): void;
   topology(): TopologyView;
   leaders(): readonly GroupLeader[];
-  /** Undefined: no other node is known to lead the group. */
+  /** Undefined if no other node is known to lead the group. */
   leaderOf(group: number): ReplicaAddress | undefined;
   serving(): boolean;
-  /** It has joined, and what `guard` goes by may have been taken back long ago (R49). */
+  /**
+   * Whether the node has joined but not caught up, so that `guard` may have a long-outdated policy.
+   */
   isNew(): boolean;
 }

@@ -1,4 +1,4 @@
-/** What a node that belongs to a cluster is given: who it is, and its ports. */
+/** The inputs of a Cluster: the node's identity and its ports. */
 import type { ConfigurationCodec, ReplicaId } from '@cashe/raft';
 import type { NodeRecord, StoreGenesis } from '@cashe/store';
 import type { AccessPorts } from '../access/access-guard.js';
@@ -11,7 +11,7 @@ import type { SnapshotStore, Wal } from '../storage-ports.js';
 import type { HostObserver } from '../telemetry/observer.js';
 import type { HostTracer } from '../telemetry/tracer.js';
 
-/** Who this node is in the cluster, and what the cluster started from. */
+/** This node's identity, and the state that the cluster was bootstrapped with. */
 export interface ClusterIdentity {
   readonly clusterId: string;
   readonly nodeId: string;
@@ -22,7 +22,7 @@ export interface ClusterIdentity {
   readonly groupCount: number;
   readonly genesisRecord: Uint8Array;
   readonly genesis: (group: number) => StoreGenesis;
-  /** Members known before the log says who they are. */
+  /** The members to assume until the log has been applied. */
   readonly members: readonly NodeRecord[];
 }
 
@@ -37,19 +37,22 @@ export interface ClusterPorts {
   readonly configurationCodec: ConfigurationCodec;
   readonly calls: NodeCalls;
   readonly access: AccessPorts;
-  /** Between 0 and 1. */
+  /** Returns a random number between 0 and 1. */
   readonly random: () => number;
   readonly fatal: (error: Error) => void;
-  /** The committed configuration no longer has this node (R26). */
+  /** Called once this node has been removed from the cluster. */
   readonly onRemoved: () => void;
-  /** Without one, every setting that the log may hold is taken. */
+  /**
+   * Extra validation of settings changes. If absent, any value that the log format allows is
+   * accepted.
+   */
   readonly settingsError?: SettingsRule;
-  /** As `Room` has it, of this node. */
+  /** The largest `cache.max_bytes` that fits in this node's memory. */
   readonly roomBytes?: number;
-  /** Hears of every entry applied here, also while booting; for the simulator. */
+  /** Called for every applied entry, including during startup replay. For the simulator. */
   readonly onApplied?: ApplyObserver;
-  /** Hears what metrics count. */
+  /** Receives events for metrics. */
   readonly observer?: HostObserver;
-  /** Follows sampled batches. */
+  /** Traces sampled batches. */
   readonly tracer?: HostTracer;
 }

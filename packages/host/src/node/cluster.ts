@@ -1,6 +1,6 @@
 /**
- * A node that belongs to a cluster: its replicas, peers and what others may ask of it. Built from
- * stable storage and ports alone, so that the simulator runs exactly this.
+ * A cluster member: ties together the node's replicas, peers and admin logic. It depends only on
+ * stable storage and ports, so the simulator runs exactly this code.
  */
 import {
   type GroupLeader,
@@ -36,7 +36,7 @@ import { Hellos } from './hello-cache.js';
 import { LocalReplicas } from './local-replicas.js';
 import { Peers } from './peers.js';
 
-/** Between two looks at who leads what: the last change has settled by then. */
+/** Interval between leader rebalance checks, long enough for the previous transfer to settle. */
 const LEADER_REBALANCE_TICKS = 200;
 /** A shard's leader reports to every node once a second. */
 const LEADER_SILENCE_MS_MAX = 3_000;
@@ -57,7 +57,7 @@ export class Cluster {
   readonly #holds: HoldReporter;
   readonly #hellos: Hellos;
   readonly #spreader: LeaderRebalancer;
-  /** It has joined, and its state of group 0 is still one of before that. */
+  /** The node has joined, but its meta group state still predates its own admission. */
   #isNew = true;
   #serving = false;
   #ticks = 0;
@@ -126,7 +126,7 @@ export class Cluster {
     );
   }
 
-  /** Reads every group back from storage; nothing runs until `start`. */
+  /** Loads every replica from storage. Nothing runs until `start`. */
   static async load(identity: ClusterIdentity, given: ClusterPorts): Promise<Cluster> {
     const { groupCount, genesis } = identity;
     const { valueBytesMax } = genesis(0).settings;
@@ -217,12 +217,15 @@ export class Cluster {
     return metaOf(this.host);
   }
 
-  /** As far as this node has applied. */
+  /** The number of groups in the meta group state that this node has applied. */
   get #groupCount(): number {
     return this.#meta().store.groups().count;
   }
 
-  /** A node that is behind a split hears of the new groups from their leaders (R24). */
+  /**
+   * Also counts shards known only from their leaders' reports, in case this node has not applied a
+   * split yet.
+   */
   get #heardGroupCount(): number {
     return Math.max(this.#groupCount, this.#notices.groupCount);
   }
@@ -285,7 +288,7 @@ export class Cluster {
     }));
   }
 
-  /** What readiness checks look at. */
+  /** The state that readiness checks evaluate. */
   condition(): HostCondition {
     const { config } = this.#ports;
     return {
@@ -312,14 +315,14 @@ export class Cluster {
     return leadershipOf(group, this.host.replicas.get(group), this.#notices.of(group));
   }
 
-  /** Where calls for the group go from here; undefined: nobody is known to lead it elsewhere. */
+  /** Where to forward the group's requests, or undefined if no other node is known to lead it. */
   #remoteLeaderOf(group: number): ReplicaAddress | undefined {
     const { address } = this.#leadership(group);
     const node = this.#peers.byReplica(address);
     return node === undefined || node.nodeUid === this.#identity.nodeUid ? undefined : address;
   }
 
-  // ---- what happens ----
+  // ---- events ----
 
   onLeadership(replica: ReplicaView, state: SoftState): void {
     const { group } = replica;
@@ -337,14 +340,19 @@ export class Cluster {
     this.#ports.calls.topologyListeners.emit(undefined);
   }
 
-  /** Only other members are believed: replicas come and go by what they say (R8, R43). */
+  /**
+   * Accepts reports only from other members, because replicas are placed and deleted based on them.
+   */
   onNotice(notice: GroupNotice): void {
     const { from, about } = notice;
     if (from === this.#identity.replicaId || !this.knows({ group: 0, replicaId: from })) return;
     if (about.group > 0 && about.group < GROUPS_MAX) this.#notices.hear(notice);
   }
 
-  /** Of group 0 every node has a replica. */
+  /**
+   * Reports a shard that this node leads. The meta group needs no report, since every node has a
+   * replica.
+   */
   #tellOf(replica: ReplicaView): void {
     if (replica.group > 0 && replica.leads) this.#notices.tell(replica);
   }
@@ -353,7 +361,8 @@ export class Cluster {
     const meta = this.#meta();
     const { store } = meta;
     const nodes = store.nodes();
-    // A joiner's state is that of genesis until the log arrives: keep what admission told.
+    // Until the log arrives a joining node has only the genesis state, so keep the members learned
+    // at admission.
     const knowsItself = nodes.some((node) => node.replicaId === this.#identity.replicaId);
     if (knowsItself) {
       this.#isNew = false;
@@ -400,7 +409,10 @@ export class Cluster {
     this.#gatherLeaders();
   }
 
-  /** Slots go from one group to another on a node that leads both (R41). */
+  /**
+   * Moves the leaders of a split's source and target shards to one node, which slot migration
+   * requires.
+   */
   #gatherLeaders(): void {
     const { store } = this.#meta();
     const { split } = store.groups();
@@ -426,14 +438,15 @@ export class Cluster {
     }
   }
 
-  /** True: there is more to do at once. */
+  /** Returns true if there is more work to do immediately. */
   onTurn(): boolean {
     return this.#groupCount > 1 && this.#mover.step();
   }
 
   /**
-   * Whoever a replica's configuration names may be gone, too. Others are known from admission, or
-   * were admitted by its log and came into the configuration only after that.
+   * Leaderless replicas ask all known peers whether they were removed, because every member in
+   * their own configuration may be gone too. Further peers are known from admission, or from node
+   * records that preceded their addition to the configuration.
    */
   #askWhetherGone(): void {
     const others = this.#peers.others().flatMap(({ replicas }) => replicas);
@@ -456,7 +469,7 @@ export class Cluster {
   #serves(replica: Replica): boolean {
     const { leaderId, leaderSilentTicks, patienceTicks } = replica.raft.status();
     const heard = leaderSilentTicks <= this.#ports.config.electionTicksMax + patienceTicks;
-    // R9: a follower whose disk stalls is not ready; a leader still serves reads.
+    // A follower with a stalled disk is not ready, but a leader can still serve reads.
     const stalled = this.host.stalled && !replica.leads;
     return leaderId !== 0 && heard && !stalled && !this.#removed;
   }

@@ -1,6 +1,7 @@
 /**
- * What a node tells of its cluster. Every call without a session asks for it, and it follows from
- * two things that are replaced when they change, so it is made anew only then.
+ * Caches the node's Hello data (identity, limits and slot map), which every sessionless call needs.
+ * It derives from the settings and group table. Both are immutable objects, so it is rebuilt only
+ * when one is replaced.
  */
 import { deriveLimits, packSlots, type Settings } from '@cashe/codec';
 import type { GroupsState, StateMachine } from '@cashe/store';
@@ -21,7 +22,7 @@ export class Hellos {
     this.#identity = identity;
   }
 
-  /** By the state of group 0. */
+  /** `store` is the meta group's state machine. */
   of(store: StateMachine): HelloView {
     const settings = store.settings();
     const groups = store.groups();

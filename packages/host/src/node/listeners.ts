@@ -1,4 +1,6 @@
-/** A set of callbacks; each removes itself with the function it got. Bounded by its callers. */
+/**
+ * A set of callbacks. `add` returns an unsubscribe function. Callers must limit how many they add.
+ */
 export class Listeners<Value> {
   readonly #listeners: Set<(value: Value) => void> = new Set();
 

@@ -1,8 +1,9 @@
 /**
- * Which replicas this node has (R44): read back when it starts, and from then on those that group 0
- * says are to be here. A new one exists once the log has it. One is deleted only when its group has
- * let it go for ever: a member tells it so, or group 0 records it no more, and knew of it before.
- * First nothing of it runs, then its tombstone is durable, then its snapshots go.
+ * Manages this node's replicas: loads them at startup, then creates and deletes them to match the
+ * meta group's placement. A new replica starts only after it is recorded in the WAL. A replica is
+ * deleted only when its removal is permanent: a member reported it removed, or the meta group has
+ * dropped its record. Deletion stops the replica, makes its tombstone durable, and then deletes its
+ * snapshots.
  */
 import { Raft, type ReplicaId, type RestoredState, type SnapshotMeta } from '@cashe/raft';
 import { createStore, type PlacedReplica, type StateMachine } from '@cashe/store';
@@ -34,11 +35,11 @@ export class LocalReplicas {
   readonly #identity: ClusterIdentity;
   readonly #ports: ClusterPorts;
   readonly #host: Host;
-  /** Of all replicas here: they take their snapshots one after the other. */
+  /** Shared by all local replicas, so that only one takes a snapshot at a time. */
   readonly #slot: SnapshotSlot = { busy: false };
-  /** Groups whose replica is being made or deleted. */
+  /** Groups whose replica is being created or deleted. */
   readonly #changing: Set<number> = new Set();
-  /** Deleted but for their snapshots, which one that ended may still be busy with. */
+  /** Deleted replicas whose snapshot files remain, because they may still be in use. */
   readonly #ended: Map<number, Replica | undefined> = new Map();
 
   constructor(identity: ClusterIdentity, ports: ClusterPorts, host: Host) {
@@ -47,7 +48,7 @@ export class LocalReplicas {
     this.#host = host;
   }
 
-  /** Reads back all that there are. */
+  /** Loads all replicas from the WAL. */
   async load(): Promise<void> {
     const { wal, snapshots, scheduler, configurationCodec, config, onApplied } = this.#ports;
     for (const log of wal.groupLogs()) {
@@ -72,7 +73,10 @@ export class LocalReplicas {
     }
   }
 
-  /** Who joined once had all groups, under its own id: no table names these, so they would go. */
+  /**
+   * Rejects the data of a node that joined under a release that put every group on every node. The
+   * placement table does not list those replicas, so they would be deleted.
+   */
   #rejectOlder({ group, replicaId }: GroupLog): void {
     const { genesis, replicaId: own } = this.#identity;
     if (group === 0 || replicaId !== own) return;
@@ -81,19 +85,23 @@ export class LocalReplicas {
     throw new Error(`${found}: go on with that one`);
   }
 
-  /** Of group 0 the node's own one; admission has buried all others of earlier memberships (R8). */
+  /**
+   * For the meta group, only the node's current replica id is live. Admission tombstones those of
+   * earlier memberships.
+   */
   #isLive({ group, replicaId, tombstonedReplicaId }: GroupLog): boolean {
     return group === 0 ? replicaId === this.#identity.replicaId : replicaId > tombstonedReplicaId;
   }
 
-  /** After each change of what group 0 records. */
+  /** Creates and deletes local replicas to match the meta group's placement table. */
   follow(meta: Pick<StateMachine, 'placement' | 'appliedIndex'>): void {
     const placed = meta.placement();
     for (const { group, replicaId, tombstonedReplicaId } of this.#ports.wal.groupLogs()) {
       const isHere = group > 0 && replicaId > tombstonedReplicaId;
       if (!isHere || this.#changing.has(group)) continue;
       const isPlaced = placed.some((one) => one.group === group && one.replicaId === replicaId);
-      // An id is the index of the entry that placed it: before that, nothing is known of it.
+      // A replica id is the index of the entry that placed it. Before that index, a missing record
+      // means nothing.
       const isDropped = !isPlaced && meta.appliedIndex >= replicaId;
       const isTold = this.#host.replicas.get(group)?.raft.status().removed === true;
       if (isDropped || isTold) this.#delete(group, replicaId);
@@ -101,7 +109,10 @@ export class LocalReplicas {
     for (const replica of placed) if (this.#isMissing(replica)) this.#create(replica);
   }
 
-  /** Never again one that was deleted, however old the record is that names it. */
+  /**
+   * Whether to create this replica here. A deleted replica is never recreated, even from a stale
+   * record.
+   */
   #isMissing({ group, nodeUid, replicaId, leaving }: PlacedReplica): boolean {
     if (nodeUid !== this.#identity.nodeUid || leaving) return false;
     if (this.#changing.has(group) || this.#ended.has(group)) return false;
@@ -123,7 +134,7 @@ export class LocalReplicas {
     });
   }
 
-  /** A group starts from the founders, or from the replicas that a split gave it (R41). */
+  /** A group's initial configuration: the initial members, or the voters that a split assigned. */
   #start(group: number): SnapshotMeta {
     const later = this.#host.replicas.get(0)?.store.groups().later ?? [];
     const founders = this.#identity.genesis(0).nodes.map((node) => node.replicaId);
@@ -152,7 +163,9 @@ export class LocalReplicas {
     this.#host.wake();
   }
 
-  /** Once per tick: what a replica leaves behind goes when nobody uses it any more. */
+  /**
+   * Called once per tick. Deletes the snapshots of deleted replicas once they are no longer in use.
+   */
   tick(): void {
     for (const [group, replica] of this.#ended) {
       if (this.#changing.has(group) || replica?.snapshots.isBusy === true) continue;
@@ -166,7 +179,7 @@ export class LocalReplicas {
     }
   }
 
-  /** Groups of splits share what those had with which the cluster was founded. */
+  /** Shards created by splits share the buffer limits of the groups that existed at bootstrap. */
   #configOf(group: number): HostConfig {
     const { config } = this.#ports;
     const { genesis, groupCount } = this.#identity;

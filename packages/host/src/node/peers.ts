@@ -1,7 +1,7 @@
 /**
- * Who the other nodes are, where they listen, and which replicas live there: from the genesis
- * record, the answer to AddMember, group 0's records, and what peers say of themselves when they
- * connect. A hint; safety rests on the replica ids in every message (R8).
+ * The address book: the other nodes, their addresses and their replicas. It draws on the genesis
+ * record, the AddMember response, the meta group's records and peers' hellos. This is only a
+ * routing hint. Safety depends on the replica ids in every message.
  */
 import type { ReplicaId } from '@cashe/raft';
 import { NODES_MAX, type NodeRecord, type PlacedReplica } from '@cashe/store';
@@ -9,18 +9,21 @@ import type { Room } from '../admin/memory-budget.js';
 import type { PeerIdentity, PeerIntroduction, ReplicaAddress } from '../ports.js';
 import type { ClusterIdentity } from './cluster-ports.js';
 
-/** Who says hello last is remembered: members do so again whenever they connect. */
+/**
+ * Limit on stored memory budgets. The oldest is evicted, and members resend theirs on each
+ * connection.
+ */
 const ROOMS_MAX = 2 * NODES_MAX;
 
 export class Peers {
   readonly #selfUid: string;
-  /** Those of groups of keys, as last seen. */
+  /** The shard replicas, as last applied. */
   #placement: readonly PlacedReplica[];
   /** By nodeUid, with the newest addresses known. */
   readonly #byUid: Map<string, NodeRecord> = new Map();
-  /** The records of group 0 as last seen; empty until it told. */
+  /** The meta group's node records as last applied. Empty before the first update. */
   #records: ReadonlyMap<string, NodeRecord> = new Map();
-  /** By nodeUid; a joiner says hello before its record is here. */
+  /** Memory budgets by nodeUid. A joining node sends its hello before its record arrives here. */
   readonly #rooms: Map<string, number> = new Map();
 
   constructor(
@@ -32,7 +35,7 @@ export class Peers {
     for (const node of members) this.#byUid.set(node.nodeUid, node);
   }
 
-  /** Group 0 applied a change: its records are the truth about who belongs here. */
+  /** Updates the peers from the meta group's records, which are authoritative for membership. */
   replace(nodes: readonly NodeRecord[], placement: readonly PlacedReplica[]): void {
     this.#placement = placement;
     const known = new Map(this.#byUid);
@@ -41,14 +44,14 @@ export class Peers {
     for (const node of nodes) {
       const before = this.#records.get(node.nodeUid);
       const told = known.get(node.nodeUid);
-      // An address a node told in person is newer than its record until the record changes.
+      // An address from a node's hello overrides its record until the record changes.
       const keep = told !== undefined && before !== undefined && sameAddresses(before, node);
       this.#byUid.set(node.nodeUid, keep ? { ...node, ...addressesOf(told) } : node);
     }
     this.#records = records;
   }
 
-  /** True when it changed an address. */
+  /** Records a peer's hello. Returns whether it changed an address. */
   introduce(peer: PeerIntroduction): boolean {
     this.#noteRoom(peer);
     const node = this.#byUid.get(peer.nodeUid);
@@ -66,14 +69,18 @@ export class Peers {
     return placed && this.#byUid.get(placed.nodeUid);
   }
 
-  /** Group 0 is on every node, under the id that its record has. */
+  /**
+   * All replicas on a node. Every node has a meta group replica, whose id is in the node's record.
+   */
   #replicasOf({ nodeUid, replicaId }: NodeRecord): ReplicaAddress[] {
     const placed = this.#placement.filter((one) => one.nodeUid === nodeUid);
     const own = placed.map((one) => ({ group: one.group, replicaId: one.replicaId }));
     return [{ group: 0, replicaId }, ...own];
   }
 
-  /** Of those who told; this node is none of them. */
+  /**
+   * Each node's reported memory budget. It is 0 for this node and for peers that have not reported.
+   */
   rooms(): Room[] {
     return this.all().map(({ nodeId, nodeUid }) => {
       return { nodeId, roomBytes: this.#rooms.get(nodeUid) ?? 0 };
@@ -87,7 +94,7 @@ export class Peers {
     if (this.#rooms.size > ROOMS_MAX) this.#rooms.delete(oldest);
   }
 
-  /** The replicas of group 0 on all other nodes. */
+  /** The meta group replicas on all other nodes. */
   otherMetaReplicas(): ReplicaId[] {
     return this.#otherNodes().map(({ replicaId }) => replicaId);
   }
@@ -96,7 +103,7 @@ export class Peers {
     return this.all().filter((node) => node.nodeUid !== this.#selfUid);
   }
 
-  /** Everybody but this node. */
+  /** All nodes except this one. */
   others(): PeerIdentity[] {
     return this.#otherNodes().map((node) => {
       const { nodeId, nodeUid, raftAddress } = node;

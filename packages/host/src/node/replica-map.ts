@@ -1,4 +1,4 @@
-/** Something for each of many replicas: an id says who it is only within its group (R8). */
+/** A map keyed by group and replica id, since a replica id is unique only within its group. */
 import type { ReplicaId } from '@cashe/raft';
 import type { ReplicaAddress } from '../ports.js';
 
@@ -33,7 +33,7 @@ export class ReplicaMap<T> {
     this.#size = 0;
   }
 
-  /** As they are now: what is deleted meanwhile still comes. */
+  /** Returns a copy, so later deletions do not affect the iteration. */
   entries(): [ReplicaAddress, T][] {
     return [...this.#groups].flatMap(([group, replicas]) => {
       return Array.from(replicas, ([replicaId, value]): [ReplicaAddress, T] => {

@@ -1,7 +1,7 @@
 /**
- * The replicas of this node, each on its own: what one's state cannot go on with ends that replica,
- * and the others go on (R49). Group 0 has the members and the permissions, so that the node ends
- * with its replica, as it does with the last one.
+ * Runs this node's replicas with fault isolation: an error in one shard's replica stops only that
+ * replica. A failure of the meta group's replica, which holds membership and permissions, stops the
+ * node. So does a failure of the only replica.
  */
 import type { Logger, PeerMessage, Transport } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -9,9 +9,9 @@ import type { Replica } from '../replica/replica.js';
 interface ReplicaFaultPorts {
   readonly log: Logger;
   readonly transport: Pick<Transport, 'send'>;
-  /** The node cannot go on, either. */
+  /** Stops the whole node. */
   readonly fatal: (error: Error) => void;
-  /** Nothing of the replica may reach the disk any more. */
+  /** Discards the replica's pending disk writes. */
   readonly forget: (replica: Replica) => void;
 }
 
@@ -24,7 +24,10 @@ export class RunningReplicas {
   readonly #ports: ReplicaFaultPorts;
   readonly #running: Map<number, Replica> = new Map();
   readonly #failures: Map<number, string> = new Map();
-  /** Of this turn: a replica that fails in it says nothing to others. */
+  /**
+   * Messages of the current turn. They are held so that a replica that fails during the turn sends
+   * nothing.
+   */
   #outgoing: Outgoing[] = [];
 
   constructor(ports: ReplicaFaultPorts) {
@@ -35,7 +38,7 @@ export class RunningReplicas {
     return this.#running;
   }
 
-  /** Why a group has no replica here that runs, by group. */
+  /** The error that stopped each failed replica, by group. */
   get failures(): ReadonlyMap<number, string> {
     return this.#failures;
   }
@@ -44,14 +47,14 @@ export class RunningReplicas {
     this.#running.set(replica.group, replica);
   }
 
-  /** One step of every replica; true when it was for one of them. */
+  /** Runs `step` on every replica. Returns whether any call returned true. */
   each(step: (replica: Replica) => boolean): boolean {
     let isAny = false;
     for (const replica of this.#running.values()) isAny = this.#try(replica, step) || isAny;
     return isAny;
   }
 
-  /** One step of the group's replica, if it still runs. */
+  /** Runs `step` on the group's replica, if it is still running. */
   one(group: number, step: (replica: Replica) => void): void {
     const replica = this.#running.get(group);
     if (replica === undefined) return;
@@ -70,7 +73,7 @@ export class RunningReplicas {
     }
   }
 
-  /** A broken invariant, or a state that differs: nothing it does from here on can be trusted. */
+  /** Stops a replica that broke an invariant or diverged, since it can no longer be trusted. */
   fail(group: number, error: Error): void {
     const replica = this.#running.get(group);
     if (replica === undefined) return;
@@ -86,7 +89,7 @@ export class RunningReplicas {
     });
   }
 
-  /** Its group has let it go, whether it still runs or not (R44). */
+  /** Forgets a replica that was removed from its group, whether it is running or has failed. */
   retire(group: number): void {
     const replica = this.#running.get(group);
     if (replica !== undefined) this.#end(replica);
@@ -101,7 +104,7 @@ export class RunningReplicas {
     replica.snapshots.rejectWanted();
   }
 
-  /** Leaves with `release`. */
+  /** Queues a message until `release`. */
   send(group: number, message: PeerMessage): void {
     this.#outgoing.push({ group, message });
   }

@@ -1,6 +1,6 @@
 /**
- * Members of an older release (R12): what they could not apply is not logged before all are
- * upgraded; it is refused, with the name of one of them.
+ * The format version gate for rolling upgrades. An op or command that some member could not apply
+ * is rejected, naming that member, until all are upgraded. See docs/internals.md#format-versions.
  */
 import {
   AUTO_SPLIT_FORMAT,
@@ -21,7 +21,7 @@ type Release = Pick<NodeRecord, 'formatVersionMax'>;
 
 const PLACES_FORMAT = formatOfNodes([{ cordoned: true, zone: '' }]);
 
-/** Of a batch. */
+/** The decoded ops of a batch. */
 type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
 
 export function outdatedMember(
@@ -32,8 +32,8 @@ export function outdatedMember(
 }
 
 /**
- * The leader of group 0, if it would skip settings that it does not know and change the others, or
- * could not read the call.
+ * Returns the meta group's leader if its release is too old for the call: it could not parse the
+ * call, or would apply only the settings that it knows.
  */
 export function outdatedLeader(
   call: AdminCall,
@@ -53,7 +53,7 @@ function formatOfCall(call: AdminCall): number {
   return isNew ? PLACES_FORMAT : 1;
 }
 
-/** Whether all could apply a record with a zone; until then zones are left out. */
+/** Whether all nodes can apply a record that has a zone. Until then zones are omitted. */
 export function knowZones(nodes: readonly Release[]): boolean {
   return olderThan(nodes, PLACES_FORMAT) === undefined;
 }
@@ -62,7 +62,7 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
   return `node ${nodeId} runs a release that does not know this: upgrade it first`;
 }
 
-/** The batch with a verdict for each op that some member could not apply. */
+/** Returns the batch with every op rejected that some member could not apply. */
 export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
   if (olderThan(nodes, batch.format) === undefined) return batch;
   const verdicts = [...batch.verdicts];
@@ -76,7 +76,7 @@ export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly Node
   return { ...batch, ops, verdicts: verdicts.toSorted((a, b) => a.index - b.index), format };
 }
 
-/** With what is in it. */
+/** The format version that an op needs, including the ops nested in a transaction. */
 function neededBy(op: DecodedOp): number {
   if (op.kind !== 'transaction') return formatOf(op);
   const { ops, elseOps } = decodeTransaction(op);

@@ -1,8 +1,9 @@
 /**
- * What the leaders of groups of keys say of them. Each node tells all others of the groups that it
- * leads, at once when something changes and once a second besides, since a notice may be lost. So a
- * node knows where to send calls for groups it has no replica of, and the leader of group 0 what to
- * decide by (R43). Who leads, answers and is full is a hint; what is committed stays so.
+ * Shard heartbeats. Each node reports the state of the shards it leads to all other nodes:
+ * immediately on a change, and once a second in case a report is lost. Nodes use the reports to
+ * route requests for shards they do not host, and the meta group's leader uses them to plan
+ * placement. Leadership, liveness and fullness in a report are hints. Its committed configuration
+ * is a fact.
  */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { SlotState } from '@cashe/store';
@@ -12,19 +13,25 @@ import type { ReplicaView } from '../replica/replica-context.js';
 export interface ReportedGroup extends GroupState {
   readonly term: number;
   readonly heardMs: number;
-  /** Who told, by its node's replica of group 0. */
+  /** The reporting node, identified by its meta group replica id. */
   readonly from: ReplicaId;
 }
 
 export interface Leadership {
   readonly term: number;
-  /** 0: nobody is known. */
+  /** 0 if no leader is known. */
   readonly leaderId: ReplicaId;
-  /** A replica on the leader's node: its own may be newer than the table of replicas here. */
+  /**
+   * Any replica on the leader's node. The leader replica itself may not be in the local placement
+   * table yet.
+   */
   readonly address: ReplicaAddress;
 }
 
-/** By the replica here, unless there is none or its group has told of a newer leader. */
+/**
+ * A group's leader according to the local replica, unless there is none or a report names a newer
+ * leader.
+ */
 export function leadershipOf(
   group: number,
   here: Pick<ReplicaView, 'leaderId' | 'term'> | undefined,
@@ -47,20 +54,20 @@ interface OpPayload {
 
 interface HeartbeatPorts {
   readonly nowMs: () => number;
-  /** This node's replica of group 0, and those of all others. */
+  /** The meta group replica ids of this node and of all other nodes. */
   readonly self: ReplicaId;
   readonly others: () => readonly ReplicaId[];
   readonly send: (notice: GroupNotice) => void;
-  /** Another replica leads a group than was known. */
+  /** Called when a group has a new leader. */
   readonly onLeader: (group: number) => void;
-  /** A group has other members than were known, or other parts for them. */
+  /** Called when a group's members or their roles have changed. */
   readonly onConfiguration: () => void;
 }
 
 export class GroupHeartbeats {
   readonly #ports: HeartbeatPorts;
   readonly #told: Map<number, OpPayload> = new Map();
-  /** One for each group at the most. */
+  /** The latest report of each group. */
   readonly #heard: Map<number, ReportedGroup> = new Map();
   #groupCount = 0;
 
@@ -68,22 +75,22 @@ export class GroupHeartbeats {
     this.#ports = ports;
   }
 
-  /** So many groups there are at least. */
+  /** A lower bound on the number of groups, from the reports received. */
   get groupCount(): number {
     return this.#groupCount;
   }
 
-  /** The newest there is of the group, however old. */
+  /** The group's latest report, however old. */
   of(group: number): ReportedGroup | undefined {
     return this.#heard.get(group);
   }
 
-  /** Somebody is there who may have heard nothing yet: all is told again. */
+  /** Makes the next `tell` resend each report, for a peer that has just connected. */
   repeat(): void {
     this.#told.clear();
   }
 
-  /** Tells of a group that this node leads, if there is something new or it is time. */
+  /** Reports a shard that this node leads, if its state changed or a periodic report is due. */
   tell(replica: ReplicaView): void {
     const { nowMs, self, others, send } = this.#ports;
     const about = stateOf(replica);
@@ -111,7 +118,7 @@ function isSame(one: Configuration, other: Configuration): boolean {
   return JSON.stringify(one) === JSON.stringify(other);
 }
 
-/** Whether a slot is on its way to the group or from it, or keys of one are left (R41). */
+/** Whether slots are migrating into or out of the group, or keys of migrated slots remain. */
 export function isMoving({ giving, hasStrays, taking }: SlotState): boolean {
   return giving !== undefined || taking !== undefined || hasStrays;
 }

@@ -2,8 +2,8 @@ import { SLOT_COUNT, slotOfKey } from '@cashe/codec';
 import type { GroupsState } from '@cashe/store';
 
 /**
- * Groups that may have the key now, also while a split is under way; undefined: any key. Of those
- * up to `heardCount` that the table does not know yet, any may.
+ * The groups that may own `key` (any key, if undefined), including during a split. Also includes
+ * groups below `heardCount` that the local slot table does not know yet.
  */
 export function groupsWith(
   { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,

@@ -1,18 +1,18 @@
 /**
- * Leaders are spread over the nodes that vote (R46): whoever leads most hands a group over to a
- * voter that leads less by more than that group, in slots where groups were split. Each step lowers
- * the sum of the squares, so this ends. A cluster of one group never moves its leader, unless its
- * node is cordoned.
+ * Plans leader rebalancing. The node that leads the most transfers a shard to a voter whose load is
+ * lower by more than that shard's weight. Load is counted in shards, or in slots after a split.
+ * Each transfer lowers the sum of squared loads, so the process terminates. An unsharded cluster
+ * moves its leader only if that node is cordoned.
  */
 import { evensOut } from './placement-view.js';
 
 interface LedGroup {
   readonly group: number;
-  /** undefined: all groups count the same. */
+  /** The shard's weight. Undefined if all shards weigh the same. */
   readonly slots?: number | undefined;
-  /** Where its leader is; undefined: none is known. */
+  /** The leader's node, or undefined if unknown. */
   readonly nodeUid: string | undefined;
-  /** Nodes that could take over now; none unless this node leads. */
+  /** The nodes that could take over now. Empty unless this node is the leader. */
   readonly able: readonly string[];
 }
 
@@ -21,21 +21,23 @@ interface LeaderMove {
   readonly to: string;
 }
 
-/** In looks. A node with a slow disk, say, does not take over however often it is asked. */
+/**
+ * Rebalance checks to skip a node after a failed transfer. A node with a slow disk may never accept
+ * one.
+ */
 const DECLINED_LOOKS = 30;
-/** A cordoned node asks again sooner: it should not lead at all. */
+/** A cordoned node retries sooner, because it should not lead at all. */
 const CORDONED_LOOKS = 5;
 
 /**
- * Nodes that did not take over what this node handed them. They are left alone for a while, since
- * writes wait for a moment whenever one is asked.
+ * Backoff for nodes that failed to take over leadership, since every attempt briefly blocks writes.
  */
 export class Declined {
-  /** How many more looks each is left alone. */
+  /** The remaining backoff of each node, in rebalance checks. */
   readonly #looks: Map<string, number> = new Map();
   #last: LeaderMove | undefined;
 
-  /** With every look; `leads` tells whether this node still leads a group. */
+  /** Called on every rebalance check. `leads` reports whether this node still leads a group. */
   look(leads: (group: number) => boolean): void {
     for (const [node, looks] of this.#looks) {
       if (looks > 1) this.#looks.set(node, looks - 1);
@@ -51,7 +53,7 @@ export class Declined {
     this.#last = move;
   }
 
-  /** Whether the node is left alone for now, by one that is cordoned or not. */
+  /** Whether `node` is in backoff. `isCordoned` refers to this node, and shortens the backoff. */
   has(node: string, isCordoned: boolean): boolean {
     const since = DECLINED_LOOKS - (this.#looks.get(node) ?? 0);
     return since < (isCordoned ? CORDONED_LOOKS : DECLINED_LOOKS);
@@ -59,8 +61,8 @@ export class Declined {
 }
 
 /**
- * What this node should hand over; undefined while a group has no leader, or nothing is uneven. A
- * node that is cordoned hands over all it can, whatever the others have.
+ * The next leader transfer for this node, or undefined if leadership is balanced or some group has
+ * no leader. A cordoned node transfers all the groups it can, regardless of balance.
  */
 export function nextLeaderMove(
   groups: readonly LedGroup[],
@@ -74,7 +76,8 @@ export function nextLeaderMove(
     return own(node).reduce((sum, { slots = 1 }) => sum + slots, 0);
   };
   const most = Math.max(...groups.map(({ nodeUid }) => led(nodeUid)));
-  // Who leads most slots may have them in one group, and must not keep the others waiting then.
+  // The node with the most slots may have them all in one shard, so the node with the most shards
+  // may act too.
   const mostGroups = Math.max(...groups.map(({ nodeUid }) => own(nodeUid).length));
   let best: LeaderMove | undefined;
   for (const { group, nodeUid, able, slots = 1 } of groups) {

@@ -1,4 +1,7 @@
-/** Carries out what `leader-rebalance.ts` decides, for the groups that this node leads (R46). */
+/**
+ * Executes the leader transfers planned by `leader-rebalance.ts`, for the groups that this node
+ * leads.
+ */
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord, PlacedReplica, StateMachine } from '@cashe/store';
 import type { Peers } from '../node/peers.js';
@@ -6,7 +9,7 @@ import type { ReplicaView } from '../replica/replica-context.js';
 import { Declined, nextLeaderMove } from './leader-rebalance.js';
 
 interface RebalancerParts {
-  /** This node's replica of group 0. */
+  /** This node's meta group replica id. */
   readonly self: ReplicaId;
   readonly peers: Peers;
   readonly replicaOf: (group: number) => ReplicaView | undefined;
@@ -21,18 +24,19 @@ export class LeaderRebalancer {
     this.#parts = parts;
   }
 
-  /** Hands over one group at the most. */
+  /** Runs one rebalance check, which starts at most one transfer. */
   look(meta: Pick<StateMachine, 'groups' | 'placement'>): void {
     const { count, later, slots, split } = meta.groups();
     const { leaderOf, peers, replicaOf, self } = this.#parts;
     const isCordoned = peers.byReplica({ group: 0, replicaId: self })?.cordoned === true;
     const gathered = split === undefined ? [] : [split, ...split.parts].map(({ group }) => group);
-    // Beside others group 0 has no keys, and hardly anything to do.
+    // In a sharded cluster the meta group has no keys and almost no load, so it is left out.
     const groups = Array.from({ length: count }, (_, group) => group).filter((group) => {
       return (group > 0 || count === 1 || isCordoned) && !gathered.includes(group);
     });
     const slotsOf = (group: number): number | undefined => {
-      // A cordoned node hands over group 0 as well, which has no slots.
+      // A cordoned node also transfers the meta group, which has no slots, so do not weigh by
+      // slots.
       if (later.length === 0 || isCordoned) return undefined;
       return slots.filter((one) => one === group).length;
     };
@@ -50,12 +54,12 @@ export class LeaderRebalancer {
     if (to !== undefined) replicaOf(move.group)?.raft.transferLeadership(to);
   }
 
-  /** The nodes that could take the group over from this one, and would. */
+  /** The nodes that are able and eligible to take over the group. */
   #successors(group: number, isCordoned: boolean): readonly string[] {
     const { peers, replicaOf } = this.#parts;
     const replica = replicaOf(group);
     if (replica?.isSettled !== true) return [];
-    // The next leader would send again a snapshot that is on its way.
+    // A new leader would restart any snapshot transfer in progress.
     const isSending = replica.raft.status().progress.some(({ state }) => state === 'snapshot');
     if (isSending && !isCordoned) return [];
     const voters = replica.raft.ablePeers().filter(({ learner }) => !learner);
@@ -67,7 +71,7 @@ export class LeaderRebalancer {
   }
 }
 
-/** The nodes that a replica moves to: they would serve worse now than those that lead. */
+/** The nodes that are receiving a replica. They are busy and would make worse leaders for now. */
 function takingIn(replicas: readonly PlacedReplica[]): ReadonlySet<string> {
   const leavingNodes = replicas.filter(({ leaving }) => leaving);
   return new Set(

@@ -1,6 +1,6 @@
 /**
- * A replica that an operator moves by hand (R46). What balancing would take back at once is
- * refused: the planner is asked what it would make of a cluster where the move is over.
+ * Validates a replica move requested by an operator. It runs the planner on the resulting
+ * placement, and rejects a move that rebalancing would immediately undo.
  */
 import { Code } from '@cashe/codec';
 import { type PlacementStep, planPlacement } from './placement-plan.js';
@@ -32,7 +32,7 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   const replicas = input.replicas.filter((replica) => replica.group === group);
   const there = replicas.find((replica) => replica.nodeUid === target.nodeUid);
   const here = replicas.find((replica) => replica.nodeUid === source.nodeUid);
-  // Asked for again, when nobody knew what came of it.
+  // This is a retry of a move that has already been recorded.
   if (there?.leaving === false && here?.leaving !== false) return { kind: 'done' };
   if (here === undefined) return invalid(`${from} has no replica of group ${group}: cashe groups`);
   if (there !== undefined) return invalid(`${to} has a replica of group ${group}`);
@@ -62,7 +62,10 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };
 }
 
-/** Groups that are meant to be equal differ by a slot: for that the limits are lowered later. */
+/**
+ * Whether the shard fits on the node. Allows one extra slot per shard, since equal shards can
+ * differ by a slot. The limits are lowered afterwards.
+ */
 function hasRoom(input: PlacementInput, group: number, nodeUid: string): boolean {
   const { groupsPerNode, replicas, slots } = input;
   const groups = [...replicas.filter((one) => one.nodeUid === nodeUid), { group }];

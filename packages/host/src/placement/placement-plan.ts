@@ -1,39 +1,46 @@
 /**
- * Which node hosts a replica of which group (R42, R43): the one next step towards nodes that all
- * bear alike. What each group then does about it is in membership-plan.ts. A step that must wait
- * keeps no other waiting: it is carried out on a sketch, and what comes after it is looked at.
+ * Plans replica placement: returns the next step towards an even load on all nodes.
+ * membership-plan.ts turns placements into Raft membership changes. A blocked move does not block
+ * later ones: the planner applies it to a simulated placement and looks at the next move. See
+ * docs/internals.md#replica-placement.
  */
 import { isGone, type ReplicaId } from '@cashe/raft';
 import { evensOut, type PlacementInput, PlacementView } from './placement-view.js';
 import { type Move, NOWHERE, PlannedPlacement } from './planned-placement.js';
 
 export type PlacementStep =
-  /** Its group will never have this replica again. */
+  /** Drops the record of a replica that its group has permanently removed. */
   | { readonly kind: 'drop'; readonly group: number; readonly replicaId: ReplicaId }
-  /** A new replica, and the one that leaves for it; 0: none does. */
+  /** Adds a replica. `leaves` is the replica that it replaces, or 0. */
   | {
       readonly kind: 'place';
       readonly group: number;
       readonly nodeUid: string;
       readonly leaves: ReplicaId;
     }
-  /** This replica leaves, and none comes for it. */
+  /** Removes a replica without a replacement. */
   | { readonly kind: 'withdraw'; readonly group: number; readonly replicaId: ReplicaId }
-  /** The limits are to assume that a node hosts so many groups of keys (R48). */
+  /** Sets the number of shards per node that the per-shard cache limits assume. */
   | { readonly kind: 'share'; readonly groupsPerNode: number };
 
 export interface Plan {
   readonly step?: PlacementStep;
-  /** What holds up the rest, a sentence each; nothing, and no step: all is balanced. */
+  /**
+   * What blocks further steps, one sentence each. If empty and there is no step, the cluster is
+   * balanced.
+   */
   readonly waitsFor: readonly string[];
 }
 
-/** A bound for the time that a plan takes. What lies further ahead waits for what comes first. */
+/** Limits the lookahead, and so the planning time. Later moves wait for earlier ones. */
 const MOVES_AHEAD_MAX = 1_000;
-/** For people: more would say no more. */
+/** Limit on the reasons in `waitsFor`, which are shown to operators. */
 const WAITS_MAX = 8;
 
-/** By what; `before`: by a move before it; `room`: the limits have to leave more room first. */
+/**
+ * Why a move is blocked: a described reason, an earlier move (`before`), or per-shard limits that
+ * must be lowered first (`room`).
+ */
 type Held = { readonly by: string } | 'before' | 'room' | undefined;
 
 export function planPlacement(input: PlacementInput): Plan {
@@ -45,15 +52,16 @@ export function planPlacement(input: PlacementInput): Plan {
   if (!isStuck || view.groups.every(({ observed }) => observed?.isWithinLimits !== false)) {
     return plan;
   }
-  // What does not fit its limits, and may not evict, fits higher ones once they leave enough room.
+  // A shard that is over its limits and cannot evict may fit once the limits are raised as far as
+  // is safe.
   const groupsPerNode = Math.max(...view.hosted, highestLoad(new PlannedPlacement(view)));
   if (groupsPerNode >= view.groupsPerNode) return plan;
   return { step: { kind: 'share', groupsPerNode }, waitsFor: plan.waitsFor };
 }
 
 /**
- * A replica that its group will never have again. One that nobody asked to leave is asked first:
- * its group lost it when it went on from one node alone (R47).
+ * Finds a replica that its group has permanently removed. If it is not marked as leaving, which
+ * happens after single-node recovery, it is marked first.
  */
 function goneReplica({ replicas, groups }: PlacementInput): PlacementStep | undefined {
   const gone = replicas.find(({ group, replicaId }) => {
@@ -76,7 +84,7 @@ function planMove(view: PlacementView): Plan {
     const held = planned.has(move.group) ? 'before' : holdUp(view, sketch, move);
     if (held === undefined) return { step: toStep(view, move), waitsFor: [...waits] };
     if (held === 'room') {
-      // At once for all that is still to come, since each change of the limits takes its time.
+      // Lower the limits once for all upcoming moves, because each change of the limits takes time.
       const groupsPerNode = highestLoad(sketch);
       return { step: { kind: 'share', groupsPerNode }, waitsFor: [...waits] };
     }
@@ -90,12 +98,14 @@ function planMove(view: PlacementView): Plan {
 
 function holdUp(view: PlacementView, sketch: PlannedPlacement, move: Move): Held {
   const { isChanging, load, observed, replicas } = view.groups[move.group]!;
-  // Those that leave stay until another has come: so it is when one went on alone (R47).
+  // All replicas can be leaving after single-node recovery. They stay until a new one has been
+  // added.
   const isAbandoned = replicas.every(({ leaving }) => leaving);
   const needNotWait = observed !== undefined && (isAbandoned || view.isLost(move.from));
   if (isChanging && !needNotWait) return { by: whatChanges(view, move.group) };
   if (move.to === NOWHERE) return undefined;
-  // Evening out what is to be, it must even out what is, too: so no move is ever taken back.
+  // A move must improve the current placement as well as the planned one, so that it is never
+  // undone.
   if (move.levels && !evensOut(view.load[move.from]! - view.load[move.to]!, load)) return 'before';
   if (view.receiving.has(move.to) && !(move.from === NOWHERE && view.isSmall)) {
     return { by: whatArrives(view, move.to) };
@@ -132,7 +142,7 @@ function toStep(view: PlacementView, { group, from, to }: Move): PlacementStep {
   return { kind: 'place', group: number, nodeUid: view.hosts[to]!.nodeUid, leaves: replicaId };
 }
 
-/** Replicas that a node has at the most while all that is still to come is carried out. */
+/** The peak load of any node during the remaining planned moves. */
 function highestLoad(sketch: PlannedPlacement): number {
   let most = 0;
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
@@ -155,7 +165,7 @@ function finish(view: PlacementView, sketch: PlannedPlacement, waits: Set<string
   });
   const groupsPerNode = Math.max(1, ...view.hosted);
   const isSettled = waits.size === 0 && view.splitting === undefined;
-  // More only after a move by hand, by a few slots.
+  // The limits are normally raised here. They are lowered only by a few slots, after a manual move.
   return isSettled && groupsPerNode !== view.groupsPerNode
     ? { step: { kind: 'share', groupsPerNode }, waitsFor: [] }
     : { waitsFor: [...waits] };

@@ -1,4 +1,4 @@
-/** How far the cluster has come towards where every node has its share, for people who wait. */
+/** Measures the progress of replica rebalancing, for display to operators. */
 
 import { type PlacementInput, PlacementView } from './placement-view.js';
 import { PlannedPlacement } from './planned-placement.js';
@@ -8,10 +8,10 @@ interface ReplicaProgress {
   readonly replicasWanted: number;
 }
 
-/** A bound for the time that it takes: beyond it a replica may count that is still to move. */
+/** Limits the computation time. Beyond it, a replica that has yet to move may count as in place. */
 const MOVES_AHEAD_MAX = 1_000;
 
-/** Who is to have a share, and gets none before it has caught up. */
+/** Whether the node is due to get replicas but has not caught up yet. */
 export function isJoining(
   { cordoned, isAble, leaving, nodeUid }: PlacementInput['hosts'][number],
   { replicas }: PlacementInput,
@@ -21,8 +21,9 @@ export function isJoining(
 }
 
 /**
- * By where the replicas will be when all is done, also on nodes that have just joined. So the count
- * only grows while nothing else happens, though moves begin one after the other.
+ * Counts replicas against the final planned placement, including nodes that have just joined. The
+ * count therefore only grows while the cluster is otherwise unchanged, even though moves start one
+ * by one.
  */
 export function replicaProgress(input: PlacementInput): ReplicaProgress {
   const hosts = input.hosts.map((host) => {

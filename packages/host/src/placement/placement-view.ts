@@ -1,6 +1,6 @@
 /**
- * What group 0 has recorded of the replicas and what the groups say of themselves, by place in a
- * list: nodes by their uid, groups by their number.
+ * The placement planner's view: the meta group's replica records combined with the shards' reports.
+ * Nodes are indexed in uid order, and shards in number order.
  */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 
@@ -16,38 +16,42 @@ interface PlannedHost {
   readonly nodeUid: string;
   readonly leaving: boolean;
   readonly cordoned: boolean;
-  /** Empty: not told, and so like no other's. */
+  /** Empty if not set. Such a node counts as a zone of its own. */
   readonly zone: string;
-  /** It answers, and has caught up in group 0: it may be given replicas. */
+  /**
+   * Whether the node is responsive and caught up in the meta group, and so may receive replicas.
+   */
   readonly isAble: boolean;
 }
 
-/** What a group's leader said last; absent: nobody leads, or it has not told lately. */
+/** A shard leader's latest report. Absent if the shard has no leader or no recent report. */
 interface ObservedGroup {
   readonly leaderUid: string;
-  /** The committed one. */
+  /** The committed configuration. */
   readonly configuration: Configuration;
-  /** Members that answer and could serve if they led (R45). */
+  /** Responsive members that could serve as leader. */
   readonly caughtUp: ReadonlySet<ReplicaId>;
-  /** It has the newest settings, and its content fits its share of the limits. */
+  /** Whether the shard has the latest settings and its data fits its share of the cache limits. */
   readonly isWithinLimits: boolean;
 }
 
 export interface PlacementInput {
-  /** All that have a record. A record outlives the node's replicas. */
+  /** All nodes that have a record. A record outlives the node's replicas. */
   readonly hosts: readonly PlannedHost[];
   readonly replicas: readonly PlacedReplica[];
   readonly groups: ReadonlyMap<number, ObservedGroup>;
   readonly groupCount: number;
   readonly replicationFactor: number;
   /**
-   * Groups of keys a node has to have room for, as the limits in force assume (R48); where groups
-   * were split, slots of them.
+   * The per-node capacity that the current cache limits assume: in shards, or in slots after a
+   * split.
    */
   readonly groupsPerNode: number;
-  /** Of each group; undefined: no group was split, and all count the same. */
+  /**
+   * Slots per shard. Undefined if no split has happened, in which case all shards weigh the same.
+   */
   readonly slots?: ReadonlyMap<number, number> | undefined;
-  /** The group whose slots are on their way to others; nothing is evened out meanwhile. */
+  /** The group being split. Rebalancing pauses during a split. */
   readonly splitting?: number | undefined;
 }
 
@@ -61,44 +65,53 @@ interface GroupView {
   readonly number: number;
   readonly replicas: HostedReplica[];
   readonly observed: ObservedGroup | undefined;
-  /** What it takes of `groupsPerNode`. */
+  /** How much of a node's `groupsPerNode` capacity a replica uses. */
   readonly weight: number;
-  /** What a node bears with it: its weight, but something even while its slots have yet to come. */
+  /**
+   * The load that a replica adds to its node: its weight, but at least 1 while its slots have yet
+   * to arrive.
+   */
   readonly load: number;
-  /** It is not yet what was decided last, or nobody says what it is. */
+  /** Whether the shard has yet to reach its recorded placement, or has no recent report. */
   isChanging: boolean;
 }
 
 /**
- * The fuller of two nodes must bear less after a move by this part of what is copied. Groups that
- * are meant to be equal differ by a slot, and that is no reason to move one.
+ * A move must lower the higher of the two nodes' loads by more than this fraction of the replica's
+ * load. Equal shards can differ by one slot, which should not trigger a move.
  */
 const WORTH_MOVING = 1 / 8;
 
-/** Whether a replica of this load is to go to a node that bears so much less than its own. */
+/**
+ * Whether moving a replica of `load` is worthwhile between nodes whose loads differ by
+ * `difference`.
+ */
 export function evensOut(difference: number, load: number): boolean {
   return difference - load > load * WORTH_MOVING;
 }
 
 export class PlacementView {
   readonly hosts: readonly PlannedHost[];
-  /** Per node: the first one of its zone. */
+  /** Each node's zone, identified by the index of the zone's first node. */
   readonly zones: readonly number[];
   readonly groups: readonly GroupView[];
-  /** Replicas that each group is to have: on every node while there are no more. */
+  /**
+   * The target replica count per shard: the replication factor, or the node count if that is
+   * smaller.
+   */
   readonly wanted: number;
   readonly isSmall: boolean;
   readonly groupsPerNode: number;
   readonly splitting: number | undefined;
-  /** What the replicas on each node take of `groupsPerNode`, those that leave included. */
+  /** Each node's used capacity, in the unit of `groupsPerNode`, including leaving replicas. */
   readonly hosted: number[];
-  /** What each node bears, without the replicas that leave. */
+  /** Each node's load, excluding leaving replicas. */
   readonly load: number[];
   /** Nodes that may be given replicas. */
   readonly receivers: ReadonlySet<number>;
-  /** Nodes that a replica is on its way to. */
+  /** Nodes that are currently receiving a replica. */
   readonly receiving: ReadonlySet<number>;
-  /** Nodes that may be given one at once. */
+  /** Nodes that can be given a replica right now. */
   readonly free: readonly number[];
 
   constructor(input: PlacementInput) {
@@ -143,8 +156,8 @@ export class PlacementView {
   }
 
   /**
-   * Whether those that stay have a quorum that answers when the replica on `host` goes and none
-   * comes for it: without one the group could not even be repaired.
+   * Whether the shard keeps a responsive quorum if the replica on `host` is removed without a
+   * replacement. Without a quorum it could not even be repaired.
    */
   canDoWithout(group: number, host: number): boolean {
     const { replicas, observed } = this.groups[group]!;
@@ -158,9 +171,8 @@ export class PlacementView {
   }
 
   /**
-   * A node that will not answer again: it is silent, and was told to leave. Its replicas are of no
-   * use to their groups, which need not finish another change before they lose them, and may not be
-   * able to.
+   * Whether the node is both unresponsive and leaving. Its replicas are useless, so their shards
+   * may remove them without first finishing another change, which might be impossible.
    */
   isLost(host: number): boolean {
     const { leaving, isAble } = this.hosts[host] ?? {};
@@ -168,7 +180,10 @@ export class PlacementView {
   }
 }
 
-/** Adds to `receiving` where its replicas are on their way to. */
+/**
+ * Whether a shard's membership is still changing. Adds the nodes of its catching-up replicas to
+ * `receiving`.
+ */
 function isChanging({ replicas, observed }: GroupView, receiving: Set<number>): boolean {
   if (observed === undefined) return true;
   const { configuration, caughtUp } = observed;

@@ -1,6 +1,6 @@
 /**
- * Carries out what `placement-plan.ts` decides, on the leader of group 0 (R42, R43): one entry of
- * its log at a time. The leaders of the groups do the rest, and tell what came of it.
+ * Executes the steps planned by `placement-plan.ts` on the meta group's leader, one log entry at a
+ * time. The shard leaders then change their membership and report the result.
  */
 import { Code, type EntryCommand, keyGroupCount } from '@cashe/codec';
 import { slotsPerNode } from '@cashe/store';
@@ -24,7 +24,7 @@ interface PlacementParts {
 
 type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group> ? Group : never;
 
-/** What a leader told longer ago may not be so any more; it tells once a second. */
+/** Older shard reports are ignored as stale. Leaders report once a second. */
 const FRESH_MS = 5000;
 const MOVING: AdminResponse = { kind: 'admin', result: 'replicaMoving' };
 const NOT_PLANNED = 'the leader of group 0 has yet to look where the replicas are';
@@ -35,31 +35,31 @@ export class Placement {
   #isBusy = false;
   #waitsFor: readonly string[];
 
-  /** `meta` is this node's replica of group 0. */
+  /** `meta` is this node's replica of the meta group. */
   constructor(parts: PlacementParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
     this.#waitsFor = parts.groupCount === 1 ? [] : [NOT_PLANNED];
   }
 
-  /** What is still to come, a sentence each; none: every node has its share. */
+  /** The pending work, one sentence each. Empty if the cluster is balanced. */
   get waitsFor(): readonly string[] {
     return this.#waitsFor;
   }
 
-  /** undefined: there is nothing to do, or it has yet to be looked at. */
+  /** Undefined if there is nothing to do or this node cannot plan yet. */
   get progress(): Pick<MoveProgress, 'replicasInPlace' | 'replicasWanted'> | undefined {
     const isMoving = this.#waitsFor.length > 0 && this.#meta.isSettled;
     return isMoving ? replicaProgress(this.#input()) : undefined;
   }
 
-  /** One decision, unless the last one is still on its way. */
+  /** Takes the next placement step, unless the previous one is still in flight. */
   step(): void {
     const step = this.look();
     if (step !== undefined) this.#take(step);
   }
 
-  /** What would be decided now; from then on `waitsFor` knows all that was committed. */
+  /** Plans the next step without taking it, and refreshes `waitsFor` from the committed state. */
   look(): PlacementStep | undefined {
     if (this.#parts.groupCount === 1) return undefined;
     if (!this.#meta.isSettled) this.#waitsFor = [NOT_PLANNED];
@@ -73,8 +73,8 @@ export class Placement {
   }
 
   /**
-   * Slots move only where both groups have a replica that could lead (R41). When all nodes of a new
-   * group were replaced meanwhile, it gets one there in place of another.
+   * Slot migration needs a node on which both groups can lead. If a new shard no longer shares a
+   * node with the split's source, moves one of its replicas to such a node.
    */
   #joined({ groups, replicas }: PlacementInput): PlacementStep | undefined {
     const { raft, store } = this.#meta;
@@ -101,7 +101,7 @@ export class Placement {
     return undefined;
   }
 
-  /** By hand; asked again and again, the answer says what came of it once that is known. */
+  /** Starts an operator's replica move. Returns a function to poll for the response. */
   startMove(move: ReplicaMove): () => AdminResponse | undefined {
     if (!this.#meta.isSettled) return () => refusal(Code.BUSY, `${NOT_PLANNED}: ask again`);
     if (this.#isBusy) return () => refusal(Code.BUSY, 'another replica is being placed: ask again');
@@ -192,7 +192,7 @@ export class Placement {
     const command = commandOf(step, this.#unit);
     // A replica's id is the index of its entry.
     if (command.kind === 'placeReplica' && !this.#meta.makeRoomForIds()) return;
-    // Without a deadline: one that was given up could still be carried out, beside the next.
+    // No deadline: a command that timed out could still commit, concurrently with the next step.
     this.#isBusy = this.#meta.command(command, Infinity, (result) => {
       const { code, message } = result;
       this.#isBusy = false;

@@ -1,53 +1,68 @@
 /**
- * Where the replicas will be when all that was decided has come about, and then what would come
- * next: first nodes that leave are drained, then groups that have too few replicas get more, then
- * those that have too many give some up, then replicas of one group leave the zone they share, and
- * then the fullest node gives to the emptiest while they differ by more than the replica that moves
- * (R46), in slots where groups were split. Each of these lowers what it is there for and raises
- * nothing that came before it: the last lowers the sum of the squares of what nodes bear. So it
- * ends, and among equal groups with as few moves as can be.
+ * Simulates the placement after all recorded moves have finished, and generates further moves in
+ * stages:
+ *
+ * 1. Drain leaving nodes.
+ * 2. Add replicas to under-replicated shards.
+ * 3. Remove replicas from over-replicated shards.
+ * 4. Spread a shard's replicas across zones.
+ * 5. Rebalance from the fullest to the emptiest node, while their loads differ by more than the
+ *    moved replica. Load is counted in replicas, or in slots after a split.
+ *
+ * Each stage improves its own measure without worsening an earlier one, and the last lowers the sum
+ * of squared loads. So planning terminates, and with equal shards it uses the fewest possible
+ * moves.
  */
 import { evensOut, type PlacementView } from './placement-view.js';
 
 export const NOWHERE = -1;
 
-/** How much a move helps is told in so many grades: a slot more or less should decide nothing. */
+/**
+ * A move's benefit is rounded to this many grades, so that a difference of one slot decides
+ * nothing.
+ */
 const GRADES = 16;
-/** A replica may be so much larger than what its node is to give, and still count as no more. */
+/**
+ * A replica up to this factor larger than its node's excess load still counts as fitting that
+ * excess.
+ */
 const DUE_MAX = 9 / 8;
 
-/** By place in the view. From nowhere: one more; to nowhere: one less. */
+/**
+ * Fields are indexes into the view. A move from NOWHERE adds a replica, and a move to NOWHERE
+ * removes one.
+ */
 export interface Move {
   readonly group: number;
   readonly from: number;
   readonly to: number;
-  /** Only so that nodes bear alike. */
+  /** Set if the move serves only to balance load. */
   readonly levels?: true;
 }
 
 export class PlannedPlacement {
-  /** What each node bears: replicas, or their slots where groups were split. */
+  /** Each node's load: in replicas, or in slots after a split. */
   readonly load: number[];
-  /** What its replicas take of the room that the limits leave. */
+  /** Each node's used capacity, in the unit of `groupsPerNode`. */
   readonly taken: number[];
   readonly #view: PlacementView;
-  /** Per group and node: whether it has a replica there. */
+  /** Per shard and node: whether the node has a replica of the shard. */
   readonly #holds: Uint8Array;
-  /** Per group: the nodes that stay and have a replica. */
+  /** Per shard: the nodes that have a replica and are not leaving. */
   readonly #staying: number[][];
-  /** Per group: its replicas, on nodes that leave as well. */
+  /** Per shard: the replica count, including replicas on leaving nodes. */
   readonly #counts: number[];
-  /** Per group and zone: its replicas on nodes that stay. */
+  /** Per shard and zone: the replica count on nodes that are not leaving. */
   readonly #inZone: Uint8Array;
   readonly #isIdle: boolean[];
   readonly #byLoad: number[];
-  /** The loads that groups have, each once: after halving there are few. */
+  /** The distinct shard loads. There are few, because splits halve shards. */
   readonly #sizes: readonly number[];
   readonly #lightest: number;
-  /** Lost ones first: a group may be waiting for what will never answer. */
+  /** Leaving nodes, unresponsive ones first, because a shard may be stuck waiting for them. */
   readonly #leaving: readonly number[];
   #trimmed: Move[] | undefined;
-  /** What is still to be looked at, in order. */
+  /** The remaining planning stages, in order. */
   readonly #stages: (() => Move | undefined)[];
 
   constructor(view: PlacementView) {
@@ -103,13 +118,13 @@ export class PlannedPlacement {
     return this.#holds[group * this.#view.hosts.length + host] === 1;
   }
 
-  /** While nodes are evened out: whether one of these may have its turn yet. */
+  /** Whether further rebalancing could still move a replica to one of `hosts`. */
   mayReach(hosts: readonly number[]): boolean {
     const most = Math.max(...this.load);
     return hosts.some((host) => evensOut(most - this.load[host]!, this.#lightest));
   }
 
-  /** What is not as it should be and cannot be helped now, in words. */
+  /** Describes the placement goals that cannot be met right now. */
   *unmet(): Generator<string> {
     const { hosts, groups, wanted } = this.#view;
     for (const [group, { number }] of groups.entries()) {
@@ -128,7 +143,9 @@ export class PlannedPlacement {
     }
   }
 
-  /** Who could take a replica of the group if it were not cordoned. */
+  /**
+   * Returns a hint that names a cordoned node which could otherwise take a replica of the shard.
+   */
   #wayOut(group: number): string {
     const { hosts } = this.#view;
     const host = hosts.findIndex(({ cordoned, isAble, leaving }, at) => {
@@ -170,8 +187,8 @@ export class PlannedPlacement {
   }
 
   /**
-   * The emptiest node gets one of the replicas that need a place; rather a fuller one, if the group
-   * has fewer replicas in its zone.
+   * Assigns one of the needed replicas to the emptiest node, or to a fuller node if the shard has
+   * fewer replicas in that node's zone.
    */
   #place(needs: readonly Move[]): Move | undefined {
     let best: Move | undefined;
@@ -190,9 +207,9 @@ export class PlannedPlacement {
   }
 
   /**
-   * Group by group, each keeps what is in as many zones as can be, and there on the nodes that keep
-   * least so far. Nothing else counts, so that the same comes out again when some of it has been
-   * done.
+   * Plans the removal of surplus replicas. Each shard keeps replicas in as many zones as possible,
+   * on the nodes that have kept the least so far. Nothing else is considered, so replanning after
+   * some removals gives the same result.
    */
   #trims(): Move[] {
     const { groups, hosts, wanted } = this.#view;
@@ -214,7 +231,7 @@ export class PlannedPlacement {
     return moves;
   }
 
-  /** By load, but one of each zone before the second of any. */
+  /** Orders nodes by load, taking one node from each zone before a second from any. */
   #ranked(own: readonly number[], load: readonly number[]): number[] {
     const left = [...own];
     this.#sort(left, load);
@@ -233,7 +250,9 @@ export class PlannedPlacement {
     return ranked;
   }
 
-  /** From the zone where the group has most replicas to the one where it has fewest. */
+  /**
+   * Moves a replica from the zone where its shard has the most to the zone where it has the fewest.
+   */
   #part(): Move | undefined {
     for (const [group, own] of this.#staying.entries()) {
       const most = Math.max(0, ...own.map((host) => this.#near(group, host)));
@@ -266,8 +285,8 @@ export class PlannedPlacement {
   }
 
   /**
-   * The group to move: rather one that need not be waited for, then one that helps most, then one
-   * that is led elsewhere.
+   * Picks the shard to move. Prefers an idle shard, then the best size fit, then one that `from`
+   * does not lead.
    */
   #best(from: number, to: number): number | undefined {
     const { groups, hosts } = this.#view;
@@ -296,18 +315,18 @@ export class PlannedPlacement {
     return best;
   }
 
-  /** Whether the group has no more replicas that share a zone afterwards. */
+  /** Whether the move keeps the shard's replicas at least as well spread across zones. */
   #mayCross(group: number, from: number, to: number): boolean {
     const { zones } = this.#view;
     return zones[from] === zones[to] || this.#near(group, to) < this.#near(group, from);
   }
 
-  /** The group's replicas in the zone of the node. */
+  /** The number of the shard's replicas in the node's zone. */
   #near(group: number, host: number): number {
     return this.#inZone[group * this.#view.hosts.length + this.#view.zones[host]!]!;
   }
 
-  /** Never two replicas of a group on one node, not even while the first one leaves. */
+  /** A node never has two replicas of a shard, not even while the first is leaving. */
   #isFree(group: number, host: number): boolean {
     return !this.has(group, host) && this.#view.replicaOn(group, host) === undefined;
   }
@@ -325,7 +344,10 @@ export class PlannedPlacement {
     else staying.splice(staying.indexOf(host), 1);
   }
 
-  /** The emptiest first; of equal ones a cordoned one later, since it should rather give. */
+  /**
+   * Sorts nodes emptiest first. On a tie a cordoned node sorts later, so that it gives rather than
+   * receives.
+   */
   #sort(places: number[], load: readonly number[]): void {
     const { hosts } = this.#view;
     const rank = (place: number): number => 2 * load[place]! + (hosts[place]!.cordoned ? 1 : 0);
@@ -334,8 +356,9 @@ export class PlannedPlacement {
 }
 
 /**
- * The nearer a replica comes to what its node is to give, the more it helps. One that is larger
- * helps less than any that is not: its node would fall below its share, and others would refill it.
+ * Scores a replica by how close its load is to the node's excess, `due`. A larger replica scores
+ * below every smaller one, because moving it would leave the node underloaded and cause further
+ * moves.
  */
 function helpOf(load: number, due: number): number {
   return load <= due * DUE_MAX ? 1 + Math.min(1, load / due) : due / load;

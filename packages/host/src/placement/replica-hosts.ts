@@ -1,8 +1,8 @@
 import type { NodeRecord, StateMachine } from '@cashe/store';
 
 /**
- * The nodes that have a replica of the group or are to get one, each under the id it has there and
- * leaving as that replica is; `store` is group 0's, which is on every node.
+ * The nodes that have, or are assigned, a replica of the group. Each record carries that replica's
+ * id and leaving flag. `store` is the meta group's state machine.
  */
 export function hostsOf(
   store: Pick<StateMachine, 'nodes' | 'placement'>,

@@ -1,4 +1,4 @@
-/** Which replica of which group is on which node, as far as this node knows. */
+/** Lists each group's replicas and their nodes, as far as this node knows. */
 import type { Configuration, ReplicaId } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import { partNow } from '../membership/member-views.js';
@@ -7,13 +7,13 @@ import { hostsOf } from './replica-hosts.js';
 
 interface KnownGroup {
   readonly group: number;
-  /** 0: nobody is known to lead it. */
+  /** 0 if no leader is known. */
   readonly leaderId: ReplicaId;
-  /** The committed one; undefined: neither its leader nor a replica here has told. */
+  /** The committed configuration, or undefined if there is neither a report nor a local replica. */
   readonly configuration: Configuration | undefined;
 }
 
-/** `meta` is group 0's. */
+/** `meta` is the meta group's state machine. */
 export function replicaPlaces(
   meta: Pick<StateMachine, 'nodes' | 'placement'>,
   groups: readonly KnownGroup[],

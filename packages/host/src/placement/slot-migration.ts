@@ -1,11 +1,12 @@
 /**
- * Brings the slots of a group that is split to the groups that are to have them (R41), some at a
- * time, on the node that leads both groups: so it reads the state of the one and writes the log of
- * the other, and asks nobody. What comes next follows from what the two logs have; only a copy
- * under way is this node's own, and a leader that has none gives up what another one began.
+ * Slot migration: moves a split group's slots to the new shards, a range at a time. It runs on the
+ * node that leads both groups, so it reads one group's state and writes the other's log locally.
+ * The next step follows from the two logs. Only the progress of a copy is local, so a new leader
+ * aborts a copy that another leader began.
  *
- * While keys are copied both groups serve as before. Then the slots are given away, what was left
- * is copied, and they are opened: only for that long nobody serves them.
+ * The source keeps serving while keys are copied. Then it gives up the slots, the remaining changes
+ * are copied, and the target opens the slots. They are unavailable only between those two steps.
+ * See docs/internals.md#shards-and-slots.
  */
 import { Code, type EntryCommand, type SlotStep } from '@cashe/codec';
 import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';
@@ -13,7 +14,7 @@ import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { partUnderWay } from './split-leaders.js';
 
-/** A replica as far as it matters here. */
+/** The part of Replica that this module uses. */
 type MovingReplica = Pick<
   Replica,
   'group' | 'term' | 'isSettled' | 'leads' | 'store' | 'command' | 'clusterClock'
@@ -22,7 +23,7 @@ type MovingReplica = Pick<
 interface MigrationParts {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Of this node. */
+  /** Returns this node's replica of a group. */
   readonly replicaOf: (group: number) => MovingReplica | undefined;
 }
 
@@ -32,19 +33,22 @@ interface Job {
   readonly part: SlotPart;
 }
 
-/** What this node does with one of the two states, until it has come past all of it. */
+/** A scan in progress over one group's keys, to copy or delete them. */
 interface Walk {
   readonly walk: KeyWalk;
   readonly from: MovingReplica;
-  /** Whose log gets what it finds. */
+  /** The replica whose log receives the scanned keys. */
   readonly into: MovingReplica;
   readonly store: StateMachine;
   readonly terms: readonly [number, number];
-  /** 0: it deletes keys of slots that the group does not have. */
+  /**
+   * The migration attempt, or 0 for a cleanup scan that deletes keys of slots the group does not
+   * own.
+   */
   readonly attempt: number;
   readonly first: number;
   readonly end: number;
-  /** Since when nobody serves the slots: until then the group that had them answered. */
+  /** When the source gave up the slots, which is when they became unavailable. */
   givenAtMs: number;
   portions: number;
   inFlight: number;
@@ -52,24 +56,24 @@ interface Walk {
 }
 
 /**
- * Slots that go at a time. While they do, their keys are in both groups: a sixteenth of all,
- * beside what the limits say, where the two are on the same nodes (R48).
+ * Slots migrated at a time. Their keys exist in both groups meanwhile, so a node that hosts both
+ * can exceed its cache limits by a sixteenth.
  */
 const SLOTS_PER_MOVE = 64;
-/** Portions on their way at a time: callers' entries go between them. */
+/** Limit on key chunks in flight, so that client writes are interleaved with them. */
 const PORTIONS_MAX = 2;
 
 export class SlotMigration {
   readonly #parts: MigrationParts;
   #walk: Walk | undefined;
-  /** A step is on its way into a log. */
+  /** Whether a migration command is in flight. */
   #isWaiting = false;
 
   constructor(parts: MigrationParts) {
     this.#parts = parts;
   }
 
-  /** Once per turn; true: it can go on at once. */
+  /** Called once per turn. Returns true if it can continue immediately. */
   step(): boolean {
     const job = this.#job();
     if (this.#walk !== undefined && (job === undefined || !isGoingOn(this.#walk))) this.#stop();
@@ -77,7 +81,7 @@ export class SlotMigration {
     return this.#walk === undefined ? this.#begin(job) : this.#goOn(this.#walk, job);
   }
 
-  /** The part of a split that is still to come about, if this node leads both groups. */
+  /** The next unfinished part of the current split, if this node leads both groups. */
   #job(): Job | undefined {
     const { replicaOf } = this.#parts;
     const split = replicaOf(0)?.store.groups().split;
@@ -88,13 +92,13 @@ export class SlotMigration {
     return part && target?.isSettled === true ? { source, target, part } : undefined;
   }
 
-  /** What is left of before comes first. */
+  /** Cleans up after any earlier attempt, then starts migrating the next range. */
   #begin({ part, source, target }: Job): boolean {
     const { giving, hasStrays, map } = source.store.slots.state;
     const { hasStrays: hasOthers, map: theirs, taking } = target.store.slots.state;
     if (taking !== undefined) return this.#take(target, 'drop', taking);
     if (giving !== undefined) {
-      // Its end is known once the entry that began it has been applied here.
+      // The attempt's outcome is known only once the target has applied the entry that began it.
       if (target.store.appliedIndex < giving.attempt) return false;
       const isOpen = theirs[giving.first] === target.group;
       return this.#take(source, isOpen ? 'gone' : 'keep', giving);
@@ -104,7 +108,8 @@ export class SlotMigration {
     if (this.#isBehind(target)) return false;
     const first = map.indexOf(source.group, part.first);
     if (theirs[first] === target.group) {
-      // The log that gave it was cut off when one node went on alone (R47): theirs is newer.
+      // Single-node recovery truncated the entry that gave this slot away. The target's state is
+      // newer.
       return this.#take(source, 'give', { group: target.group, first, end: first + 1, attempt: 0 });
     }
     const last = theirs.indexOf(target.group, first);
@@ -115,7 +120,10 @@ export class SlotMigration {
     });
   }
 
-  /** Nobody may read there by permissions that were taken away (R49). */
+  /**
+   * Whether the target lacks the latest policy or settings. It must not serve keys under revoked
+   * permissions.
+   */
   #isBehind({ store }: MovingReplica): boolean {
     const meta = this.#parts.replicaOf(0)?.store;
     if (meta === undefined) return true;
@@ -151,7 +159,7 @@ export class SlotMigration {
     const keys = walk.walk.next(nowMs);
     if (keys === 'more') return true;
     if (keys !== 'end' && !this.#send(walk, keys)) {
-      // What was read is lost: the log takes nothing now.
+      // The proposal queue is full and this chunk is lost, so the attempt must restart.
       walk.hasFailed = true;
       return true;
     }
@@ -168,7 +176,8 @@ export class SlotMigration {
         walk.givenAtMs = this.#parts.clock.nowMs();
       });
     }
-    // In one turn with what was left: one message to each follower, and one sync.
+    // Open the slots in the same turn as the last chunk, so that they share one message and one
+    // fsync.
     return this.#take(target, 'open', { group: source.group, first, end, attempt }, () => {
       const [from, to] = [source.group, target.group];
       const outOfServiceMs = Math.ceil(this.#parts.clock.nowMs() - walk.givenAtMs);
@@ -190,7 +199,7 @@ export class SlotMigration {
     return true;
   }
 
-  /** One step into the log of the replica; `done` hears of the entry's index. */
+  /** Proposes one migration step to the replica. On success, `done` gets the entry's index. */
   #take(
     replica: MovingReplica,
     step: SlotStep,
@@ -199,7 +208,8 @@ export class SlotMigration {
   ): boolean {
     const { attempt, end, first, group } = move;
     const walk = this.#walk;
-    // Opening takes a revision of its own, so that a gap there lies after every watcher's position.
+    // Opening uses a new revision, so that a watch gap at that point is after every watcher's
+    // position.
     const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
     const [portions, revision] = step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, 0];
     const slots = { group, first, end, attempt, portions, revision };
@@ -223,7 +233,9 @@ export class SlotMigration {
 
 const nothing = { attempt: 0, end: 0, first: 0, group: 0 };
 
-/** Both still lead as they did when it began, and nothing of it was lost. */
+/**
+ * Whether both replicas still lead in the same terms as when the scan began, and no chunk was lost.
+ */
 function isGoingOn({ from, hasFailed, into, store, terms, walk }: Walk): boolean {
   const isSame = from.leads && into.leads && from.term === terms[0] && into.term === terms[1];
   return isSame && from.store === store && !hasFailed && !walk.isBroken;

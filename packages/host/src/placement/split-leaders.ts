@@ -1,4 +1,6 @@
-/** Who should lead while a group is split (R41): slots move on a node that leads both groups. */
+/**
+ * Plans leader transfers during a split, because slot migration needs one node to lead both groups.
+ */
 import type { ReplicaId } from '@cashe/raft';
 import type { PlacedReplica, SlotPart, SlotState, Split } from '@cashe/store';
 
@@ -10,13 +12,12 @@ interface Voter {
 interface Leadership {
   readonly split: Split;
   readonly placement: readonly PlacedReplica[];
-  /** As the group's leader told last; undefined: none has yet. */
+  /** The voters in the group's latest report, or undefined if there is none yet. */
   readonly votersOf: (group: number) => readonly ReplicaId[] | undefined;
-  /** This node. */
   readonly selfUid: string;
-  /** Where the group leads that is split; undefined: nobody is known to. */
+  /** The node that leads the group being split, or undefined if unknown. */
   readonly leaderUid: string | undefined;
-  /** Of that group, if it is led here: what it has, and who could take over. */
+  /** If this node leads the group being split: its slots, and the voters that could take over. */
   readonly source: { readonly slots: SlotState; readonly able: readonly Voter[] } | undefined;
 }
 
@@ -25,7 +26,7 @@ interface HandedOver {
   readonly to: ReplicaId;
 }
 
-/** The next part that is to come about; undefined: all have. */
+/** The next unfinished part of the split, or undefined if all are done. */
 export function partUnderWay(split: Split, slots: SlotState): SlotPart | undefined {
   const { giving, hasStrays, map } = slots;
   return split.parts.find(({ end, first, group }) => {
@@ -35,9 +36,9 @@ export function partUnderWay(split: Split, slots: SlotState): SlotPart | undefin
 }
 
 /**
- * What this node hands over, if it leads it. The new groups follow the one that is split, which
- * itself goes to where the next of them has a voter: a learner may never become one, as the second
- * of two replicas does not.
+ * The transfers that this node should make, for groups that it leads. The new shards' leaders move
+ * to the source's leader. The source's leader moves to a node where the next new shard has a voter.
+ * A learner is not enough, because it may never be promoted (as the second of two replicas is not).
  */
 export function handedOver(input: Leadership): readonly HandedOver[] {
   const { leaderUid, placement, selfUid, source, split, votersOf } = input;

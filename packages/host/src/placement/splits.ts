@@ -1,6 +1,6 @@
 /**
- * Splits of groups on the leader of group 0 (R41): it decides which groups are to be, records them,
- * and says when all of a split has come about. What happens between is in slot-mover.ts.
+ * Coordinates shard splits on the meta group's leader: decides when to split, records the new
+ * shards, and records the end of the split. slot-migration.ts moves the data.
  */
 import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/codec';
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
@@ -16,7 +16,7 @@ import { HoldRecorder } from './split-holds.js';
 
 interface SplitCall {
   readonly group: number;
-  /** 0: the default number of groups. */
+  /** The number of shards to split into, or 0 for the default. */
   readonly into: number;
   readonly isAutomatic?: true;
 }
@@ -24,7 +24,10 @@ interface SplitCall {
 interface SplitParts {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Clients of clusters that an older release founded may not follow slots. */
+  /**
+   * False if an older release bootstrapped the cluster, since its clients may not handle slot
+   * moves.
+   */
   readonly growsByItself: boolean;
   readonly isFoundedOpen: boolean;
   readonly splitAfterMs: number;
@@ -37,7 +40,7 @@ interface Progress {
   readonly isOver: boolean;
 }
 
-/** For the record of a split that nobody has asked for. */
+/** Deadline for recording an automatic split. */
 const RECORD_MS = 10_000;
 
 export class Splits {
@@ -46,11 +49,11 @@ export class Splits {
   readonly #joiningNodes: JoinWait;
   readonly #holds: HoldRecorder;
   #isEnding = false;
-  /** Who could bear groups when it was looked at last, and since when it is them. */
+  /** The nodes that could host shards at the last check, and since when that set is unchanged. */
   #hosts = '';
   #sinceMs = 0;
 
-  /** `meta` is this node's replica of group 0. */
+  /** `meta` is this node's replica of the meta group. */
   constructor(parts: SplitParts, meta: Replica) {
     this.#parts = parts;
     this.#meta = meta;
@@ -63,12 +66,12 @@ export class Splits {
     this.#holds.add(holds);
   }
 
-  /** Nodes that have joined get group 0 only once it is split. */
+  /** Whether joining nodes must wait for their meta group snapshot until that group is split. */
   get putsOffNewcomers(): boolean {
     return this.#joiningNodes.isOn;
   }
 
-  /** A sentence for people while a group is being split, or is about to be. */
+  /** A human-readable status while a split is in progress or imminent. */
   get waitsFor(): readonly string[] {
     const { split } = this.#meta.store.groups();
     if (split === undefined) {
@@ -79,7 +82,7 @@ export class Splits {
     return [`group ${split.group} is being split: ${moved} of ${all} slots have moved`];
   }
 
-  /** undefined: no group is being split. */
+  /** Undefined if no split is in progress. */
   get progress(): Pick<MoveProgress, 'slotsMoved' | 'slotsToMove'> | undefined {
     const { split } = this.#meta.store.groups();
     if (split === undefined) return undefined;
@@ -87,7 +90,7 @@ export class Splits {
     return { slotsMoved: moved, slotsToMove: all };
   }
 
-  /** `isMoving`: replicas have yet to go to where they should be. */
+  /** `isMoving` is true while replica moves are pending. */
   step(isMoving: boolean): void {
     if (!this.#parts.growsByItself && this.#wantedGroup() !== undefined) {
       this.hold(SplitHold.OLD_CLUSTER);
@@ -96,7 +99,8 @@ export class Splits {
     const { split } = this.#meta.store.groups();
     const isComing = (split?.group ?? this.#nextGroup()) === 0;
     const { clock, isFoundedOpen } = this.#parts;
-    // They would show the cluster to everybody meanwhile, as it was founded.
+    // Do not delay joining nodes if access has been restricted since bootstrap. They would expose
+    // the cluster under the original open policy while they wait.
     const wasClosed = isFoundedOpen && !isOpenPolicy(this.#meta.store.access());
     this.#joiningNodes.step(isComing && !wasClosed, clock.nowMs());
     if (!this.#meta.isSettled) return;
@@ -104,7 +108,10 @@ export class Splits {
     this.#grow(isMoving || split !== undefined);
   }
 
-  /** A cluster of more nodes than copies has as many groups as nodes, or more (R46). */
+  /**
+   * Splits automatically until there are as many shards as nodes, if there are more nodes than the
+   * replication factor.
+   */
   #grow(isBusy: boolean): void {
     const { clock, log, splitAfterMs } = this.#parts;
     const known = this.#bearers()
@@ -123,7 +130,7 @@ export class Splits {
       if (answer.result === 'refused') {
         log.info('a group is not split for more nodes', { group, reason: answer.message });
       } else if (known === this.#hosts) {
-        // The next split for the same nodes need not wait for them again.
+        // The nodes have not changed, so the next split need not wait again.
         this.#sinceMs = nowMs - splitAfterMs;
       }
     });
@@ -147,7 +154,7 @@ export class Splits {
     return this.#ableNodes().filter(({ cordoned }) => !cordoned);
   }
 
-  /** Records the end of a split once all groups have told that it has come about. */
+  /** Records the end of a split once all groups involved report that the migration is done. */
   #end(split: Split): void {
     if (this.#isEnding || !this.#progress(split).isOver) return;
     const { group } = split;
@@ -157,7 +164,7 @@ export class Splits {
     });
   }
 
-  /** Answers once it is recorded; from then on it comes about by itself. */
+  /** Responds once the split is recorded. It then proceeds in the background. */
   start(call: SplitCall, deadlineMs: number, done: (answer: AdminResponse) => void): void {
     const { group } = call;
     const { store } = this.#meta;
@@ -190,7 +197,10 @@ export class Splits {
     });
   }
 
-  /** Where the new groups begin: slots go over on a node that leads both (R41). */
+  /**
+   * The nodes for the new shards' first replicas: the source's nodes, because migration needs a
+   * node that leads both.
+   */
   #hostsFor(group: number): readonly NodeRecord[] {
     const { store } = this.#meta;
     if (group !== 0) return hostsOf(store, group).filter(({ leaving }) => !leaving);
@@ -202,8 +212,9 @@ export class Splits {
   }
 
   /**
-   * As many as group 0 has, up to the factor, and an odd number: groups that begin on fewer could
-   * be stopped for good by the loss of one node that group 0 survives.
+   * The voter count for new shards: the meta group's, capped at the replication factor and rounded
+   * down to odd. With fewer, a node loss that the meta group survives could stop a shard
+   * permanently.
    */
   #votersWanted(): number {
     const { raft, store } = this.#meta;
@@ -212,7 +223,7 @@ export class Splits {
     return most % 2 === 0 ? most - 1 : most;
   }
 
-  /** They answer, have caught up or wait for that, and are to stay. */
+  /** The responsive nodes that are not leaving and have caught up or are waiting for the split. */
   #ableNodes(): readonly NodeRecord[] {
     const { raft, replicaId, store } = this.#meta;
     const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');
@@ -229,7 +240,7 @@ export class Splits {
     return { moved, all, isOver: moved === all && isIdle && this.#isRid(group, all) };
   }
 
-  /** The group that was split has nothing left of what it was to give. */
+  /** Whether the source group has given away all migrated slots and deleted their keys. */
   #isRid(group: number, given: number): boolean {
     const { slots } = this.#meta.store;
     if (group === 0) return slots.count === 0 && !isMoving(slots.state);
@@ -239,7 +250,7 @@ export class Splits {
   }
 }
 
-/** The one with most slots; undefined: there are enough groups for so many nodes. */
+/** The shard with the most slots, or undefined if there are enough shards for this many nodes. */
 export function groupToSplit(
   slots: SlotMap,
   nodes: number,

@@ -1,6 +1,6 @@
 /**
- * Brings a replica back from stable storage: the state machine from its snapshot, then the log
- * after it in bounded pieces, applying what is known to be committed on the way (R37).
+ * Recovers a replica from disk at startup: restores the state machine from its snapshot, then reads
+ * the following log in bounded chunks and applies the entries known to be committed.
  */
 import { decodeEntry, ownedBytes } from '@cashe/codec';
 import type {
@@ -23,7 +23,7 @@ interface BootedReplica {
   readonly restored: RestoredState;
   readonly store: StateMachine;
   readonly stamp: LogStamp;
-  /** What changed of late; undefined: nothing ever did. */
+  /** Recent changes, for resuming watches. Undefined for a new replica. */
   readonly history: ChangeHistory | undefined;
 }
 
@@ -32,18 +32,21 @@ interface BootParts {
   readonly snapshots: Pick<SnapshotStore, 'open'>;
   readonly scheduler: Scheduler;
   readonly configurationCodec: ConfigurationCodec;
-  /** Bytes of entries kept in memory once applied (R6). */
+  /** Bytes of applied entries to keep in memory. */
   readonly tailBytesMax: number;
-  /** Of changes that are remembered (R23); undefined: none are. */
+  /** Size limit of the watch history. If undefined, no history is rebuilt. */
   readonly changeBytesMax?: number | undefined;
   /** Bytes read from the log at a time. */
   readonly readBytesMax: number;
-  /** The state of a group that has no snapshot yet. */
+  /** Creates the state machine of a group that has no snapshot yet. */
   newStore(group: number): StateMachine;
   readonly onApplied: ApplyObserver | undefined;
 }
 
-/** To remember the changes of an entry costs a little: those of a long log are not all of use. */
+/**
+ * Recording changes slows replay, so the watch history is rebuilt only from this many final
+ * entries.
+ */
 const RECALLED_ENTRIES_MAX = 4096;
 const SAMPLED_ENTRIES_MAX = 16;
 
@@ -109,7 +112,10 @@ function stampWallMs({ lastEntryWallTimeMs, lastIndex, replicaId, snapshot }: Gr
   return isOnlyVoter ? lastEntryWallTimeMs : 0;
 }
 
-/** How many entries at the end of the log are recalled, if they have as many ops as these. */
+/**
+ * How many final log entries to rebuild the watch history from, estimated from these entries' op
+ * counts.
+ */
 function recalledEntries(entries: readonly Entry[]): number {
   const sample = entries.slice(-SAMPLED_ENTRIES_MAX).filter(({ kind }) => kind === 'normal');
   const envelopes = sample.flatMap(({ data }) => decodeEntry(data).header.envelopes);
@@ -118,13 +124,18 @@ function recalledEntries(entries: readonly Entry[]): number {
   return Math.min(RECALLED_ENTRIES_MAX, (RECALLED_CHANGES_MAX * sample.length) / ops);
 }
 
-/** Watches of before go on where they stood, if nothing before that matters to them. */
+/**
+ * Starts recording all changes, so that watches from before the restart can resume without a gap.
+ */
 function recall(store: StateMachine, history: ChangeHistory): void {
   history.recall({ revision: store.stats().revision + 1, ordinal: 0 });
   store.watchChanges(history);
 }
 
-/** The newest entries, at most `tailBytesMax` of what is applied, and what lies before them. */
+/**
+ * Collects the in-memory log during replay, keeping at most `tailBytesMax` of applied entries, and
+ * tracks its base.
+ */
 class BootTail {
   readonly #parts: BootParts;
   #entries: Entry[] = [];
@@ -147,7 +158,7 @@ class BootTail {
   }
 
   push(entry: Entry, appliedIndex: LogIndex): void {
-    // A slice of the log is mostly padding.
+    // Copy the data, because a view would pin a WAL read buffer that is mostly padding.
     this.#entries.push({ ...entry, data: ownedBytes(entry.data) });
     this.#bytes += entry.data.length;
     if (entry.kind === 'normal') this.lastNormal = entry;
@@ -176,7 +187,10 @@ class BootTail {
   }
 }
 
-/** What is committed may have been known, and in force, when the node stopped (R57). */
+/**
+ * Whether the entry enables leases. It may have been committed and applied before the restart, even
+ * if the stored commit index does not show that.
+ */
 function allowsLeases({ kind, data }: Entry): boolean {
   if (kind !== 'normal') return false;
   const { command } = decodeEntry(data).header;

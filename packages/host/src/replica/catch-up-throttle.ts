@@ -1,8 +1,8 @@
 /**
- * How a replica catches up that has no vote yet: nobody waits for it, but for the other groups of
- * its node, which may have moved there a moment ago. So it rests for longer than it worked, and
- * takes no further entries then, nor with many to apply; its leader sends no more until it does.
- * That ends after a minute: with more writes than it can take in that way it never got its vote.
+ * Throttles a learner's catch-up. No commit waits for a learner, but commits do wait for the other
+ * groups on its node. So the learner sleeps for longer than it works, and accepts no appends while
+ * it sleeps or has a large apply backlog, which backpressures its leader. Throttling ends after a
+ * minute, because under heavy writes a throttled learner would never catch up.
  */
 import type { Entry, LogIndex } from '@cashe/raft';
 import type { PeerMessage } from '../ports.js';
@@ -11,9 +11,15 @@ import type { ReplicaContext } from './replica-context.js';
 
 type Context = Pick<ReplicaContext, 'clock' | 'config'>;
 
-/** An eighth of the time is its own to apply in; to receive and log takes about as much again. */
+/**
+ * Sleep time per unit of work. Applying gets an eighth of the time, and receiving and logging cost
+ * about as much again.
+ */
 export const REST_PER_WORK = 7;
-/** A call of another group passes several turns of the node, and waits for a step in each. */
+/**
+ * Throttled steps are short, because another group's request spans several turns and waits for a
+ * step in each.
+ */
 const PACED_STEP_MS = 1;
 const PACED_STEP_BYTES = 32 * 1024;
 
@@ -26,11 +32,14 @@ export class CatchUp {
     return this.#isThrottled;
   }
 
-  /** Once per tick; `isPatient`: it has no vote, but its node has one in another group. */
+  /**
+   * Called once per tick. `isPatient` means that this replica is a learner and its node votes in
+   * another group.
+   */
   tick(isPatient: boolean, appliedIndex: LogIndex, { clock, config }: Context): void {
     const nowMs = clock.nowMs();
     const pacedMs = config.learnerTicksMax * config.tickMs;
-    // The wait for a snapshot has bounds of its own.
+    // Time spent waiting for the first snapshot does not count. That wait has its own limits.
     if (appliedIndex === 0) this.#sinceMs = undefined;
     this.#sinceMs = isPatient ? (this.#sinceMs ?? nowMs) : undefined;
     this.#isThrottled = this.#sinceMs !== undefined && nowMs - this.#sinceMs < pacedMs;
@@ -40,12 +49,14 @@ export class CatchUp {
     return this.#isThrottled && nowMs < this.#restsUntilMs;
   }
 
-  /** Something is to be applied at once; while it rests, the next tick is soon enough. */
+  /**
+   * Whether there are entries to apply now. While the replica sleeps, they wait for a later tick.
+   */
   hasWork({ hasSome }: CommittedEntries, { clock }: Context): boolean {
     return hasSome && !this.#rests(clock.nowMs());
   }
 
-  /** One bounded step; returns how many entries it was. */
+  /** Applies one bounded batch of entries and returns their count. */
   apply(committed: CommittedEntries, context: Context, apply: (entry: Entry) => void): number {
     if (!this.hasWork(committed, context)) return 0;
     const { clock, config } = context;
@@ -58,14 +69,14 @@ export class CatchUp {
     return count;
   }
 
-  /** What is to be stepped now, taken from the inbox. */
+  /** Removes and returns the inbox messages to process in this turn. */
   take(inbox: PeerMessage[], { bytes }: CommittedEntries, context: Context): PeerMessage[] {
     const { inboxPerStepMax: countMax, learnerBytesMax } = context.config;
     const isBehind = this.#isThrottled && bytes > learnerBytesMax;
     if (!isBehind && !this.#rests(context.clock.nowMs())) {
       return inbox.splice(0, this.#isThrottled ? Math.min(countMax, portionOf(inbox)) : countMax);
     }
-    // All appends keep their order: an empty one asks whether those before it have come.
+    // Hold back all appends, in order. Even an empty one checks that the earlier ones have arrived.
     const waiting = inbox.filter(isAppend);
     const others = inbox.filter((message) => !isAppend(message));
     inbox.splice(0, inbox.length, ...waiting, ...others.slice(countMax));
@@ -73,7 +84,7 @@ export class CatchUp {
   }
 }
 
-/** How many of the messages make one step. */
+/** How many inbox messages fit in one throttled step. */
 function portionOf(inbox: readonly PeerMessage[]): number {
   let bytes = 0;
   const last = inbox.findIndex((message) => {

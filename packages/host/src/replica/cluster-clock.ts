@@ -1,36 +1,37 @@
 /**
- * Cluster time (R16): ms since genesis, carried by the log and by the leader's messages. Not wall
- * time. Every estimate is a lower bound of what its leader has reached, and is worth nothing once a
- * later leader has stamped entries: that one may have started from less, and a lease it began must
- * not be judged by a clock that runs ahead of its own.
+ * Cluster time: the milliseconds since bootstrap, carried by log entries and the leader's messages.
+ * It is not wall time. Each replica's estimate is a lower bound of one leader's clock, and becomes
+ * invalid once a later leader has stamped entries. That leader may have started from a lower time,
+ * and a TTL that it set must not be judged by a clock that is ahead of its own. See
+ * docs/internals.md#cluster-time-and-expiry.
  */
 import { MessageDelay } from '../loop/message-delay.js';
 
 interface HeardTime {
   readonly timeMs: number;
-  /** Of the leader it comes from. */
+  /** The term of the leader that this time came from. */
   readonly term: number;
 }
 
 interface Estimate extends HeardTime {
-  /** Local monotonic time it was known at. */
+  /** The local monotonic time at which `timeMs` was observed. */
   readonly atMs: number;
-  /** Of its growth to that of the local clock: 1 where this replica's own clock is the leader's. */
+  /** How fast the estimate advances relative to the local clock. 1 on the leader. */
   readonly rate: number;
 }
 
-/** What a new leader's log says of the time. */
+/** The last timestamp in a new leader's log. */
 export interface LastStamp {
   readonly timeMs: number;
-  /** Of the last entry that carries a time. */
+  /** The term of the last entry that has a timestamp. */
   readonly term: number;
-  /** Wall time since it was written; used only when nobody has an estimate. */
+  /** Wall time since that entry was written. Used only if no replica has an estimate. */
   readonly wallGapMs: number;
   /** TTLs keep running through the gap, so it counts in full. */
   readonly countsDowntime?: boolean;
 }
 
-/** What a leader's messages say of the time. */
+/** The timestamp in a leader's message. */
 export interface ClockedMessage {
   readonly clusterTime: number;
   readonly term: number;
@@ -38,39 +39,45 @@ export interface ClockedMessage {
 
 export class ClusterClock {
   readonly messageDelay: MessageDelay = new MessageDelay();
-  /** undefined: nothing but the log told the time since this process started. */
+  /** Undefined until this replica has led or received a leader's time since the process started. */
   #estimate: Estimate | undefined;
   #vote: HeardTime | undefined;
-  /** What is known apart from leading; undefined: this time is the cluster's, or we do not lead. */
+  /**
+   * The estimate from before this replica led, restored if it steps down before committing an
+   * entry. Undefined otherwise.
+   */
   #beforeLeading: { readonly estimate: Estimate | undefined } | undefined;
   /**
-   * Leading with a clock that only wall time could set (R16), and the entry that restarts all
-   * leases is not applied yet.
+   * This leader derived its time from the wall clock, and has not yet applied the entry that
+   * restarts all TTLs.
    */
   #provisional = false;
 
-  /** This replica's estimate; 0 while nothing has told the time since it started. */
+  /** This replica's estimate of cluster time, or 0 if it has none. */
   estimate(nowMs: number): number {
     const known = this.#estimate;
     return known === undefined ? 0 : known.timeMs + (nowMs - known.atMs) * known.rate;
   }
 
-  /** What others may be told; 0 while this leader's time may still be replaced by another's. */
+  /**
+   * The time to put in outgoing messages. 0 while another leader's time could still replace this
+   * leader's.
+   */
   told(nowMs: number): number {
     return this.#beforeLeading !== undefined || this.#provisional ? 0 : this.stamp(nowMs);
   }
 
-  /** Until when a stale read may call a lease over; 0 while all leases are about to restart. */
+  /** The time by which stale reads judge expiry. 0 while all TTLs are about to restart. */
   hiddenUntil(nowMs: number): number {
     return this.#provisional ? 0 : this.stamp(nowMs);
   }
 
-  /** The term of the leader whose time `told` goes on with. */
+  /** The term of the leader that this replica's time derives from. */
   get toldTerm(): number {
     return this.#estimate?.term ?? 0;
   }
 
-  /** A message of the leader of `term` carried `timeMs`; 0: it does not say. */
+  /** Records the time in a message from the leader of `term`. 0 means that the message has none. */
   observe(timeMs: number, term: number, nowMs: number): void {
     if (timeMs === 0) return;
     this.messageDelay.observe(timeMs, term, nowMs);
@@ -80,7 +87,7 @@ export class ClusterClock {
     this.#estimate = { timeMs, atMs: nowMs, term, rate: HEARD_RATE };
   }
 
-  /** A voter's estimate and the term of the leader it has it from; 0 when it has none. */
+  /** Records a voter's estimate (0 if it has none) and the term of the leader that it came from. */
   observeVote(timeMs: number, term: number): void {
     const vote = this.#vote;
     if (timeMs === 0 || (vote !== undefined && term < vote.term)) return;
@@ -90,10 +97,10 @@ export class ClusterClock {
   }
 
   /**
-   * Starts counting as leader of `term`. The wall clock serves only when neither this replica nor a
-   * voter has an estimate that is still worth something. In that case leases must restart at
-   * full length (those of locks only, if downtime counts), and until an entry that says so is
-   * applied nobody is told the time.
+   * Starts the clock as leader of `term`. The wall clock is used only if neither this replica nor a
+   * voter has a valid estimate. In that case TTLs must restart at full length (only those of locks,
+   * if downtime counts), and the time is not published until the entry that restarts them is
+   * applied.
    */
   lead(last: LastStamp, term: number, nowMs: number): void {
     const before = this.#estimate;
@@ -113,22 +120,27 @@ export class ClusterClock {
     return this.#provisional;
   }
 
-  /** Leading, and no entry of the own term is known to be committed. */
+  /** Whether this replica leads but has not yet committed an entry of its own term. */
   get isUnsettled(): boolean {
     return this.#beforeLeading !== undefined;
   }
 
-  /** An own entry is committed: every later leader has it, and knows whose time counts. */
+  /**
+   * Called once an entry of this term is committed. Every later leader then knows that this term's
+   * time is the valid one.
+   */
   settle(): void {
     this.#beforeLeading = undefined;
   }
 
-  /** The entry that restarts the leases is applied: from here on the time is the cluster's. */
+  /**
+   * Called once the entry that restarts TTLs is applied. From then on this time is authoritative.
+   */
   confirm(): void {
     this.#provisional = false;
   }
 
-  /** No longer leader. A time that was never the cluster's is forgotten. */
+  /** Called on losing leadership. Discards a time that never became authoritative. */
   stepDown(): void {
     if (this.#beforeLeading !== undefined) this.#estimate = this.#beforeLeading.estimate;
     else if (this.#provisional) this.#estimate = undefined;
@@ -136,21 +148,21 @@ export class ClusterClock {
     this.#provisional = false;
   }
 
-  /** The estimate as an integer: for an entry, or for what is read. */
+  /** The estimate in whole ms, for stamping entries and serving reads. */
   stamp(nowMs: number): number {
     return Math.floor(this.estimate(nowMs));
   }
 }
 
 /**
- * The clocks of two nodes differ in rate by at most 0.2 %: each has 500 ppm of slewing and as much
- * of its own. What was heard grows by that much less than the local clock. Else the maximum over
- * all messages of a term would keep the error of the whole term, not that since the last message:
- * the estimate of a quicker clock would be ahead of its leader, by more the longer that one leads.
+ * Two nodes' clock rates differ by at most 0.2 % (500 ppm of slewing plus 500 ppm of drift each),
+ * so a follower's estimate advances that much slower than its local clock. Otherwise, since the
+ * estimate is a maximum over all messages of a term, a faster clock would run ever further ahead of
+ * its leader.
  */
 const HEARD_RATE = 1 - 0.002;
 
-/** Clock fallback never jumps further than this when all TTLs restart. */
+/** The largest jump in cluster time when it is derived from the wall clock and all TTLs restart. */
 const WALL_GAP_MS_MAX = 3_600_000;
 /** Ten years: even absurd wall clocks leave cluster time far below 2^53. */
 const DOWNTIME_MS_MAX = 10 * 365 * 86_400_000;

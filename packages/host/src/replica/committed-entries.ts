@@ -1,10 +1,12 @@
-/** Committed entries on their way into the state machine, in bounded steps (R34). */
+/**
+ * A queue of committed entries, applied in bounded steps so that the event loop stays responsive.
+ */
 import type { Entry } from '@cashe/raft';
 
 export class CommittedEntries {
   #entries: Entry[] = [];
   #head = 0;
-  /** Of their data. */
+  /** Total data bytes of the queued entries. */
   bytes = 0;
 
   get hasSome(): boolean {
@@ -25,8 +27,9 @@ export class CommittedEntries {
   }
 
   /**
-   * Units of work: one per 64 bytes of entry plus a constant; about one per op. `isOver` is asked
-   * after each entry, since code that has just begun to run takes many times as long.
+   * Applies entries for up to `unitsMax` units of work: one per 64 bytes plus a constant per entry,
+   * or about one per op. Also checks `isOver` after each entry, because code that is not yet
+   * JIT-compiled is many times slower.
    */
   apply(unitsMax: number, isOver: () => boolean, apply: (entry: Entry) => void): number {
     let units = unitsMax;
@@ -45,7 +48,7 @@ export class CommittedEntries {
     return count;
   }
 
-  /** There may always be some that wait: no more than those are kept beside them. */
+  /** Compacts the array, because under load the queue may never become empty. */
   #forgetApplied(): void {
     this.#entries.splice(0, this.#head);
     this.#head = 0;

@@ -1,7 +1,7 @@
 /**
- * The leader's count of the replicas' digests (R12). Once a majority of the voters agrees on the
- * digest of an index, whoever differs must stop; when all voters answered and no majority agrees,
- * nobody can be trusted and all stop.
+ * The leader's tally of replica state digests. Once a majority of voters agrees on the digest at an
+ * index, every replica that differs must stop. If all voters have reported and there is no
+ * majority, no replica can be trusted and all stop.
  */
 import type { Configuration, LogIndex, ReplicaId } from '@cashe/raft';
 import type { Digest } from '../ports.js';
@@ -11,7 +11,7 @@ type DigestDecision =
   | { readonly kind: 'agreed'; readonly digest: Digest; readonly differing: readonly ReplicaId[] }
   | { readonly kind: 'split'; readonly index: LogIndex };
 
-/** Indices counted at a time; the oldest goes, which only loses one comparison. */
+/** Log indexes tallied at a time. Dropping the oldest loses only one comparison. */
 const INDICES_MAX = 8;
 
 export class DigestVotes {
@@ -39,7 +39,7 @@ function decide(
   configuration: Configuration,
   index: LogIndex,
 ): DigestDecision {
-  // While joint two majorities count; the next digest comes when the change is through.
+  // A joint configuration would need two majorities. Skip it and compare a later digest.
   if (configuration.votersOutgoing.length > 0) return { kind: 'open' };
   const { voters } = configuration;
   for (const voter of voters) {

@@ -1,4 +1,7 @@
-/** How old a replica's state is (R24): since when it holds all that the leader had committed. */
+/**
+ * Tracks a replica's staleness: the time since it last had everything that the leader had
+ * committed.
+ */
 import type { LogIndex } from '@cashe/raft';
 
 export class Freshness {
@@ -6,9 +9,9 @@ export class Freshness {
   #heardAtMs = 0;
   #freshAtMs = 0;
 
-  /** A message of the current leader told how far it has committed. */
+  /** Records the commit index in a message from the current leader. */
   heard(commitIndex: LogIndex, nowMs: number): void {
-    // An append that had to wait says less than the heartbeats that overtook it.
+    // Ignore a delayed append whose commit index is older than that of heartbeats that overtook it.
     if (commitIndex < this.#heardCommit) return;
     this.#heardCommit = commitIndex;
     this.#heardAtMs = nowMs;
@@ -18,7 +21,7 @@ export class Freshness {
     if (index >= this.#heardCommit) this.#freshAtMs = this.#heardAtMs;
   }
 
-  /** undefined while nothing was heard since the replica started. */
+  /** Undefined until the replica has caught up with a leader since it started. */
   ageMs(nowMs: number): number | undefined {
     return this.#freshAtMs === 0 ? undefined : nowMs - this.#freshAtMs;
   }

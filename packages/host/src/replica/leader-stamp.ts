@@ -1,6 +1,7 @@
 /**
- * When a leader proposes, and what it adds to its entries: cluster time, recency hints, now and
- * then its digest (R12, R16, R18); when an entry is due for the clock's sake alone (R16, R17).
+ * Decides when a new leader may propose, and what it adds to each entry: cluster time, LRU recency
+ * hints and a periodic state digest. Also decides when to propose an empty entry just to advance
+ * cluster time.
  */
 import { type KeySpan, recencyHintBytesMax } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
@@ -16,9 +17,9 @@ export class LeaderStamp {
   readonly #context: ReplicaContext;
   readonly #digests: ReplicaDigests;
   readonly #log: LogStamp;
-  /** Where the entry that restarts the leases was appended; 0: it is still to be proposed. */
+  /** The index of the entry that restarts TTLs, or 0 if it has not been proposed yet. */
   #restartIndex: LogIndex = 0;
-  /** Entry last proposed for the clock's sake; another one waits until it is applied. */
+  /** The index of the last clock-only entry. The next one waits until it is applied. */
   #clockIndex: LogIndex = 0;
   #clockAtMs = 0;
   #isSettled = false;
@@ -39,7 +40,7 @@ export class LeaderStamp {
     return this.#replica.store.settings().ttlAfterRestart === 'continue';
   }
 
-  /** This replica became leader: cluster time goes on from the highest that is known (R16). */
+  /** Called on becoming leader. Cluster time continues from the highest known value. */
   lead(): void {
     const { clusterClock, store } = this.#replica;
     const { clock } = this.#context;
@@ -58,8 +59,8 @@ export class LeaderStamp {
   }
 
   /**
-   * A new leader proposes for clients only once it has applied everything from before its term: the
-   * policy that decides about them may be changed by what it has not applied yet (R40).
+   * Whether the leader has applied all entries of earlier terms. It proposes client writes only
+   * after that, because an unapplied entry may change the access policy.
    */
   get isSettled(): boolean {
     return this.#isSettled;
@@ -72,7 +73,7 @@ export class LeaderStamp {
     this.#digests.clear();
   }
 
-  /** For the next entry; hints only as far as `roomBytes` allow. */
+  /** The stamp for the next entry, with as many recency hints as fit in `roomBytes`. */
   next(roomBytes: number): EntryStamp {
     const { clusterClock, store } = this.#replica;
     return {
@@ -83,14 +84,14 @@ export class LeaderStamp {
     };
   }
 
-  /** Entries were appended from `firstIndex` on; the first that restarts the leases is enough. */
+  /** Called after appending entries at `firstIndex`. Remembers the first one that restarts TTLs. */
   appended(stamps: readonly { readonly restartLeases: boolean }[], firstIndex: LogIndex): void {
     if (!this.#replica.clusterClock.isProvisional || this.#restartIndex !== 0) return;
     const place = stamps.findIndex((stamp) => stamp.restartLeases);
     if (place >= 0) this.#restartIndex = firstIndex + place;
   }
 
-  /** True when the leader has just settled: what is queued can be proposed. */
+  /** Called after applying entries. Returns true if the leader has just become able to propose. */
   applied(index: LogIndex): boolean {
     const { clusterClock, raft } = this.#replica;
     if (clusterClock.isUnsettled && raft.status().ownTermCommitted) clusterClock.settle();
@@ -101,7 +102,7 @@ export class LeaderStamp {
     return this.#isSettled;
   }
 
-  /** Whether an entry is due that carries nothing but the clock. */
+  /** Whether to propose an entry that only advances cluster time. */
   clockDue(readWaits: boolean): boolean {
     const { store, clusterClock } = this.#replica;
     if (this.#clockIndex > store.appliedIndex) return false;
@@ -115,14 +116,14 @@ export class LeaderStamp {
     return (old || restart) && store.needsClock();
   }
 
-  /** The clock's entry was appended at `index`; 0: it was not. */
+  /** Records the index of a clock-only entry, or 0 if it could not be appended. */
   clockProposed(index: LogIndex): void {
     this.#clockIndex = index;
     this.#clockAtMs = this.#context.clock.nowMs();
   }
 }
 
-/** The most recently read keys whose bytes fit; those read longest ago go first (R18). */
+/** The most recently read keys that fit in `bytesMax`. Older ones are dropped. */
 function latestWithin(keys: readonly KeySpan[], bytesMax: number): readonly KeySpan[] {
   let bytes = 0;
   for (let i = keys.length - 1; i >= 0; i -= 1) {

@@ -1,7 +1,7 @@
 /**
- * Whether reads may rest on leases (R57): what the applied settings say, and not while the leader's
- * own log holds a change of them. Who knows that such a change is committed may forget its promises
- * by a restart, and the leader may apply it later than others.
+ * Enables or disables lease reads in the Raft core according to the applied settings. Leases are
+ * also suspended while the leader's log holds an unapplied settings change. A follower may apply
+ * that change first, and would then no longer honour its lease grants after a restart.
  */
 import type { LogIndex } from '@cashe/raft';
 import type { BuiltEntry } from '../requests/writes.js';
@@ -9,9 +9,9 @@ import type { ReplicaView } from './replica-context.js';
 
 export class LeasePermission {
   readonly #replica: Pick<ReplicaView, 'raft' | 'store' | 'leads'>;
-  /** Of the settings that the core was told of; 0: it does not rest on any. */
+  /** The settings revision last passed to the core, or 0 while leases are suspended. */
   #revision = 0;
-  /** Up to here the log holds changes of the settings. */
+  /** The index of the last settings change that this replica appended. */
   #changeIndex: LogIndex = 0;
 
   constructor(replica: Pick<ReplicaView, 'raft' | 'store' | 'leads'>) {
@@ -19,7 +19,7 @@ export class LeasePermission {
     this.applied();
   }
 
-  /** The leader appended these from `firstIndex` on. */
+  /** Called after the leader appends entries at `firstIndex`. */
   appended(built: readonly BuiltEntry[], firstIndex: LogIndex): void {
     const place = built.findLastIndex(
       ({ decoded }) => decoded.payload.header.command?.kind === 'changeSettings',
@@ -30,11 +30,11 @@ export class LeasePermission {
     this.#replica.raft.allowLeases(undefined);
   }
 
-  /** The state machine went on. */
+  /** Called after entries are applied. */
   applied(): void {
     const { raft, store, leads } = this.#replica;
     const revision = store.settingsRevision();
-    // What a leader of the past appended may never be committed.
+    // Wait only while leading, because a former leader's entry may never commit.
     const isChanging = leads && store.appliedIndex < this.#changeIndex;
     if (revision === this.#revision || isChanging) return;
     this.#revision = revision;

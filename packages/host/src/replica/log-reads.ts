@@ -1,6 +1,6 @@
 /**
- * Reads back entries that left the memory tail, for followers that are behind it (R6). One read at
- * a time per replica, beside the turns: a turn asks, a later one hands over what came.
+ * Reads entries from the WAL for followers that need entries no longer in memory. Each replica has
+ * one asynchronous read in flight at a time. A later turn passes the result to the Raft core.
  */
 import type { Entry, Fetch, LogIndex, StoredEntries, Term } from '@cashe/raft';
 import type { Wal } from '../storage-ports.js';
@@ -15,7 +15,7 @@ export class StoredReads {
   readonly #replica: ReplicaView;
   readonly #context: ReplicaContext;
   readonly #wal: Wal;
-  /** At most one per follower: the core asks for no more (`Progress`). */
+  /** At most one per follower, which the Raft core guarantees. */
   #waiting: Fetch[] = [];
   #reading: Fetch | undefined;
   #answers: Reply[] = [];
@@ -32,12 +32,12 @@ export class StoredReads {
     this.#next();
   }
 
-  /** Leadership changed: the core no longer waits for what it asked for. */
+  /** Drops queued fetches after a leadership change, since the core no longer needs them. */
   forget(): void {
     this.#waiting = [];
   }
 
-  /** Hands over what was read since the last turn. */
+  /** Passes the reads completed since the last turn to the Raft core. */
   deliver(): void {
     if (this.#answers.length === 0) return;
     const answers = this.#answers;
@@ -55,7 +55,7 @@ export class StoredReads {
     else this.#readTerm(fetch);
   }
 
-  /** The entry before the first one is read by itself: only its term is wanted. */
+  /** Reads the entry before the requested range, only to learn its term. */
   #readTerm(fetch: Fetch): void {
     this.#read(fetch.fromIndex - 1, 0, ([entry]) => {
       if (entry === undefined) this.#end(fetch, undefined);
@@ -73,13 +73,13 @@ export class StoredReads {
 
   #read(fromIndex: LogIndex, bytesMax: number, done: (entries: readonly Entry[]) => void): void {
     this.#wal.readEntries(this.#replica.group, fromIndex, bytesMax, (error, entries) => {
-      // What was durable is not what was written, or cannot be read: a log to be trusted no more.
+      // Durable data is corrupt or unreadable, so the WAL can no longer be trusted.
       if (error !== undefined) this.#context.fatal(error);
       else done(entries);
     });
   }
 
-  /** The entry a snapshot ends with may be gone, or was never here; the marker has its term. */
+  /** The term at `index` if a snapshot ends there. The entry itself may not be in the WAL. */
   #snapshotTerm(index: LogIndex): Term | undefined {
     const meta = this.#wal.groupLog(this.#replica.group)?.snapshot?.meta;
     return meta?.lastIncludedIndex === index ? meta.lastIncludedTerm : undefined;

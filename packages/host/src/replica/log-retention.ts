@@ -1,30 +1,33 @@
 /**
- * How much of the log a leader keeps below its snapshot, for followers to be served from it (R6).
- * Both bounds are on the bytes of the whole log, since what is kept keeps whole segments.
+ * Decides how much log a leader retains below its snapshot for lagging followers. Both limits apply
+ * to the size of the whole WAL, because a retained entry pins its entire segment.
  */
 import type { LogIndex, ProgressStatus, ReplicaId } from '@cashe/raft';
 import type { WalStatus } from '../storage-ports.js';
 
-/** Of the log's bound: beyond it nobody is waited for, so that writes go on. */
+/**
+ * Above this fraction of the WAL size limit, nothing is retained for followers, so that writes can
+ * continue.
+ */
 const TRANSFER_SHARE_MAX = 0.75;
-/** A follower that is only behind may keep at most this much of it. */
+/** The same threshold for a follower that is merely lagging, and not receiving a snapshot. */
 const BEHIND_SHARE_MAX = 0.5;
 
 export interface RetainedFor {
   readonly progress: readonly ProgressStatus[];
-  /** Per follower that is sent a snapshot, or was not long ago: where that one ends. */
+  /** The snapshot index of each follower that is being sent a snapshot or recently received one. */
   readonly transfers: ReadonlyMap<ReplicaId, LogIndex>;
   readonly followerLogBytesMax: number;
 }
 
 interface Retention {
-  /** Entries up to here may go: nobody else's are kept. */
+  /** Entries up to this index may be deleted. */
   readonly releaseIndex: LogIndex;
-  /** Followers that will need a snapshot, or another one, because of it. */
+  /** Followers that will need a new snapshot as a result. */
   readonly givenUp: readonly ReplicaId[];
 }
 
-/** Of the entries up to `coveredIndex`, which a snapshot covers. */
+/** Decides which of the entries covered by a snapshot at `coveredIndex` may be deleted. */
 export function retention(
   coveredIndex: LogIndex,
   { diskBytes, diskBytesMax }: WalStatus,
@@ -37,7 +40,7 @@ export function retention(
   let releaseIndex = coveredIndex;
   for (const { replicaId, matchIndex } of progress) {
     const transferIndex = transfers.get(replicaId);
-    // The term of the entry before the first one that is missing is needed, too.
+    // Keep one extra entry, whose term is needed as prevLogTerm.
     const neededAfter = Math.max(matchIndex, transferIndex ?? 0) - 1;
     if (neededAfter >= coveredIndex) continue;
     const serves = transferIndex === undefined ? servesBehind : servesTransfers;

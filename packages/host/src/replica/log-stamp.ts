@@ -1,6 +1,6 @@
 /**
- * The cluster time of the last normal entry in a replica's log, and when it was written (R16).
- * Decoded only when asked: a replica needs it once, when it becomes leader.
+ * Tracks the cluster time of the last normal entry in a replica's log, and when it was written. The
+ * entry is decoded lazily, because the time is needed only when the replica becomes leader.
  */
 import { decodeEntry } from '@cashe/codec';
 import type { Entry, Term } from '@cashe/raft';
@@ -9,9 +9,11 @@ export class LogStamp {
   /** The last appended entry carries no time: a leader's no-op, or a configuration. */
   endsUnstamped = false;
   #entry: Entry | undefined;
-  /** Wall time in the header of the block that held it; only for entries read at boot. */
+  /**
+   * The wall time in the header of the entry's WAL block. Set only for an entry read at startup.
+   */
   #wallMs: number;
-  /** Of the last entry in the newest snapshot this replica was restored from. */
+  /** The last included term of the newest snapshot that this replica was restored from. */
   #snapshotTerm: Term;
 
   constructor(entry: Entry | undefined, wallMs: number, snapshotTerm: Term) {
@@ -26,7 +28,7 @@ export class LogStamp {
     this.#snapshotTerm = snapshotTerm;
   }
 
-  /** Of the leader who stamped last, or of a later one. */
+  /** The term of the leader that wrote the last timestamp, or a later term. */
   term(): Term {
     return Math.max(this.#entry?.term ?? 0, this.#snapshotTerm);
   }

@@ -1,4 +1,4 @@
-/** What the parts of a replica need of it, and what a replica needs of its node. */
+/** The interfaces between a replica and its components, and between a replica and its node. */
 import type {
   Entry,
   InstallSnapshotRequest,
@@ -18,7 +18,7 @@ import type { HostTracer } from '../telemetry/tracer.js';
 import type { ChangeFeed } from '../watch/change-feed.js';
 import type { ClusterClock } from './cluster-clock.js';
 
-/** A replica as its parts see it. */
+/** The view of a replica that its components get. */
 export interface ReplicaView {
   readonly group: number;
   readonly replicaId: ReplicaId;
@@ -26,7 +26,10 @@ export interface ReplicaView {
   readonly store: StateMachine;
   readonly clusterClock: ClusterClock;
   readonly leads: boolean;
-  /** It leads, and has applied all that was committed before it did: what it knows counts (R42). */
+  /**
+   * Whether the replica leads and has applied all entries of earlier terms, so that its state is
+   * current.
+   */
   readonly isSettled: boolean;
   readonly leaderId: ReplicaId;
   readonly term: number;
@@ -34,7 +37,7 @@ export interface ReplicaView {
   durable(number: number): void;
 }
 
-/** Hears of every entry a replica applies; no result for one that carries nothing for it. */
+/** Called for every applied entry. `result` is undefined for no-op and configuration entries. */
 export type ApplyObserver = (
   group: number,
   entry: Entry,
@@ -50,17 +53,19 @@ export interface ReplicaContext {
   readonly commit: GroupCommit;
   readonly access: AccessPorts;
   readonly members: () => readonly NodeRecord[];
-  /** What the group holds is about to go elsewhere: it is not worth copying now (R41). */
+  /**
+   * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
+   */
   putsOffNewReplicas(group: number): boolean;
   /** The watched ranges of this node's replica of another group. */
   watchedIn(group: number): readonly ChangeFeed[];
-  /** Something changed that the next turn must look at. */
+  /** Schedules a turn of the host's loop. */
   wake(): void;
-  /** To another replica of the group, at the end of the turn. */
+  /** Sends a message to another replica of the group at the end of the turn. */
   send(group: number, message: PeerMessage): void;
-  /** The replica's state cannot be trusted (R49). */
+  /** Stops the group's replica, because its state cannot be trusted. */
   fail(group: number, error: Error): void;
-  /** The log failed: the node must stop. */
+  /** Stops the node, because the WAL has failed. */
   fatal(error: Error): void;
   /** The known leader or this replica's role changed. */
   onLeadership(replica: ReplicaView, state: SoftState): void;
@@ -76,10 +81,12 @@ export interface ReplicaSnapshots {
   /** Index of the newest durable snapshot; 0: none. */
   readonly index: number;
   tick(): void;
-  /** The core wants `to` to get a snapshot at or above the one the message names. */
+  /** Sends `message.to` a snapshot at or above the index that the message names. */
   send(message: InstallSnapshotRequest): void;
-  /** The core accepted an installed snapshot: where its bytes are, for the log. */
+  /** Called when the core accepts a received snapshot. Returns the marker to write to the WAL. */
   installed(meta: SnapshotMeta): SnapshotMarker;
-  /** The state machine of the snapshot that was installed last; once. */
+  /**
+   * Returns the state machine of the last installed snapshot. May be called only once per snapshot.
+   */
   takeInstalled(): StateMachine;
 }

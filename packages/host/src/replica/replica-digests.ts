@@ -1,6 +1,7 @@
 /**
- * Comparing replicas (R12): the leader attaches its digest now and then, every replica answers
- * with its own at that index, the leader counts. Who differs from the majority stops.
+ * Detects replica divergence. The leader periodically attaches its state digest to an entry, and
+ * each replica reports its own digest at that index. A replica that differs from the majority
+ * stops.
  */
 import type { StateDigest } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
@@ -27,7 +28,7 @@ export class ReplicaDigests {
     this.#votes.clear();
   }
 
-  /** Leader: the digest to attach to the next entry, now and then. */
+  /** Leader only: the digest to attach to the next entry, if one is due. */
   due(): StateDigest | undefined {
     const { appliedIndex } = this.#replica.store;
     if (appliedIndex - this.#lastIndex < this.#context.config.digestEntries) return undefined;
@@ -35,7 +36,10 @@ export class ReplicaDigests {
     return this.#replica.store.digestAt(appliedIndex);
   }
 
-  /** An applied entry carried the leader's digest: answer with this replica's. */
+  /**
+   * If the applied entry carried the leader's digest, reports this replica's digest at the same
+   * index.
+   */
   applied(index: LogIndex, carried: StateDigest | undefined): void {
     if (carried === undefined) return;
     this.#lastIndex = index;
@@ -53,7 +57,7 @@ export class ReplicaDigests {
     if (this.#replica.leads) this.#count(message.from, message.digest);
   }
 
-  /** Only the leader counts. */
+  /** Accepts a verdict only from the current leader. */
   onVerdict({ from, digest, agreed }: DigestVerdict): void {
     if (from === this.#replica.leaderId) this.#obey(digest, agreed);
   }

@@ -1,6 +1,6 @@
 /**
- * One replica of a group on this node: the consensus core, the state machine, and what waits
- * between them. The host calls its steps in the order of a turn; nothing here runs on its own.
+ * One replica of a group on this node: the Raft core, the state machine, and the queues between
+ * them. It has no timers of its own. The host calls its steps in order during each turn.
  */
 import {
   Code,
@@ -56,10 +56,13 @@ export class Replica implements ReplicaView {
   readonly replicaId: ReplicaId;
   readonly raft: RaftCore;
   readonly clusterClock: ClusterClock;
-  /** By the policy in this group's own log: a right that was taken away stays so (R49). */
+  /**
+   * Checks the policy in this group's own state, so a revocation holds even if the meta group's
+   * replica lags.
+   */
   readonly access: AccessGuard;
   readonly lookups = { hits: 0, misses: 0 };
-  /** What watches ask (R23). */
+  /** Serves watch queries. */
   readonly changes: ChangeReads;
   readonly #context: ReplicaContext;
   readonly #writes: Writes;
@@ -93,7 +96,7 @@ export class Replica implements ReplicaView {
     readonly stamp: LogStamp;
     readonly context: ReplicaContext;
     readonly snapshotPorts: SnapshotPorts;
-    /** Changes of the log that it was made from. */
+    /** The watch history rebuilt while replaying the log at startup. */
     readonly history?: ChangeHistory | undefined;
     /** The snapshot the state machine was restored from at boot. */
     readonly marker: SnapshotMarker | undefined;
@@ -145,19 +148,22 @@ export class Replica implements ReplicaView {
     return this.snapshots.index;
   }
 
-  // ---- what others put in; each wakes the host ----
+  // ---- inputs; each wakes the host ----
 
   receive(message: PeerMessage): void {
     if (this.#inbox.length >= this.#context.config.inboxMax) return;
-    // The log takes no entries until a snapshot frees some of it (R6): as if they were lost. When
-    // none can, what fills it is not committed, and needs the leader's entries to be.
+    // While the WAL is full, drop entries until a snapshot frees space. If no snapshot can help,
+    // the WAL is full of uncommitted entries, and committing them needs the leader's appends.
     const canShrink = this.#logFull && this.snapshotIndex < this.#store.appliedIndex;
     if (canShrink && message.kind === 'appendEntriesRequest' && message.entries.length > 0) return;
     this.#inbox.push(message);
     this.#context.wake();
   }
 
-  /** A snapshot begins to arrive; undefined: from a stranger, or another one is still arriving. */
+  /**
+   * Starts receiving a snapshot. Returns undefined if the sender is unknown or a transfer is in
+   * progress.
+   */
   receiveSnapshot(message: InstallSnapshotRequest, sizeBytes: number): SnapshotSink | undefined {
     if (!this.raft.listensTo(message.from)) return undefined;
     const isThrottled = this.#catchUp.isThrottled && this.#store.appliedIndex === 0;
@@ -174,12 +180,15 @@ export class Replica implements ReplicaView {
     return this.#reporter.read(read, this.#reads);
   }
 
-  /** Answers once everything committed before now is applied here (leader only). */
+  /**
+   * Read barrier (leader only): calls `done` once everything committed before this call is applied
+   * here.
+   */
   barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean {
     return this.read(barrierRead(deadlineMs, done, origin));
   }
 
-  /** Why a read or a barrier was not taken. */
+  /** The error message for a read or barrier that was over quota. */
   get readRefusal(): string {
     return this.#reads.refusal;
   }
@@ -193,7 +202,7 @@ export class Replica implements ReplicaView {
     return this.#writes.pushCommand(command, deadlineMs, done);
   }
 
-  /** Of a STALE lookup nothing else is of use: it does not count for eviction (R18). */
+  /** Counts a hit or miss. Stale reads count here too, although they do not affect LRU order. */
   countLookup(found: boolean): void {
     if (found) this.lookups.hits += 1;
     else this.lookups.misses += 1;
@@ -225,7 +234,8 @@ export class Replica implements ReplicaView {
     const isHeard = message.to === this.replicaId && this.raft.listensTo(message.from);
     if (isHeard) this.#observe(message, nowMs);
     this.#reporter.stepped(message);
-    // Even if it is meant for another replica: the core may know that its sender is gone (R8).
+    // Step even a message meant for another replica id: the core may respond that its sender was
+    // removed.
     const { tickMs } = this.#context.config;
     if (isForCore(message, this.clusterClock.messageDelay, nowMs, tickMs)) this.raft.step(message);
   }
@@ -255,22 +265,22 @@ export class Replica implements ReplicaView {
     }
   }
 
-  /** A message of the current leader: its clock, and how far it has committed (R16, R24). */
+  /** Records the cluster time and commit index from a message of the current leader. */
   #hear(from: ClockedMessage, commitIndex: LogIndex, nowMs: number): void {
     this.clusterClock.observe(from.clusterTime, from.term, nowMs);
     if (commitIndex !== 0) this.#freshness.heard(commitIndex, nowMs);
   }
 
   /**
-   * Time since this replica held all that the leader had committed when last heard (R24);
-   * undefined while it has not heard from one since it started.
+   * The time since this replica last had everything that the leader had committed. Undefined until
+   * it has caught up with a leader since it started.
    */
   ageMs(): number | undefined {
     if (this.leads) return 0;
     return this.#freshness.ageMs(this.#context.clock.nowMs());
   }
 
-  /** `isNeeded`: commits of some group may wait for this node. */
+  /** `isNeeded` is true if this node votes in some group, so that commits may wait for it. */
   tick(isBeat: boolean = false, isNeeded: boolean = true): void {
     const nowMs = this.#context.clock.nowMs();
     this.#writes.expire(nowMs, this.#held);
@@ -282,7 +292,10 @@ export class Replica implements ReplicaView {
     this.changes.tick();
   }
 
-  /** Proposes what is queued and asks for a read point; `stalled`: the disk is too slow (R9). */
+  /**
+   * Proposes queued writes and starts a ReadIndex round. If the disk is `stalled`, rejects the
+   * writes instead.
+   */
   propose(stalled: boolean): void {
     if (!this.leads) {
       if (this.#writes.hasQueued) this.#rejectWrites(Code.NOT_LEADER, 'this node does not lead');
@@ -302,7 +315,7 @@ export class Replica implements ReplicaView {
     this.#reads.startRound((id) => this.raft.readIndex(id, this.#context.clock.nowMs()));
   }
 
-  /** Takes one Ready and does as it says; true when it leads and sends new entries to others. */
+  /** Processes one Ready. Returns true if this replica leads and is sending new entries. */
   takeReady(): boolean {
     if (!this.raft.hasReady()) return false;
     const ready = this.raft.ready(this.#context.clock.nowMs());
@@ -318,7 +331,9 @@ export class Replica implements ReplicaView {
     return this.leads && ready.entries.length > 0 && ready.messages.length > 0;
   }
 
-  /** Applies committed entries and serves reads, both bounded; true when work is left (R34). */
+  /**
+   * Applies committed entries and serves reads, each up to a limit. Returns true if work remains.
+   */
   applyAndServe(): boolean {
     const applied = this.#catchUp.apply(this.#committed, this.#context, (entry) => {
       this.#applyEntry(entry);
@@ -357,14 +372,14 @@ export class Replica implements ReplicaView {
     if (result.kind === 'notLeader') {
       this.#writes.refuse(built, Code.NOT_LEADER, 'this node does not lead');
     } else {
-      // Until the tail can shrink (R6), or the hand-over ends, by an election timeout at most.
-      // The queue behind them is bounded.
+      // Hold the entries until the in-memory log can shrink or the leader transfer ends (at most
+      // one election timeout). The queue behind them is bounded.
       this.#held = built;
     }
     return 0;
   }
 
-  /** Proposes an entry for the clock's sake when one is due (R16, R17). */
+  /** Proposes an entry that only advances cluster time, if one is due. */
   #maybeClock(readWaits: boolean): void {
     if (!this.leads || this.#held.length > 0 || !this.#leaderStamp.clockDue(readWaits)) return;
     this.#leaderStamp.clockProposed(this.#append([clockEntry(this.#leaderStamp.next(0))]));
@@ -384,7 +399,7 @@ export class Replica implements ReplicaView {
     this.#context.onLeadership(this, state);
   }
 
-  /** What waits here for an answer gets it now: others may serve it. */
+  /** Fails all pending requests now, so that clients can retry on another node. */
   abandonCalls(): void {
     this.#rejectWrites(Code.NOT_LEADER, 'this node no longer leads');
     this.#writes.abandon();
@@ -392,8 +407,9 @@ export class Replica implements ReplicaView {
   }
 
   /**
-   * An admitted node's replica id is the index of its entry (R8), and founders have 1 to n: fills
-   * a log that is still shorter than that. False when the leader cannot append now.
+   * Pads the log to at least `replicaIdMax` entries. A new replica's id is the index of its entry,
+   * and must not collide with the initial members' ids 1 to n. Returns false if the leader cannot
+   * append now.
    */
   makeRoomForIds(): boolean {
     const { lastIndex, configuration } = this.raft.status();
@@ -433,7 +449,7 @@ export class Replica implements ReplicaView {
     return more;
   }
 
-  /** The core goes on from a snapshot, and the state machine with it. */
+  /** Switches to the state machine of the snapshot that the core has installed. */
   #install({ lastIncludedTerm }: SnapshotMeta): void {
     this.#committed.clear();
     this.#stamp.installed(lastIncludedTerm);

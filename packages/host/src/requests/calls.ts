@@ -1,6 +1,6 @@
 /**
- * What the public services (gRPC, later REST) ask of a node. Every method may be called at any
- * time; answers come by callback, exactly once, always by the deadline the call carries.
+ * The node's API for the protocol frontends (gRPC and REST). Every method may be called at any
+ * time. Each request's callback is called exactly once, by the request's deadline.
  */
 import type {
   AccessPolicy,
@@ -32,7 +32,7 @@ import type {
 import type { BackupResult } from '../snapshot/backup.js';
 import type { Lineage } from '../watch/group-lineage.js';
 
-/** A call that a node makes by itself. */
+/** The origin of a call that the node itself makes. */
 export function byNode(nodeId: string): Origin {
   return { principal: `node/${nodeId}`, address: '' };
 }
@@ -48,9 +48,9 @@ export interface GroupView {
   readonly stats: StoreStats;
   readonly hits: number;
   readonly misses: number;
-  /** Of changes remembered for watches. */
+  /** Size of the change history kept for watches. */
   readonly watchedBytes: number;
-  /** How many the group serves, as this replica has applied. */
+  /** The number of slots that the group owns, as applied by this replica. */
   readonly slots: number;
 }
 
@@ -62,27 +62,27 @@ export interface NodeView {
   readonly clientAddress: string;
   readonly raftAddress: string;
   readonly formatVersionMax: number;
-  /** What the node waits for; empty when it serves. */
+  /** What the node is waiting for. Empty while it is serving. */
   readonly waitingFor: string;
   readonly groups: readonly GroupView[];
   readonly members: readonly MemberView[];
-  /** Of all groups, on all nodes. */
+  /** The replicas of all groups on all nodes. */
   readonly replicas: readonly ReplicaPlace[];
-  /** undefined until the node belongs to a cluster. */
+  /** Undefined until the node belongs to a cluster. */
   readonly settings: Settings | undefined;
   readonly uptimeMs: number;
 }
 
-/** What a ServerHello tells, beside the window; undefined until the node belongs to a cluster. */
+/** The contents of a ServerHello, except for the flow control window. */
 export interface HelloView {
   readonly clusterId: string;
   readonly nodeId: string;
   readonly nodeUid: string;
-  /** With which the cluster was founded. */
+  /** The number of groups at bootstrap. */
   readonly groupCount: number;
   readonly limits: Limits;
   readonly settingsHash: number;
-  /** Packed; none: as founded. */
+  /** The packed slot map. Empty if it is unchanged since bootstrap. */
   readonly slots: readonly number[];
 }
 
@@ -92,25 +92,28 @@ export interface TopologyView {
   readonly groupCount: number;
   readonly members: readonly MemberView[];
   readonly leaders: readonly GroupLeader[];
-  /** By group, then by node. */
+  /** Sorted by group, then by node. */
   readonly replicas: readonly ReplicaPlace[];
-  /** Packed, also when they are as founded: `groupCount` is not that of the founding. */
+  /**
+   * The packed slot map. Always present, because `groupCount` here is the current count, not the
+   * bootstrap one.
+   */
   readonly slots: readonly number[];
 }
 
 export interface Calls {
   hello(): HelloView | undefined;
-  /** Groups that may have the key now; undefined: any key. */
+  /** The groups that may currently own `key`, or any key if it is undefined. */
   groupsWith(key: string | undefined): readonly number[];
   lineageOf(group: number): Lineage;
   /** A client that may be unable to follow a split has connected: holds automatic splits. */
   oldClientConnected(origin: Origin): void;
-  /** Executes here when this node leads the group, else forwards once (R30). */
+  /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
   write(batch: WriteBatch, origin: Origin, done: (answer: WriteAnswer) => void): void;
   read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;
   open(open: OpenSession, origin: Origin, done: (answer: SessionAnswer) => void): void;
   close(close: CloseSession, origin: Origin, done: (answer: SessionAnswer) => void): void;
-  /** `signal` is aborted when the caller leaves: its wait ends, a change that began goes on. */
+  /** Aborting `signal` ends the wait, but a change that has already started continues. */
   admin(
     call: AdminCall,
     origin: Origin,
@@ -118,34 +121,38 @@ export interface Calls {
     done: (answer: AdminResponse) => void,
     signal?: LeaveSignal,
   ): void;
-  /** The entries of a group that this node leads; returns how to give it up. */
+  /**
+   * Opens a backup of a group that this node leads. Returns a function that cancels the request.
+   */
   backup(
     group: number,
     origin: Origin,
     remainingMs: number,
     done: (answer: BackupResult) => void,
   ): () => void;
-  /** The policy applied here; undefined until the node belongs to a cluster. */
+  /**
+   * The access policy that this node has applied. Undefined until the node belongs to a cluster.
+   */
   access(): AccessPolicy | undefined;
   /**
-   * Why the caller may not see the cluster's members and state (`action` names the call, for the
-   * audit log), by the policy applied here; undefined: it may, also while there is no cluster.
+   * Returns an error unless the caller may see the cluster's members and status. Always allowed
+   * before the node belongs to a cluster. `action` names the call in the audit log.
    */
   checkView(origin: Origin, action: string): AccessRejection | undefined;
   /**
-   * Why the caller may not change this node alone (`changes`: what would, for the audit log);
-   * refused while there is no cluster to say who may.
+   * Returns an error unless the caller may change this node's local state. Always rejected before
+   * the node belongs to a cluster, since there is no policy yet. `changes` is for the audit log.
    */
   checkNodeAdmin(origin: Origin, action: string, changes?: Changes): AccessRejection | undefined;
   status(): NodeView;
   topology(): TopologyView;
-  /** True while every group here knows a leader heard from within the election timeout. */
+  /** Whether at least one local replica has heard from its leader within the election timeout. */
   serving(): boolean;
-  /** Current leaders, and called on each change; returns how to stop. */
+  /** Subscribes to leader changes. Returns an unsubscribe function. */
   onLeader(listener: (leader: GroupLeader) => void): () => void;
   leaders(): readonly GroupLeader[];
-  /** Called (without arguments) when topology() changed; returns how to stop. */
+  /** Subscribes to changes of `topology()`. Returns an unsubscribe function. */
   onTopology(listener: () => void): () => void;
-  /** Called when serving() changed; returns how to stop. */
+  /** Subscribes to changes of `serving()`. Returns an unsubscribe function. */
   onServing(listener: (serving: boolean) => void): () => void;
 }

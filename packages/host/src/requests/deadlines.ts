@@ -1,23 +1,26 @@
 /**
- * When the next caller in a queue gives up: looking for those who did is needed only then, so a
- * queue of thousands costs a comparison per tick.
+ * Tracks the earliest deadline in a queue. The queue is scanned for expired requests only after
+ * that time, so a queue of thousands costs one comparison per tick.
  */
 export class Deadlines {
-  /** No caller noted has an earlier one. */
+  /** A lower bound of all recorded deadlines. */
   #earliestMs = Infinity;
 
   note(deadlineMs: number): void {
     if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs;
   }
 
-  /** True when somebody may have given up: then every caller must be asked for by `awaits`. */
+  /**
+   * Whether a deadline may have passed. If so, the caller must call `awaits` on every queued
+   * request.
+   */
   areDue(nowMs: number): boolean {
     if (nowMs < this.#earliestMs) return false;
     this.#earliestMs = Infinity;
     return true;
   }
 
-  /** Whether the caller still waits; notes it again if so. */
+  /** Whether the request's deadline is still ahead. If so, records it again. */
   awaits({ deadlineMs }: { readonly deadlineMs: number }, nowMs: number): boolean {
     if (deadlineMs <= nowMs) return false;
     this.note(deadlineMs);

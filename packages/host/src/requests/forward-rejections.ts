@@ -1,4 +1,4 @@
-/** How forwarded calls are refused, of whatever kind they are. */
+/** Builds error responses for every kind of forwarded call. */
 import { type Code, Outcome } from '@cashe/codec';
 import type { ForwardedCall, ForwardedResponse } from '../ports.js';
 
@@ -17,7 +17,7 @@ export function transmissionOf(call: ForwardedCall): number {
   }
 }
 
-/** The answer to a call that certainly did nothing: safe to repeat (R29). */
+/** The error response for a call that certainly had no effect, and so is safe to retry. */
 export function notServed(call: ForwardedCall, code: Code, message: string): ForwardedResponse {
   const transmission = transmissionOf(call);
   switch (call.kind) {

@@ -1,21 +1,21 @@
 /**
- * From whom forwarded calls are taken (R30, R40): from members, since whoever forwards a call says
- * in whose name. With TLS the connection's certificate names the same node.
+ * Accepts forwarded calls only from cluster members, because the forwarding node asserts the
+ * caller's principal. With TLS, the connection's certificate must name the same node.
  */
 import type { ForwardingNode } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
 interface Verdict {
-  /** For the node that is refused. */
+  /** The error message for the rejected node. */
   readonly message: string;
-  /** Whether this node knows of every member there can be. */
+  /** Whether this node's member list is known to be current. */
   readonly isCertain: boolean;
 }
 
 /**
- * Why no calls are taken from that node; undefined: they are. This node may not have applied yet
- * that the other is a member, and the other not that it was removed: the refusal has to be one
- * after which calls are sent again, later or through another node.
+ * Returns an error unless the forwarding node is a member. The error must be retryable: this node
+ * may not have applied the other's admission yet, or the other may not know yet that it was
+ * removed.
  */
 export function unknownPeerError(
   meta: Pick<Replica, 'store' | 'leads' | 'isSettled'> | undefined,

@@ -1,6 +1,6 @@
 /**
- * What callers are told of a group without a leader: who votes in it, whom of them this node cannot
- * reach, and what to do about that. Words for people; nothing is decided by them.
+ * Builds the error message for a group without a leader: its voters, which of them this node cannot
+ * reach, and the remedy. The text is only for humans and affects no decision.
  */
 import { Code, type Origin } from '@cashe/codec';
 import type { ForwardedResponse, ReplicaPlace } from '../ports.js';
@@ -14,7 +14,7 @@ interface LeaderlessPorts {
   hasMoved(): boolean;
   /** The group's replicas that are known to be rolled back. */
   rolledBack(group: number): readonly number[];
-  /** Whether the caller could have the same names from WatchTopology. */
+  /** Whether the caller may see node names, as it could through WatchTopology. */
   mayView(origin: Origin): boolean;
 }
 
@@ -28,12 +28,12 @@ const NO_LEADER = 'no leader is known';
 const NEW_ADDRESSES =
   'if their addresses have changed, restart the nodes with --leaderaddr set to the new client ' +
   'address of one member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
-/** Calls are refused by the thousand then, and all within this time share one message. */
+/** How long a message is cached, because an outage rejects thousands of calls. */
 const FRESH_MS = 100;
 
 export class Leaderless {
   readonly #ports: LeaderlessPorts;
-  /** One for each group at the most. */
+  /** The cached diagnosis of each group. */
   readonly #findings: Map<number, Finding> = new Map();
 
   constructor(ports: LeaderlessPorts) {
@@ -46,8 +46,9 @@ export class Leaderless {
   }
 
   /**
-   * A node without a replica goes on asking who led last, since only a new leader would tell it
-   * otherwise. That this one is away is not the whole trouble when the majority is, too.
+   * Replaces an UNAVAILABLE message with the full diagnosis if a majority is unreachable. A node
+   * without a replica keeps forwarding to the last known leader, and would otherwise report only
+   * that one node as down.
    */
   explained(answer: ForwardedResponse, group: number, origin: Origin): ForwardedResponse {
     if (!('code' in answer) || answer.code !== Code.UNAVAILABLE) return answer;
@@ -68,7 +69,7 @@ export class Leaderless {
     const { isConnected, nodeId, placesOf } = this.#ports;
     const places = placesOf(group);
     const voters = places.filter(({ role }) => role === 'voter');
-    // Who votes only a leader tells, and none may have since this node started.
+    // Only a leader reports the voters, and there may have been none since this node started.
     const asked = voters.length > 0 ? voters : places;
     const missing = asked.filter((place) => place.nodeId !== nodeId && !isConnected(place));
     const rolledBackIds = this.#ports.rolledBack(group);
@@ -78,7 +79,7 @@ export class Leaderless {
     const lacksMajority =
       missing.length > 0 && 2 * (missing.length + rolledBack.length) >= asked.length;
     const who = `its ${voters.length > 0 ? 'voters' : 'replicas'} are ${namesOf(asked)}`;
-    // By name, since the answer may be handed on by another node.
+    // Name this node explicitly, because another node may relay the message.
     const reach = missing.length > 0 ? `cannot reach ${namesOf(missing)}` : 'reaches them all';
     const discounted =
       rolledBack.length > 0 ? `; rolled back and not counted: ${namesOf(rolledBack)}` : '';

@@ -1,6 +1,7 @@
 /**
- * Every call a node accepts (R30): executed here when this node leads the group, otherwise sent
- * once to the node that does. A forwarded call goes no further; only its owner repeats it.
+ * Routes every request that a node accepts: executes it locally if this node leads the group, and
+ * otherwise forwards it to the leader. A forwarded request is never forwarded again, and only its
+ * originator retries it.
  */
 import {
   type AccessPolicy,
@@ -59,7 +60,7 @@ interface NodeCallsPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   crc32(bytes: Uint8Array): number;
-  /** The whole status, with or without a cluster. */
+  /** The node's status, available even before it belongs to a cluster. */
   status(): NodeView;
 }
 
@@ -87,7 +88,7 @@ export class NodeCalls implements Calls {
     this.#cluster = cluster;
   }
 
-  /** The node ends: what would be asked for again is refused instead. */
+  /** Called at shutdown. Admin calls then fail instead of being retried. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -187,7 +188,10 @@ export class NodeCalls implements Calls {
     }
   }
 
-  /** For stale reads; not one that has yet to catch up, if another node can answer. */
+  /**
+   * The local replica for a stale read, unless it has not caught up yet and the leader can serve
+   * the read.
+   */
   #here(group: number, origin: Origin, hop: number): Target | undefined {
     const replica = this.#cluster?.replicas.get(group);
     if (replica === undefined) return undefined;
@@ -320,7 +324,10 @@ export class NodeCalls implements Calls {
     }
   }
 
-  /** A call that another node accepted: executed here or refused, never sent on (R30). */
+  /**
+   * Handles a call forwarded by another node. It is executed here or rejected, never forwarded
+   * again.
+   */
   forwarded(
     call: ForwardedCall,
     from: ForwardingNode,
@@ -352,7 +359,9 @@ export class NodeCalls implements Calls {
     }
   }
 
-  /** The leader decides whether the principal may (R40); elsewhere the call is refused anyway. */
+  /**
+   * The leader checks the principal's permission. On any other node the call is rejected anyway.
+   */
   #executeAdmin(
     call: AdminCall,
     { origin, remainingMs, signal }: Requester,
@@ -367,7 +376,7 @@ export class NodeCalls implements Calls {
     const replica = cluster.replicas.get(groupOfCall(call));
     const leads = replica?.leads === true;
     if (leads && !replica.isSettled) {
-      // It may still have to apply the policy that decides about this call.
+      // The leader may not have applied the latest access policy yet.
       done(adminRejection(Code.NOT_LEADER, Outcome.NOT_COMMITTED, NOT_SETTLED));
       return;
     }
@@ -403,7 +412,10 @@ export class NodeCalls implements Calls {
     };
   }
 
-  /** `unknown`: of a group that this node has not heard of; it may only be behind a split (R24). */
+  /**
+   * `unknown` is the error code for a group unknown to this node, which may simply not have applied
+   * a split yet.
+   */
   #route(group: number, origin: Origin, hop: number, unknown: Code = Code.NOT_LEADER): Target {
     const cluster = this.#cluster;
     if (cluster === undefined) return refused(Code.UNAVAILABLE, NO_CLUSTER);
@@ -437,7 +449,7 @@ type Target =
 
 const LOST = 'the connection to the leader broke before it answered';
 const UNKNOWN = Outcome.UNKNOWN;
-/** A session that its client closes is evicted when idle anyway: no reason to wait longer. */
+/** Deadline for closing a session. It can be short, because an idle session is evicted anyway. */
 const CLOSE_MS = 1000;
 
 function groupOfCall(call: AdminCall): number {

@@ -1,9 +1,13 @@
 /**
- * Read batches on their way to an answer (R4, R13, R17). A linearizable batch waits, in this order,
- * for a ReadIndex round sent after it arrived, until the state machine has applied that index, for
- * its own session's earlier writes, and until no key of it is due but not yet expired in the log.
- * At whichever it waits, it ends at its deadline. One with scans also waits until the keys are in
- * order, and brings that further meanwhile (R52).
+ * The queue of linearizable read batches. A batch waits, in this order:
+ *
+ * 1. for a ReadIndex round sent after it arrived,
+ * 2. for the state machine to apply the read index,
+ * 3. for its own session's earlier writes,
+ * 4. for the log to record the expiry of any of its keys whose TTL has passed.
+ *
+ * A batch with scans also waits for the ordered key index, which is built incrementally meanwhile.
+ * Every wait ends at the batch's deadline. See docs/internals.md#linearizable-reads.
  */
 import {
   Code,
@@ -26,7 +30,10 @@ import { Deadlines } from './deadlines.js';
 export interface QueuedRead {
   readonly batch: ReadBatch;
   readonly origin: Origin;
-  /** An op the decoder refused is undefined; its result is in `verdicts`. */
+  /**
+   * An op that the decoder rejected is undefined here, and its error is in the list of rejected
+   * ops.
+   */
   readonly ops: readonly (DecodedOp | undefined)[];
   readonly verdicts: readonly RejectedOp[];
   readonly deadlineMs: number;
@@ -39,8 +46,9 @@ interface WaitingRead extends QueuedRead {
   sinceMs: number;
   readonly scans: number;
   /**
-   * When a batch with scans was looked at first, in cluster time; 0: not yet. It is answered as of
-   * then: among many keys there is always one that is due and not yet expired in the log.
+   * The cluster time at which a batch with scans was first considered, or 0. The scan runs as of
+   * that time. Otherwise it could wait forever, since in a large range some key has always just
+   * expired.
    */
   scannedAtMs: number;
 }
@@ -61,34 +69,36 @@ function waitingFor(read: QueuedRead, index: LogIndex): WaitingRead {
   };
 }
 
-/** What serving needs of the replica. */
+/** The replica state needed to serve reads. */
 interface ReadView {
   readonly store: StateMachine;
   readonly access: AccessGuard;
   /** Leader's cluster time now, ms. */
   readonly clusterTimeMs: number;
   readonly nowMs: number;
-  /** Of a leader: what is told of the keys that a get or getMany finds (R18). */
+  /** Leader only: collects the keys that get and getMany find, as LRU recency hints. */
   readonly hints: RecencyHints | undefined;
-  /** A get or getMany looked for a key. */
+  /** Counts a hit or miss of a get or getMany. */
   looked(found: boolean): void;
 }
 
 interface Served {
-  /** A key is due that the log has not expired yet: a clock entry is wanted (R17). */
+  /**
+   * A read waits for the log to record a key's expiry, so the leader should propose a clock entry.
+   */
   readonly due: boolean;
-  /** The step's work is used up: some of the rest can be served by the next one. */
+  /** The step's work budget ran out, and the next step can serve more reads. */
   readonly more: boolean;
 }
 
 export class Reads {
   readonly #config: HostConfig;
   #queued: QueuedRead[] = [];
-  /** By context of the ReadIndex request that covers them. */
+  /** Batches awaiting confirmation, keyed by the context of their ReadIndex request. */
   readonly #rounds: Map<number, QueuedRead[]> = new Map();
   #waiting: WaitingRead[] = [];
   #context = 0;
-  /** Whatever waits here is somebody's, barriers too (R35). */
+  /** Every waiting batch, including read barriers, is charged to a client. */
   readonly #quotas: Quotas;
   readonly #deadlines = new Deadlines();
 
@@ -97,7 +107,7 @@ export class Reads {
     this.#quotas = new Quotas('readBatches', () => config.readBatchesMax);
   }
 
-  /** Why `push` took none. */
+  /** The error message for a batch that `push` rejected. */
   get refusal(): string {
     return this.#quotas.refusal;
   }
@@ -117,7 +127,7 @@ export class Reads {
     return true;
   }
 
-  /** Ends what nobody waits for any more, also while rounds fail or the state machine lags. */
+  /** Fails the reads whose deadline has passed, at whatever stage they are waiting. */
   expire(nowMs: number): void {
     if (!this.#deadlines.areDue(nowMs)) return;
     const late: QueuedRead[] = [];
@@ -134,7 +144,9 @@ export class Reads {
     for (const read of late) this.#refuse(read, Code.DEADLINE_EXCEEDED, TOO_LATE);
   }
 
-  /** Everything queued shares one ReadIndex request; `ask` passes its context to the core. */
+  /**
+   * Starts one ReadIndex request for all queued batches. `ask` passes its context to the Raft core.
+   */
   startRound(ask: (context: number) => 'accepted' | 'notLeader' | 'full'): void {
     if (this.#queued.length === 0) return;
     this.#context += 1;
@@ -146,7 +158,7 @@ export class Reads {
     else for (const read of batches) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
-  /** Says how many batches it was. */
+  /** Marks a round's batches as confirmed and returns their count. */
   confirmed(context: number, index: LogIndex): number {
     const batches = this.#rounds.get(context) ?? [];
     this.#rounds.delete(context);
@@ -160,7 +172,7 @@ export class Reads {
     for (const read of batches) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
-  /** Leadership was lost: nothing here can be answered any more. */
+  /** Fails all reads after leadership is lost. */
   abandon(): void {
     for (const context of [...this.#rounds.keys()]) this.aborted(context);
     const rest = [...this.#queued, ...this.#waiting];
@@ -169,7 +181,7 @@ export class Reads {
     for (const read of rest) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
-  /** Answers what can be answered now. */
+  /** Serves the reads that are ready. */
   serve(view: ReadView): Served {
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -218,17 +230,17 @@ export class Reads {
   }
 }
 
-/** A page takes a millisecond or two: a batch of 1,024 would keep the node from all else. */
+/** A scan page takes 1-2 ms, so a batch of 1,024 scans would block the event loop. */
 const SCANS_PER_BATCH_MAX = 4;
-/** As much as so many reads of one key, which take half a microsecond. */
+/** The cost of one scan, in single-key reads of about 0.5 µs each. */
 const OPS_PER_SCAN = 4096;
 const NOT_LEADER = 'this node does not lead the group';
 const TOO_LATE = 'deadline passed before the read was served';
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**
- * Whether the writes this read was called after are applied. Of a session the group does not know
- * nothing can be said: they may be on their way still, to be sent again in another session.
+ * Whether the session's writes that precede this read are applied. For an unknown session there is
+ * no telling: the client may yet resend those writes in a new session.
  */
 function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'behind' | 'unknown' {
   const { afterSequence, session } = batch;
@@ -239,7 +251,7 @@ function sessionState({ batch }: QueuedRead, store: StateMachine): 'ready' | 'be
   return appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready' : 'behind';
 }
 
-/** How many of the ops are scans that will be answered. */
+/** The number of scans in the batch that will be executed. */
 function scansIn({ ops }: QueuedRead): number {
   let count = 0;
   for (const op of ops) if (op !== undefined && opRule(op.kind).isRange) count += 1;
@@ -251,7 +263,7 @@ function viewOfScan(read: WaitingRead, view: ReadView): ReadView {
   return { ...view, clusterTimeMs: read.scannedAtMs };
 }
 
-/** Reads every op of the batch at the state, and by the policy, applied now. */
+/** Executes the batch's ops against the currently applied state and access policy. */
 export function serveRead(read: QueuedRead, view: ReadView, bytesMax: number): ReadAnswer {
   const { ops, verdicts } = view.access.checkOps(read.origin, 'read', read);
   const results: ReadResult[] = [];
@@ -307,12 +319,12 @@ export function rejectedRead(batch: ReadBatch, code: Code, message: string): Rea
   };
 }
 
-/** Who is charged for what a node asks for itself. */
+/** The origin charged for the node's own read barriers. */
 const THIS_NODE: Origin = { principal: '', address: '' };
 
 export type BarrierDone = (code: Code, message: string) => void;
 
-/** A read of nothing. */
+/** An empty linearizable read, used as a read barrier. */
 export function barrierRead(
   deadlineMs: number,
   done: BarrierDone,

@@ -1,6 +1,6 @@
 /**
- * What every batch passes at a replica that leads: it is checked and decoded once, then queued
- * (section 3, steps 2 and 3). What is refused here was never proposed.
+ * Admission of batches at a replica: each is decoded and validated once, charged to its quota, and
+ * queued. A batch rejected here was never proposed.
  */
 import {
   Code,
@@ -32,9 +32,8 @@ import {
 } from './writes.js';
 
 export interface SubmitContext {
-  /** With which the cluster was founded. */
+  /** The number of groups at bootstrap. */
   readonly groupCount: number;
-  /** Of this node. */
   readonly nodeId: string;
   readonly nowMs: number;
   readonly quotas: GroupQuotas;
@@ -67,13 +66,13 @@ export function submitWrite(
   const deniedCount = replica.access.countDenied(origin, ops);
   const rejectedCount = verdicts.length + deniedCount;
   const isForbidden = deniedCount > 0 && rejectedCount === ops.length;
-  // Not of calls that share the session of a node: what is refused leaves a gap in its numbers, and
-  // the others would wait until that is skipped.
+  // Skip this shortcut for proxy sessions. A rejected batch would leave a gap in the shared
+  // sequence numbers and stall the other callers until the gap is skipped.
   if (isForbidden && origin.address !== '') rejectForbidden(replica, quotas, write);
   else queueWrite(replica, quotas, write, rejectedCount);
 }
 
-/** `write.released` gives back what it has taken so far. */
+/** `write.released` releases the quota that the write has been charged so far. */
 function queueWrite(
   replica: Replica,
   { sessions }: GroupQuotas,
@@ -99,10 +98,10 @@ function queueWrite(
 }
 
 /**
- * The caller may write none of the keys, by the policy applied here: the answer does not need the
- * log, and costs about what a read does (R40). A quorum confirms that this node leads, so that the
- * policy in force decides and not that of a leader that was replaced. The refusal is about this
- * transmission (R15); what became of earlier ones the session table knows by then.
+ * Rejects a batch whose ops are all forbidden, without a log entry, at about the cost of a read. A
+ * read barrier first confirms leadership, so that a deposed leader's stale policy cannot decide.
+ * The rejection covers only this transmission. If an earlier one was executed, its cached response
+ * is returned instead.
  */
 function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWrite): void {
   const { batch, origin, deadlineMs } = write;
@@ -130,7 +129,7 @@ function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWri
   answer(rejectedWrite(write, Code.BUSY, replica.readRefusal));
 }
 
-/** Each op has its own reason; the first one speaks for the batch. */
+/** Each op gets its own error, and the first denial becomes the batch's message. */
 function rejectionOf({ batch, verdicts }: QueuedWrite): WriteAnswer {
   const denial = verdicts.find(({ code }) => code === Code.PERMISSION_DENIED);
   const refusal = rejectedWrite({ batch }, Code.PERMISSION_DENIED, denial?.message ?? '');
@@ -163,7 +162,7 @@ export function submitRead(
   if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readRefusal));
 }
 
-/** Opens a session, whose number is the index of its entry. */
+/** Opens a session. Its id is the index of its log entry. */
 export function submitOpen(
   replica: Replica,
   quotas: GroupQuotas,
@@ -189,7 +188,7 @@ export function submitOpen(
   });
 }
 
-/** Each takes an entry of its own: who wants many must leave room for others. */
+/** Each session command needs its own log entry, so they are subject to a fair-share quota. */
 export function submitSessionCommand(
   replica: Replica,
   { sessionCalls }: GroupQuotas,
@@ -208,7 +207,10 @@ export function submitSessionCommand(
   const queued = replica.command(command, deadlineMs, ended);
   if (!queued) ended(rejectedCommand(Code.BUSY, 'too many commands are waiting'));
 }
-/** Answered from what this replica has applied, with its age (R24); no use for eviction (R18). */
+/**
+ * Serves a stale read from this replica's applied state and reports its age. It does not affect LRU
+ * order.
+ */
 function answerStale(
   replica: Replica,
   context: SubmitContext,
@@ -232,8 +234,8 @@ function answerStale(
 }
 
 /**
- * The ops of a batch, all of the group it names (R24). Where slots moved, the state machine says so
- * of each op alone (R41).
+ * Decodes a batch and checks that all its keys belong to the named group. After a split, the state
+ * machine makes that check per op instead.
  */
 function decodeInGroup(
   kind: OpsKind,

@@ -1,6 +1,6 @@
 /**
- * Writes on their way into the log: a bounded queue of batches and commands, the builder that
- * turns them into entries, and those that wait for their entry to be applied (R29).
+ * The leader's write path: a bounded queue of batches and commands, the builder that packs them
+ * into log entries, and the waiters that respond when an entry is applied.
  */
 import {
   Code,
@@ -24,12 +24,14 @@ import type { AppliedEntry, BatchResponse, DecodedEntry } from '@cashe/store';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 
-/** What became of a command (session, node record): outcome first, detail after. */
+/** The result of a command, such as opening a session or updating a node record. */
 export interface CommandResult {
   readonly code: Code;
   readonly outcome: Outcome;
   readonly message: string;
-  /** Index of the entry that carried it, when committed: ids are made of it (R8, R14). */
+  /**
+   * The index of the command's entry, if committed. Session and replica ids are derived from it.
+   */
   readonly index: LogIndex;
 }
 
@@ -39,15 +41,17 @@ export interface QueuedWrite {
   readonly origin: Origin;
   readonly ops: readonly (DecodedOp | undefined)[];
   readonly verdicts: readonly (Verdict & { readonly message: string })[];
-  /** The oldest format of entries that has the ops. */
+  /** The lowest log format version that supports all the ops. */
   readonly format: number;
-  /** As how many ops they count. */
+  /** The batch's cost in ops, counted against `entryOpsMax`. */
   readonly weight: number;
   readonly crc: number;
   readonly deadlineMs: number;
-  /** The caller is told, at its deadline at the latest. */
+  /** Responds to the caller, at the deadline at the latest. */
   readonly done: (answer: WriteAnswer) => void;
-  /** Nothing is held for it any more, which may be long after its deadline. */
+  /**
+   * Releases the write's quota once it holds no resources, which may be long after its deadline.
+   */
   readonly released: () => void;
 }
 
@@ -65,7 +69,7 @@ export interface EntryStamp {
   readonly digest: StateDigest | undefined;
 }
 
-/** An encoded entry and who waits for it. */
+/** An encoded entry and the requests waiting for it. */
 export interface BuiltEntry {
   readonly data: Uint8Array;
   readonly decoded: DecodedEntry;
@@ -85,7 +89,7 @@ export class Writes {
   #commands: QueuedCommand[] = [];
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
-  /** Told at their deadline, while what they asked for may still be carried out. */
+  /** Requests that already got a timeout response, but whose entry may still commit. */
   readonly #told: Set<QueuedWrite | QueuedCommand> = new Set();
 
   constructor(config: HostConfig) {
@@ -96,7 +100,7 @@ export class Writes {
     return this.#queue.length > this.#head || this.#commands.length > 0;
   }
 
-  /** False when the queue is full: the caller answers BUSY. */
+  /** Returns false if the queue is full, in which case the caller responds BUSY. */
   push(write: QueuedWrite): boolean {
     const queued = this.#queue.length - this.#head;
     const bytes = this.#queueBytes + write.batch.ops.length;
@@ -120,8 +124,8 @@ export class Writes {
   }
 
   /**
-   * Answers everybody whose deadline is over, also while nothing can be proposed, commits or is
-   * applied. `held`: entries that are built but not appended, whose outcome is open as well.
+   * Responds to every request whose deadline has passed, even while the log makes no progress.
+   * `held` are entries that are built but not yet appended. Their outcome is unknown too.
    */
   expire(nowMs: number, held: readonly BuiltEntry[]): void {
     if (!this.#deadlines.areDue(nowMs)) return;
@@ -165,10 +169,9 @@ export class Writes {
   }
 
   /**
-   * Takes what is queued into entries: batches into as few as the limits allow, each command into
-   * one of its own.
-   * `permit` gives a verdict to each op that may not be executed: as late as that, so that the
-   * policy in force decides and not the one from when the batch came (R40).
+   * Builds entries from the queue: batches are packed into as few as the limits allow, and each
+   * command gets its own. `permit` rejects forbidden ops. It runs this late so that the current
+   * policy decides, not the one from when the batch arrived.
    */
   take(
     limits: DerivedLimits,
@@ -207,7 +210,7 @@ export class Writes {
       bytes += size;
       weight += next.weight;
     }
-    // What was taken must not stay referenced when the queue never runs empty.
+    // Compact the queue, so that proposed batches are freed even if it never becomes empty.
     if (this.#head * 2 >= this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
       this.#head = 0;
@@ -222,7 +225,7 @@ export class Writes {
     }
   }
 
-  /** The core did not append: nothing happened to any of them. */
+  /** Rejects the requests in entries that certainly will not commit. */
   refuse(built: readonly BuiltEntry[], code: Code, message: string): void {
     for (const entry of built) {
       for (const write of entry.writes) {
@@ -232,7 +235,7 @@ export class Writes {
     }
   }
 
-  /** Refuses everything queued and not yet proposed. */
+  /** Rejects everything that is queued and not yet proposed. */
   rejectQueued(code: Code, message: string): void {
     const queued = this.#queue.slice(this.#head);
     const commands = this.#commands;
@@ -244,13 +247,18 @@ export class Writes {
     for (const command of commands) command.done(rejectedCommand(code, message));
   }
 
-  /** What the leader decoded for the entry committed at `index`, when it is still that entry. */
+  /**
+   * The decoded form of the entry at `index`, if it is the one that this leader proposed in `term`.
+   */
   decodedAt(index: LogIndex, term: Term): DecodedEntry | undefined {
     const waiter = this.#waiters.get(index);
     return waiter !== undefined && waiter.term === term ? waiter.decoded : undefined;
   }
 
-  /** The entry of `term` at `index` was applied (R29: another term proves "not committed"). */
+  /**
+   * Responds to the requests at `index`. If the applied entry has another term, they certainly did
+   * not commit.
+   */
   applied(index: LogIndex, term: Term, result: AppliedEntry | undefined): void {
     const waiter = this.#waiters.get(index);
     if (waiter === undefined) return;
@@ -266,8 +274,8 @@ export class Writes {
   }
 
   /**
-   * Leadership was lost: what was appended may or may not commit. The waiters stay no longer; a
-   * retransmission with the same number finds out (R15).
+   * Called on losing leadership. Appended entries may or may not commit, so their requests get
+   * UNKNOWN_OUTCOME. The client learns the result by resending the same sequence number.
    */
   abandon(): void {
     const waiters = [...this.#waiters.values()];
@@ -292,7 +300,7 @@ const TOO_LATE = Code.DEADLINE_EXCEEDED;
 const UNSENT = 'deadline passed before proposing';
 const UNAPPLIED = 'deadline passed before the entry was applied';
 
-/** Upper bounds of what the header adds: itself without hints, an envelope, a verdict. */
+/** Upper bounds on entry header sizes: the header without hints, one envelope, one rejected op. */
 const HEADER_BYTES = 64;
 const ENVELOPE_BYTES = 192;
 const VERDICT_BYTES = 16;
@@ -360,7 +368,7 @@ function writeResponse(
   };
 }
 
-/** An answer to a batch that was not, and through this transmission never will be, executed. */
+/** The response for a batch that this transmission did not execute and never will. */
 export function rejectedWrite(
   write: { readonly batch: WriteBatch },
   code: Code,
@@ -379,7 +387,7 @@ function commandResponse(result: AppliedEntry, index: LogIndex): CommandResult {
   return { code: answer.code, outcome, message: answer.message, index };
 }
 
-/** What the session table says of a batch. */
+/** Converts the state machine's result for a batch into the client response. */
 export function responseOf(
   write: Pick<QueuedWrite, 'batch' | 'verdicts'>,
   answer: BatchResponse,
@@ -400,8 +408,8 @@ export function responseOf(
 }
 
 /**
- * Puts the leader's own words to the ops it refused: they name the limit or the right. The batch
- * may have been executed by an earlier transmission, when other ops were refused, or none.
+ * Adds the leader's detailed messages to the ops it rejected. The codes must match, because the
+ * cached result may come from an earlier transmission in which other ops, or none, were rejected.
  */
 function explained(
   exceptions: readonly OpException[],

@@ -1,6 +1,6 @@
 /**
- * A group's entries as they are at one moment, for who wants to keep them elsewhere: read from a
- * snapshot on this node's disk, so that a slow reader costs the state machine nothing.
+ * Point-in-time backup of a group's keys. It is read from a snapshot file on this node, so a slow
+ * reader does not affect the state machine.
  */
 import { Code } from '@cashe/codec';
 import { SavedEntries, type SavedEntry, type SavedState } from '@cashe/store';
@@ -8,13 +8,15 @@ import type { Clock } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { SnapshotReader } from '../storage-ports.js';
 
-/** Read piece by piece, one at a time; `close` ends it at any time, also after the end. */
+/**
+ * Read in chunks, one read at a time. `close` may be called at any time, including after the end.
+ */
 export interface Backup {
   readonly group: number;
   readonly state: SavedState;
-  /** Wall time of the request, ms since 1970. */
+  /** The time of the request, as Unix time in ms. */
   readonly timeMs: number;
-  /** `undefined` entries and no error: the end. */
+  /** Signals the end with no entries and no error. */
   read(done: (error: Error | undefined, entries: readonly SavedEntry[] | undefined) => void): void;
   close(): void;
 }
@@ -23,7 +25,10 @@ export type BackupResult =
   | { readonly kind: 'refused'; readonly code: Code; readonly message: string }
   | { readonly kind: 'backup'; readonly backup: Backup };
 
-/** Only on the leader: it has all that was acknowledged. Returns how to give it up. */
+/**
+ * Leader only, since the leader has all acknowledged writes. Returns a function that cancels the
+ * request.
+ */
 export function openBackup(
   replica: Replica,
   clock: Clock,
@@ -55,7 +60,7 @@ export function openBackup(
   };
 }
 
-/** Up to the header, which is in the first bytes. */
+/** Reads the first chunk, which contains the snapshot header. */
 function begin(
   reader: SnapshotReader,
   saved: SavedEntries,
@@ -88,7 +93,7 @@ function begin(
   });
 }
 
-/** A read-only file: there is nothing to do about an error on closing it. */
+/** The file is read-only, so an error on closing it can be ignored. */
 function close(reader: SnapshotReader): void {
   reader.close(() => undefined);
 }

@@ -1,7 +1,7 @@
 /**
- * Takes a snapshot from the network to a file, and from there into a state machine. Only then does
- * the core hear of it: it replaces log and state for good, and bytes that passed every checksum may
- * still be no snapshot, or one of a newer release (R38). Until then the replica keeps what it has.
+ * Receives a snapshot into a file and restores a new state machine from it. The Raft core is
+ * notified only after that, because installing is irreversible, and bytes with valid checksums may
+ * still be undecodable or from a newer release. Until then the replica keeps its current state.
  */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
@@ -11,7 +11,7 @@ import { restoreSnapshot } from './restore.js';
 import type { SnapshotFiles } from './throttle.js';
 import { writePieces } from './write.js';
 
-/** A snapshot that is durable here, and what it holds. */
+/** A durable snapshot file and the state machine restored from it. */
 export interface ReceivedSnapshot {
   readonly file: string;
   readonly store: StateMachine;
@@ -23,7 +23,7 @@ interface Receiving {
   readonly group: number;
   readonly meta: SnapshotMeta;
   readonly sizeBytes: number;
-  /** Once, with what was received; else why there is nothing, or undefined: the sender gave up. */
+  /** Called once with the snapshot, with an error, or with undefined if the sender aborted. */
   readonly ended: (result: ReceivedSnapshot | Error | undefined) => void;
 }
 

@@ -1,4 +1,6 @@
-/** Reads a snapshot file back into a state machine, in bounded steps (R34, R38). */
+/**
+ * Restores a state machine from a snapshot file, in bounded steps that do not block the event loop.
+ */
 import type { LogIndex } from '@cashe/raft';
 import { createRestorer, type Restorer, type StateMachine } from '@cashe/store';
 import type { Scheduler } from '../ports.js';
@@ -47,7 +49,10 @@ function readNext(
   });
 }
 
-/** One bounded step per pass of the loop until everything pushed is in, then the next chunk. */
+/**
+ * Restores the current chunk in bounded steps, one per event loop iteration, then reads the next
+ * chunk.
+ */
 function drain(
   reader: SnapshotReader,
   restorer: Restorer,
@@ -61,7 +66,7 @@ function drain(
   scheduler.defer(() => attempt(reader, done, () => drain(reader, restorer, scheduler, done)));
 }
 
-/** The bytes passed their checksums: what still does not decode is reported, not thrown. */
+/** Reports decoding errors through `done` instead of throwing them. */
 function attempt(reader: SnapshotReader, done: RestoreDone, run: () => void): void {
   try {
     run();

@@ -1,6 +1,6 @@
 /**
- * The snapshots of one replica (R6, R38): when to take one, receiving one, and which entries and
- * files may go.
+ * Manages one replica's snapshots: when to take one, receiving one from the leader, and compacting
+ * the log and deleting old files afterwards. See docs/internals.md#snapshots.
  */
 import type { InstallSnapshotRequest, LogIndex, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
@@ -14,7 +14,7 @@ import { paced, type SnapshotFiles } from './throttle.js';
 import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';
 import { verifySnapshot, writeSnapshot } from './write.js';
 
-/** One snapshot is taken at a time per node (R6). */
+/** A lock that lets a node take only one snapshot at a time. */
 export interface SnapshotSlot {
   busy: boolean;
 }
@@ -24,11 +24,11 @@ export interface SnapshotPorts {
   readonly snapshots: SnapshotStore;
   readonly scheduler: Scheduler;
   readonly slot: SnapshotSlot;
-  /** Between 0 and 1: spreads the trigger so that replicas do not all snapshot at once. */
+  /** Between 0 and 1. Randomizes the trigger so that replicas do not all snapshot at once. */
   readonly jitter: number;
 }
 
-/** Who wants one that covers an index. */
+/** A pending request, such as a backup, for a snapshot that covers `index`. */
 interface Wanted {
   readonly index: LogIndex;
   readonly done: SnapshotOpened;
@@ -36,25 +36,29 @@ interface Wanted {
 
 type SnapshotOpened = (error: Error | undefined, reader: SnapshotReader | undefined) => void;
 
-/** One that the core has not installed yet. */
+/** A received snapshot that the Raft core has not installed yet. */
 interface Received extends ReceivedSnapshot {
   readonly meta: SnapshotMeta;
   ticks: number;
 }
 
-/** A turn steps every message long before this many ticks: then the core did not want it. */
+/** A received snapshot that the core has not installed within this many ticks is discarded. */
 const RECEIVED_TICKS_MAX = 100;
 
 /**
- * Of the log's bound: beyond it, whoever keeps the oldest segment is due. The other half has room
- * for what is written while the snapshot is, however large the state.
+ * Above this fraction of the WAL size limit, the group that pins the oldest segment takes a
+ * snapshot. The other half leaves space for the writes that arrive meanwhile, however large the
+ * state is.
  */
 const PINNED_SHARE_MAX = 0.5;
 
-/** Pause after a snapshot that could not be written, as for a full disk (R9). */
+/** Delay before retrying a snapshot that could not be written, for example on a full disk. */
 const RETRY_MS = 1000;
 
-/** Without a tick for so long the replica may have ended, and its node waits for the files. */
+/**
+ * Throttling stops after this long without a tick: the replica may have stopped, and its files must
+ * be released.
+ */
 const ENDED_MS = 200;
 
 export class Snapshots implements ReplicaSnapshots {
@@ -66,19 +70,19 @@ export class Snapshots implements ReplicaSnapshots {
   #index: LogIndex;
   #file: string;
   #bytes = 0;
-  /** A snapshot that was verified covers everything up to here. */
+  /** The index covered by the newest verified snapshot. */
   #coveredIndex: LogIndex = 0;
   #releasedIndex: LogIndex = 0;
   #taking = false;
-  /** The replica began with one that has yet to be read back. */
+  /** The replica's first snapshot was received throttled and is not verified yet. */
   #cameAtLeisure = false;
-  /** Entries are being written again. */
+  /** Whether the log tail is being rewritten (see `#moveTail`). */
   #moving = false;
   #receiving: Arrival | undefined;
   #received: Received | undefined;
-  /** Of the snapshot that the core has just installed. */
+  /** The state machine of the snapshot that the core has just installed. */
   #installedStore: StateMachine | undefined;
-  /** There are files that came in vain. */
+  /** Whether there may be unused snapshot files to delete. */
   #hasWaste = false;
   #retaining = false;
   #retryAtMs = 0;
@@ -111,7 +115,7 @@ export class Snapshots implements ReplicaSnapshots {
     return this.#taking || this.#receiving !== undefined || this.#retaining;
   }
 
-  /** One that a leader sends, until it is in; undefined: none. */
+  /** The progress of the snapshot being received, if any. */
   get arriving(): ArrivingSnapshot | undefined {
     return this.#receiving?.arriving;
   }
@@ -128,8 +132,8 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Opens a snapshot that covers everything up to `index`, taken now unless there is one. Returns
-   * how to give it up: `done` is not called after that.
+   * Opens a snapshot that covers `index`, taking one if necessary. Returns a cancel function, after
+   * which `done` is not called.
    */
   whenCovers(index: LogIndex, done: SnapshotOpened): () => void {
     const wanted = { index, done };
@@ -137,7 +141,7 @@ export class Snapshots implements ReplicaSnapshots {
     return () => this.#wanted.delete(wanted);
   }
 
-  /** The replica ends: nobody gets one any more. */
+  /** Fails all pending snapshot requests, because the replica is stopping. */
   rejectWanted(): void {
     const wanted = [...this.#wanted];
     this.#wanted.clear();
@@ -167,7 +171,10 @@ export class Snapshots implements ReplicaSnapshots {
     return this.#ports.wal.bytesSince(this.#replica.group) >= spread;
   }
 
-  /** Its old entries fill the log, of all groups: idle ones would otherwise stop all writes. */
+  /**
+   * Whether this group's old entries pin a filling WAL. Without a snapshot, an idle group would
+   * eventually block all writes.
+   */
   #holdsUpLog(): boolean {
     const { state, diskBytes, diskBytesMax, pinning } = this.#ports.wal.status();
     if (pinning?.group !== this.#replica.group) return false;
@@ -175,7 +182,10 @@ export class Snapshots implements ReplicaSnapshots {
     return diskBytes > diskBytesMax * PINNED_SHARE_MAX && pinning.index > this.#index;
   }
 
-  /** With what no snapshot can cover, since nothing commits it or it was not applied yet. */
+  /**
+   * Whether this group pins a filling WAL with uncommitted or unapplied entries, which no snapshot
+   * can cover.
+   */
   #keepsOldLog(): boolean {
     if (this.#moving || this.#taking || this.#replica.store.appliedIndex > this.#index)
       return false;
@@ -185,8 +195,9 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   /**
-   * Writes these entries again, where the log is now: a group that has lost its majority would
-   * otherwise stop the others of this node (R49). All in one block, or a crash could lose some.
+   * Rewrites the unapplied entries at the head of the WAL to unpin old segments. Otherwise a group
+   * that has lost its quorum would block the node's other groups. They must fit one block, or a
+   * crash could lose some.
    */
   #moveTail(): void {
     const { group, replicaId, raft } = this.#replica;
@@ -205,7 +216,7 @@ export class Snapshots implements ReplicaSnapshots {
   #take(): void {
     const { store, raft, group } = this.#replica;
     const index = store.appliedIndex;
-    // R38: a snapshot never reaches above what is durable here.
+    // A snapshot must never cover entries that are not yet durable on this node.
     if (index > raft.status().persistedIndex) return;
     const meta = raft.snapshotMeta(index);
     this.#taking = true;
@@ -229,7 +240,10 @@ export class Snapshots implements ReplicaSnapshots {
     });
   }
 
-  /** Nobody waits for one but new replicas: no member, no backup, and not the log for room. */
+  /**
+   * Whether the snapshot may be throttled: only new replicas wait for it, not a member, a backup or
+   * a filling WAL.
+   */
   get #hasTime(): boolean {
     const { diskBytes, diskBytesMax } = this.#ports.wal.status();
     if (diskBytes > diskBytesMax * PINNED_SHARE_MAX) return false;
@@ -251,7 +265,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   #mark(meta: SnapshotMeta, file: string, bytes: number): void {
     if (meta.lastIncludedIndex <= this.#index) {
-      // One that was installed meanwhile is newer; `retain` collects the file.
+      // A newer snapshot was installed meanwhile. `retain` deletes this file later.
       this.#endTaking();
       return;
     }
@@ -259,9 +273,9 @@ export class Snapshots implements ReplicaSnapshots {
     const snapshot = { meta, file, replacesLog: false };
     const marker = { hardState: undefined, entries: [], snapshot, tombstone: false };
     this.#context.commit.addRecords(this.#replica, { group, replicaId, ...marker }, (counts) => {
-      // First: the others of this node may take theirs, also if this replica ends here.
+      // Release the node's snapshot slot first, even if this replica has stopped.
       this.#endTaking();
-      // Not if a newer one was installed while this marker was being written.
+      // Skip if a newer snapshot was installed while this marker was being written.
       if (!counts || meta.lastIncludedIndex <= this.#index) return;
       this.#index = meta.lastIncludedIndex;
       this.#file = file;
@@ -271,11 +285,11 @@ export class Snapshots implements ReplicaSnapshots {
     this.#context.wake();
   }
 
-  /** Once the marker is durable and the file was read back: the files before it go (R38). */
+  /** Deletes older snapshot files, once the new marker is durable and the new file is verified. */
   #deleteOld(): void {
     const isVerified = this.#coveredIndex >= this.#index;
     if (this.#retaining || (isVerified && !this.#hasWaste)) return;
-    // A file that no marker names yet must not be taken for one that may go.
+    // Wait, so that a new file that has no marker yet is not deleted as obsolete.
     if (this.#taking || this.#receiving !== undefined || this.#received !== undefined) return;
     if (this.#replica.raft.status().persistedIndex < this.#index) return;
     this.#retaining = true;
@@ -308,7 +322,7 @@ export class Snapshots implements ReplicaSnapshots {
     });
   }
 
-  /** The log that a snapshot covers goes, but for what followers are served from (R6). */
+  /** Compacts the log that a snapshot covers, except for entries retained for lagging followers. */
   #releaseLog(): void {
     if (this.#releasedIndex >= this.#coveredIndex) return;
     const { group, raft, leads } = this.#replica;
@@ -331,7 +345,7 @@ export class Snapshots implements ReplicaSnapshots {
 
   // ---- receiving ----
 
-  /** `isThrottled`: the replica is new, and other groups of its node come first. */
+  /** `isThrottled` is true for a new replica, which yields to the other groups on its node. */
   receive(
     message: InstallSnapshotRequest,
     { sizeBytes, isThrottled }: { readonly sizeBytes: number; readonly isThrottled: boolean },
@@ -344,7 +358,7 @@ export class Snapshots implements ReplicaSnapshots {
     const index = meta.lastIncludedIndex;
     const startedMs = this.#context.clock.nowMs();
     const { scheduler, snapshots: files } = this.#ports;
-    // How fast it is written is up to its sender.
+    // Throttle only the restore. The sender controls how fast the file is written.
     const snapshots = { ...this.#paced(() => isThrottled), begin: files.begin.bind(files) };
     const ended = (result: ReceivedSnapshot | Error | undefined): void => {
       this.#receiving = undefined;

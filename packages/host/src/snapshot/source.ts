@@ -1,4 +1,4 @@
-/** The file of a snapshot as the stream that goes to a peer. */
+/** Adapts a snapshot file to the stream that is sent to a peer. */
 import type { SnapshotSource } from '../ports.js';
 import type { SnapshotReader } from '../storage-ports.js';
 
@@ -6,7 +6,7 @@ export function sourceOf(reader: SnapshotReader): SnapshotSource {
   return {
     sizeBytes: reader.bytes,
     read: (done) => reader.read(done),
-    // A read-only file: there is nothing to do about an error on closing it.
+    // The file is read-only, so an error on closing it can be ignored.
     close: () => reader.close(ignoreCloseError),
   };
 }

@@ -1,7 +1,7 @@
 /**
- * Callers come first (R27): nobody waits for the snapshot that a new replica begins with, so it is
- * written, sent and read in with a rest after each chunk. That goes by how long the chunk took,
- * with all waiting for processor, disk and network: the busier a node is, the less it does.
+ * Throttles the first snapshot of a new replica, so that client requests take priority. It is
+ * written, sent and restored with a sleep after each chunk. The sleep is proportional to the
+ * chunk's elapsed time, including waits for CPU, disk and network, so a busier node throttles more.
  */
 
 import type { HostConfig } from '../loop/host-config.js';
@@ -12,18 +12,21 @@ import type { SnapshotReader, SnapshotStore, SnapshotWriter } from '../storage-p
 /** What is needed to write and read a snapshot. */
 export type SnapshotFiles = Pick<SnapshotStore, 'begin' | 'chunkBytesMax' | 'open'>;
 
-/** Far below the time after which a transfer counts as stuck. */
+/** The longest single sleep. Far below the timeout after which a transfer counts as stuck. */
 const REST_MS_MAX = 100;
 
 interface Pace {
   readonly clock: Clock;
   readonly scheduler: Pick<Scheduler, 'after'>;
   readonly config: Pick<HostConfig, 'snapshotRestMsMax'>;
-  /** Asked after each chunk. */
+  /** Checked after each chunk. */
   isThrottled(): boolean;
 }
 
-/** `sizeBytes`: about how large the one is that will be written. */
+/**
+ * Wraps snapshot files with throttling. `sizeBytes` is the estimated size of the snapshot to be
+ * written.
+ */
 export function paced(files: SnapshotFiles, pace: Pace, sizeBytes: number = 0): SnapshotFiles {
   return {
     chunkBytesMax: files.chunkBytesMax,
@@ -62,7 +65,10 @@ function throttledReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
   };
 }
 
-/** Of one pass over a snapshot. Each chunk earns its part of their bound: they last to its end. */
+/**
+ * Schedules the sleeps of one pass over a snapshot, spreading the total sleep budget over all
+ * chunks.
+ */
 class Rests {
   readonly #pace: Pace;
   readonly #sizeBytes: number;
@@ -77,7 +83,7 @@ class Rests {
     this.#sinceMs = pace.clock.nowMs();
   }
 
-  /** A chunk of so many bytes is done. */
+  /** Called after a chunk of `bytes`. Calls `next`, after a sleep if throttled. */
   after(bytes: number, next: () => void): void {
     const { clock, config, isThrottled, scheduler } = this.#pace;
     const goOn = (): void => {

@@ -1,7 +1,7 @@
 /**
- * The snapshots that a leader sends (R6). A follower that fell behind the log gets the one there
- * is, at once. A new replica gets a fresh one, at leisure (R27): what a group holds is mostly less
- * than its log, and always quicker to read in.
+ * The leader's outgoing snapshot transfers. A follower that needs compacted entries gets the
+ * existing snapshot immediately. A new replica gets a fresh, rate-limited snapshot, because a
+ * group's state is usually smaller than its log and always faster to load.
  */
 import type { InstallSnapshotRequest, LogIndex, ReplicaId } from '@cashe/raft';
 import type { Scheduler } from '../ports.js';
@@ -24,23 +24,29 @@ interface TransferPorts {
 
 interface Transfer {
   readonly message: InstallSnapshotRequest;
-  /** To a replica that has nothing yet, and no vote. */
+  /** Whether the receiver is a new learner with an empty log. */
   readonly isFirst: boolean;
   sinceMs: number;
-  /** The snapshot that is sent ends above this. */
+  /** The snapshot to send must have an index above this. */
   aboveIndex: LogIndex;
-  /** Where it ends; 0: not started. */
+  /** The index of the snapshot being sent, or 0 before the transfer starts. */
   index: LogIndex;
-  /** It is there: the log behind it is kept until the follower caught up, or for too long. */
+  /**
+   * The snapshot has arrived. The log after it is retained until the follower catches up or
+   * `snapshotPinMs` passes.
+   */
   delivered: boolean;
 }
 
-/** Of what a group holds: with more log behind a snapshot, a fresh one is less work for all. */
+/**
+ * A new replica gets a fresh snapshot if the log since the last one exceeds this fraction of the
+ * state size.
+ */
 const FRESH_LOG_SHARE = 1 / 8;
 
 /**
- * Looks at the members before one is taken for a new replica: a leader that is to leave has handed
- * over by then, and would have taken it in vain.
+ * Membership intervals to wait before taking a snapshot for a new replica. A leader that is about
+ * to leave has transferred leadership by then, and avoids the wasted work.
  */
 const LOOKS_BEFORE_FIRST = 3;
 
@@ -67,7 +73,7 @@ export class SnapshotTransfers {
     this.#context.wake();
   }
 
-  /** Somebody waits for a snapshot to be taken. */
+  /** Whether a transfer is waiting for a snapshot to be taken. */
   get needSnapshot(): boolean {
     for (const transfer of this.#transfers.values()) {
       if (transfer.index === 0 && this.#isDue(transfer)) return true;
@@ -75,7 +81,10 @@ export class SnapshotTransfers {
     return false;
   }
 
-  /** All go to new replicas, and the group can do without these: each of its voters answers. */
+  /**
+   * Whether transfers may be throttled: all go to new replicas, and all voters are healthy without
+   * them.
+   */
   get haveTime(): boolean {
     const { raft } = this.#replica;
     const voters = raft.status().progress.filter(({ learner }) => !learner);
@@ -96,7 +105,7 @@ export class SnapshotTransfers {
     for (const [to, transfer] of this.#transfers) {
       const matchIndex = progress.find(({ replicaId }) => replicaId === to)?.matchIndex;
       if (transfer.delivered) {
-        // Who got a snapshot and the log behind it counts as any other follower again.
+        // Once the follower has caught up or timed out, the normal log retention rules apply again.
         const isCaughtUp = matchIndex === undefined || matchIndex >= firstIndex;
         const isLate = clock.nowMs() - transfer.sinceMs >= config.snapshotPinMs;
         if (isCaughtUp || isLate) this.#transfers.delete(to);
@@ -116,7 +125,10 @@ export class SnapshotTransfers {
     } else if (taken.index > transfer.aboveIndex) this.#start(transfer, taken);
   }
 
-  /** None could be taken: an old one will do, and without one the core tries the log. */
+  /**
+   * Called when taking a snapshot failed. Falls back to an older one or, if there is none, to the
+   * log.
+   */
   notTaken({ index }: TakenSnapshot): void {
     for (const [to, transfer] of this.#transfers) {
       transfer.aboveIndex = 0;
@@ -126,7 +138,7 @@ export class SnapshotTransfers {
     }
   }
 
-  /** Per follower that is sent a snapshot, or was not long ago: where that one ends. */
+  /** The snapshot index of each follower that is being sent a snapshot or recently received one. */
   keptFor({ index }: TakenSnapshot): ReadonlyMap<ReplicaId, LogIndex> {
     const kept = new Map<ReplicaId, LogIndex>();
     const sinceMs = this.#context.clock.nowMs() - this.#context.config.snapshotPinMs;

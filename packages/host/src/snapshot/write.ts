@@ -1,4 +1,7 @@
-/** Writes the sealed state of a state machine to a snapshot file, one bounded chunk at a time. */
+/**
+ * Writes a state machine's sealed (copy-on-write) state to a snapshot file, one bounded chunk at a
+ * time.
+ */
 import type { SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import type { SnapshotWriter } from '../storage-ports.js';
@@ -59,7 +62,10 @@ export function writePieces(
   });
 }
 
-/** Reads every chunk of a file: the one before it may go only after this succeeded (R38). */
+/**
+ * Verifies every chunk of a snapshot file. The previous snapshot may be deleted only after this
+ * succeeds.
+ */
 export function verifySnapshot(
   snapshots: SnapshotFiles,
   file: string,

@@ -1,4 +1,4 @@
-/** How a node is doing, read when somebody asks: for readiness checks and metrics. */
+/** The node's health, computed on demand for readiness checks and metrics. */
 import type { HostConfig } from '../loop/host-config.js';
 import type { Replica } from '../replica/replica.js';
 import type { WalStatus } from '../storage-ports.js';
@@ -9,29 +9,29 @@ export interface ReplicaCondition {
   readonly leaderKnown: boolean;
   /** Time since the leader was last heard from; 0 on the leader itself. */
   readonly leaderSilentMs: number;
-  /** A leader that was silent for longer counts as lost; it grows on a busy machine (R7). */
+  /** The current maximum election timeout. It adapts upwards on a busy machine. */
   readonly electionMsMax: number;
-  /** Entries committed as this replica knows it and not applied yet. */
+  /** Entries that this replica knows are committed but has not applied yet. */
   readonly applyLagEntries: number;
-  /** How old the state is (R24); undefined until a leader was heard. */
+  /** The staleness of the replica's state. Undefined until it has caught up with a leader. */
   readonly ageMs: number | undefined;
 }
 
 export interface HostCondition {
-  /** The disk is too slow or too full to take proposals (R9). */
+  /** Whether the disk is too slow or too full to accept proposals. */
   readonly stalled: boolean;
   /** How long the write in flight has waited for its sync. */
   readonly syncWaitingMs: number;
   readonly tickMs: number;
   readonly log: WalStatus;
   readonly replicas: readonly ReplicaCondition[];
-  /** Why a group has no replica here that runs, by group (R49). */
+  /** The error that stopped each failed replica, by group. */
   readonly failures: ReadonlyMap<number, string>;
-  /** It has joined, and has yet to get the state of group 0. */
+  /** Whether the node has joined but not yet received the meta group's state. */
   readonly isNew: boolean;
   /** Set while a replica here is rolled back or has diverged; completes "this node waits for". */
   readonly historyError?: string | undefined;
-  /** Known to the leader of group 0: what is still to come until each node has its share (R46). */
+  /** The number of pending rebalancing tasks. Always 0 except on the meta group's leader. */
   readonly placementWaits: number;
 }
 

@@ -1,10 +1,10 @@
-/** Hears of what a host did, for metrics: once per batch, block or event, never per op. */
+/** Receives host events for metrics. Called once per batch, block or event, never per op. */
 import type { ReadState, SoftState } from '@cashe/raft';
 
 export interface HostObserver {
   /** A batch was accepted by the replica that serves it. */
   batch(kind: 'write' | 'read', opCount: number): void;
-  /** The leader knows that it still leads, so these read batches may be answered (R4, R57). */
+  /** The leader confirmed its leadership, so this many read batches may be served. */
   confirmed(by: ReadState['by'], batchCount: number): void;
   /** The leader appended one entry that carries these batches. */
   proposed(batchCount: number, opCount: number): void;

@@ -1,4 +1,7 @@
-/** What metrics and traces see of one replica: batches accepted, entries appended, and how far. */
+/**
+ * Reports one replica's batches and entries to metrics, and the progress of sampled batches to
+ * traces.
+ */
 import { Code, type ReadAnswer } from '@cashe/codec';
 import type { Entry, LogIndex, ReadState } from '@cashe/raft';
 import type { PeerMessage } from '../ports.js';
@@ -16,14 +19,17 @@ interface Followed {
   isCommitted: boolean;
 }
 
-/** Batches followed at a time; more are served without spans of their own. */
+/** Limit on batches traced at a time. Further batches are served without spans. */
 const followedMax = 1024;
 
 export class ReplicaReporter {
   readonly #group: number;
   readonly #observer: HostObserver | undefined;
   readonly #tracer: HostTracer | undefined;
-  /** Sampled batches by their `done`; while there are none, each event costs one comparison. */
+  /**
+   * Sampled batches, keyed by their `done` callback. While it is empty, each event costs one
+   * comparison.
+   */
   readonly #followed = new Map<QueuedWrite['done'], Followed>();
 
   constructor(group: number, { observer, tracer }: Pick<ReplicaContext, 'observer' | 'tracer'>) {
@@ -66,7 +72,7 @@ export class ReplicaReporter {
     return queued;
   }
 
-  /** The core says up to where these reads must see. */
+  /** The Raft core confirmed a read round. */
   confirmed({ context, index, by }: ReadState, queue: Reads): void {
     const batchCount = queue.confirmed(context, index);
     this.#observer?.confirmed(by, batchCount);
@@ -96,7 +102,7 @@ export class ReplicaReporter {
     }
   }
 
-  /** An answer of a follower, before the core sees it. */
+  /** Records a follower's acknowledgement, before the Raft core processes it. */
   stepped(message: PeerMessage): void {
     if (this.#followed.size === 0) return;
     if (message.kind !== 'appendEntriesResponse' || !message.success) return;
@@ -117,7 +123,7 @@ export class ReplicaReporter {
   }
 }
 
-/** Entries that only carry the clock or a command are no batches of anybody. */
+/** Skips clock-only and command entries, which contain no client batches. */
 function observeProposed(observer: HostObserver, built: readonly BuiltEntry[]): void {
   for (const { writes } of built) {
     if (writes.length === 0) continue;

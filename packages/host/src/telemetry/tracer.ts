@@ -1,14 +1,17 @@
-/** Follows the few batches that are sampled for tracing through the host; see `tracing/`. */
+/** Tracing hooks for sampled batches. The server package implements them. */
 import type { Code } from '@cashe/codec';
 import type { LogIndex, ReplicaId } from '@cashe/raft';
 
-/** One write batch on its way through the leader; called in this order, not always to the end. */
+/**
+ * The trace of one write batch on the leader. Methods are called in this order, but some may be
+ * skipped.
+ */
 export interface WriteTrace {
-  /** It stands in the leader's log. */
+  /** The batch is in the leader's log. */
   appended(index: LogIndex): void;
-  /** It is durable on the leader. */
+  /** The batch is durable on the leader. */
   synced(): void;
-  /** It is durable on this replica too. */
+  /** The batch is durable on this follower. */
   acknowledged(replicaId: ReplicaId): void;
   committed(): void;
   /** Always called, once, at the end. */
@@ -16,7 +19,7 @@ export interface WriteTrace {
 }
 
 export interface HostTracer {
-  /** undefined: nobody would see it. */
+  /** Returns undefined if the span would not be recorded. */
   write(group: number, traceparent: string, opCount: number): WriteTrace | undefined;
   read(
     group: number,

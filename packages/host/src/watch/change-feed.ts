@@ -1,6 +1,6 @@
 /**
- * The latest changes of the keys of one range, for all who watch it (R23). Whoever reads says where
- * it stands, so that a slow one costs nothing but that what it needs may be gone one day.
+ * The recent changes of one key range, shared by all its watchers. Each reader supplies its own
+ * position, so a slow watcher costs no memory. It only risks a gap when old changes are dropped.
  */
 import {
   type Change,
@@ -14,37 +14,45 @@ import {
 
 export interface FeedRange extends WatchedRange {
   readonly prefix: string;
-  /** Its changes have the values that they ended. */
+  /** Whether changes include the previous value. */
   readonly previousValues: boolean;
 }
 
 /** Before the first change of any group. */
 export const FIRST_POSITION: ChangePosition = { revision: 1, ordinal: 0 };
 
-/** What a change takes beside its bytes, most of it for three arrays; measured. */
+/** The measured memory overhead of a change, mostly for its three typed arrays. */
 const CHANGE_OBJECT_BYTES = 704;
-/** Of changes with one revision in one part: clients take messages of 4 MiB without being told. */
+/**
+ * Size limit for keeping the changes of one revision in one response. gRPC clients accept 4 MiB by
+ * default.
+ */
 const TOGETHER_BYTES_MAX: number = 3 * 1024 * 1024;
 
 export class ChangeFeed {
   readonly range: FeedRange;
-  /** To whom its bytes are charged. */
+  /** The client whose quota this feed is charged to. */
   readonly owner: Origin;
-  /** What its changes take, and what was charged for them: more, so that not each is charged. */
+  /**
+   * The memory used by the changes, and the quota reserved for them. Quota is reserved in larger
+   * steps.
+   */
   bytes = 0;
   grantedBytes = 0;
-  /** When somebody last read here, or wanted it kept for readers elsewhere. */
+  /** When the feed was last read on this replica, and last registered by another replica. */
   readAtMs: number = -Infinity;
   keptAtMs: number = -Infinity;
-  /** Everything from here on is here, but for what was dropped. */
+  /**
+   * The position at which recording began, and the position from which no change has been dropped.
+   */
   #begun: ChangePosition;
   #since: ChangePosition;
   readonly #changes: Change[] = [];
   #head = 0;
-  /** Many watchers stand at the same place: what one is told is encoded once. */
+  /** The last encoded response, cached because many watchers read from the same position. */
   #told: { readonly after: ChangePosition; readonly part: Uint8Array } | undefined;
 
-  /** `begun`: where, or with which one that knows all its range's changes, too. */
+  /** `begun` is the starting position, or a wider feed whose history this one will copy. */
   constructor(range: FeedRange, owner: Origin, begun: ChangePosition | ChangeFeed) {
     this.range = range;
     this.owner = owner;
@@ -65,7 +73,7 @@ export class ChangeFeed {
     return this.#head === this.#changes.length;
   }
 
-  /** What changed in between is not here: the state came from elsewhere. */
+  /** Discards the history and records from `begun`, for example after a snapshot was installed. */
   restart(begun: ChangePosition): void {
     this.#changes.length = 0;
     this.#head = 0;
@@ -87,19 +95,19 @@ export class ChangeFeed {
     this.#told = undefined;
     this.bytes -= feedBytes(change);
     this.lose(change);
-    // Until then what was dropped stays in memory, beside the bound.
+    // Dropped changes stay in memory, outside the quota, until the array is compacted.
     if (16 * this.#head >= this.#changes.length) {
       this.#changes.splice(0, this.#head);
       this.#head = 0;
     }
   }
 
-  /** There is no room for the change. */
+  /** Records that a change was dropped for lack of memory. */
   lose(change: Change): void {
     this.#since = behind(change);
   }
 
-  /** Whether readers who stand there have missed something. */
+  /** The reason for a gap, if a reader at `after` has missed changes. */
   gapAfter(after: ChangePosition): GapReason | undefined {
     if (isBefore(after, this.#begun)) return 'compacted';
     return isBefore(after, this.#since) ? 'overflow' : undefined;
@@ -110,7 +118,10 @@ export class ChangeFeed {
     return last !== undefined && !isBefore(last, after);
   }
 
-  /** An encoded WatchResponse, with changes; `head`: where the group stands. */
+  /**
+   * Encodes a WatchResponse with the changes from `after` on. `head` is the group's current
+   * position.
+   */
   partAfter(after: ChangePosition, { group, head, bytesMax }: PartOptions): Uint8Array {
     const told = this.#told;
     if (told !== undefined && isSame(told.after, after)) return told.part;
@@ -119,7 +130,7 @@ export class ChangeFeed {
     for (let bytes = 0; end < this.#changes.length; end += 1) {
       bytes += changeBytes(this.#changes[end]!);
       if (end === first || bytes <= bytesMax) continue;
-      // What was done as one is told as one, unless it is very much.
+      // Keep the changes of one revision in one response, unless they are too large.
       const isOne = this.#changes[end]?.revision === this.#changes[end - 1]?.revision;
       if (!isOne || bytes > TOGETHER_BYTES_MAX) break;
     }
@@ -147,7 +158,7 @@ export class ChangeFeed {
 interface PartOptions {
   readonly group: number;
   readonly head: ChangePosition;
-  /** Of changes; one that is larger comes alone. */
+  /** Size limit of the changes. A single larger change is sent alone. */
   readonly bytesMax: number;
 }
 

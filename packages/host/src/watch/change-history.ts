@@ -1,8 +1,8 @@
 /**
- * What a replica remembers of changes, for watches (R23): of each range that somebody watches, here
- * or at another replica, the latest ones, and of nothing else anything. So it costs nothing while
- * nobody watches, and a range in which little happens is remembered for long beside a busy one.
- * What it may take is shared by who watches: who has most of it forgets first.
+ * A replica's change history for watches. It keeps the recent changes of each range that is watched
+ * on any replica, and nothing else. So it costs nothing without watchers, and a busy range does not
+ * push out a quiet range's history. Its memory is under a fair-share quota: the heaviest user loses
+ * history first. See docs/internals.md#watches.
  */
 import type { Change, ChangePosition, KeySpan, Origin } from '@cashe/codec';
 import type { ChangeObserver } from '@cashe/store';
@@ -10,19 +10,23 @@ import { callerName, Quotas } from '../access/quotas.js';
 import { ChangeFeed, type FeedRange, feedBytes } from './change-feed.js';
 import { WatchedRanges } from './watched-ranges.js';
 
-/** What a range takes by itself. */
+/** The fixed memory cost of one watched range. */
 const FEED_BYTES = 1024;
-/** Charged at once for its changes, at most. */
+/** The most quota reserved at once for a range's changes. */
 const GRANTED_BYTES_MAX: number = 64 * 1024;
-/** And who waits for its changes. */
+/** The memory cost of one waiting long poll. */
 const WAITING_BYTES = 1024;
-/** How long a range is remembered that nobody watches: its watchers may come back. */
+/**
+ * How long a range is still recorded after its last watcher left, in case the watcher reconnects.
+ */
 const UNREAD_MS = 60_000;
-/** And how long after a start, when nobody knows yet who watched what, all changes are. */
+/**
+ * How long all changes are recorded after a restart, while the watched ranges are still unknown.
+ */
 const RECALL_MS = 10_000;
 /**
- * So many changes of its log are recalled at most, and with as many new ones recalling ends: to
- * remember all costs a busy node several times what applying them does.
+ * Limit on the changes rebuilt from the log at startup. Recording everything also stops after this
+ * many new changes, because it costs several times more than applying them.
  */
 export const RECALLED_CHANGES_MAX = 16_384;
 
@@ -39,12 +43,12 @@ export class ChangeHistory implements ChangeObserver {
   readonly #quotas: Quotas;
   readonly #feeds = new Map<string, ChangeFeed>();
   readonly #ranges = new WatchedRanges<ChangeFeed>();
-  /** Those that the next change concerns. */
+  /** The feeds that match the change being applied. */
   readonly #found: ChangeFeed[] = [];
   #changed = new Set<ChangeFeed>();
   /** Feeds that lack a removal; they restart once the current entries are applied. */
   readonly #incomplete = new Set<ChangeFeed>();
-  /** That of all changes, while it is only recalled and nobody has asked for just that. */
+  /** The catch-all feed kept after a restart, unless a client watches that same range. */
   #recall: ChangeFeed | undefined;
   #recallsLeft: number = RECALLED_CHANGES_MAX;
   #hasStarted = false;
@@ -70,27 +74,30 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   /**
-   * Remembers all changes from now on: while a node starts, those of its log, so that watches go on
-   * where they stood.
+   * Starts recording all changes during log replay at startup, so that watches can resume without a
+   * gap.
    */
   recall(head: ChangePosition): void {
     this.#recall = this.feedOf(everything, node, head);
   }
 
-  /** The node has started. */
+  /** Called when startup replay has finished. Starts the catch-all feed's expiry timer. */
   recalled(nowMs: number): void {
     this.#hasStarted = true;
     this.#recallsLeft = RECALLED_CHANGES_MAX;
     for (const feed of this.#feeds.values()) feed.keptAtMs = nowMs + RECALL_MS - UNREAD_MS;
   }
 
-  /** The changes of the range, from `head` on if nobody knows earlier ones; undefined: no room. */
+  /**
+   * The range's feed. A new one starts at `head` unless a wider feed has its history. Undefined if
+   * over quota.
+   */
   feedOf(range: FeedRange, origin: Origin, head: ChangePosition): ChangeFeed | undefined {
     const id = idOf(range);
     const known = this.#feeds.get(id);
     if (known === this.#recall) this.#recall = undefined;
     if (known !== undefined) return known;
-    // As if the range were the caller's connection.
+    // For quota purposes, each range counts as a separate connection of the client.
     const owner = { principal: origin.principal, address: id, network: callerName(origin) };
     return this.#create(range, owner, head);
   }
@@ -118,7 +125,7 @@ export class ChangeHistory implements ChangeObserver {
     return feed;
   }
 
-  /** Somebody knows all that the new one is to, and more. */
+  /** Copies the matching changes from a wider feed into a new one. */
   #copy(wider: ChangeFeed, feed: ChangeFeed): void {
     const only = new WatchedRanges<ChangeFeed>();
     only.add(feed);
@@ -135,7 +142,7 @@ export class ChangeHistory implements ChangeObserver {
     else feed.lose(change);
   }
 
-  /** Somebody waits for changes; false: there is no room. */
+  /** Charges a waiting long poll to the client's quota. Returns false if it is over quota. */
   admit(origin: Origin): boolean {
     return this.#quotas.take(origin, WAITING_BYTES);
   }
@@ -183,7 +190,7 @@ export class ChangeHistory implements ChangeObserver {
 
   #makeRoom(feed: ChangeFeed, bytes: number): boolean {
     while (feed.bytes + bytes > feed.grantedBytes) {
-      // The more there is, the more is charged at once.
+      // Reserve quota in growing steps, so that most changes need no quota check.
       const granted = Math.max(bytes, Math.min(feed.grantedBytes, GRANTED_BYTES_MAX));
       if (this.#quotas.take(feed.owner, granted)) feed.grantedBytes += granted;
       else if (feed.isEmpty) return false;
@@ -192,14 +199,14 @@ export class ChangeHistory implements ChangeObserver {
     return true;
   }
 
-  /** Those with changes since this was asked last. */
+  /** Returns the feeds that changed since the last call. */
   takeChanged(): Iterable<ChangeFeed> {
     const changed = this.#changed;
     if (changed.size > 0) this.#changed = new Set();
     return changed;
   }
 
-  /** The state came from elsewhere, and stands there now. */
+  /** Restarts all feeds at `head`, because a snapshot replaced the state. */
   restart(head: ChangePosition): void {
     for (const feed of this.#feeds.values()) this.#restart(feed, head);
   }
@@ -212,7 +219,7 @@ export class ChangeHistory implements ChangeObserver {
     this.#changed.add(feed);
   }
 
-  /** Forgets ranges that nobody has watched for long. */
+  /** Drops the ranges that have had no watcher for `UNREAD_MS`. */
   sweep(nowMs: number): void {
     for (const feed of this.#feeds.values()) {
       if (Math.max(feed.readAtMs, feed.keptAtMs) + UNREAD_MS <= nowMs) this.#forget(feed);

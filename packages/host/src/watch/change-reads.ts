@@ -1,8 +1,8 @@
 /**
- * What watches ask a replica (R23): the changes of a range since a position, at once or as soon as
- * there are some. Each question stands for itself, so that a watch may ask another replica next,
- * and what it is told holds by the permissions of that moment. Only a replica in touch with its
- * group answers: silence would be taken for "nothing changed".
+ * Serves watch queries on a replica: long polls for a range's changes after a position. Queries are
+ * stateless, so a watch can move to another replica, and each response is checked against the
+ * current permissions. A replica that has lost contact with its leader rejects queries, because an
+ * empty response would wrongly mean "nothing changed".
  */
 import {
   type ChangePosition,
@@ -25,7 +25,7 @@ import { type ChangeFeed, FIRST_POSITION, isBefore } from './change-feed.js';
 import { ChangeHistory } from './change-history.js';
 import { KEPT_MS, WatchRegistrations } from './watch-registrations.js';
 
-/** The replica, as far as watches go. */
+/** The part of Replica that this module uses. */
 interface WatchedReplica extends ReplicaView {
   readonly access: Pick<AccessGuard, 'checkOps'>;
   ageMs(): number | undefined;
@@ -40,17 +40,19 @@ interface Waiting {
   readonly untilMs: number;
 }
 
-/** Bytes of changes in one answer; one that is larger comes alone. */
+/** Size limit of the changes in one response. A single larger change is sent alone. */
 const PART_BYTES_MAX: number = 256 * 1024;
-/** Since when a replica that is asked has held all that is committed, at most. */
+/** The greatest staleness at which a replica still serves watches. */
 const AGE_MS_MAX = 2_000;
-/** How long a replica may take to get to where a watch stands. */
+/** How long a query waits for a lagging replica to reach the watch's position. */
 const BEHIND_MS_MAX = 500;
 const WAIT_MS_MAX = 30_000;
-/** Then heartbeats have told it. */
+/**
+ * Deadline for pushing the commit index to followers. By then regular heartbeats have carried it.
+ */
 const NEWS_MS_MAX = 100;
 const GONE = 'the replica that was watched is gone from this node';
-/** Between two looks at those who wait. */
+/** Interval between checks of the waiting queries. */
 const LOOK_TICKS = 10;
 
 export class ChangeReads {
@@ -59,16 +61,18 @@ export class ChangeReads {
   readonly #history: ChangeHistory;
   readonly #keepers: WatchRegistrations;
   readonly #waiting = new Map<ChangeFeed, Set<Waiting>>();
-  /** The state machine that tells of its changes; undefined: nobody watches. */
+  /** The state machine whose changes are being recorded. Undefined if nothing is watched. */
   #followed: StateMachine | undefined;
   #ticks = 0;
   #isOver = false;
-  /** Watched keys have changed, and the others do not know yet that it is committed. */
+  /**
+   * Whether watched keys have changed and followers may not know yet that the change is committed.
+   */
   #hasNews = false;
   #isSpreading = false;
   #slots: SlotState;
 
-  /** `history`: what the replica recalled when it started. */
+  /** `history` holds the changes rebuilt from the log at startup. */
   constructor(replica: WatchedReplica, context: ReplicaContext, history?: ChangeHistory) {
     this.#replica = replica;
     this.#context = context;
@@ -80,7 +84,7 @@ export class ChangeReads {
     this.#follow();
   }
 
-  /** What is remembered here, and who waits for more. */
+  /** The memory charged for the history and for waiting queries. */
   get bytes(): number {
     return this.#history.bytes;
   }
@@ -89,7 +93,7 @@ export class ChangeReads {
     return this.#history.watchedFeeds;
   }
 
-  /** A batch that has ops of this kind. */
+  /** Handles a read batch that contains `changes` ops. */
   read(read: QueuedRead): void {
     const queries = read.ops.map(queryOf);
     const [query] = queries;
@@ -115,7 +119,7 @@ export class ChangeReads {
     else this.#keepers.share(feed, feed.readAtMs, () => this.#tellHead(read));
   }
 
-  /** Entries were applied. */
+  /** Called after entries are applied. Responds to the queries that have new changes. */
   applied(): void {
     if (this.#slots !== this.#replica.store.slots.state) this.#slotsMoved();
     if (this.#history.hasIncomplete) this.#history.restartIncomplete(this.#head());
@@ -132,8 +136,8 @@ export class ChangeReads {
   }
 
   /**
-   * Others hear with the leader's next message what is committed: when somebody may watch there, a
-   * read of nothing lets that come at once, and not with the next heartbeat.
+   * Followers learn the commit index only from the leader's next message. A read barrier sends one
+   * now, so that watches on followers need not wait for the next heartbeat.
    */
   #spreadNews(): void {
     if (!this.#hasNews || this.#isSpreading) return;
@@ -163,12 +167,17 @@ export class ChangeReads {
     this.#follow();
   }
 
-  /** A peer may have just started, and under load it does not recall everything for long. */
+  /**
+   * Resends all registrations. A peer may have just restarted, and under load it records all
+   * changes only briefly.
+   */
   remind(): void {
     this.#keepers.tick(this.#history.feeds, this.#context.clock.nowMs(), 0);
   }
 
-  /** The state machine is another one: what changed in between nobody knows here. */
+  /**
+   * Called after a snapshot replaced the state machine. The changes in between are unknown here.
+   */
   restart(): void {
     this.#history.restart(this.#recordedFrom());
     this.#follow();
@@ -190,7 +199,7 @@ export class ChangeReads {
     return group > 0 && !store.slots.state.map.includes(group) ? FIRST_POSITION : this.#head();
   }
 
-  /** The replica ends. */
+  /** Fails all waiting queries, because the replica is stopping. */
   end(): void {
     this.#isOver = true;
     for (const all of this.#waiting.values()) {
@@ -199,7 +208,10 @@ export class ChangeReads {
     this.#waiting.clear();
   }
 
-  /** Remembers changes of ranges for watches that ask elsewhere. */
+  /**
+   * Registers ranges that are watched on other replicas, so that this one records their changes
+   * too.
+   */
   #keep(read: QueuedRead, queries: readonly (ChangesQuery | undefined)[]): void {
     const nowMs = this.#context.clock.nowMs();
     const { ops } = this.#replica.access.checkOps(read.origin, 'read', read);
@@ -216,8 +228,8 @@ export class ChangeReads {
   }
 
   /**
-   * Where the group stands once everything committed before now is applied; leader only. From there
-   * on a majority remembers what changes, since it was told before: whoever leads next can go on.
+   * Leader only: responds with the group's position after a read barrier. The range is already
+   * registered on a majority, so the next leader can continue the watch from that position.
    */
   #tellHead(read: QueuedRead): void {
     if (this.#isOver) {
@@ -247,7 +259,7 @@ export class ChangeReads {
     else this.#look(feed, waiting, nowMs);
   }
 
-  /** Ends a wait that is over, or in which nothing can be said of what is waited for. */
+  /** Ends a long poll that has timed out, or that this replica is too stale to serve. */
   #look(feed: ChangeFeed, waiting: Waiting, nowMs: number, endsEarly = false): void {
     const { after, read, sinceMs, untilMs } = waiting;
     const isBehind = isBefore(this.#head(), after);
@@ -293,7 +305,7 @@ export class ChangeReads {
     });
   }
 
-  /** By the permissions applied now. */
+  /** Checks the query against the current access policy. */
   #denialOf(read: QueuedRead): ReadResult | undefined {
     const [denied] = this.#replica.access.checkOps(read.origin, 'read', read).verdicts;
     return denied && { ...refused, code: denied.code, message: denied.message };
@@ -313,7 +325,7 @@ export class ChangeReads {
     return this.#history.feedOf(range, read.origin, this.#recordedFrom());
   }
 
-  /** Behind all that is applied: a revision has all its changes in one entry. */
+  /** The position after all applied changes. All changes of a revision are in one entry. */
   #head(): ChangePosition {
     return { revision: this.#replica.store.stats().revision + 1, ordinal: 0 };
   }
@@ -325,7 +337,7 @@ export class ChangeReads {
     return { ...done, value: encodeWatchPart({ changes: [], positions, gap }) };
   }
 
-  /** While nobody watches, nothing is to be told of what changes. */
+  /** Subscribes to the state machine's changes only while something is watched. */
   #follow(): void {
     const followed = this.#history.isEmpty ? undefined : this.#replica.store;
     if (followed === this.#followed) return;

@@ -1,7 +1,7 @@
 /**
- * A watch's part in one group (R23): asks again and again for what changed behind the place where
- * it stands. The replica here is asked first; what that cannot answer or no longer remembers, the
- * leader is asked before it counts as lost.
+ * The part of a watch that follows one group, by repeatedly long-polling for changes after its
+ * position. It polls the local replica first. If that fails or reports a gap, it tries the leader
+ * before it reports anything lost.
  */
 import {
   type ChangePosition,
@@ -22,21 +22,21 @@ export interface GroupWatchPorts {
   readonly scheduler: Scheduler;
   /** Whether the group was created by a split that has not ended. */
   isReceiving(): boolean;
-  /** `query` is about the watched range. */
+  /** Sends a query about the watched range to the group. */
   ask(query: ChangesQuery, consistency: Consistency, done: (answer: ReadAnswer) => void): void;
 }
 
 interface GroupWatchEvents {
-  /** It stands there now; a gap: not where it was to begin. */
+  /** The watch has started at `position`. `gap` is set if it could not start where requested. */
   begun(position: ChangePosition, gap: GapReason | undefined): void;
-  /** Nothing changed; it goes on by itself. */
+  /** Nothing changed up to `position`. Polling continues automatically. */
   quiet(position: ChangePosition): void;
   /**
-   * A part with changes, or that tells a gap; `next` lets it go on: behind the part, or where it
-   * was if that was not taken.
+   * A response with changes or a gap. Call `next(true)` to continue after it, or `next(false)` to
+   * read it again.
    */
   heard(part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void): void;
-  /** Nobody who could be asked will answer. */
+  /** The watch has failed and will not be retried. */
   failed(code: Code, message: string): void;
 }
 
@@ -45,15 +45,15 @@ interface Failure {
   readonly message: string;
 }
 
-/** After this time without a change a group says that there was none. */
+/** Long poll timeout, after which the group responds that nothing changed. */
 const WAIT_MS = 4_000;
 const RETRY_MS = 50;
-/** How long the leader is asked after the replica here had no answer. */
+/** How long to poll the leader after the local replica failed to serve a query. */
 const LEADER_MS = 5_000;
-/** How long nobody may answer. */
+/** The watch fails if its queries keep failing for this long after the last response. */
 const UNANSWERED_MS_MAX = 3_000;
 
-/** Asking again, or somebody else, changes nothing about these. */
+/** Errors that a retry cannot fix, even on another replica. */
 const LASTING: ReadonlySet<Code> = new Set([
   Code.INVALID_ARGUMENT,
   Code.TOO_LARGE,
@@ -65,10 +65,10 @@ const LASTING: ReadonlySet<Code> = new Set([
 export class GroupWatch {
   readonly #ports: GroupWatchPorts;
   readonly #events: GroupWatchEvents;
-  /** Where it stands; undefined: now, once the group has said where that is. */
+  /** The current position. Undefined means to start from the group's latest position. */
   #position: ChangePosition | undefined;
   #hasBegun = false;
-  /** Something was heard here since it began. */
+  /** Whether the watcher has received a response since the watch started. */
   #isLive = false;
   #leaderUntilMs = 0;
   #heardAtMs: number;
@@ -88,7 +88,7 @@ export class GroupWatch {
     this.#heardAtMs = ports.clock.nowMs();
   }
 
-  /** Asks where the group stands, then what changes from there on, or from the given position. */
+  /** Sends the next query: first for the group's latest position, then for changes. */
   go(): void {
     if (this.#isOver) return;
     if (!this.#hasBegun || this.#position === undefined) {
@@ -180,7 +180,8 @@ export class GroupWatch {
     if (head === undefined) throw new Error('a group did not say where it stands');
     this.#hasBegun = true;
     this.#heardAtMs = this.#ports.clock.nowMs();
-    // A place where the group has never been: of another cluster, or of a state that was lost.
+    // A position beyond the group's latest must come from another cluster, or from state that was
+    // lost.
     const isUnknown = this.#position !== undefined && isBefore(head, this.#position);
     const position = this.#position === undefined || isUnknown ? head : this.#position;
     this.#position = position;
@@ -205,7 +206,7 @@ export class GroupWatch {
       this.go();
       return;
     }
-    // Who comes back after a while was not too slow.
+    // A gap on resume is reported as `compacted`, because `overflow` would imply a slow watcher.
     const reason = gap && (this.#isLive ? gap.reason : 'compacted');
     const isOther = gap !== undefined && reason !== undefined && reason !== gap.reason;
     const told = isOther ? encodeWatchPart({ ...part, gap: { ...gap, reason } }) : bytes;

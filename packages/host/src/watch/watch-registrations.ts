@@ -1,6 +1,7 @@
 /**
- * Tells the other replicas of a group what is watched at this one, so that they remember its
- * changes as well: a watch goes on there when this node is gone (R23). Lost words are said again.
+ * Registers the ranges watched on this replica with the group's other replicas, so that they record
+ * the same changes and a watch can resume there if this node fails. Registrations are resent
+ * periodically, so a lost message is harmless.
  */
 import {
   BATCH_OPS_MAX,
@@ -19,11 +20,14 @@ import type { ReplicaView } from '../replica/replica-context.js';
 import { BARRIER } from '../requests/reads.js';
 import { type ChangeFeed, type FeedRange, isBefore } from './change-feed.js';
 
-/** Between two words about the same range: less than a quiet replica recalls after its start. */
+/**
+ * Interval between registrations of a range. Shorter than the time an idle replica records all
+ * changes after a restart.
+ */
 const KEEP_MS = 5_000;
-/** A range that nobody has read for so long, or wanted kept, is watched no more. */
+/** A range that has been neither read nor registered for this long counts as unwatched. */
 export const KEPT_MS: number = 2 * KEEP_MS;
-/** Time for the others to take note. */
+/** Deadline for a request to another replica. */
 const REMAINING_MS = 500;
 /** For this long after a membership change, ranges are resent often: a new replica is starting. */
 const RECONFIGURING_MS = 2_000;
@@ -50,7 +54,7 @@ export class WatchRegistrations {
     return true;
   }
 
-  /** Says again what was read here of late, unless it has within `everyMs`. */
+  /** Resends the registration of each recently read range, unless it was sent within `everyMs`. */
   tick(
     feeds: Iterable<ChangeFeed>,
     nowMs: number,
@@ -102,7 +106,10 @@ export class WatchRegistrations {
     });
   }
 
-  /** Calls back once a majority remembers the range, or no further voter will say so. */
+  /**
+   * Registers a new range. Calls `done` once a majority records it, or all voters have responded or
+   * failed.
+   */
   share(feed: ChangeFeed, nowMs: number, done: () => void): void {
     const isNew = !this.#toldAtMs.has(feed);
     const { voters } = this.#replica.raft.status().configuration;

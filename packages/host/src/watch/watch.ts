@@ -1,7 +1,8 @@
 /**
- * One watch as a node serves it (R23): all groups that have keys of the range, in one stream. At
- * most one part of each group is on its way to the watcher, and what all watchers have not taken is
- * bounded: what finds no room is read again later, since whoever remembers it goes on doing so.
+ * Serves one watch: merges the changes of all groups that own keys of the range into one stream. At
+ * most one response per group is in flight to the watcher, and the unsent output of all watchers is
+ * under a quota. A response that exceeds the quota is dropped and read again later from the change
+ * history.
  *
  * A watch follows its keys through splits. It reads a new group from its first change, and sends
  * those changes only after everything that the group's sources had committed by then, which keeps
@@ -31,32 +32,32 @@ import type { Lineage } from './group-lineage.js';
 import { GroupWatch, type GroupWatchPorts } from './group-watch.js';
 
 export interface WatchSink {
-  /** An encoded WatchResponse; `taken`: the watcher has it. */
+  /** Sends an encoded WatchResponse, and calls `taken` once the watcher has accepted it. */
   send(part: Uint8Array, taken: () => void): void;
-  /** The watch cannot go on here; nothing is sent after that. */
+  /** Ends the watch with an error. Nothing is sent afterwards. */
   end(code: Code, message: string): void;
 }
 
 interface WatchPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Groups that may have the key now; undefined: any key. */
+  /** The groups that may currently own `key`, or any key if it is undefined. */
   groupsWith(key: string | undefined): readonly number[];
   lineageOf(group: number): Lineage;
   /** Calls the listener when the groups may have changed; returns how to unsubscribe. */
   onTopology(listener: () => void): () => void;
-  /** Of the bytes that watchers have not taken. */
+  /** The quota on output that watchers have not accepted yet. */
   readonly untaken: Quotas;
   read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;
-  /** The watcher is told that it missed something. */
+  /** Called when a gap is reported to the watcher. */
   onGap?(reason: GapReason): void;
 }
 
 /** The position of a group that has given away all watched keys; a resumed watch skips it. */
 const DRAINED: ChangePosition = { revision: INTEGER_MAX, ordinal: 0 };
-/** What groups say within this time goes together. */
+/** Position updates within this time are coalesced into one response. */
 const COALESCE_MS = 200;
-/** For the longest question, with its way there and back. */
+/** Deadline of a query: the longest long poll plus the round trip. */
 const REMAINING_MS = 6_000;
 
 export class Watch {
@@ -69,10 +70,10 @@ export class Watch {
   readonly #inOrder = new Set<number>();
   readonly #draining = new Set<number>();
   readonly #drained = new Set<number>();
-  /** Where groups stand that had nothing to tell, until the watcher hears of it. */
+  /** The positions of groups without changes that have not been sent to the watcher yet. */
   readonly #quiet = new Map<number, ChangePosition>();
   #isGathering = false;
-  /** Groups that have yet to say where they stand. */
+  /** Groups that have not reported their starting position yet. */
   readonly #awaited = new Set<number>();
   #unsubscribe: (() => void) | undefined;
   #isOver = false;
@@ -172,7 +173,8 @@ export class Watch {
   ): void {
     const tell = (): void => {
       if (gap !== undefined) this.#ports.onGap?.(gap);
-      // What it said before would come behind this.
+      // Drop the group's pending position update, which is older and would arrive after these
+      // changes.
       this.#quiet.delete(group);
       this.#tell(part, next);
     };
@@ -227,7 +229,10 @@ export class Watch {
     return { ...BARRIER, group, consistency, remainingMs: REMAINING_MS, ops };
   }
 
-  /** All groups have said where they stand: from here on nothing is missed. */
+  /**
+   * Called once all groups have reported their starting positions. No change is missed from here
+   * on.
+   */
   #goOn(): void {
     this.#tellQuiet();
     for (const group of [...this.#groups.values()]) group.go();
@@ -241,7 +246,10 @@ export class Watch {
     this.#ports.scheduler.after(COALESCE_MS, () => this.#tellQuiet());
   }
 
-  /** One of these is on its way at a time: a later one says all that matters. */
+  /**
+   * Sends the pending position updates. Only one is in flight at a time, since a later one
+   * supersedes it.
+   */
   #tellQuiet(): void {
     if (this.#isOver || this.#quiet.size === 0) {
       this.#isGathering = false;

@@ -1,8 +1,8 @@
 /**
- * Finds who watches a key. Ranges are in the order of what their keys begin with, and each place
- * knows the one before it that it begins with itself: of all those that a key begins with, the last
- * one not behind the key is the longest or leads to it. So a change costs one search however many
- * watch something else.
+ * An index that finds the watchers of a key. Watched prefixes are kept sorted, and each links to
+ * its longest proper prefix in the index. The last prefix that sorts at or before a key is either
+ * the key's longest match or links to it. So a change costs one binary search, however many other
+ * ranges are watched.
  */
 import { utf8Bytes, type WatchedRange, writeUtf8 } from '@cashe/codec';
 
@@ -12,14 +12,13 @@ interface KeySpan {
   readonly keyEnd: number;
 }
 
-/** Who watches the keys of a range. */
 interface RangeWatcher {
   readonly range: WatchedRange & { readonly prefix: string };
 }
 
 interface Place<W> {
   readonly prefix: Uint8Array;
-  /** The longest other one that it begins with. */
+  /** The longest other indexed prefix that this prefix starts with. */
   parent: Place<W> | undefined;
   readonly watchers: Watching<W>[];
 }
@@ -27,7 +26,7 @@ interface Place<W> {
 interface Watching<W> {
   readonly watcher: W;
   readonly isKey: boolean;
-  /** Empty: not stated. */
+  /** The range's bounds. Empty means unbounded. */
   readonly start: Uint8Array;
   readonly end: Uint8Array;
 }
@@ -53,7 +52,7 @@ export class WatchedRanges<W extends RangeWatcher> {
     this.#adopt(at, prefix, place, place.parent);
   }
 
-  /** Appends those that watch the key. */
+  /** Appends the key's watchers to `found`. */
   find(key: KeySpan, found: W[]): void {
     let place = this.#places[this.#lastNotBehind(key)];
     while (place !== undefined && !beginsWith(key, place.prefix)) place = place.parent;
@@ -80,7 +79,10 @@ export class WatchedRanges<W extends RangeWatcher> {
     return place;
   }
 
-  /** Of the places from `at` on, those that begin like this had one parent and get another. */
+  /**
+   * Changes the parent from `from` to `to` for the places at or after `at` that start with
+   * `prefix`.
+   */
   #adopt(
     at: number,
     prefix: Uint8Array,
@@ -94,7 +96,7 @@ export class WatchedRanges<W extends RangeWatcher> {
     }
   }
 
-  /** -1: all are behind the key. */
+  /** The index of the last prefix that sorts at or before the key, or -1. */
   #lastNotBehind(key: KeySpan): number {
     let [low, high] = [0, this.#places.length];
     while (low < high) {
@@ -112,7 +114,7 @@ function beginsWith({ bytes, keyEnd, keyStart }: KeySpan, prefix: Uint8Array): b
   return true;
 }
 
-/** Below 0: the key comes first. */
+/** Negative if the key sorts before `other`. */
 function compare({ bytes, keyEnd, keyStart }: KeySpan, other: Uint8Array): number {
   const length = keyEnd - keyStart;
   const common = Math.min(length, other.length);

@@ -186,7 +186,7 @@ describe('a broken invariant (R10)', () => {
     raft.tick = () => raft.persisted(Number.MAX_SAFE_INTEGER);
     const calls = observe(follower);
     await sim.time.run(100);
-    expect(follower.failure?.message).toContain('persisted a Ready that was not handed out');
+    expect(follower.failure?.message).toContain('persisted a Ready that was never issued');
     expect(calls.filter((call) => call === 't')).toHaveLength(1);
     expect(sim.leader()).toBe(leader);
   });
