@@ -1,6 +1,6 @@
-# The nodes of docker-compose.yml: three founders by host name, and any further node joins them.
-# --id says which one a process is. Certificates are those of ./gen.sh certs; the service `certs`
-# of the compose file puts each node's own pair at these paths.
+# The nodes of docker-compose.yml. --id selects one of the three initial members; any other node
+# joins them. The compose service `certs` copies each node's certificate from ./gen.sh certs to the
+# paths below.
 listen:
   client: ":3000"
   raft: ":4000"
@@ -17,7 +17,7 @@ tls:
   ca: /run/cashe/tls/ca.crt
   client_auth: require
 cache:
-  # What fits into the memory that docker-compose.yml allows a node: docs/operations.md, "Sizing".
+  # These fit the memory limit in docker-compose.yml; see "Sizing" in docs/operations.md.
   capacity: 1000000
   max_bytes: 256MiB
   eviction: lru

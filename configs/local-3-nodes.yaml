@@ -1,10 +1,10 @@
-# Three founders on one machine. Start each with this file, in any order:
+# Three initial members on one machine. Start each with this file, in any order:
 #   npx cashe --config=configs/local-3-nodes.yaml --id=raft0
 #   npx cashe --config=configs/local-3-nodes.yaml --id=raft1
 #   npx cashe --config=configs/local-3-nodes.yaml --id=raft2
 # A node that is not in the list joins them:
 #   npx cashe --config=configs/local-3-nodes.yaml --id=raft3 --listenaddr=:3003 --raftaddr=:4003
-# All founders need the same list; it is read at the first start only.
+# All initial members need the same list.
 cluster:
   genesis:
     - { id: raft0, client: "127.0.0.1:3000", raft: "127.0.0.1:4000" }

@@ -1,4 +1,4 @@
-# Prometheus alert rules for Cashe. What each means and what to do: docs/metrics.md, "Alerts".
+# Prometheus alert rules for Cashe. What each means and what to do: docs/monitoring.md, "Alerts".
 # The label `job` tells clusters apart; `instance` is one node's metrics address.
 groups:
   - name: cashe-availability
@@ -9,14 +9,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is not answering scrapes"
-          runbook: docs/metrics.md#cashedown
+          runbook: docs/monitoring.md#cashedown
       - alert: CasheNotReady
         expr: cashe_ready == 0
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is not ready"
-          runbook: docs/metrics.md#cashenotready
+          runbook: docs/monitoring.md#cashenotready
       - alert: CasheNoLeader
         # A group of keys is on some of the nodes: when all of those are down, nobody tells of it.
         expr: |
@@ -28,7 +28,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "group {{ $labels.group }} of {{ $labels.job }} has no leader"
-          runbook: docs/metrics.md#cashenoleader
+          runbook: docs/monitoring.md#cashenoleader
       - alert: CasheQuorumAtRisk
         expr: |
           sum by (job) (cashe_ready) <= floor(max by (job) (cashe_raft_voters) / 2) + 1
@@ -42,47 +42,47 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} cannot lose another node"
-          runbook: docs/metrics.md#cashequorumatrisk
+          runbook: docs/monitoring.md#cashequorumatrisk
       - alert: CasheLeaderChanges
         expr: max by (job, group) (increase(cashe_raft_leader_changes_total[10m])) > 3
         labels: { severity: warning }
         annotations:
           summary: "leadership of group {{ $labels.group }} of {{ $labels.job }} moves often"
-          runbook: docs/metrics.md#casheleaderchanges
+          runbook: docs/monitoring.md#casheleaderchanges
       - alert: CasheReplicaBehind
         expr: max by (job, group, peer) (cashe_raft_peer_lag_entries) > 10000
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.peer }} is {{ $value }} entries behind in group {{ $labels.group }}"
-          runbook: docs/metrics.md#cashereplicabehind
+          runbook: docs/monitoring.md#cashereplicabehind
       - alert: CasheReplicaFailed
         expr: cashe_replicas_failed > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has stopped a replica whose state cannot be trusted"
-          runbook: docs/metrics.md#cashereplicafailed
+          runbook: docs/monitoring.md#cashereplicafailed
       - alert: CasheMovesWait
         expr: max by (job) (cashe_placement_waits) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: "the nodes of {{ $labels.job }} do not get their share of the groups"
-          runbook: docs/metrics.md#cashemoveswait
+          runbook: docs/monitoring.md#cashemoveswait
       - alert: CasheStateOld
         expr: cashe_raft_state_age_seconds > 10
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "group {{ $labels.group }} on {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
-          runbook: docs/metrics.md#cashestateold
+          runbook: docs/monitoring.md#cashestateold
       - alert: CashePeerLost
         expr: cashe_peer_connected == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}"
-          runbook: docs/metrics.md#cashepeerlost
+          runbook: docs/monitoring.md#cashepeerlost
 
   - name: cashe-disk
     rules:
@@ -94,27 +94,27 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "syncs of {{ $labels.instance }} take {{ $value | humanizeDuration }}"
-          runbook: docs/metrics.md#cashediskslow
+          runbook: docs/monitoring.md#cashediskslow
       - alert: CasheDiskStalled
         expr: cashe_wal_stalled == 1
         for: 15s
         labels: { severity: critical }
         annotations:
           summary: "the disk of {{ $labels.instance }} does not answer or is full"
-          runbook: docs/metrics.md#cashediskstalled
+          runbook: docs/monitoring.md#cashediskstalled
       - alert: CasheLogNearBound
         expr: cashe_wal_disk_bytes / cashe_wal_disk_bytes_max > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the log of {{ $labels.instance }} is near its bound"
-          runbook: docs/metrics.md#cashelognearbound
+          runbook: docs/monitoring.md#cashelognearbound
       - alert: CasheSnapshotsFail
         expr: increase(cashe_snapshot_failures_total{kind="taken"}[30m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot take snapshots"
-          runbook: docs/metrics.md#cashesnapshotsfail
+          runbook: docs/monitoring.md#cashesnapshotsfail
 
   - name: cashe-calls
     rules:
@@ -126,7 +126,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.job }} fail"
-          runbook: docs/metrics.md#casheerrors
+          runbook: docs/monitoring.md#casheerrors
       - alert: CasheSlow
         expr: |
           histogram_quantile(0.99, sum by (job, surface, le)
@@ -135,7 +135,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.surface }} calls to {{ $labels.job }} are slow"
-          runbook: docs/metrics.md#casheslow
+          runbook: docs/monitoring.md#casheslow
       - alert: CasheRefusing
         expr: |
           sum by (job, instance, reason) (rate(cashe_refused_total{reason!="draining"}[5m])) > 1
@@ -143,7 +143,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} refuses: {{ $labels.reason }}"
-          runbook: docs/metrics.md#casherefusing
+          runbook: docs/monitoring.md#casherefusing
       - alert: CasheHitRatioLow
         expr: |
           sum by (job) (rate(cashe_hits_total[30m]))
@@ -154,7 +154,7 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "only {{ $value | humanizePercentage }} of the reads of {{ $labels.job }} hit"
-          runbook: docs/metrics.md#cashehitratiolow
+          runbook: docs/monitoring.md#cashehitratiolow
       - alert: CasheSessionsNearBound
         expr: |
           max by (job, group) (cashe_sessions)
@@ -163,7 +163,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "group {{ $labels.group }} of {{ $labels.job }} is near its session limit"
-          runbook: docs/metrics.md#cashesessionsnearbound
+          runbook: docs/monitoring.md#cashesessionsnearbound
 
   - name: cashe-process
     rules:
@@ -173,21 +173,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the event loop of {{ $labels.instance }} is {{ $value }} s late"
-          runbook: docs/metrics.md#casheloopdelayed
+          runbook: docs/monitoring.md#casheloopdelayed
       - alert: CasheGcPauses
         expr: sum by (job, instance) (rate(cashe_gc_pause_seconds_sum[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} spends its time collecting garbage"
-          runbook: docs/metrics.md#cashegcpauses
+          runbook: docs/monitoring.md#cashegcpauses
       - alert: CasheDescriptorsShort
         expr: process_open_fds{job=~".*cashe.*"} / process_max_fds{job=~".*cashe.*"} > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is running out of file descriptors"
-          runbook: docs/metrics.md#cashedescriptorsshort
+          runbook: docs/monitoring.md#cashedescriptorsshort
 
   - name: cashe-certificates
     rules:
@@ -197,17 +197,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          runbook: docs/metrics.md#cashecertificateexpires
+          runbook: docs/monitoring.md#cashecertificateexpires
       - alert: CasheCertificateExpiresSoon
         expr: cashe_tls_certificate_expiry_timestamp_seconds - time() < 2 * 86400
         labels: { severity: critical }
         annotations:
           summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
-          runbook: docs/metrics.md#cashecertificateexpiressoon
+          runbook: docs/monitoring.md#cashecertificateexpiressoon
       - alert: CasheCertificateFilesUnusable
         expr: cashe_tls_files_unusable == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot use its new certificate files"
-          runbook: docs/metrics.md#cashecertificatefilesunusable
+          runbook: docs/monitoring.md#cashecertificatefilesunusable

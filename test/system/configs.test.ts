@@ -72,8 +72,7 @@ describe('the examples of configs/', () => {
     );
     writeFileSync(join(directory, 'local-mtls.yaml'), text);
     for (let node = 0; node < nodeCount; node += 1) {
-      const pair = [`--tls-cert=certs/cashe${node}.crt`, `--tls-key=certs/cashe${node}.key`];
-      cluster.start(['--config=local-mtls.yaml', `--id=cashe${node}`, ...(node > 0 ? pair : [])]);
+      cluster.start(['--config=local-mtls.yaml', `--id=cashe${node}`]);
     }
     const endpoints = ports.slice(0, nodeCount).map((port) => `localhost:${port}`);
     await expectServed(endpoints, ['--tls=certs']);

@@ -1,46 +1,13 @@
 // Goal: what docs/rest.md shows is what happens. Method: its console blocks are run line by line
 // with curl, against a real node and one that waits to be added; `…` stands for whatever differs.
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterProcess, freePorts } from '@cashe/bench';
 import { type RunningNode, startNode } from '@cashe/server';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-
-const documentFile = join(__dirname, '../../docs/rest.md');
-
-interface Command {
-  readonly text: string;
-  readonly expected: string;
-}
-
-/** Lines after `$` or `>` are the command, those after them what it prints. */
-function commandsOf(document: string): readonly Command[] {
-  const blocks = [...document.matchAll(/^```console\n(.*?)^```$/gms)].map(
-    ([, block = '']) => block,
-  );
-  return blocks.flatMap((block) =>
-    block
-      .split(/^\$ /m)
-      .slice(1)
-      .map((part) => {
-        const lines = part.trimEnd().split('\n');
-        const more = lines.slice(1).findIndex((line) => !line.startsWith('> '));
-        const count = more < 0 ? lines.length : more + 1;
-        const text = lines
-          .slice(0, count)
-          .map((line) => line.replace(/^> /, ''))
-          .join('\n');
-        return { text, expected: lines.slice(count).join('\n') };
-      }),
-  );
-}
-
-function patternOf(expected: string): RegExp {
-  const parts = expected.split('…').map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
-  return new RegExp(`^${parts.join('[\\s\\S]*?')}$`);
-}
+import { codeBlocks, readPage, shellCommands } from '../docs/markdown.js';
 
 let directory = '';
 let cluster: ClusterProcess;
@@ -77,16 +44,18 @@ function shell(command: string): Promise<string> {
   });
 }
 
-const commands = commandsOf(readFileSync(documentFile, 'utf8'));
+const commands = codeBlocks(readPage('docs/rest.md'))
+  .filter(({ language }) => language === 'console')
+  .flatMap(({ code }) => shellCommands(code));
 
 describe('docs/rest.md', () => {
   it('has commands', () => {
     expect(commands.length).toBeGreaterThan(20);
   });
 
-  it.each(commands.map(({ text, expected }) => [text, expected]))('%s', async (text, expected) => {
+  it.each(commands)('$command', async ({ command: text, output }) => {
     let command = text;
     for (const [shown, actual] of addresses) command = command.replaceAll(shown, actual);
-    expect((await shell(command)).trimEnd()).toMatch(patternOf(expected));
+    expect((await shell(command)).trimEnd()).toMatch(output);
   });
 });

@@ -1,6 +1,7 @@
 /** Entry of the `cashe` binary: wires the commands to what they use, each loaded when needed. */
 import { readFileSync } from 'node:fs';
 import type { Source } from '@cashe/server/config';
+import type { Command } from 'commander';
 import type { ClusterActions } from './commands/cluster/cluster-commands.js';
 import type { ConfigActions } from './commands/config/config-command.js';
 import { type IncrementActions, incrementActions } from './commands/keys/increment-command.js';
@@ -21,7 +22,7 @@ import type { Io } from './io/io.js';
 import { escapingIo, processIo } from './io/io.js';
 import type { Actions } from './program/actions.js';
 import { exitCodes } from './program/exit-codes.js';
-import { runProgram } from './program/program.js';
+import { describeCommands, runProgram } from './program/program.js';
 
 /** Runs the command line and ends the process: what is still dialled would keep it for minutes. */
 export async function main(argv: readonly string[]): Promise<void> {
@@ -42,6 +43,11 @@ export async function main(argv: readonly string[]): Promise<void> {
 export function runHere(argv: readonly string[], io: Io): Promise<number> {
   const escaping = escapingIo(io);
   return runProgram(argv, actions(escaping), escaping, version());
+}
+
+/** The command definitions, from which scripts/cli-reference.mjs generates docs/cli.md. */
+export function commandTree(): Promise<Command> {
+  return describeCommands(actions(processIo()));
 }
 
 function version(): string {

@@ -55,10 +55,22 @@ async function programFor(
   const client = empty();
   addClientCommands(client, actions, finish);
   if (client.commands.some((command) => command.name() === argv[0])) return client;
+  return addAllCommands(empty(), actions, finish);
+}
+
+/** Every command with its flags and help, for generating documentation. */
+export function describeCommands(actions: Actions): Promise<Command> {
+  return addAllCommands(new Command('cashe'), actions, async (run) => void (await run));
+}
+
+async function addAllCommands(
+  all: Command,
+  actions: Actions,
+  finish: (run: Promise<number>) => Promise<void>,
+): Promise<Command> {
   const { addConfig, addServe, describe } = await import('./node-commands.js');
   const { addRecoverCommand } = await import('../commands/offline/recover-command.js');
   const { addDevCommand } = await import('../dev-cluster/dev-command.js');
-  const all = empty();
   describe(all);
   addServe(all, actions, finish);
   addDevCommand(all, actions, finish);

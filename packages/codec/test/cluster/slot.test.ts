@@ -46,9 +46,9 @@ describe('murmur3', () => {
   });
 });
 
-describe('the vectors of docs/semantics.md', () => {
-  const page = readFileSync(join(__dirname, '../../../../docs/semantics.md'), 'utf8');
-  const section = page.split(/^#+ /m).find((text) => text.startsWith('The home of a key\n')) ?? '';
+describe('the vectors of docs/guarantees.md', () => {
+  const page = readFileSync(join(__dirname, '../../../../docs/guarantees.md'), 'utf8');
+  const section = page.split(/^#+ /m).find((text) => text.startsWith('Key placement\n')) ?? '';
   const rows = section.split('\n').filter((line) => line.startsWith('| `'));
   const vectors = rows.map((row) => row.replaceAll('`', '').slice(2, -2).split(' | '));
 

@@ -20,7 +20,8 @@ describe('a greedy caller does not take from others', () => {
 });
 
 it('the documentation lists what callers share', () => {
-  const text = readFileSync(join(__dirname, '../../../../docs/semantics.md'), 'utf8');
-  const listed = Object.values(sharedLimits).filter((what) => text.includes(`\n| ${what} |`));
-  expect(listed).toEqual(Object.values(sharedLimits));
+  const text = readFileSync(join(__dirname, '../../../../docs/limits-and-errors.md'), 'utf8');
+  // Each row of the table names its limits in an HTML comment.
+  const listed = [...text.matchAll(/<!-- ([\w ]+) -->/g)].flatMap(([, names]) => names.split(' '));
+  expect(listed).toEqual(Object.keys(sharedLimits));
 });

@@ -1,4 +1,4 @@
-// Goal: what docs/semantics.md says a program sees in each kind of trouble is what it sees.
+// Goal: an SDK client sees each failure scenario as docs/limits-and-errors.md describes it.
 // Method: the SDK at real nodes; each row of that table is a test here, by its first cell.
 import { spawn } from 'node:child_process';
 import dns from 'node:dns';
@@ -82,7 +82,7 @@ async function replaced(count: number): Promise<void> {
 }
 
 const troubles: Readonly<Record<string, () => Promise<void>>> = {
-  'a node stands still, or is cut off': async () => {
+  'a node hangs or is partitioned': async () => {
     const leader = await cluster.leader();
     leader.pause();
     expect(await cashe.set('k', 'v')).toMatchObject({ applied: true });
@@ -113,10 +113,10 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
     });
   },
 
-  'a name has another address': () => replaced(1),
-  'every node has another address': () => replaced(3),
+  'a host name gets a new address': () => replaced(1),
+  'every node gets a new address': () => replaced(3),
 
-  'the certificate of a node has expired': async () => {
+  "a node's certificate has expired": async () => {
     const ca = new TestCa();
     const server = createServer({ ...ca.expired('n1'), ALPNProtocols: ['h2'] });
     server.on('tlsClientError', () => undefined);
@@ -130,7 +130,7 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
     server.close();
   },
 
-  'this process stood still': async () => {
+  'the client process was paused': async () => {
     const program = `
       import { connect } from '@cashe/client';
       const cashe = await connect({ endpoints: ${JSON.stringify(cluster.endpoints)} });
@@ -158,9 +158,9 @@ const troubles: Readonly<Record<string, () => Promise<void>>> = {
 };
 
 it('every kind of trouble that is described is tried here', () => {
-  const text = readFileSync(join(root, 'docs/semantics.md'), 'utf8');
-  const [, table = ''] = text.split('### When something is wrong\n');
-  const rows = table.split('\n### ')[0]?.matchAll(/^\| ([^|]+?) \|/gm) ?? [];
+  const text = readFileSync(join(root, 'docs/limits-and-errors.md'), 'utf8');
+  const [, table = ''] = text.split('### Failure scenarios\n');
+  const rows = table.split('\n## ')[0]?.matchAll(/^\| ([^|]+?) \|/gm) ?? [];
   const [, ...described] = Array.from(rows, ([, cell]) => cell);
   expect(described).toEqual(Object.keys(troubles));
 });

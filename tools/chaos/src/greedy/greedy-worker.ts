@@ -9,7 +9,7 @@ import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import type { GreedyFigures } from './greedy-figures.js';
 import { SessionStream } from './session-stream.js';
 
-/** More than a node has for everybody together (docs/semantics.md, Limits). */
+/** More than a node has for everybody together (docs/limits-and-errors.md). */
 const streamsMax = 4_500;
 const callsMax = 10_400;
 const heldPerConnection = 900;

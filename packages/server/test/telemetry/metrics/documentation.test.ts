@@ -9,7 +9,7 @@ import { get, type ObservedNodes, startObserved } from '../../support/observed-n
 import { labelNames, metricNames } from '../../support/promql.js';
 
 const root = join(__dirname, '../../../../..');
-const docs = readFileSync(join(root, 'docs/metrics.md'), 'utf8');
+const docs = readFileSync(join(root, 'docs/monitoring.md'), 'utf8');
 
 interface Rule {
   readonly alert: string;
@@ -124,7 +124,7 @@ describe('deploy/alerts.yaml and deploy/grafana-dashboard.json', () => {
     for (const { alert, labels, annotations } of rules) {
       expect(['info', 'warning', 'critical']).toContain(labels.severity);
       expect(annotations.summary).not.toBe('');
-      expect(annotations.runbook).toBe(`docs/metrics.md#${alert.toLowerCase()}`);
+      expect(annotations.runbook).toBe(`docs/monitoring.md#${alert.toLowerCase()}`);
     }
   });
 });
@@ -143,7 +143,7 @@ function descriptions(): Metrics['descriptions'] {
   return metrics.descriptions;
 }
 
-describe('docs/metrics.md', () => {
+describe('docs/monitoring.md', () => {
   it('lists every metric with its type and labels, and no other', () => {
     const rows = [...docs.matchAll(/^\| `(\w+)` \| (gauge|counter|histogram) \|([^|]*)\|/gm)].map(
       ([, name, type, labels = '']) =>
@@ -165,19 +165,19 @@ describe('docs/metrics.md', () => {
     const source = readFileSync(file, 'utf8');
     const union = /export type RefusalReason =([^;]+);/.exec(source)?.[1] ?? '';
     const reasons = [...union.matchAll(/'(\w+)'/g)].map(([, reason]) => reason);
-    const part = docs.slice(docs.indexOf('### Refusals'), docs.indexOf('\n## Alerts'));
+    const part = docs.slice(docs.indexOf('### Rejections'), docs.indexOf('\n## Alerts'));
     const rows = [...part.matchAll(/^\| `(\w+)` \|/gm)].map(([, reason]) => reason);
     expect(rows.sort()).toEqual(reasons.sort());
   });
 
   it('describes every alert, and no other', () => {
-    const part = docs.slice(docs.indexOf('\n## Alerts'), docs.indexOf('\n## Log lines'));
+    const part = docs.slice(docs.indexOf('\n## Alerts'), docs.indexOf('\n## Log messages'));
     const headings = [...part.matchAll(/^### (\w+)$/gm)].map(([, name]) => name);
     expect(headings.sort()).toEqual(rules.map(({ alert }) => alert).sort());
   });
 
   it('explains every log line above debug', () => {
-    const part = docs.slice(docs.indexOf('\n## Log lines'), docs.indexOf('\n## Traces'));
+    const part = docs.slice(docs.indexOf('\n## Log messages'), docs.indexOf('\n## Traces'));
     const explained = new Set([...part.matchAll(/`([^`]+)`/g)].map(([, message]) => message));
     const missing = logMessages().filter((message) => !explained.has(message));
     expect(missing).toEqual([]);

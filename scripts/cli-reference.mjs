@@ -1,0 +1,98 @@
+// Regenerates the command reference in docs/cli.md from the built CLI. With --check it changes
+// nothing and exits with 1 if the page is outdated.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { commandTree } from '../packages/cli/dist/main.js';
+
+const path = new URL('../docs/cli.md', import.meta.url);
+const generated = /(<!-- commands: .*\n)[\s\S]*?(<!-- end of commands -->)/;
+
+/** Escapes what Markdown would read as a tag or a table cell, except inside code spans. */
+function prose(text) {
+  const parts = text.replace(/\s+/g, ' ').replaceAll('|', '\\|').split('`');
+  return parts.map((part, index) => (index % 2 ? part : part.replace(/[<*]/g, '\\$&'))).join('`');
+}
+
+const code = (text) => `\`${text.replaceAll('|', '\\|')}\``;
+const nameOf = (command) =>
+  `${command.parent ? `${nameOf(command.parent)} ` : ''}${command.name()}`;
+const visibleOptions = (command) => command.options.filter((option) => !option.hidden);
+
+function leafCommands(command) {
+  if (command.commands.length === 0) return [command];
+  const visible = command.createHelp().visibleCommands(command);
+  return command.commands.filter((child) => visible.includes(child)).flatMap(leafCommands);
+}
+
+function optionRow(command, option) {
+  const description = command.createHelp().optionDescription(option);
+  const text = description.replace(/ \(default: (false|0|""|\[\])\)$/, '');
+  return `| ${code(option.flags)} | ${prose(text)} |`;
+}
+
+function table(rows) {
+  return rows.length === 0 ? [] : [['| argument | meaning |', '|---|---|', ...rows].join('\n')];
+}
+
+/** The text that a command appends to its help, usually examples. */
+function helpFooter(command) {
+  let help = '';
+  command.configureOutput({
+    writeOut: (text) => {
+      help += text;
+    },
+  });
+  command.outputHelp();
+  const footer = help.replace(command.helpInformation(), '').trim();
+  return footer === '' ? [] : [`\`\`\`text\n${footer}\n\`\`\``];
+}
+
+const commands = leafCommands(await commandTree());
+const find = (name) => commands.find((command) => nameOf(command) === name);
+
+// Options that many commands share are listed once.
+const [get, status] = [find('cashe get'), find('cashe status')];
+const rowsOf = (command) => visibleOptions(command).map((option) => optionRow(command, option));
+const connectionRows = rowsOf(get).filter((row) => rowsOf(status).includes(row));
+const nodeRows = rowsOf(find('cashe serve'));
+const sharedOptions = [
+  { rows: connectionRows, label: 'the [connection options](#connection-options)' },
+  { rows: nodeRows, label: 'the flags in [Configuration](configuration.md#options)' },
+];
+
+function section(command) {
+  const all = rowsOf(command);
+  const shared = sharedOptions.filter(
+    ({ rows }) => rows.filter((row) => all.includes(row)).length > rows.length / 2,
+  );
+  const own = all.filter((row) => !shared.some(({ rows }) => rows.includes(row)));
+  const help = command.createHelp();
+  const described = command.registeredArguments.filter(({ description }) => description !== '');
+  const argumentRows = described.map(
+    (argument) => `| ${code(argument.name())} | ${prose(help.argumentDescription(argument))} |`,
+  );
+  const description = prose(command.description()).replace(/^./, (first) => first.toUpperCase());
+  const takes = shared.map(({ label }) => ` Takes ${label}.`).join('');
+  return [
+    `### ${nameOf(command)}`,
+    `\`${help.commandUsage(command)}\``,
+    `${description.replace(/\.?$/, '.')}${takes}`,
+    ...table([...argumentRows, ...own]),
+    ...helpFooter(command),
+  ];
+}
+
+const reference = [
+  '## Connection options',
+  ...table(connectionRows),
+  '## Commands',
+  ...commands.flatMap(section),
+].join('\n\n');
+const page = readFileSync(path, 'utf8');
+if (!generated.test(page)) throw new Error('docs/cli.md has no markers for the command reference');
+const current = page.replace(generated, (_, start, end) => `${start}\n${reference}\n\n${end}`);
+
+if (!process.argv.includes('--check')) writeFileSync(path, current);
+else if (current !== page) {
+  process.stderr.write('docs/cli.md is outdated: run `npm run docs`\n');
+  process.exitCode = 1;
+}
