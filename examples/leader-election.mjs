@@ -1,11 +1,11 @@
-// Three candidates, one leader at a time: whoever leads stops when `signal` says so.
+// Leader election: three candidates lead one at a time, and a leader stops when `signal` aborts.
 // Start a cluster with `npm start`, then `node examples/leader-election.mjs`.
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@cashe/client';
 
 const endpoints = [process.env.CASHE_ENDPOINT ?? 'localhost:3000'];
 
-/** A process of yours would do this for as long as it lives. */
+/** A real service would keep leading until it shuts down. */
 async function campaign(candidate) {
   const cashe = await connect({ endpoints, timeoutMs: 30_000 });
   const lead = async ({ signal, token }) => {

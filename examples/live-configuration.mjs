@@ -1,4 +1,4 @@
-// A program that follows its configuration while others change it, and never asks for it again.
+// Keeps a local copy of a configuration current with a watch instead of polling.
 // Start a cluster with `npm start`, then `node examples/live-configuration.mjs`.
 import { connect } from '@cashe/client';
 
@@ -6,7 +6,7 @@ const cashe = await connect({ endpoints: [process.env.CASHE_ENDPOINT ?? 'localho
 const config = cashe.namespace('example:config');
 const settings = new Map();
 
-/** Changes that come while it reads are told once more: the last word about a key is the latest. */
+/** The watch also delivers changes made during this read, so the copy ends up current. */
 async function readAll() {
   settings.clear();
   for await (const [name, value] of config.entries()) settings.set(name, value);
@@ -18,18 +18,18 @@ async function follow(changes) {
     else if (event.kind === 'gap') await readAll();
     else settings.delete(event.key);
     console.log('log level:', settings.get('logLevel') ?? 'the default');
-    if (settings.size === 0) return; // A program of yours would go on.
+    if (settings.size === 0) return; // A real service would keep watching.
   }
 }
 
 await config.set('logLevel', 'info');
 const changes = config.watch();
-await changes.ready; // From here on no change is missed: what is read now is the beginning.
+await changes.ready; // Read only after the watch is ready, so that no change is missed.
 await readAll();
 console.log('log level:', settings.get('logLevel'));
 const following = follow(changes);
 
-// Somebody else, somewhere else.
+// Another process would make these changes.
 await config.set('logLevel', 'debug');
 await config.delete('logLevel');
 

@@ -1,4 +1,4 @@
-// Three calls in a minute for each caller, whichever process they come to.
+// A fixed-window rate limiter: three requests per user per minute, across all processes.
 // Start a cluster with `npm start`, then `node examples/rate-limiter.mjs`.
 import { connect } from '@cashe/client';
 

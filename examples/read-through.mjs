@@ -1,4 +1,4 @@
-// A slow source behind the cache: however many ask at once, it is asked once.
+// A read-through cache: 100 concurrent requests for a missing key cause one load.
 // Start a cluster with `npm start`, then `node examples/read-through.mjs`.
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@cashe/client';

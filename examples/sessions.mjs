@@ -1,4 +1,4 @@
-// Sessions of a web server: any instance finds them, and they end half an hour after the last visit.
+// Web sessions that all server instances share and that expire 30 minutes after the last visit.
 // Start a cluster with `npm start`, then `node examples/sessions.mjs`.
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -16,7 +16,7 @@ async function visit(cookie = '') {
   for (;;) {
     const entry = await sessions.getEntry(id);
     const visits = (entry?.value.visits ?? 0) + 1;
-    // Another instance may have counted a visit meanwhile.
+    // Retry if another instance has updated the session since the read.
     const { applied } = await sessions.set(id, { visits }, { ifRevision: entry?.revision ?? 0 });
     if (applied) return { id, visits };
   }

@@ -1,4 +1,4 @@
-// Money goes from one account to the other, or not at all, however many move some at the same time.
+// Moves money between two accounts atomically, and never overdraws the source.
 // Start a cluster with `npm start`, then `node examples/transfer.mjs`.
 import { connect } from '@cashe/client';
 
@@ -7,7 +7,7 @@ const cashe = await connect({
   timeoutMs: 30_000,
 });
 
-// What stands in braces says that the keys belong together.
+// The hash tag {bank} keeps both keys in one shard, which a transaction requires.
 const [ada, bob] = ['example:{bank}:ada', 'example:{bank}:bob'];
 
 async function transfer(amount) {
