@@ -2,10 +2,10 @@
 #   docker build -t cashe .
 #   docker run --rm cashe --help
 #   docker run --rm --network host cashe get greeting
-# A tag changes with time. What is shipped is pinned by digest (docs/operations.md, "Docker").
+# Tags change over time, so pin the base image by digest for production.
 ARG NODE_IMAGE=node:24-bookworm-slim
 
-# Only the manifests: a change of the sources installs nothing again.
+# Copy only the manifests, so that a source change does not reinstall the dependencies.
 FROM ${NODE_IMAGE} AS manifests
 WORKDIR /build
 COPY package.json package-lock.json .npmrc ./
@@ -43,7 +43,7 @@ LABEL org.opencontainers.image.title="Cashe" \
   org.opencontainers.image.licenses="Apache-2.0" \
   org.opencontainers.image.version="${VERSION}" \
   org.opencontainers.image.revision="${REVISION}"
-# Health and metrics are always on: the health check below asks here.
+# Health and metrics are always on, because the health check below queries this address.
 ENV NODE_ENV=production CASHE_HTTP_METRICS=:9464
 WORKDIR /opt/cashe
 COPY --from=dependencies /build ./
@@ -59,8 +59,8 @@ COPY packages/cli/bin packages/cli/bin
 COPY packages/server/bin packages/server/bin
 COPY deploy/healthcheck.mjs LICENSE ./
 
-# Data are in ./data/<id> of the working directory. The uid is fixed, so that volumes keep fitting;
-# root owns the program.
+# Data is stored in ./data/<id> under the working directory. The uid is fixed, so that existing
+# volumes stay writable. The program files belong to root.
 RUN mkdir -p /var/lib/cashe/data && chown -R 1000:1000 /var/lib/cashe
 WORKDIR /var/lib/cashe
 VOLUME /var/lib/cashe/data
@@ -68,7 +68,7 @@ USER 1000:1000
 
 EXPOSE 3000 4000 9464
 STOPSIGNAL SIGTERM
-# A node that gets little of a processor is slow to answer, and so is this check to start.
+# The timeouts are generous, because the node and this check are slow when CPU is scarce.
 HEALTHCHECK --interval=5s --timeout=30s --start-period=60s --retries=3 \
   CMD ["node", "/opt/cashe/healthcheck.mjs"]
 ENTRYPOINT ["node", "/opt/cashe/packages/cli/bin/cashe.mjs"]

@@ -1,16 +1,16 @@
-# Three founders and a fourth node that joins them, with mutual TLS on every port, and a client that
-# checks them once. For trying Cashe out and for the tests; on one machine it protects nothing from
-# the loss of that machine.
+# Three initial members, a fourth node that joins them, and a client that checks them once, with
+# mutual TLS on every port. This is for trying Cashe out and for tests: all nodes share one machine,
+# so the cluster does not survive the loss of that machine.
 #   ./gen.sh certs                        keys and certificates, once (needs openssl)
 #   docker-compose up --build             "docker compose" of version 2 works as well
 #   docker-compose run --rm cli status --endpoint=cashe0:3000    the command line, as admin
 #   docker-compose down --volumes         stops all and deletes the data
-# Clients of this machine reach cashe0 to cashe3 on ports 3000 to 3003 of 127.0.0.1; CASHE_PORT0 and
-# so on are other ports, and empty ones are any free ports. Needs docker-compose 1.29 or newer.
+# Local clients reach cashe0 to cashe3 on 127.0.0.1, ports 3000 to 3003. CASHE_PORT0 and so on
+# override the ports; an empty value picks a free port. Needs docker-compose 1.29 or newer.
 
 x-common: &common
   image: ${CASHE_IMAGE:-cashe}
-  # Nothing in the image is written to, and Cashe needs no privilege that root has.
+  # Cashe writes nothing to the image and needs no root capabilities.
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -21,7 +21,7 @@ x-common: &common
 x-node: &node
   <<: *common
   restart: unless-stopped
-  # Above the node's own bound of a graceful stop, node.drain_ms.
+  # Longer than node.drain_ms, the node's own limit for a graceful stop.
   stop_grace_period: 20s
   mem_limit: 1g
   pids_limit: 256
@@ -30,12 +30,12 @@ x-node: &node
     certs: { condition: service_completed_successfully }
 
 services:
-  # Gives each service its own key and no other. The keys in ./certs belong to whoever made them and
-  # only their owner may read them: this copies what a service needs for uid 1000, which the nodes
-  # run as. After ./gen.sh certs --renew run it again: the nodes take new files up by themselves.
+  # Gives each service only its own key. The keys in ./certs are readable only by their owner, so
+  # this copies them for uid 1000, which the nodes run as. Run it again after ./gen.sh certs
+  # --renew; the nodes reload the files automatically.
   certs:
     <<: *common
-    # Here, because it is the first one to start: the others take the image that this makes.
+    # This service starts first, so it builds the image that the others use.
     build: .
     user: "0:0"
     network_mode: none
@@ -82,7 +82,7 @@ services:
       - cashe2-tls:/run/cashe/tls:ro
       - cashe2-data:/var/lib/cashe/data
 
-  # The file does not name it: it joins through any founder that answers.
+  # This node is not an initial member. It joins through any initial member that is reachable.
   cashe3:
     <<: *node
     hostname: cashe3
@@ -97,7 +97,7 @@ services:
       - cashe3-tls:/run/cashe/tls:ro
       - cashe3-data:/var/lib/cashe/data
 
-  # Runs once and exits with 0 when every node does what it should.
+  # Runs once, and exits with 0 if every node works.
   smoke:
     <<: *common
     restart: "no"

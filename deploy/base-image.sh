@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Imports a stand-in for the Node.js base image of the Dockerfile, for machines that run a Docker
-# engine but reach no image registry: a root file system of this machine's own Debian packages, node
-# and npm, under the name the Dockerfile takes its base by. The machine's trusted certificates and
-# npm settings come along, so that `npm ci` works in it as it does here. For tests only.
+# Builds a stand-in for the Dockerfile's Node.js base image, for test machines that have a Docker
+# engine but no access to an image registry. The image consists of this machine's Debian packages,
+# node and npm, and is tagged with the base image's name. It includes the machine's trusted
+# certificates and npm settings, so that `npm ci` works inside it. For tests only.
 set -euo pipefail
 
 image=${1:?usage: deploy/base-image.sh IMAGE}
@@ -15,7 +15,7 @@ fail() {
   exit 1
 }
 
-# Passes on the paths that exist: a machine's image may have had some of a package's files deleted.
+# Keeps only the paths that exist, since a machine image may omit some of a package's files.
 present() {
   local path
   while read -r path; do
@@ -27,8 +27,8 @@ npm_directory() {
   dirname "$(dirname "$(readlink -f "$(command -v npm)")")"
 }
 
-# The file of npm's settings for all users lies beside the Node.js that npm was installed with, which
-# need not be the first one on the PATH.
+# npm's global config file is next to the Node.js that npm was installed with, which may not be the
+# first one on the PATH.
 npm_settings() {
   local own
   own=$(dirname "$(command -v npm)")/node
@@ -42,7 +42,7 @@ copy_packages() { # $1: root
   for directory in bin sbin lib lib64; do
     ln -s "usr/$directory" "$1/$directory" # Debian's merged /usr, which no package lists.
   done
-  # A package lists directories too: --no-recursion leaves out what others put there.
+  # Packages list directories too; --no-recursion keeps other packages' files out.
   dpkg-query -L "${packages[@]}" | grep -vE '^/usr/share/(doc|man|locale|info|lintian)(/|$)' |
     grep -vE '^(/\.|/s?bin|/lib(64)?)?$' | sort -u | present |
     tar -C / --create --no-recursion --files-from=- | tar -C "$1" --extract --keep-directory-symlink

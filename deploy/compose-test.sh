@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Runs docker-compose.yml for real: builds the image, starts the cluster, breaks it, sees it heal.
+# Tests docker-compose.yml: builds the image, starts the cluster, injects faults, checks recovery.
 #   deploy/compose-test.sh
-# Uses the Docker engine that answers; without one it starts an engine of its own when it may (root,
-# Debian's docker.io and docker-compose) and stops it again. Without access to an image registry the
-# base image is made of this machine's files (base-image.sh). Prints a line per check with its time
-# and `N passed, N failed`; stops at the first failure, with the containers' logs in a directory
-# that it names. Exit codes: 0 all held, 1 something did not, 3 there is no engine to run it with.
+# Uses the running Docker engine. If there is none, it starts a temporary one (this needs root and
+# Debian's docker.io and docker-compose). Without access to an image registry, base-image.sh builds
+# the base image. Prints one line per check and `N passed, N failed`. It stops at the first failure
+# and names the directory with the container logs. Exit codes: 0 passed, 1 failed, 3 no Docker
+# engine.
 set -Eeuo pipefail
 cd "$(dirname "$0")/.."
 
@@ -14,9 +14,9 @@ base_image=$(sed -n 's/^ARG NODE_IMAGE=//p' Dockerfile)
 readonly base_image
 readonly outside_tls=(--tls-ca=/certs/ca.crt --tls-cert=/certs/client.crt
   --tls-key=/certs/client.key)
-# Bounds the whole run, clean-up aside; a busy machine may need more.
+# Time limit of the whole run, excluding clean-up. A busy machine may need more.
 readonly seconds_max=${CASHE_TEST_SECONDS_MAX:-1700}
-# Bounds each wait, and says nothing of how fast a node is: on a busy machine all take long to start.
+# Time limit of each wait. It is generous because nodes start slowly on a busy machine.
 readonly wait_seconds_max=240
 project=cashe-test-$$
 scratch=$(mktemp -d)
@@ -107,10 +107,10 @@ find_compose() {
   fi
 }
 
-# An engine without rules in the machine's firewall: containers reach each other and nobody else.
+# The engine adds no firewall rules, so containers can reach only each other.
 start_engine() {
   local directory=$scratch/engine firewall=(--iptables=false --ip6tables=false --ip-masq=false)
-  # A machine that drops what is forwarded would cut the containers off from each other.
+  # A host that drops forwarded packets would cut the containers off from each other.
   if iptables -S FORWARD 2>/dev/null | grep -q '^-P FORWARD DROP'; then firewall=(); fi
   ((EUID == 0)) || not_run 'no Docker engine answers, and only root can start one'
   command -v dockerd >/dev/null || not_run 'no Docker engine answers, and there is no dockerd'
@@ -145,7 +145,7 @@ make_certificates() { # $1: --renew or nothing
 
 # --- the cluster --------------------------------------------------------------------------------
 
-# Also of one that does not run, which docker-compose 1 lists by itself and 2 only when asked.
+# Includes stopped containers, which docker-compose 2 lists only on request.
 container() { # $1: service
   docker ps --all --quiet --filter "label=com.docker.compose.project=$project" \
     --filter "label=com.docker.compose.service=$1" --filter label=com.docker.compose.oneoff=False
@@ -171,7 +171,7 @@ state_of() { # $1: service  $2: field
   docker inspect --format "{{.State$2}}" "$(container "$1")"
 }
 
-# The command line of Cashe with the admin's certificate: $1 is the node to ask.
+# Runs the Cashe CLI with the admin certificate against node $1.
 cli() {
   local node=$1
   shift
@@ -179,28 +179,28 @@ cli() {
     --endpoint="$node:3000"
 }
 
-# The members as the leader has them: no node that is away is asked.
+# The leader's member list. Nodes that are down are not contacted.
 leader() { # $1: the node to ask
   cli "$1" members 2>/dev/null | awk '/^cashe.*, leader / { print $1 }'
 }
 
-# A line for each replica that answers: GROUP COMMIT APPLIED DIGEST. Four nodes split their group by
-# themselves, at any moment of this run; then the first cell is NODE/GROUP. Cells are counted from
-# the end, since a state may be two words. It ends with 1 when a member did not answer in time.
+# Prints GROUP COMMIT APPLIED DIGEST for each reachable replica. Four nodes split automatically at
+# some point in this run, after which the first column is NODE/GROUP. Columns are counted from the
+# end, because a state can be two words. Returns 1 if a member did not respond in time.
 replicas() {
   cli cashe0 status --replicas 2>/dev/null | awk '
     in_table && NF >= 11 { split($1, name, "/"); print name[2] + 0, $(NF - 6), $(NF - 5), $NF }
     $1 == "NODE" { in_table = 1 }'
 }
 
-# Every member answers and has applied what is committed by now; the writer goes on meanwhile.
+# True when every member has applied what was committed when the check began.
 catches_up() {
   local targets
   targets=$({ replicas || true; } | awk '{ printf "%s %s ", $1, $2 }')
   eventually has_applied "$targets" || fail "$(cli cashe0 status --replicas)"
 }
 
-# Group 0 is on every node. Of a group that began later nothing was committed then.
+# Group 0 is on every node. A group created later had no committed entries at that time.
 has_applied() { # $1: pairs of a group and a position in its log
   replicas | awk -v targets="$1" '
     BEGIN { words = split(targets, word, " ") }
@@ -209,7 +209,7 @@ has_applied() { # $1: pairs of a group and a position in its log
     END { exit n != 4 || behind }'
 }
 
-# One state digest on all replicas of a group, once nobody writes. Groups of keys have three.
+# Once writes stop, all replicas of a group must have the same digest. A shard has three replicas.
 agrees() {
   replicas | awk '
     copies[$1]++ && digest[$1] != $4 "" { differs = 1 }
@@ -232,7 +232,7 @@ says_writing() {
   docker logs "$project-availability" 2>&1 | grep -q '^writing'
 }
 
-# Prints the longest time without an answer to a write since the last call.
+# Prints the longest write outage since the previous call.
 longest_wait() {
   local before
   before=$(docker logs "$project-availability" | wc -l)
@@ -285,7 +285,7 @@ check_published_port() {
   done_with "$address"
 }
 
-# The node to ask while $1 is away.
+# The node to query while $1 is down.
 other_than() {
   [[ $1 == cashe0 ]] && echo cashe1 || echo cashe0
 }

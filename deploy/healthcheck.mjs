@@ -1,9 +1,9 @@
-// The health check of the image: exits 0 when the node in this container is ready. It asks where
-// CASHE_HTTP_METRICS says, which the image sets, so change the address there and not by a flag.
-// What is not ready is printed: `docker inspect` shows it.
+// The image's health check: exits 0 if the node in this container is ready. It queries the address
+// in CASHE_HTTP_METRICS, so change the metrics address with that variable and not with a flag.
+// Failed checks are printed, and `docker inspect` shows them.
 //
-// It runs every few seconds beside a node that may get little of a processor, above all while that
-// starts. So it loads no HTTP client, and TLS only once somebody listens: half the processor time.
+// It runs every few seconds and competes with the node for CPU, especially during startup. It
+// therefore loads no HTTP client, and loads TLS only when needed, which halves its CPU time.
 import { connect as connectPlain } from 'node:net';
 
 const timeoutMs = 20_000;
@@ -13,7 +13,7 @@ const address = process.env['CASHE_HTTP_METRICS'] || ':9464';
 const [, stated = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? [];
 const everyInterface = ['', '0.0.0.0', '[::]'];
 const host = everyInterface.includes(stated) ? '127.0.0.1' : stated.replace(/^\[(.*)\]$/, '$1');
-/** Of HTTP 1.0: the answer comes in one piece and ends with the connection. */
+/** With HTTP/1.0 the response is not chunked and ends when the connection closes. */
 const request = `GET /readyz?verbose HTTP/1.0\r\nHost: ${host}:${port}\r\n\r\n`;
 
 const opened = (socket, event) =>
@@ -35,13 +35,13 @@ function answer(socket) {
   });
 }
 
-/** Whether the port speaks TLS is known from the answer only: flags and files can turn it on. */
+/** Flags and files can enable TLS, so only the response shows whether the port uses it. */
 async function ask() {
   const socket = await opened(connectPlain({ host, port }), 'connect');
   const { connect: connectTls } = await import('node:tls');
   try {
-    // The certificate is the node's own, for names of which loopback need not be one; what is asked
-    // for is not secret, and this connection does not leave the container.
+    // The node's certificate need not be valid for loopback. Skipping verification is safe: the
+    // response is not secret, and the connection stays inside the container.
     return await answer(
       await opened(connectTls({ socket, rejectUnauthorized: false }), 'secureConnect'),
     );

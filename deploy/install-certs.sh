@@ -1,6 +1,6 @@
 #!/bin/sh
-# Gives each service of docker-compose.yml its certificate, its key and the CA, in a volume of its
-# own that uid 1000 reads. Repeatable; files arrive by rename, because running nodes watch them.
+# Copies the certificate, key and CA of each docker-compose.yml service into that service's volume,
+# readable by uid 1000. It is idempotent. Files are replaced by rename, because nodes watch them.
 set -eu
 umask 077
 uid=1000

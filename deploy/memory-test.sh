@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Three nodes that may have 512 MiB of memory each, with default settings, take 10 million small keys.
+# Writes 10 million small keys to three nodes with default settings and 512 MiB of memory each.
 #   deploy/memory-test.sh [KEYS [OPTION-OF-THE-NODES...]]
-# Needs root and Linux: each node runs in a control group of its own, limited as a container is.
-# Prints what every node holds and how much memory it had at most. Exits 0 when all nodes live and serve.
+# Needs root and Linux, because each node runs in its own memory-limited cgroup. Prints each node's
+# key count and peak memory. Exits 0 if all nodes still serve.
 set -Eeuo pipefail
 cd "$(dirname "$0")/.."
 
@@ -14,7 +14,7 @@ scratch=$(mktemp -d)
 pids=()
 groups=()
 
-# Version 1 of control groups has a folder per controller, version 2 has one for all.
+# cgroup v1 has one folder per controller; v2 has a single folder.
 root=/sys/fs/cgroup/memory limit_file=memory.limit_in_bytes peak_file=memory.max_usage_in_bytes
 if [[ ! -d $root ]]; then root=/sys/fs/cgroup limit_file=memory.max peak_file=memory.peak; fi
 

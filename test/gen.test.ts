@@ -1,4 +1,5 @@
-// Generated code is what proto/ generates, proto/ is lint-clean and breaks nothing in the baseline.
+// Checks that the generated code is current, and that proto/ passes lint and is backward
+// compatible.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 

@@ -1,16 +1,18 @@
-// Writes to a cluster without a pause until SIGTERM and says how long an answer took at most; then
-// reads back what was acknowledged. SIGUSR2 prints the longest time since the last one and starts
-// measuring anew. Exits 1 when a write failed for good or an acknowledged one is not there.
+// Writes to a cluster continuously until SIGTERM, reports the highest write latency, then reads
+// back every acknowledged write. SIGUSR2 prints the highest latency so far and resets it. Exits 1
+// if a write failed permanently or an acknowledged write is missing.
 //   node availability.mjs [--tls DIRECTORY] HOST:PORT...
 import { readArguments, run } from './connect.mjs';
 
 /** An outage that lasts longer is a failure. */
 const timeoutMs = 30_000;
 const keysMax = 64;
-/** Between two writes: outages are to be measured, not the throughput. */
+/** Pause between writes. This script measures outages, not throughput. */
 const pauseMs = 2;
 
-/** Writes rising numbers to a ring of keys, one at a time; returns what was acknowledged last. */
+/**
+ * Writes increasing numbers to a ring of keys, one at a time. Returns the last acknowledged values.
+ */
 async function write(cashe, prefix, state) {
   const acknowledged = new Map();
   for (let number = 0; !state.stopping; number += 1) {

@@ -1,10 +1,10 @@
-// What the checks of a running cluster share: their arguments and their client.
+// Argument parsing and client setup shared by the cluster checks.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect } from '@cashe/client';
 
-/** The nodes may still be founding their cluster. */
+/** The nodes may still be bootstrapping. */
 const connectTimeoutMs = 20_000;
 
 /** `[--tls DIRECTORY] HOST:PORT...`; the directory has ca.crt, client.crt and client.key. */
@@ -21,7 +21,7 @@ export function readArguments() {
   return { endpoints: positionals, open };
 }
 
-/** Runs `main`; what it throws is the last line and exit code 1. */
+/** Runs `main`. If it throws, prints the error and exits with code 1. */
 export async function run(main) {
   try {
     await main();

@@ -1,5 +1,5 @@
-// Fills a cluster with small keys, more than it has room for, and sees it serve: what was written last is
-// there, what was written first is evicted, and every node holds the same. Exits 0 when all holds.
+// Overfills a cluster with small keys, then checks that the newest keys exist, the oldest were
+// evicted, and all nodes have the same state. Exits 0 on success.
 //   node fill.mjs [--keys N] [--first N] [--value-bytes N] HOST:PORT...
 import { parseArgs } from 'node:util';
 import { connect } from '@cashe/client';

@@ -1,5 +1,5 @@
-// The smoke test of a cluster: sets, reads, expires and deletes keys through every node, and reads
-// through every other one what was written. Prints a line per check; exits 0 when all hold.
+// Smoke test: sets, reads, expires and deletes keys through every node, and reads each write back
+// through the other nodes. Prints one line per check and exits 0 if all pass.
 //   node smoke.mjs [--tls DIRECTORY] HOST:PORT...
 import { readArguments, run } from './connect.mjs';
 
@@ -43,7 +43,7 @@ async function expires(cashe, key) {
   const start = performance.now();
   await cashe.set(key, 'soon gone', { ttlMs });
   const entry = await cashe.getEntry(key);
-  // A machine that took longer than the time to live for these two calls shows nothing.
+  // If these two calls took longer than the TTL, the key may rightly have expired.
   const inTime = performance.now() - start < ttlMs;
   if (inTime && (entry?.ttlMs === undefined || entry.ttlMs > ttlMs)) {
     throw new Error(`time to live of ${ttlMs} ms: the entry is ${JSON.stringify(entry)}`);
@@ -53,7 +53,7 @@ async function expires(cashe, key) {
   if (lived < ttlMs) throw new Error(`a key that lives ${ttlMs} ms was gone after ${lived} ms`);
 }
 
-/** Every node is connected under the address that it tells, and somebody leads. */
+/** Checks that every node is connected at its advertised address, and that there is a leader. */
 async function knowsTopology(cashe, endpoints) {
   await until('the topology', () => {
     const { nodes, leaders } = cashe.status();

@@ -1,9 +1,9 @@
-// The surroundings of every test file. No process that a test started outlives its file, and none
-// outlives the run, also when a suite times out or its worker is killed.
+// The Jest environment. It kills the processes that a test file leaves behind, even if the file
+// times out or its worker is killed.
 const { join } = require('node:path');
 
-// What one process that a test started has compiled the next ones need not (Node 22 and later);
-// set before the tests get their copy of the environment.
+// Lets spawned processes share a compile cache (Node 22 and later). It must be set before the tests
+// get their copy of the environment.
 process.env.NODE_COMPILE_CACHE ??= join(__dirname, '../../.tsbuild/compile-cache');
 
 const { ModernFakeTimers } = require('@jest/fake-timers');
@@ -12,15 +12,15 @@ const { context, global, resetGlobals } = require('./global.cjs');
 const { endProcesses, guardProcesses } = require('./process-guard.cjs');
 
 /**
- * What every test and hook has, so that none states a time of its own: how much the machine does
- * beside it is no reason to be red. Only what hangs comes near.
+ * The timeout of every test and hook. It is long so that a busy machine fails no test; only a hung
+ * test reaches it.
  */
 const timeoutMs = 900_000;
-/** A quick test file takes no more, in processor time: how busy the machine is does not count. */
+/** A quick test file that uses more CPU time than this gets a warning. */
 const quickCpuMsMax = 5_000;
 
 guardProcesses();
-// A worker whose Jest is gone has nobody to report to; a test under way would keep it.
+// Exit when Jest is gone; a running test would otherwise keep this worker alive.
 process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 
 module.exports = class {

@@ -1,6 +1,6 @@
-// Ends the processes that this one started when it is gone, however it went: kill -9, a crash, a
-// stopped child. A shell of its own reads a pipe that only this process writes to: a line for each
-// process that starts or ends. At the pipe's end it kills those that are left.
+// Kills this process's children when it dies for any reason, including SIGKILL. A separate shell
+// reads a pipe on which this process reports every child that starts or exits. When the pipe
+// closes, the shell kills the remaining children.
 const { spawn } = require('node:child_process');
 const { subscribe } = require('node:diagnostics_channel');
 
@@ -14,12 +14,11 @@ while read -r change pid; do
 done
 [ "$alive" = ' ' ] || kill -9 $alive`;
 
-/** Children that run, of this process. */
 const children = new Set();
 let guard;
 
 function startGuard() {
-  // In a session of its own: what a terminal or a supervisor sends to this group is not for it.
+  // Detached, so that signals to this process group do not reach the guard.
   guard = spawn('/bin/sh', ['-c', script], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
@@ -28,10 +27,11 @@ function startGuard() {
   guard.stdin.unref();
 }
 
-/** `child` is about to be started. */
+/** Tracks a child that is about to be spawned. */
 function watch(child) {
   const { spawn: start } = child;
-  // The event `spawn` comes a turn later: killed until then, this process would leave the child.
+  // The `spawn` event comes a tick later. If this process were killed before it, the child would
+  // leak.
   child.spawn = (options) => {
     const error = start.call(child, options);
     if (child.pid !== undefined) noteStart(child);
@@ -48,13 +48,15 @@ function noteStart(child) {
   });
 }
 
-/** Watches over every process that is started from now on, by whatever code. */
+/** Tracks every process that any code starts from now on. */
 function guardProcesses() {
   startGuard();
   subscribe('child_process', (message) => watch(message.process));
 }
 
-/** Kills what still runs; returns the command lines of those that nobody had told to end. */
+/**
+ * Kills the remaining children. Returns the command lines of those that had not been signalled yet.
+ */
 async function endProcesses() {
   const left = [...children];
   const forgotten = left

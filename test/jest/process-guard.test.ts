@@ -1,6 +1,5 @@
-// Goal: a process that a test started ends with the worker, whatever ends the worker. Method: a
-// worker of our own that starts one which hears no signal, and one that stands still. All three
-// write to one pipe, so its end tells that none is left.
+// A stand-in worker starts one child that ignores signals and one that is paused. All three write
+// to the same pipe, so the pipe closes only when all of them are gone.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';

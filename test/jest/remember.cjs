@@ -1,4 +1,4 @@
-/** Returns what gives `object` the properties again that it has now. */
+/** Returns a function that restores the current properties of `object`. */
 function remember(object) {
   const before = Object.getOwnPropertyDescriptors(object);
   const keys = Reflect.ownKeys(before).filter(

@@ -9,10 +9,15 @@ const { default: Runtime } = require('jest-runtime');
 
 const isShared = (path) =>
   /\/node_modules\/(?!jest-circus\/)|\/(packages|tools)\/[^/]+\/src\//.test(path);
-/** By path, what test files of this worker have loaded: for themselves, and for Jest. */
+/**
+ * Modules that this worker's test files have loaded, by path, for each of Jest's two registries.
+ */
 const shared = { moduleRegistry: new Map(), internalModuleRegistry: new Map() };
 const sourceMaps = new Map();
-/** That of the test file that runs; modules of earlier ones load through it what they still lack. */
+/**
+ * The runtime of the running test file. Shared modules from earlier files do their lazy loading
+ * through it.
+ */
 let current;
 
 module.exports = class extends Runtime {

@@ -2,7 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 
 const { remember } = require('./remember.cjs') as { remember(object: object): () => void };
 
-it('what a test file changed of shared globals is put back', () => {
+it('restores shared globals that a test file changed', () => {
   const before = {
     changed: 1,
     deleted: 2,
@@ -24,6 +24,6 @@ it('what a test file changed of shared globals is put back', () => {
   );
 });
 
-it('no module is mocked: others may have loaded it already', () => {
+it('rejects module mocks, because modules are shared between test files', () => {
   expect(() => jest.doMock('fastify', () => ({}))).toThrow('fastify may be loaded already');
 });

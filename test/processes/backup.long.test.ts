@@ -1,6 +1,6 @@
-// Goal: what `cashe backup` saves under load, `cashe restore` brings back, with its times to live,
-// also into a cluster with another number of groups; a file that is damaged changes nothing.
-// At full size: BACKUP_KEYS=1000000 npx jest test/processes/backup
+// A backup taken under load restores with its TTLs, also into a cluster with a different number of
+// shards. A damaged file changes nothing. To run at full size:
+//   BACKUP_KEYS=1000000 npx jest test/processes/backup
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
@@ -32,7 +32,7 @@ function isAsWritten(found: Valued | undefined, { value, ttlMs }: Valued): boole
 }
 
 describe('a backup', () => {
-  it('taken under load is restored into a cluster of other groups', async () => {
+  it('taken under load restores into a cluster with other shards', async () => {
     const [from, to] = await Promise.all([start(3, 1), start(1, 3)]);
     const file = `${from.dir}/saved`;
     await using cashe = await connect({ endpoints: from.endpoints, timeoutMs: 100_000 });
@@ -46,8 +46,8 @@ describe('a backup', () => {
       for (let count = 0; !isOver; count += 1) await cashe.set(`load${count % 100}`, 'x');
     })();
     const via = `--endpoint=${from.endpoints[0]}`;
-    // The backup finds the split under way, and waits for its end. On a busy machine a node may
-    // have yet to catch up.
+    // The backup starts during a split and waits for it to end. On a busy machine a node may still
+    // be catching up.
     await waitUntil('a split', 60_000, async () => {
       const { text } = await command(['split', '0', '--into=2', via]);
       return /move to|still being split/.test(text) || undefined;

@@ -1,5 +1,4 @@
-// Goal: a node embedded in a script that is given on the command line serves (the script's flags
-// must not reach the threads of the node). Method: the script as a process of its own.
+// The flags of `node --input-type=module -e` must not be passed on to an embedded node's threads.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +20,7 @@ const script = `
   await node.stop();
 `;
 
-it('a node embedded in a script of the command line serves, and lets it end', async () => {
+it('a node embedded in a node -e script serves, and lets the script exit', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'cashe-script-'));
   try {
     const args = ['--input-type=module', '-e', script, dataDir];

@@ -1,5 +1,5 @@
-// Goal: founders of one file become one cluster whatever the order; whoever does not fit is told
-// why, and data directories belong to one node. Method: real processes on one founders' file.
+// Initial members form one cluster whatever order they start in, a misconfigured node logs why it
+// cannot, and a data directory belongs to one node. Uses real processes.
 import { waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -26,13 +26,13 @@ function waitsFor(id: string, text: string): Promise<string> {
   });
 }
 
-describe('founders (R25)', () => {
-  it('wait for each other and say for whom', async () => {
+describe('initial members', () => {
+  it('wait for each other and log which nodes are missing', async () => {
     nodes.set('n2', hand.start('n2', file));
     expect(await waitsFor('n2', 'founder n')).toContain(hand.place('n0').raft.slice(0, 9));
   });
 
-  it('wait while their files disagree, and say so', async () => {
+  it('wait and log a warning while their config files differ', async () => {
     nodes.set('n0', hand.start('n0', file));
     const other = hand.founders('other.json', founders, { capacity: 501 });
     const wrong = hand.start('n1', other);
@@ -41,7 +41,7 @@ describe('founders (R25)', () => {
     expect(await wrong.stop()).toEqual({ code: 0, signal: null });
   });
 
-  it('form one cluster once all run with one file, the first of them last', async () => {
+  it('form one cluster once all use the same file, in any start order', async () => {
     await nodes.get('n0')?.kill();
     nodes.set('n1', hand.start('n1', file));
     nodes.set('n0', hand.start('n0', file));
@@ -56,7 +56,7 @@ describe('founders (R25)', () => {
     await cashe.set('founded', 'yes');
   });
 
-  it('let a node join that has their file but is not named in it', async () => {
+  it('admit a node that has their file but is not listed in it', async () => {
     const joiner = hand.start('joiner', file);
     await joiner.serves();
     await hand.members('n0', 'four members', (members) => members.length === 4);
@@ -64,8 +64,8 @@ describe('founders (R25)', () => {
   });
 });
 
-describe('a data directory (R25)', () => {
-  it('of another node is refused', async () => {
+describe('a data directory', () => {
+  it('of another node is rejected', async () => {
     expect(await nodes.get('joiner')?.stop()).toEqual({ code: 0, signal: null });
     const { dataDir } = hand.place('joiner');
     const refused = hand.start('stranger', `--data-dir=${dataDir}`);
@@ -75,7 +75,7 @@ describe('a data directory (R25)', () => {
     });
   });
 
-  it('that holds something else is refused', async () => {
+  it('that contains unrelated files is rejected', async () => {
     const refused = hand.start('stranger', `--data-dir=${hand.directory}`);
     expect(await refused.fails()).toEqual({
       code: 1,
@@ -84,8 +84,8 @@ describe('a data directory (R25)', () => {
   });
 });
 
-describe('a founder that lost its directory', () => {
-  it('stops when another cluster still counts on it, and says what to do', async () => {
+describe('an initial member that lost its directory', () => {
+  it('stops with advice if a cluster still lists it as a member', async () => {
     expect(await nodes.get('n1')?.stop()).toEqual({ code: 0, signal: null });
     const { clusterId } = await hand.status('n0');
     const empty = `--data-dir=${hand.place('stranger').dataDir}`;

@@ -1,6 +1,5 @@
-// Goal: an ordinary cluster is split while it serves, is used like one of a single group then, and
-// grows by adding nodes (R24, R41, R46, R49). Method: real processes of a cluster that was founded
-// with one group, the SDK over all groups, a killed node, and one that joins.
+// An unsharded cluster of real processes is split while it serves, survives a killed node, and
+// grows when a node joins.
 import { ClusterProcess, waitUntil } from '@cashe/bench';
 import { type ClusterTopology, connect } from '@cashe/client';
 import { groupOfKey } from '@cashe/codec';
@@ -26,7 +25,7 @@ afterAll(async () => {
   await cluster?.stop('kill');
 });
 
-/** Per node that runs, which groups it leads. */
+/** The groups that each running node leads. */
 async function led(nodes: readonly number[]): Promise<number[][]> {
   const statuses = await Promise.all(nodes.map((index) => cluster.status(index)));
   return statuses.map(({ groups }) => {
@@ -48,7 +47,7 @@ async function expectAll(value: string): Promise<void> {
   expect(KEYS.filter((_, at) => found[at] !== value)).toEqual([]);
 }
 
-/** Calls one after the other until it is told to stop; says how many rounds there were. */
+/** Makes sequential calls until stopped. `stop` returns the number of rounds. */
 function busy(value: string): { stop(): Promise<number> } {
   let isOver = false;
   let rounds = 0;
@@ -70,14 +69,14 @@ function busy(value: string): { stop(): Promise<number> } {
   };
 }
 
-/** Entries by group as the first node has them. */
+/** The number of entries in each group, according to the first node. */
 async function held(): Promise<readonly number[]> {
   const { groups } = await cluster.status(0);
   return groups.toSorted((a, b) => a.group - b.group).map(({ entries }) => entries);
 }
 
-describe('a cluster that was founded with one group', () => {
-  it('deals its keys to four while calls go on', async () => {
+describe('a cluster that starts with one group', () => {
+  it('splits into four shards while serving', async () => {
     await cashe.setMany(KEYS.map((key) => ({ key, value: 'first' })));
     const load = busy('first');
     const via = `--endpoint=${cluster.endpoints[0]}`;
@@ -91,13 +90,13 @@ describe('a cluster that was founded with one group', () => {
     });
     const rounds = await load.stop();
     expect(rounds).toBeGreaterThan(0);
-    // Each of them once.
+    // Every increment was applied exactly once.
     expect(await cashe.increment(COUNT, 0)).toMatchObject({ count: rounds });
     await cashe.delete(COUNT);
     await expectAll('first');
   });
 
-  it('keeps the keys of each, led by different nodes', async () => {
+  it('keeps all keys, with the shards led by different nodes', async () => {
     expect(new Set(KEYS.map((key) => groupOfKey(key, GROUPS + 1))).size).toBe(GROUPS);
     await spread([0, 1, 2]);
     await expectAll('first');
@@ -108,7 +107,7 @@ describe('a cluster that was founded with one group', () => {
     expect(Math.min(...entries)).toBeGreaterThan(0);
   });
 
-  it('goes on without a node, whatever that led', async () => {
+  it('keeps serving after any one node is killed', async () => {
     await cluster.node(1).kill();
     await cashe.setMany(KEYS.map((key) => ({ key, value: 'second' })));
     await expectAll('second');
@@ -118,7 +117,7 @@ describe('a cluster that was founded with one group', () => {
     await expectAll('second');
   });
 
-  it('gives a node that joins its share, while calls go on and a client looks on', async () => {
+  it('rebalances onto a joining node while serving', async () => {
     const seen: ClusterTopology[] = [];
     const stop = cashe.onStatus((event) => {
       if (event.kind === 'topology') seen.push(event.topology);
@@ -146,13 +145,13 @@ describe('a cluster that was founded with one group', () => {
     });
     expect(counts).toEqual([3, 3, 3, 3]);
     expect(last.settled.filter(({ leader }) => leader)).toHaveLength(GROUPS);
-    // Whoever looked on saw the new replicas come.
+    // The topology listener saw the new replicas arrive.
     const isArriving = ({ group, role }: { group: number; role: string }): boolean =>
       group > 0 && role !== 'voter';
     expect(seen.some(({ replicas }) => replicas.some(isArriving))).toBe(true);
   });
 
-  it('holds as much more as there are more nodes, each as much as its limits say', async () => {
+  it("gains capacity with each node, within each node's limits", async () => {
     let written = 0;
     const full = await waitUntil('full groups', caseMs, async () => {
       const more = Array.from({ length: 2_000 }, (_, at) => ({ key: `more-${written + at}` }));

@@ -1,5 +1,4 @@
-// Goal: a client command is quick, because it loads no more than it needs. Method: the command as a
-// process that lists its scripts, as Node.js does for coverage.
+// Client commands start quickly because they load few modules. V8 coverage lists what was loaded.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,12 +10,12 @@ import { casheCommand } from './support/server-process.js';
 const directory = mkdtempSync(join(tmpdir(), 'cashe-light-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** What the command loads: packages from npm, and folders of our own. */
+/** The npm packages and project folders that the command loads. */
 async function loadedBy(...args: readonly string[]): Promise<readonly string[]> {
   const listing = mkdtempSync(join(directory, 'scripts-'));
   const env = { ...process.env, NODE_V8_COVERAGE: listing };
   const call = promisify(execFile)(process.execPath, [casheCommand, ...args], { env });
-  // Everything but the call itself was done: nobody listens there.
+  // The command ran up to the connection attempt, which fails because no node listens there.
   await expect(call).rejects.toMatchObject({
     code: 3,
     stderr: expect.stringContaining('connection refused'),
@@ -38,7 +37,7 @@ const ofNodes =
 it.each([
   [['get', 'k'], /^@grpc/],
   [['status'], ofNodes],
-])('%j loads nothing of a node', async (words, neither) => {
+])('%j loads no server code', async (words, neither) => {
   const loaded = await loadedBy(...words, '--endpoint=127.0.0.1:1');
   expect(loaded).toEqual(expect.arrayContaining(['commander', 'cli/dist']));
   expect(loaded.filter((name) => ofNodes.test(name) || neither.test(name))).toEqual([]);

@@ -1,5 +1,5 @@
-// Goal: how nodes get into a cluster and out of it, by the command lines a person would type.
-// Method: real processes; one cluster is grown, changed under load and shrunk, case after case.
+// Nodes join and leave a cluster of real processes, using the commands that an operator would type.
+// The tests run in order on one cluster.
 import { rmSync } from 'node:fs';
 import { waitUntil } from '@cashe/bench';
 import { MemberRole } from '@cashe/proto';
@@ -22,7 +22,7 @@ async function join(id: string, through: string, ...args: readonly string[]): Pr
   nodes.set(id, await hand.join(id, through, ...args));
 }
 
-/** A `cashe` command about a member, run on another one. */
+/** Runs a `cashe` command against the node `through`. */
 function command(words: readonly string[], through: string): Promise<Ran> {
   return cashe([...words, `--endpoint=${hand.place(through).client}`, '--timeout=30000']);
 }
@@ -36,7 +36,7 @@ beforeAll(async () => {
 
 afterAll(() => hand?.end());
 
-describe('a cluster started by hand (R26)', () => {
+describe('a cluster started by hand', () => {
   it('begins with one node, which cannot leave', async () => {
     nodes.set('raft0', hand.start('raft0'));
     await node('raft0').serves();
@@ -59,7 +59,7 @@ describe('a cluster started by hand (R26)', () => {
   it('promotes both when the third joins, through a node that does not lead', async () => {
     await join('raft2', 'raft1');
     await hand.voters('raft0', 'raft0', 'raft1', 'raft2');
-    // One joint change: nobody ever counted two voters.
+    // A single joint-consensus change, so the group never had exactly two voters.
     const changes = node('raft0').lines.filter(({ message }) => message.includes('membership'));
     const counts = changes.map((line) => String(line['voters'] ?? '').split(',').length);
     expect(counts).not.toContain(2);
@@ -76,7 +76,7 @@ describe('under load', () => {
 
   afterAll(() => writer.close());
 
-  it('a fourth node joins as a spare and leaves by `cashe leave`', async () => {
+  it('a fourth node joins as a learner and leaves by `cashe leave`', async () => {
     await join('raft3', 'raft2');
     const members = await hand.members('raft1', 'four members', (all) => all.length === 4);
     expect(votersOf(members)).toEqual(['raft0', 'raft1', 'raft2']);
@@ -125,7 +125,8 @@ describe('under load', () => {
     const { members } = await hand.status('raft3');
     await waitUntil('equal digests', 100_000, async () => {
       const all = await Promise.all(members.map(({ nodeId }) => hand.status(nodeId)));
-      // On a slow machine four nodes were there long enough to split; three have every group.
+      // On a slow machine the four nodes may have triggered a split. With three left, each has
+      // every group.
       const states = all.map(({ groups }) => {
         const each = groups.map((one) => `${one.group}: ${one.appliedIndex} ${one.digest}`);
         return each.sort().join();
@@ -139,7 +140,7 @@ describe('under load', () => {
 describe('a node whose id is taken', () => {
   const id = 'raft3';
 
-  it('is refused with the way out while the other lives', async () => {
+  it('is rejected with advice while the other node runs', async () => {
     const { client, raft, dataDir } = hand.place('spare');
     const refused = hand.run(
       `--id=${id}`,
@@ -154,7 +155,7 @@ describe('a node whose id is taken', () => {
     });
   });
 
-  it('is refused when it is the same node without its data, until that was removed', async () => {
+  it('is rejected after losing its data, until the old member is removed', async () => {
     const other = await hand
       .members('raft3', 'members', (all) => all.length === 3)
       .then((all) => all.find(({ nodeId }) => nodeId !== id)?.nodeId ?? '');

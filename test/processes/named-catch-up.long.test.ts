@@ -1,8 +1,7 @@
-// Goal: a follower that was down under full write load catches up from its leader's log, without
-// one snapshot after the other (R6). Method: real processes; it stays down until what it lacks has
-// left the leader's memory, and comes back while the writes go on. At full size, with the memory
-// that a leader has by default:
-// CATCH_UP_KEYS=1000000 CATCH_UP_DOWN_MS=60000 npx jest test/processes/named-catch-up
+// A follower stays down under full write load until the entries that it lacks have left the
+// leader's memory. It must then catch up from the leader's log on disk, without a snapshot. To run
+// at full size, with default memory limits:
+//   CATCH_UP_KEYS=1000000 CATCH_UP_DOWN_MS=60000 npx jest test/processes/named-catch-up
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterProcess, type NodeProcess, nodeStatus, waitUntil } from '@cashe/bench';
@@ -16,7 +15,7 @@ const keyCount = Number(process.env['CATCH_UP_KEYS'] ?? 5_000);
 const downMs = Number(process.env['CATCH_UP_DOWN_MS'] ?? 0);
 const valueBytes = 1_000;
 const mib = 2 ** 20;
-/** Full after some 8,000 writes instead of 70,000. */
+/** The in-memory log fills after about 8,000 writes instead of 70,000. */
 const smallMemory = { proposal_bytes_max: 4 * mib, tail_bytes_max: 8 * mib };
 const statusMs = 60_000;
 const withinMs = 240_000;

@@ -1,6 +1,6 @@
-// Goal: connections that come and go leave nothing behind in a node (I16). Method: one real node,
-// thousands of short connections of several kinds; what its heap holds after a collection is
-// compared. At full size: SHORT_CONNECTIONS=10000 npx jest test/processes/named-connections
+// Short-lived connections must not leak memory. Compares a real node's heap after GC, before and
+// after thousands of connections of several kinds. To run at full size:
+//   SHORT_CONNECTIONS=10000 npx jest test/processes/named-connections
 import { connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { ClusterProcess, waitUntil } from '@cashe/bench';
@@ -22,7 +22,7 @@ afterAll(() => cluster?.stop('kill'));
 
 const get = grpcFrame(Buffer.concat([Buffer.from([0x0a, 1]), Buffer.from('k')]));
 
-/** Opens and closes at once; what arrives is of no interest. */
+/** Opens a TCP connection and closes it immediately. */
 function touch(address: string): Promise<void> {
   const { hostname, port } = new URL(`http://${address}`);
   return new Promise((resolve) => {
@@ -33,7 +33,7 @@ function touch(address: string): Promise<void> {
   });
 }
 
-/** HTTP/2, cut off by the client right after it began. */
+/** Starts an HTTP/2 connection and aborts it. */
 function cutShort(address: string): Promise<void> {
   return new Promise((resolve) => {
     const session = connectHttp2(`http://${address}`, () => session.destroy());
@@ -47,7 +47,7 @@ async function sdk(address: string): Promise<void> {
   await cashe.set('k', 'v');
 }
 
-/** One of a hundred is an SDK with a session of its own; most make one unary call. */
+/** One connection in a hundred is an SDK client with a session; most make one unary call. */
 function visit(address: string, number: number): Promise<void> {
   const kind = number % 100;
   if (kind === 0) return sdk(address);

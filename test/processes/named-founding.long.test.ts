@@ -1,5 +1,5 @@
-// Goal: founders that die or lose their disks at the worst moment never make a second cluster.
-// Method: real processes; who is killed is killed at the moment a file appears in its directory.
+// Initial members that crash or lose their disks during bootstrap must never create a second
+// cluster. A process is killed at the moment when a given file appears in its directory.
 import { on } from 'node:events';
 import { existsSync, rmSync, watch } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ async function end(): Promise<void> {
 }
 afterAll(end);
 
-/** Resolves as soon as the file is there; in vain, it says what the nodes did meanwhile. */
+/** Resolves when the file exists. On timeout, the error includes the nodes' logs. */
 async function appears(directory: string, name: string): Promise<void> {
   const watcher = watch(directory);
   const changes = on(watcher, 'change', { signal: AbortSignal.timeout(appearsMs) });
@@ -49,7 +49,9 @@ async function serveAsOne(ids: readonly string[]): Promise<string> {
   return clusters[0] ?? '';
 }
 
-/** New places, with proxies between them, so that what a founder says can be slow or lost. */
+/**
+ * Allocates new ports and directories, with proxies that can delay or drop traffic between nodes.
+ */
 async function plan(): Promise<Network> {
   await end();
   hand = await ByHand.plan(...founders, ...spares);
@@ -74,19 +76,19 @@ function start(id: string): ServerProcess {
   return started;
 }
 
-describe('founders that meet through proxies (R25)', () => {
+describe('initial members connected through proxies', () => {
   it.each(['genesis', 'identity'])(
-    'the first is killed at its file %s: who has not heard of it waits, and all become one cluster',
+    'form one cluster although the first is killed when it writes %s',
     async (name) => {
       const network = await plan();
-      // It asks n1 where its routes lead: at the own address of n1 it would be answered.
+      // The node must use the proxy route to n1; n1's own address would still respond.
       await network.cut(0, 1);
       await start('n1').logged('waiting');
       const refused = `founder n1 at ${hand.place('n1').raft} (connection refused)`;
       const first = start('n0');
       await first.logged('waiting', ({ for: what }) => String(what).includes(refused));
       await network.heal();
-      // What n0 says takes longer than it lives.
+      // n0 is killed before its messages arrive.
       for (const other of [1, 2]) network.wire(0, other).delay(300);
       const persisted = appears(hand.place('n0').dataDir, name);
       start('n2');
@@ -102,11 +104,11 @@ describe('founders that meet through proxies (R25)', () => {
     },
   );
 
-  it('one that was wiped and one that runs form nothing while the third is down', async () => {
+  it('a wiped node and a running one form no cluster while the third is down', async () => {
     const { clusterId } = await hand.status('n2');
     await Promise.all(['n0', 'n1'].map((id) => nodes.get(id)?.kill()));
     rmSync(hand.place('n1').dataDir, { recursive: true });
-    // It heard of the cluster and tries to join it: a new node, without a word in its quorum.
+    // The wiped node learned of the cluster and tries to join as a new node, without a vote.
     const isToJoin = ({ for: what }: LogLine): boolean =>
       String(what).includes('a member to admit');
     await start('n1').logged('waiting', isToJoin);

@@ -1,6 +1,5 @@
-// Goal: a data directory that an earlier release left at kill -9 opens, with the same state.
-// Method: one of 2026-11 (the commit before log format 2), packed file by file; its digest is what
-// the release that wrote it computed at that entry.
+// A data directory from an earlier release (log format 1, left by kill -9) opens with the same
+// state. The expected digest is the one that the old release computed.
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -27,13 +26,13 @@ beforeAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
-it('has the state that its own release computed (R11, R12)', async () => {
+it('has the state digest that its own release computed', async () => {
   const { code, text } = await command(['verify', directory]);
   expect(code).toBe(0);
   expect(text).toMatch(/^ +0 .* 412 +412 +efded84413382125$/m);
 });
 
-it('serves what was written to it, goes on, and hands it to a cluster that grows', async () => {
+it('serves its data, accepts writes, and replicates them to joining nodes', async () => {
   const [client, raft] = (await freePorts(2)) as [number, number];
   const address = `127.0.0.1:${client}`;
   const places = [`--listenaddr=${address}`, `--raftaddr=127.0.0.1:${raft}`];

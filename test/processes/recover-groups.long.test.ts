@@ -1,7 +1,6 @@
-// Goal: a cluster whose groups are on some of its nodes each goes on after a loss, whole: from one
-// node with what others still have, with groups that begin anew, or with one group repaired while
-// the others serve (R47). Method: real processes, one command line each; directories are copied, so
-// that one loss is tried in several ways.
+// Disaster recovery of a sharded cluster of real processes: from one node plus other survivors'
+// data, with lost shards recreated empty, or of one shard while the others serve. Directories are
+// copied, so that the same loss can be recovered in several ways.
 import { cpSync, rmSync } from 'node:fs';
 import { listMembers, waitUntil } from '@cashe/bench';
 import { connect } from '@cashe/client';
@@ -13,7 +12,7 @@ import { ByHand } from './support/by-hand.js';
 import type { ServerProcess } from './support/server-process.js';
 
 const withinMs = 100_000;
-/** As many as nodes: a cluster with fewer would split them by itself, sooner or later (R41). */
+/** One shard per node; with fewer, the cluster would eventually split them automatically. */
 const GROUPS = [1, 2, 3, 4, 5];
 const ids: readonly string[] = ['n0', 'n1', 'n2', 'n3', 'n4'];
 const founders = ids.slice(0, 3);
@@ -24,9 +23,9 @@ const nodes = new Map<string, ServerProcess>();
 let hand: ByHand;
 let cashe: Awaited<ReturnType<typeof connect>>;
 let file = '';
-/** What n0 had before others joined. */
+/** A copy of n0's directory from before the other nodes joined. */
 let early = '';
-/** Groups of keys by node, when everything was well. */
+/** The shards on each node before any failure. */
 let hosted = new Map<string, readonly number[]>();
 
 beforeAll(async () => {
@@ -48,7 +47,7 @@ function start(id: string, ...args: readonly string[]): ServerProcess {
 const killAll = (...some: readonly string[]): Promise<unknown> =>
   Promise.all(some.map((id) => nodes.get(id)?.kill()));
 
-/** Of who does not run now; its lock is there, which is a socket. */
+/** Copies the directory of a stopped node, except for its lock socket. */
 function copyOf(id: string, name: string): string {
   const { dataDir } = hand.place(id);
   const copy = `${dataDir}-${name}`;
@@ -61,7 +60,7 @@ async function groupsAt(id: string): Promise<readonly number[]> {
   return groups.map(({ group }) => group).filter((group) => group > 0);
 }
 
-/** Waits until each group has so many replicas on these nodes, and none of them has too many. */
+/** Waits until each group has the given number of replicas on these nodes, evenly balanced. */
 async function placed(
   some: readonly string[],
   count: number,
@@ -87,7 +86,7 @@ async function writeAll(value: string): Promise<void> {
   await cashe.setMany(keys.map((key) => ({ key, value })));
 }
 
-/** Groups of which some key has another value. */
+/** The groups in which some key does not have `value`. */
 async function differing(value: string | undefined): Promise<readonly number[]> {
   const found = await cashe.getMany(keys);
   return [...new Set(keys.filter((_, at) => found[at] !== value).map(groupOf))].sort();
@@ -96,7 +95,7 @@ async function differing(value: string | undefined): Promise<readonly number[]> 
 it('five nodes share the replicas of five groups', async () => {
   for (const id of founders) start(id, file, `--groups=${GROUPS.length}`);
   await Promise.all(founders.map((id) => nodes.get(id)?.serves()));
-  // Standing still it leaves what a crash would.
+  // A paused process leaves its directory as a crash would.
   nodes.get('n0')?.signal('SIGSTOP');
   early = copyOf('n0', 'early');
   nodes.get('n0')?.signal('SIGCONT');
@@ -105,7 +104,7 @@ it('five nodes share the replicas of five groups', async () => {
   hosted = await placed(ids, 3, 3);
   cashe = await connect({ endpoints: hand.endpoints(...ids), timeoutMs: withinMs });
   await writeAll('first');
-  // Whoever is left has everything.
+  // Ensures that any surviving replica has all the data.
   await waitUntil('all replicas are equal', withinMs, async () => {
     const all = await Promise.all(ids.map((id) => hand.status(id)));
     const applied = all.flatMap(({ groups }) =>
@@ -126,7 +125,7 @@ describe('when all nodes but one are lost', () => {
     missing = GROUPS.filter((group) => !hosted.get('n0')?.includes(group));
   });
 
-  it('it says which groups it does not have, where they were, and the ways out', async () => {
+  it('reports the missing shards, their nodes and the options', async () => {
     expect(missing).not.toEqual([]);
     const refused = await recover(copy, '--yes');
     expect(refused.code).toBe(5);
@@ -136,7 +135,7 @@ describe('when all nodes but one are lost', () => {
     expect(refused.text).toMatch(/--from=DIR.*--lost-groups=empty/s);
   });
 
-  it('those begin anew, empty, and the cluster is whole again', async () => {
+  it('recreates the missing shards empty', async () => {
     const done = await recover(copy, '--lost-groups=empty', '--yes');
     expect(done).toMatchObject({ code: 0, text: expect.stringContaining('EVERY KEY') });
     await start('n0', `--data-dir=${copy}`).serves();
@@ -158,7 +157,7 @@ describe('when all nodes but one are lost', () => {
       if (voting.length === GROUPS.length * founders.length) return true;
       throw new Error(JSON.stringify(replicas));
     });
-    // Each group commits the end of the change before this.
+    // This write makes each group commit the end of its configuration change.
     await writeAll('third');
     await killAll('n0');
     expect(await differing('third')).toEqual([]);
@@ -166,7 +165,7 @@ describe('when all nodes but one are lost', () => {
   });
 });
 
-it('a node goes on with the groups of another that survived', async () => {
+it('a node recovers with the shards of another surviving node', async () => {
   const missing = GROUPS.filter((group) => !hosted.get('n0')?.includes(group));
   const others = [...new Set(missing.map((group) => hosts(group)[0]))];
   const copy = copyOf('n0', 'joined');
@@ -178,10 +177,10 @@ it('a node goes on with the groups of another that survived', async () => {
   await killAll('n0');
 });
 
-it('a group is not lost that moved to nodes which joined while this one was down', async () => {
+it('a shard that moved while the survivor was down is not lost', async () => {
   for (const id of ids) start(id);
   await Promise.all(ids.map((id) => nodes.get(id)?.serves()));
-  // Of those that n0 knew only n2 answers, which does not have the group.
+  // Of the nodes that n0 knew, only n2 is reachable, and it does not have the group.
   const moved = GROUPS.find((group) => !hosts(group).includes('n2'));
   await killAll('n1');
   const refused = await recover(early, `--group=${moved}`, '--yes');
@@ -189,11 +188,11 @@ it('a group is not lost that moved to nodes which joined while this one was down
   await start('n1').serves();
 });
 
-it('one group that lost its majority goes on while the others serve', async () => {
+it('one shard that lost its majority is recovered while the others serve', async () => {
   expect(await differing('first')).toEqual([]);
   const voters = (await hand.status('n0')).members.filter(({ role }) => role === 1);
   const isVoter = (id: string): boolean => voters.some(({ nodeId }) => nodeId === id);
-  // Group 0 keeps its majority: at most one of its voters goes.
+  // Group 0 keeps its majority, because at most one of its voters is lost.
   const pairs = ids.flatMap((one, at) => ids.slice(at + 1).map((other) => [one, other]));
   const lost = pairs.find((pair) => {
     const isBroken = GROUPS.some((group) => pair.every((id) => hosts(group).includes(id)));
@@ -212,7 +211,7 @@ it('one group that lost its majority goes on while the others serve', async () =
     await start(survivor).serves();
   }
   expect(await differing('first')).toEqual([]);
-  // Every group is refilled on the nodes that are left, while the lost ones are still members.
+  // Every group gets new replicas on the remaining nodes, while the lost nodes are still members.
   await waitUntil('more than one replica of each', withinMs, async () => {
     const all = (await Promise.all(left.map(groupsAt))).flat();
     const isEach = broken.every((group) => all.filter((one) => one === group).length === 3);

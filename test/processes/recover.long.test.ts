@@ -1,6 +1,5 @@
-// Goal: a cluster that has lost two of three disks for ever goes on from the third, with all that
-// this one had (R47). Method: real processes, one command line each; two directories are deleted,
-// and put back later, as an operator must not do.
+// A cluster of real processes that permanently loses two of three disks is recovered from the
+// third, with all of that node's data. The lost directories later reappear and must be rejected.
 import { renameSync, rmSync } from 'node:fs';
 import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -11,7 +10,7 @@ import { Writer } from './support/writer.js';
 
 const withinMs = 100_000;
 const ids = ['raft0', 'raft1', 'raft2'] as const;
-/** Written by the others after the survivor was gone. */
+/** Keys that the other nodes wrote while the survivor was down. */
 const lostKeys = Array.from({ length: 50 }, (_, at) => `lost-${at}`);
 
 const nodes = new Map<string, ServerProcess>();
@@ -54,7 +53,7 @@ async function applied(id: string): Promise<string> {
 }
 
 describe('a cluster of three, with several groups', () => {
-  it('is not recovered while it lives', async () => {
+  it('cannot be recovered while it is running', async () => {
     for (const id of ids) start(id, file, '--groups=2');
     await Promise.all([...nodes.values()].map((node) => node.serves()));
     writer = await Writer.connect(hand.endpoints(...ids), { inFlight: 16 });
@@ -76,19 +75,19 @@ describe('a cluster of three, with several groups', () => {
     });
   });
 
-  it('loses two disks, and what only those had', async () => {
+  it('loses two disks, and the writes that only they had', async () => {
     await writer.cashe.setMany(lostKeys.map((key) => ({ key, value: 'x' })));
     for (const id of ['raft1', 'raft2']) {
       await kill(id);
-      // To come back from there, as it must not.
+      // Keep the directory, so that a later test can restart the lost node from it.
       renameSync(hand.place(id).dataDir, hand.place(`back-${id}`).dataDir);
     }
   });
 
-  it('goes on from the third, once that was confirmed', async () => {
+  it('recovers from the third node after confirmation', async () => {
     const shown = await recover('--dry-run');
     expect(shown).toMatchObject({ code: 0, text: expect.stringContaining('LOST FOR GOOD') });
-    // Nobody types anything.
+    // No confirmation is typed.
     expect(await recover()).toMatchObject({
       code: 1,
       text: expect.stringContaining('not confirmed: nothing was changed'),
@@ -118,7 +117,7 @@ describe('a cluster of three, with several groups', () => {
     await writer.acknowledges(200);
   });
 
-  it('sends lost nodes away that come back, both at once, and says what to do', async () => {
+  it('rejects lost nodes that come back together, with advice', async () => {
     const returned = ['raft1', 'raft2'].map((id) => {
       const { client, raft, dataDir } = hand.place(`back-${id}`);
       const place = [`--listenaddr=${client}`, `--raftaddr=${raft}`, `--data-dir=${dataDir}`];
@@ -139,7 +138,7 @@ describe('a cluster of three, with several groups', () => {
     await start('raft2', `--leaderaddr=${hand.place('raft0').client}`).serves();
     await hand.voters('raft0', ...ids);
     for (const group of [1, 2]) await survivor.logged('membership change', promotes(group));
-    // Each group commits the change with the first of these, and its end with the next.
+    // Each group commits the configuration change with the first write, and its end with the next.
     await writer.acknowledges(500);
     await writer.halt();
     await kill('raft0');
@@ -148,7 +147,7 @@ describe('a cluster of three, with several groups', () => {
   });
 });
 
-it('one group of several goes on from one node, and the others get it from there', async () => {
+it('one group is recovered from one node, and replicated to the others', async () => {
   await Promise.all(['raft1', 'raft2'].map(kill));
   expect(await recover('--group=2', '--yes')).toMatchObject({
     code: 0,
@@ -156,7 +155,7 @@ it('one group of several goes on from one node, and the others get it from there
   });
   survivor = start('raft0', file);
   await survivor.serves();
-  // What these have of the group is of no use any more.
+  // These nodes must discard their old replicas of the group.
   for (const id of ['raft1', 'raft2']) await start(id, file).serves();
   writer.run();
   await survivor.logged('membership change', promotes(2));
@@ -167,7 +166,7 @@ it('one group of several goes on from one node, and the others get it from there
   await Promise.all(ids.map(kill));
 });
 
-it('a directory that is not there is refused', async () => {
+it('a missing directory is rejected', async () => {
   const { dataDir } = hand.place('raft0');
   rmSync(dataDir, { recursive: true });
   expect(await recover('--yes')).toMatchObject({

@@ -1,13 +1,13 @@
-// Goal: whatever happens to nodes, no acknowledged write is lost or repeated, and no caller sees an
-// error. Method: real processes, 64 callers that set keys they share through the SDK; after each
-// fault the keys must be exactly what was acknowledged.
+// Under process faults, no acknowledged write is lost or repeated and no client sees an error. 64
+// concurrent writers share keys through the SDK. After each fault, the keys must match exactly what
+// was acknowledged.
 import { ClusterProcess, type NodeProcess } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cashe as command } from '../../packages/cli/test/support/command.js';
 import { report } from './support/report.js';
 import { Writer } from './support/writer.js';
 
-/** Acknowledged sets that show that writing goes on. */
+/** The number of acknowledged sets that counts as progress. */
 const progress = 500;
 
 let cluster: ClusterProcess;
@@ -36,13 +36,13 @@ async function survive(what: string, fault: () => Promise<void>): Promise<void> 
   await cluster.waitUntilServing();
 }
 
-/** All at once; they start in the other order. */
+/** Kills the nodes together, then restarts them in reverse order. */
 async function killAndStart(nodes: readonly NodeProcess[]): Promise<void> {
   await Promise.all(nodes.map((node) => node.kill()));
   for (const node of nodes.toReversed()) node.start();
 }
 
-describe('64 callers of a three-node cluster', () => {
+describe('64 concurrent writers on a three-node cluster', () => {
   it('survive kill -9 of the leader', async () => {
     const leader = await cluster.leader();
     await survive('kill -9 of the leader', async () => {
@@ -52,7 +52,7 @@ describe('64 callers of a three-node cluster', () => {
     });
   });
 
-  it('survive a leader that stands still until another one has led for a while', async () => {
+  it('survive a leader that is paused until after a new election', async () => {
     const leader = await cluster.leader();
     await survive('SIGSTOP of the leader', async () => {
       leader.pause();
@@ -67,13 +67,13 @@ describe('64 callers of a three-node cluster', () => {
     await survive('kill -9 of two of three', () => killAndStart([leader, ...others.slice(1)]));
   });
 
-  it('survive kill -9 of all nodes, which end equal', async () => {
+  it('survive kill -9 of all nodes, which end in the same state', async () => {
     await survive('kill -9 of all nodes', () => killAndStart(cluster.nodes));
     expect(await cluster.waitUntilEqual()).toHaveLength(3);
   });
 });
 
-it('`cashe verify` finds their directories sound once no node runs there', async () => {
+it('`cashe verify` accepts the directories of the stopped nodes', async () => {
   expect(await command(['verify', cluster.node(0).dataDir])).toEqual({
     code: 2,
     text: expect.stringMatching(/^[^\n]* is in use by process \d+[^\n]*\n$/),

@@ -1,6 +1,6 @@
-// Goal: a command ends when it has said what it has to say, also when a member's machine is gone
-// and does not even refuse connections. Method: in the place of a member a process that stands
-// still, with a full queue of connections: the kernel drops further ones, as nobody's machine does.
+// A command must exit after printing its result, even if a member's machine is unreachable. A
+// paused process with a full accept queue stands in for that machine, since the kernel then drops
+// new connections silently.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -8,9 +8,9 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { ByHand } from './support/by-hand.js';
 import { casheCommand } from './support/server-process.js';
 
-/** Connections that nobody takes; the kernel queues two. */
+/** Enough to fill the accept queue, which holds two. */
 const CONNECTIONS = 8;
-/** Half of the time after which the kernel gives a connection up. */
+/** Half of the kernel's connect timeout. */
 const COMMAND_MS_MAX = 60_000;
 
 const sockets: Socket[] = [];
@@ -42,7 +42,7 @@ async function silence(address: string): Promise<() => void> {
   return () => listener.kill('SIGKILL');
 }
 
-it('`cashe status` ends when a member is silent', async () => {
+it('`cashe status` exits although a member is unreachable', async () => {
   await hand.start('raft0').serves();
   const member = await hand.join('raft1', 'raft0');
   await member.kill();

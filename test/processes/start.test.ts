@@ -1,5 +1,4 @@
-// Goal: what `npm start` runs serves, prints what a person wants to read, keeps the log in files,
-// and ends. Method: the launcher as a process, three nodes, a client.
+// Runs the launcher behind `npm start`, and checks its output, its log files and its shutdown.
 import { readFileSync } from 'node:fs';
 import { freePorts } from '@cashe/bench';
 import { connect } from '@cashe/client';

@@ -1,5 +1,5 @@
-// Goal: a node that is asked to stop leaves no trace with its callers, and the launcher of the
-// local cluster keeps its promises. Method: signals to real processes.
+// Graceful shutdown of real processes: clients see no errors, and the local cluster launcher stops
+// its nodes in order.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterProcess, freePorts, nodeStatus, waitUntil } from '@cashe/bench';
@@ -13,14 +13,14 @@ import { report } from './support/report.js';
 import { launcherCommand, ServerProcess } from './support/server-process.js';
 import { Writer } from './support/writer.js';
 
-/** Repeats the signal until the process has ended: the second one that counts ends it. */
+/** Repeats the signal until the process exits. A second signal counts only after 500 ms. */
 async function insist(signal: () => void, exited: Promise<unknown>): Promise<void> {
   const timer = setInterval(signal, 100);
   await exited;
   clearInterval(timer);
 }
 
-/** Whether the node led when it was asked to stop, by its own log. */
+/** Whether the node's log shows that it was the leader when it received the signal. */
 function ledWhenAsked(log: string): boolean {
   const lines = log.slice(0, log.indexOf('"message":"stopping"')).split('\n');
   const last = lines.findLast((line) => line.includes('"message":"leadership"'));
@@ -34,11 +34,11 @@ describe('SIGTERM', () => {
   });
   afterAll(() => cluster?.stop('kill'));
 
-  it('on the leader under load hands over, finishes what is in flight, and exits 0', async () => {
+  it('to a busy leader transfers leadership, drains requests and exits 0', async () => {
     const writer = await Writer.connect(cluster.endpoints);
     writer.run();
     await writer.acknowledges(1_000);
-    // Asked for under load, which may have moved leadership.
+    // Looked up after the load started, because the load may have caused an election.
     const leader = await cluster.leader();
     const health = openClient(HealthClient, leader.clientAddress);
     const seen: Serving[] = [];
@@ -53,7 +53,7 @@ describe('SIGTERM', () => {
       keepTtl: false,
     }));
     const inFlight = entries.map((entry) => call(kv, kv.set, entry));
-    // The calls have left this process before the signal does.
+    // Make sure that the requests have been sent before the signal is.
     await Promise.race(inFlight);
     const exit = await leader.kill('SIGTERM');
     expect(exit).toEqual({ exitCode: 0, signal: null });
@@ -66,7 +66,7 @@ describe('SIGTERM', () => {
     );
     expect(writer.errors).toEqual([]);
     expect(await writer.differences()).toEqual([]);
-    // In between, a slow machine may have been without a leader for a while.
+    // A slow machine may have had no leader for part of the time.
     expect(seen).toContain(Serving.SERVING);
     expect(seen.at(-1)).toBe(Serving.NOT_SERVING);
     expect((await ended).code).toBe(status.UNAVAILABLE);
@@ -78,7 +78,7 @@ describe('SIGTERM', () => {
     await writer.close();
   });
 
-  it('again after 500 ms exits at once', async () => {
+  it('repeated after 500 ms exits immediately', async () => {
     const [first, other] = cluster.nodes.filter((node) => node.isRunning);
     if (first === undefined || other === undefined) throw new Error('two are to be left');
     other.pause();
@@ -110,7 +110,7 @@ describe('the launcher of the local cluster', () => {
   const endpoints = (): string[] => ids.map((_, i) => `127.0.0.1:${port + i}`);
   const dataDir = (nodes: number): string => join(hand.directory, `local-${nodes}`);
 
-  /** The nodes hold locks on their directories that name them. */
+  /** The name of each directory lock contains the node's pid. */
   const nodePids = (nodes = ids.length): number[] =>
     ids.slice(0, nodes).flatMap((id) =>
       readdirSync(join(dataDir(nodes), id)).flatMap((name) => {
@@ -132,7 +132,7 @@ describe('the launcher of the local cluster', () => {
       return nodePids(nodes).length === 0 || undefined;
     });
 
-  it('says where it listens, who leads and what to try, and stops the leader last', async () => {
+  it('prints addresses, leader and examples, and stops the leader last', async () => {
     const launcher = await launch();
     expect(launcher.stdout).toContain('Cashe serves: 3 nodes');
     expect(launcher.stdout).toMatch(/raft[012] .*leads/);
@@ -151,7 +151,7 @@ describe('the launcher of the local cluster', () => {
     expect(nodePids()).toEqual([]);
   });
 
-  it('has its data when started again, and its nodes leave when it is killed', async () => {
+  it('keeps its data across restarts, and its nodes exit when it is killed', async () => {
     const launcher = await launch();
     {
       await using cashe = await connect({ endpoints: endpoints(), timeoutMs: 100_000 });
@@ -162,13 +162,13 @@ describe('the launcher of the local cluster', () => {
     await nodesAreGone();
   });
 
-  it('kills at the second Ctrl-C', async () => {
+  it('kills the nodes at the second Ctrl-C', async () => {
     const launcher = await launch(1);
     const [still = 0] = nodePids(1);
     process.kill(still, 'SIGSTOP');
     await insist(() => launcher.signal('SIGINT'), launcher.exited);
-    // One more signal may meet a process that is ending and no longer handles it: a shell says
-    // 130 of either.
+    // A late signal may kill the process after it has removed its handler. A shell reports 130
+    // either way.
     const { code, signal } = await launcher.exited;
     expect([130, 'SIGINT']).toContain(code ?? signal);
     await nodesAreGone(1);
@@ -181,6 +181,6 @@ function isAlive(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch {
-    return false; // No such process: the lock was left behind by one that was killed.
+    return false; // The process is gone; it was killed and left its lock behind.
   }
 }

@@ -1,6 +1,5 @@
-// Goal: every surface of a node works on a real cluster, with clients that were not built here, on
-// the leader and on a follower, and what clients send never harms it. Method: one cluster of real
-// processes; the last cases stop its nodes where they are.
+// Every protocol frontend works with third-party clients, on the leader and on a follower, and
+// rejects bad input. Uses one cluster of real processes; the last tests pause its nodes.
 import {
   ClusterProcess,
   type NodeProcess,
@@ -43,7 +42,7 @@ async function follower(): Promise<NodeProcess> {
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-/** In order: each method with a request and a part of its answer. */
+/** Each method with a request and part of the expected response, in call order. */
 const keyCalls: readonly (readonly [string, object, object])[] = [
   ['Set', { key: 'a', value: base64('1'), ttlMs: '90000' }, {}],
   ['Get', { key: 'a' }, { found: true, value: base64('1'), version: '1' }],
@@ -55,7 +54,7 @@ const keyCalls: readonly (readonly [string, object, object])[] = [
   ['Get', { key: 'a' }, {}],
 ];
 
-/** Where the calls go: reflection v1 on the leader, v1alpha on a follower. */
+/** The call targets: reflection v1 on the leader, and v1alpha on a follower. */
 const places: readonly (readonly [string, ReflectionVersion])[] = [
   ['the leader', 'grpc-v1'],
   ['a follower', 'grpc-v1alpha'],
@@ -69,7 +68,7 @@ interface Seen<T> {
   readonly answers: T;
 }
 
-/** A machine under load may move leadership during an attempt, which then gives nothing. */
+/** Repeats an attempt that returns undefined, which it does if leadership changed while it ran. */
 async function whileLeadershipStays<T>(attempt: () => Promise<T | undefined>): Promise<T> {
   for (let left = attemptsMax; left > 0; left -= 1) {
     const value = await attempt();
@@ -78,7 +77,7 @@ async function whileLeadershipStays<T>(attempt: () => Promise<T | undefined>): P
   throw new Error(`leadership moved during each of ${attemptsMax} attempts`);
 }
 
-/** What `ask` answers while one node leads. */
+/** Returns the result of `ask` from a run during which the leader did not change. */
 function underOneLeader<T>(
   place: string,
   ask: (node: NodeProcess) => Promise<T>,
@@ -129,7 +128,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       const { nodeUid, members } = await nodeStatus(at.clientAddress, 60_000);
       const own = members.find((member) => member.nodeUid === nodeUid);
       const { nodeId, clientAddress, raftAddress } = own ?? {};
-      // A member that introduces itself again changes nothing.
+      // Adding an existing member again changes nothing.
       const introduction = { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax: 1 };
       const [state, list, added, removed] = await Promise.all([
         run(at, 'Status', {}),
@@ -183,7 +182,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
     health.close();
   });
 
-  it('what is too large or wrong is refused with a type and an outcome', async () => {
+  it('oversized and invalid requests fail with a code and an outcome', async () => {
     const kv = openClient(KVClient, (await nodeFor(place)).clientAddress);
     const small = new Uint8Array(1);
     const set = { key: 'k', value: small, keepTtl: false };
@@ -213,7 +212,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       invalid,
       invalid,
     ]);
-    // The receive limit of gRPC itself.
+    // This exceeds gRPC's own receive limit.
     const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(16 * mib) });
     expect(status[huge.code]).toBe('RESOURCE_EXHAUSTED');
     expect(await call(kv, kv.set, { ...set, value: new Uint8Array(mib) })).toBeDefined();
@@ -222,7 +221,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
 });
 
 describe('the SDK', () => {
-  it('refuses what is too large or wrong before and after sending', async () => {
+  it('rejects oversized and invalid requests', async () => {
     await using cashe = await connect({ endpoints: cluster.endpoints, timeoutMs: 100_000 });
     const codeOf = (call: Promise<unknown>): Promise<string> =>
       call.then(
@@ -252,20 +251,20 @@ describe('the SDK', () => {
 });
 
 describe('the command line', () => {
-  /** In this process: exit code and what is printed. */
+  /** Runs a command in this process. Returns its exit code and output. */
   async function here(...args: readonly string[]): Promise<readonly [number, string]> {
     const { code, text } = await command(args);
     return [code, text];
   }
 
-  /** Exit code and the one line it complains with. */
+  /** Runs a command as a process. Returns its exit code and its one-line error. */
   async function cashe(...args: readonly string[]): Promise<readonly [number | null, string]> {
     const run = new ServerProcess(args);
     const { code } = await run.exited;
     return [code, run.stdout + run.lines.map(({ message }) => message).join('\n')];
   }
 
-  it('answers with exit codes', async () => {
+  it('uses the documented exit codes', async () => {
     const at = `--endpoint=${(await follower()).clientAddress}`;
     expect(await cashe('set', 'cli', 'value', at)).toEqual([0, '']);
     const [get, miss, gone, tooLong, unreachable, shown] = await Promise.all([
@@ -284,7 +283,7 @@ describe('the command line', () => {
     expect(shown[1]).toContain('leader');
   });
 
-  it('says in one line what is wrong with a start', async () => {
+  it('explains a failed start in one line', async () => {
     const { clientAddress, raftAddress, dataDir, pid } = await follower();
     const own = [
       '--id=x',
@@ -314,7 +313,7 @@ describe('the command line', () => {
   });
 });
 
-describe('nodes that stand still', () => {
+describe('paused nodes', () => {
   it('turn the others NOT_SERVING, and every promise of the SDK settles in time', async () => {
     const leader = await cluster.leader();
     const [one, two] = cluster.nodes.filter((node) => node !== leader);
@@ -357,11 +356,11 @@ async function settlesInTime(cashe: Awaited<ReturnType<typeof connect>>): Promis
   expect(calls.map(({ status: how }) => how)).toEqual(Array(9).fill('rejected'));
 }
 
-it('leadership goes to the node it is asked to go to', async () => {
+it('leadership is transferred to the requested node', async () => {
   const now = await whileLeadershipStays(async () => {
     const other = await follower();
     const { clientAddress } = await cluster.leader();
-    // One attempt ends soon, also when a disk is slow.
+    // A single attempt can time out on a slow disk, so retry.
     const { leader } = await waitUntil('leadership to move', 100_000, () =>
       transferLeadership(clientAddress, other.id, 10_000),
     );

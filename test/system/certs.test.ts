@@ -1,5 +1,5 @@
-// Goal: ./gen.sh certs writes certificates that Node accepts for mutual TLS, and repeats safely.
-// Method: run it in a temporary copy and read the results with node:crypto and node:tls.
+// `./gen.sh certs` writes certificates that Node accepts for mutual TLS, and can be run repeatedly.
+// It runs in a temporary copy of the repository.
 import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -87,7 +87,7 @@ describe('gen.sh certs', () => {
     expect(names('admin')).toEqual(['URI:spiffe://cashe/admin/dev']);
   });
 
-  it('keeps what is good and replaces what is missing or foreign', () => {
+  it('keeps valid certificates and replaces missing or foreign ones', () => {
     const before = serials(['ca', ...leaves]);
     expect(generate([])).toBe('0');
     expect(serials(['ca', ...leaves])).toEqual(before);
@@ -128,7 +128,7 @@ describe('gen.sh certs', () => {
     expect(generate(['--renew'], { PATH: bin })).toMatch(/^1 gen\.sh: openssl is missing/);
   });
 
-  it('makes certificates that a node starts with and serves the others of', async () => {
+  it('writes certificates that a node starts with and accepts from clients', async () => {
     const file = (name: string): string => join(directory, 'certs', name);
     const node = await startNode({
       id: 'cashe1',

@@ -1,5 +1,5 @@
-// Goal: a comparison with a real Redis prints rates and ratios, writes its plot and leaves nothing
-// running or lying about. Method: the shortest possible one, with Debian's redis-server.
+// Runs the shortest possible benchmark against a real redis-server. It must print rates and ratios,
+// write its plot, and leave no processes or files behind.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { expect, it } from '@jest/globals';
 
 const bench = join(__dirname, '../../tools/bench/dist/main.js');
 
-it('Cashe beside Redis', async () => {
+it('compares Cashe with Redis', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'cashe-comparison-'));
   const short = ['--callers=10', '--seconds=0.1', '--warm-up=0.05', '--rounds=2'];
   const args = ['--compare=redis', ...short, `--data-dir=${dir}`, `--plot=${dir}/plot.svg`];

@@ -1,6 +1,5 @@
-// Goal: the image and the compose file follow the repository when it changes. Method:
-// docker-compose reads its file; the lists in Dockerfile, .dockerignore and docker-compose.yml are
-// compared with what they list. deploy/compose-test.sh runs them.
+// Checks that the file lists in Dockerfile, .dockerignore and docker-compose.yml match the
+// repository. deploy/compose-test.sh runs the containers.
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +17,7 @@ function linesOf(path: string): string[] {
   return read(path).split('\n');
 }
 
-/** Workspaces that the command needs at run time, itself included. */
+/** The workspaces that the `cashe` command needs at run time, including its own. */
 function commandPackages(): string[] {
   const found = new Set<string>();
   const visit = (name: string): void => {
@@ -46,7 +45,7 @@ describe('docker-compose.yml', () => {
     expect({ status, stderr, error }).toEqual({ status: 0, stderr: '', error: undefined });
   });
 
-  it('has nodes that the certificates name and the smoke test asks', () => {
+  it('has the nodes that the certificates and the smoke test name', () => {
     expect(composeNodes).toEqual(['cashe0', 'cashe1', 'cashe2', 'cashe3']);
     const extensions = read('certs/server-ext.cnf');
     const smoke = read('docker-compose.yml').match(/command: \["--tls=[^\]]*\]/)?.[0];

@@ -1,5 +1,5 @@
-// Goal: a gRPC client in another language, generated from the .proto files alone, works on a node
-// that does not lead. Method: Debian's python3-grpcio and protoc's plugin against real processes.
+// A Python client generated from the .proto files works through a follower. Needs Debian's
+// python3-grpcio and protoc plugin.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 
 const root = join(__dirname, '../..');
-// Debian's own Python, which has Debian's packages, whatever else is first in the path.
+// Debian's interpreter sees Debian's packages, whichever Python is first on the PATH.
 const python = '/usr/bin/python3';
 const plugin = '/usr/bin/grpc_python_plugin';
 

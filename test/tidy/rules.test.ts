@@ -1,5 +1,4 @@
-// Goal: each tidy rule finds what it is for and lets the neighbouring legal form pass.
-// Method: small sources, and for the import rules a repository made of them.
+// Each tidy rule must report a violating snippet and accept a similar valid one.
 import {
   deepImports,
   forbiddenImports,
@@ -147,11 +146,11 @@ const cases: readonly (readonly [string, Rule, readonly string[], readonly strin
 ];
 
 describe.each(cases)('%s', (_name, rule, bad, good) => {
-  it.each(bad)('objects to %j', (text) => {
+  it.each(bad)('reports %j', (text) => {
     expect(rule(parseSource('packages/raft/src/a.ts', text))).toHaveLength(1);
   });
 
-  it.each(good)('lets %j pass', (text) => {
+  it.each(good)('accepts %j', (text) => {
     expect(rule(parseSource('packages/raft/src/a.ts', text))).toEqual([]);
   });
 });
@@ -199,7 +198,7 @@ describe('forbiddenImports', () => {
     ['bench/src/a.ts', '@cashe/raft'],
     ['simulator/src/a.ts', '@cashe/server'],
     ['simulator/src/a.ts', '@cashe/proto'],
-  ])('objects when %s imports %s', (file, specifier) => {
+  ])('reports that %s imports %s', (file, specifier) => {
     const text = `import type { x } from '${specifier}';`;
     expect(forbiddenImports(repositoryOf({ [`packages/${file}`]: text }))).toEqual([
       `packages/${file}:1 imports ${specifier}`,
@@ -242,7 +241,7 @@ describe('the other import rules', () => {
     ]);
   });
 
-  it('see undeclared and idle dependencies', () => {
+  it('see undeclared and unused dependencies', () => {
     const text = "import 'yaml';\nimport 'zod/v4';";
     const files = packages.map((name) => [`packages/${name}/src/a.ts`, "import 'zod';"]);
     const repository = repositoryOf({

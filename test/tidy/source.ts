@@ -9,7 +9,7 @@ export interface Node {
   readonly [key: string]: unknown;
 }
 
-/** What one statement takes from another file; the name `*` stands for everything. */
+/** The names that one statement imports; `*` stands for all. */
 export interface Import {
   readonly specifier: string;
   readonly names: readonly string[];
@@ -40,7 +40,7 @@ export function isNode(value: unknown): value is Node {
   return typeof value === 'object' && value !== null && 'type' in value && 'span' in value;
 }
 
-/** A child that must be there. */
+/** The child node under `key`, if there is one. */
 export function child(node: Node, key: string): Node | undefined {
   const value = node[key];
   return isNode(value) ? value : undefined;

@@ -1,4 +1,4 @@
-// Rules that look at one file at a time. Each returns what it objects to, as `file:line what`.
+// Rules that check one file at a time. Each returns its violations as `file:line description`.
 import {
   argumentsOf,
   child,
@@ -12,7 +12,7 @@ import {
 
 type Objection = (node: Node) => string | undefined;
 
-/** Walks the file and collects what objects. */
+/** Collects the violations that `object` finds in the nodes of a file. */
 function collect(source: Source, object: Objection): string[] {
   const found: string[] = [];
   for (const node of source.nodes) {
@@ -28,7 +28,7 @@ export function longLines(source: Source, max: number): string[] {
   );
 }
 
-/** Comments that say nothing without the one before them. */
+/** Comments such as "The same." that make no sense without the previous comment. */
 export function leaningComments(source: Source): string[] {
   return source.lines.flatMap((line, index) => {
     const before = source.lines[index - 1]?.trim() ?? '';
@@ -56,7 +56,7 @@ const impureObjects = /^(process|console|performance|crypto|fetch|queueMicrotask
 const impureTimers = /^set(Timeout|Interval|Immediate)$/;
 const impureMember = /^(localeCompare|toLocale(String|UpperCase|LowerCase|DateString|TimeString))$/;
 
-/** Clocks, timers, promises, randomness, locale, Node: nothing a replicated computation may see. */
+/** Uses of clocks, timers, promises, randomness, locale or Node APIs, which break determinism. */
 export function impurities(source: Source): string[] {
   return collect(source, (node) => {
     if (isGlobal(node) && isImpure(nameOf(node))) return nameOf(node);
@@ -148,7 +148,7 @@ export function switchedOffTests(source: Source): string[] {
   });
 }
 
-/** Upper bounds of real time: a machine that does much else would fail them. */
+/** Assertions that limit elapsed real time, which would fail on a busy machine. */
 export function timings(source: Source): string[] {
   return collect(source, (node) => {
     const callee = node.type === 'CallExpression' ? child(node, 'callee') : undefined;

@@ -1,4 +1,4 @@
-/** `buf curl`: a gRPC client from elsewhere that learns the services by reflection. */
+/** Runs `buf curl`, a third-party gRPC client that discovers services by reflection. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { repositoryRoot } from './server-process.js';
@@ -8,7 +8,7 @@ export type ReflectionVersion = 'grpc-v1' | 'grpc-v1alpha';
 const buf = join(repositoryRoot, 'node_modules/.bin/buf');
 const outputBytesMax = 16 * 1024 * 1024;
 
-/** Standard output; rejects with what the command complained of. */
+/** Resolves to standard output; rejects with the command's error output. */
 export function bufCurl(
   address: string,
   version: ReflectionVersion,

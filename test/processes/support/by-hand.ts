@@ -1,4 +1,4 @@
-/** Nodes started by hand, one command line each, on ports and in directories of their own. */
+/** Starts nodes from individual command lines, each with its own ports and directory. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { freePorts, nodeStatus, waitUntil } from '@cashe/bench';
 import { type Member, MemberRole, type StatusResponse } from '@cashe/proto';
 import { ServerProcess } from './server-process.js';
 
-/** What a node keeps over restarts. */
+/** A node's ports and directory, which stay the same across restarts. */
 export interface Place {
   readonly id: string;
   readonly client: string;
@@ -14,7 +14,7 @@ export interface Place {
   readonly dataDir: string;
 }
 
-/** Less than a test has, so that what was missing is told. */
+/** Shorter than the test timeout, so that a failed wait reports what it was waiting for. */
 const withinMs = 100_000;
 
 export class ByHand {
@@ -22,7 +22,7 @@ export class ByHand {
   readonly #places: Map<string, Place> = new Map();
   readonly #all: ServerProcess[] = [];
 
-  /** Finds ports for these nodes; nothing is started. */
+  /** Allocates ports for these nodes without starting them. */
   static async plan(...ids: readonly string[]): Promise<ByHand> {
     const hand = new ByHand();
     const ports = await freePorts(ids.length * 2);
@@ -44,7 +44,7 @@ export class ByHand {
     return ids.map((id) => this.place(id).client);
   }
 
-  /** A founders file; returns its flag. */
+  /** Writes a config file that lists the initial members, and returns its `--config` flag. */
   founders(name: string, ids: readonly string[], settings: object = {}): string {
     const file = join(this.directory, name);
     const genesis = ids.map((id) => {
@@ -55,7 +55,7 @@ export class ByHand {
     return `--config=${file}`;
   }
 
-  /** The node at its place; `args` may override where it is. */
+  /** Starts the node on its ports and directory, unless `args` override them. */
   start(id: string, ...args: readonly string[]): ServerProcess {
     const { client, raft, dataDir } = this.place(id);
     const own = [`--id=${id}`, `--listenaddr=${client}`, `--raftaddr=${raft}`];
@@ -69,12 +69,12 @@ export class ByHand {
     return started;
   }
 
-  /** Any `cashe` command line. */
+  /** Runs any `cashe` command line. */
   run(...args: readonly string[]): ServerProcess {
     return this.keep(new ServerProcess(args));
   }
 
-  /** Ends this process with the others. */
+  /** Registers a process to be killed by `end`. */
   keep(started: ServerProcess): ServerProcess {
     this.#all.push(started);
     return started;
@@ -84,7 +84,7 @@ export class ByHand {
     return nodeStatus(this.place(id).client, 10_000);
   }
 
-  /** Waits until the node knows members that are as they should be. */
+  /** Waits until the node's member list satisfies the condition. */
   members(
     id: string,
     what: string,
@@ -110,12 +110,12 @@ export class ByHand {
     });
   }
 
-  /** What all processes wrote, one after the other. */
+  /** The concatenated output of all processes. */
   log(): string {
     return this.#all.map((one) => `${one.args.join(' ')}\n${one.log()}`).join('\n');
   }
 
-  /** Ends everything and removes all data. */
+  /** Kills all processes and removes all data. */
   async end(): Promise<void> {
     for (const one of this.#all) if (one.isRunning) one.signal('SIGKILL');
     await Promise.all(this.#all.map(({ exited }) => exited));

@@ -20,7 +20,7 @@ type ClientClass<C extends Client> = new (
   options: object,
 ) => C;
 
-/** A connection of its own: a paused node must not hold back calls to the others. */
+/** Opens a client with its own connection, so that a paused node does not block calls to others. */
 export function openClient<C extends Client>(Class: ClientClass<C>, address: string): C {
   return new Class(address, credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
@@ -43,7 +43,7 @@ export function call<Request, Response>(
   });
 }
 
-/** The error of a call that is to fail. */
+/** Returns the error of a call that is expected to fail. */
 export function failure<Request, Response>(
   client: Client,
   method: Method<Request, Response>,

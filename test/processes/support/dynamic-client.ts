@@ -1,4 +1,4 @@
-/** A client that knows nothing but the .proto files, read at run time. */
+/** A gRPC client built from the .proto files at run time. */
 import { join } from 'node:path';
 import { type Client, credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';

@@ -1,9 +1,9 @@
-/** gRPC calls made by hand, for what no client of ours would send. */
+/** Raw gRPC calls over HTTP/2, for malformed requests that a real client cannot send. */
 import { connect as connectHttp2 } from 'node:http2';
 
 const waitMs = 500;
 
-/** A gRPC call with this body, whatever it is; resolves when the node has answered. */
+/** Sends a gRPC call with an arbitrary body, and resolves when the node has responded. */
 export function sendCall(address: string, path: string, body: Buffer): Promise<void> {
   return new Promise((resolve) => {
     const session = connectHttp2(`http://${address}`);
@@ -27,7 +27,7 @@ export function sendCall(address: string, path: string, body: Buffer): Promise<v
   });
 }
 
-/** gRPC's frame around a message; `length` may lie. */
+/** Wraps a message in a gRPC frame. `length` may be wrong on purpose. */
 export function grpcFrame(message: Buffer, length: number = message.length, flags = 0): Buffer {
   const head = Buffer.alloc(5);
   head.writeUInt8(flags, 0);

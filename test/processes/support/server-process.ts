@@ -24,11 +24,11 @@ interface Watch {
   readonly found: (line: LogLine) => void;
 }
 
-/** Less than a test has, so that what was logged until then is told. */
+/** Shorter than the test timeout, so that a failed wait can report the log. */
 const waitMs = 100_000;
 
 export class ServerProcess {
-  /** After this the log is complete. */
+  /** The log is complete once this resolves. */
   readonly exited: Promise<Exit>;
   readonly lines: LogLine[] = [];
   stdout = '';

@@ -1,15 +1,14 @@
 /**
- * Callers that always have sets under way on keys they share, and remember what was acknowledged.
- * Every value is written once, so that a lost or repeated write shows: in the key's version, in
- * its revision, or in its value. They do not hurry: a test wants sets under way when
- * something happens, not as many as the machine can do beside it.
+ * Concurrent writers that keep sets in flight on shared keys and record what was acknowledged. Each
+ * value is unique, so a lost or repeated write shows in a key's version, revision or value. The
+ * writers are throttled by default, because tests need writes in flight, not a saturated machine.
  */
 import { type Cashe, CasheError, connect } from '@cashe/client';
 
 interface Acknowledged {
-  /** Sets of this key. */
+  /** Number of acknowledged sets of this key. */
   count: number;
-  /** The newest of them. */
+  /** Revision of the latest one. */
   revision: number;
   value: string;
 }
@@ -18,13 +17,13 @@ export interface WriterOptions {
   readonly inFlight?: number;
   readonly keyCount?: number;
   readonly timeoutMs?: number;
-  /** At least; values are padded to it. */
+  /** Values are padded to this size. */
   readonly valueBytes?: number;
-  /** Each caller begins the next set as soon as it can: as many as the cluster takes. */
+  /** Disables throttling. */
   readonly isFullLoad?: boolean;
 }
 
-/** At each tick this part of the callers may go on, so that no moment is without a set. */
+/** A fraction of the writers is released at each tick, so that some set is always in flight. */
 const tickMs = 20;
 const tickShare = 0.25;
 
@@ -47,7 +46,7 @@ export class Writer {
   #total = 0;
   #lastMs = 0;
   #gapMs = 0;
-  /** Callers that have their answer. */
+  /** Writers that wait for the next tick. */
   #resting: (() => void)[] = [];
   #ticks: NodeJS.Timeout | undefined;
   #reached: { readonly total: number; readonly resolve: () => void }[] = [];
@@ -67,7 +66,6 @@ export class Writer {
     return this.#total;
   }
 
-  /** Starts the callers. */
   run(): void {
     this.#stopping = false;
     this.#gapMs = 0;
@@ -127,7 +125,7 @@ export class Writer {
     return new Promise((resolve) => this.#reached.push({ total, resolve }));
   }
 
-  /** Lets what is under way finish; returns the longest time without an acknowledgement. */
+  /** Waits for the sets in flight. Returns the longest time without an acknowledgement, in ms. */
   async halt(): Promise<number> {
     this.#stopping = true;
     clearInterval(this.#ticks);
@@ -137,7 +135,7 @@ export class Writer {
     return Math.round(this.#gapMs);
   }
 
-  /** What differs between the acknowledged sets and what the cluster answers now. */
+  /** Lists the differences between the acknowledged sets and the cluster's current values. */
   async differences(cashe: Cashe = this.cashe): Promise<readonly string[]> {
     const found = await Promise.all(
       [...this.#keys].map(async ([key, { count, revision, value }]) => {

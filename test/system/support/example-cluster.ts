@@ -1,4 +1,4 @@
-/** Runs the nodes of an example configuration as processes, each below a directory of its own. */
+/** Runs the nodes of an example configuration as processes, each with its own data directory. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
@@ -13,7 +13,7 @@ export interface Finished {
   readonly output: string;
 }
 
-/** Runs a script of Node to its end. */
+/** Runs a Node script until it exits. */
 export async function runScript(args: readonly string[], cwd: string): Promise<Finished> {
   const child = spawn(process.execPath, args, { cwd, stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
@@ -30,14 +30,14 @@ export class ExampleCluster {
   readonly #directory: string;
   readonly #children: ChildProcess[] = [];
 
-  /** Working directory of the nodes: relative paths of the configuration are in there. */
+  /** `directory` is the nodes' working directory, against which relative paths are resolved. */
   constructor(directory: string) {
     this.#directory = directory;
   }
 
   start(args: readonly string[]): void {
     const log = openSync(join(this.#directory, 'nodes.log'), 'a');
-    // The IPC channel ends the node when this process is gone, however it went.
+    // The IPC channel makes the node exit when this process dies.
     const child = spawn(process.execPath, [casheCommand, ...args], {
       cwd: this.#directory,
       stdio: ['ignore', log, log, 'ipc'],
