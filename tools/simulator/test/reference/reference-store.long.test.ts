@@ -161,7 +161,9 @@ function plainOpOf({ kind, key, ttlMs, condition }: Step['ops'][number], value: 
   if (kind === 10) return transactionOf(key, ttlMs, condition, value);
   if (kind === 11) return opFor.invalidateTag('t');
   if (kind > 13) {
-    const lock = asLock(opFor.set(keyOf(key), new Uint8Array(condition).fill(46), 1 + 10 * ttlMs));
+    // The ledger identifies a write by its value, so every value must be unique.
+    const owner = new TextEncoder().encode(value.padEnd(condition, '.'));
+    const lock = asLock(opFor.set(keyOf(key), owner, 1 + 10 * ttlMs));
     return kind === 14 ? tagged(lock, ['t']) : lock;
   }
   const bytes = new TextEncoder().encode(value.padEnd(kind * 20, '.'));
