@@ -7,7 +7,7 @@ cd "$(dirname "$0")"
 usage() {
   cat <<'TEXT'
 usage: ./gen.sh                  proto, then certs
-       ./gen.sh proto            packages/proto/src from proto/ and third_party/
+       ./gen.sh proto            packages/proto/src and the SDK's admin client, from proto/
        ./gen.sh certs [--renew]  a development CA and certificates in certs/
        ./gen.sh certs --revoke FILE  put a certificate on the list certs/ca.crl
        ./gen.sh baseline         accept the present proto/ as what must not be broken
@@ -34,6 +34,8 @@ buf() {
 # The wire types, the descriptor set as a module, and an index that names every export.
 generate_proto() { # $1: directory that stands for the repository root
   buf generate -o "$1"
+  buf build proto --as-file-descriptor-set -o "$scratch/descriptor.json"
+  node scripts/generate-admin.mjs "$scratch/descriptor.json" "$1/packages/client/src/admin/gen"
   buf build --as-file-descriptor-set --exclude-source-info -o "$scratch/descriptor.binpb"
   node --input-type=module - "$1/packages/proto/src" "$scratch/descriptor.binpb" <<'JS'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -79,9 +81,9 @@ check_proto() {
   buf lint
   buf breaking proto --against proto/baseline.binpb
   generate_proto "$scratch/check"
-  for part in gen descriptor.ts index.ts; do
-    diff -rq "$scratch/check/packages/proto/src/$part" "packages/proto/src/$part" >&2 ||
-      fail "packages/proto/src/$part is not what proto/ generates; run ./gen.sh proto"
+  for part in proto/src/gen proto/src/descriptor.ts proto/src/index.ts client/src/admin/gen; do
+    diff -rq "$scratch/check/packages/$part" "packages/$part" >&2 ||
+      fail "packages/$part is not what proto/ generates; run ./gen.sh proto"
   done
 }
 

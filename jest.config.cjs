@@ -17,6 +17,8 @@ module.exports = {
   transform: { '^.+\\.ts$': ['@swc/jest', swcOptions] },
   moduleNameMapper: {
     '^(\\.{1,2}/.*)\\.js$': '$1',
+    '^@cashe/client/admin$': '<rootDir>/packages/client/src/admin/gen/index.ts',
+    '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',
     '^@cashe/server/([^/]+)$': '<rootDir>/packages/server/src/$1.ts',

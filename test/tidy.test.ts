@@ -34,7 +34,8 @@ const inArea = (...areas: readonly Source['area'][]): readonly Source[] =>
 
 describe('formatting', () => {
   it(`no line is longer than ${lineCharactersMax} characters`, () => {
-    expect(sources.flatMap((source) => longLines(source, lineCharactersMax))).toEqual([]);
+    const handWritten = sources.filter(({ file }) => !file.includes('/gen/'));
+    expect(handWritten.flatMap((source) => longLines(source, lineCharactersMax))).toEqual([]);
   });
 });
 
@@ -96,7 +97,8 @@ describe('sources', () => {
 
 describe('comments', () => {
   it('explain without their neighbour', () => {
-    expect(inArea('src').flatMap(leaningComments)).toEqual([]);
+    const handWritten = inArea('src').filter(({ file }) => !file.includes('/gen/'));
+    expect(handWritten.flatMap(leaningComments)).toEqual([]);
   });
 });
 

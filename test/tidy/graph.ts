@@ -44,7 +44,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['server', /^(?!@cashe\/(?!proto$|codec$|raft$|store$|host$|client(\/core)?$))/],
   [
     'cli',
-    /^(?!@cashe\/(?!(client|codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
+    /^(?!@cashe\/(?!client|(codec|host|proto)$|server\/(calls|config|operator|process|runtime)$))/,
   ],
   ['bench', /^(?!@cashe\/(?!(proto|codec|store|server\/runtime|client(\/core)?)$))/],
   ['chaos', /^(?!@cashe\/(?!(bench|client|proto|simulator)$))/],

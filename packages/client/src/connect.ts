@@ -14,7 +14,7 @@ import { GrpcConnector } from './transport/session-connector.js';
 import { TlsSource } from './transport/tls-source.js';
 import { GrpcWatchConnector } from './transport/watch-connector.js';
 
-const timeoutMsDefault = 5_000;
+export const timeoutMsDefault = 5_000;
 
 /**
  * Connects to a cluster through any of its nodes; resolves once one has answered, or at once with
@@ -66,10 +66,16 @@ export async function connect(
     time: realTimers,
     startSpan: spanStarter(),
     watches: { connector: new GrpcWatchConnector(tls, options.token), fraction: Math.random },
+    loadAdmin: async () => {
+      const { AdminClient } = await import('./admin/admin-client.js');
+      const { token, clusterId, timeoutMs = timeoutMsDefault } = options;
+      const status = () => core.status();
+      return new AdminClient({ endpoints, tls, token, timeoutMs, clusterId, status });
+    },
   });
 }
 
-async function endpointsOf({ endpoints = [], config }: ConnectOptions): Promise<string[]> {
+export async function endpointsOf({ endpoints = [], config }: ConnectOptions): Promise<string[]> {
   const fromFile = config === undefined ? [] : await endpointsFrom(config);
   // `:3000`, as in the nodes' configuration, is this machine. `dns:///` is gRPC's default scheme.
   const all = [...endpoints, ...fromFile].map((one) =>

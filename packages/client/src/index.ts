@@ -1,3 +1,5 @@
+export type { Admin } from './admin/gen/admin.js';
+export type { AdminCallOptions } from './admin/types.js';
 export { Cashe } from './api/cashe.js';
 export type { Namespace } from './api/namespace.js';
 export type {

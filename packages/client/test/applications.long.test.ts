@@ -60,7 +60,7 @@ describe.each(['cjs', 'esm'])('bundled by esbuild as %s', (format) => {
   }
 
   it('works without OpenTelemetry', async () => {
-    expect(await bundled('plain')).toEqual({ value: 'välue' });
+    expect(await bundled('plain')).toEqual({ value: 'välue', nodes: 1 });
   });
 
   it('creates client spans as children of the active span', async () => {

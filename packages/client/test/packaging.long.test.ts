@@ -190,6 +190,14 @@ describe('the packed client', () => {
     );
     const { stdout } = await run(process.execPath, [loaded]);
     expect(stdout).not.toMatch(/node_modules\/(yaml|zod|@opentelemetry|@grpc)\//);
+    const hook = `export async function load(url, context, next) {
+      if (/\\/admin\\/(?!gen\\/admin\\.js)/.test(url.split('/dist')[1])) throw new Error(url);
+      return next(url, context);
+    }`;
+    const hookUrl = JSON.stringify(`data:text/javascript,${encodeURIComponent(hook)}`);
+    const program = `require('node:module').register(${hookUrl}); import('@cashe/client');`;
+    // The hook fails the import if it loads the admin client.
+    await run(process.execPath, ['-e', program], { cwd: project });
   });
 });
 

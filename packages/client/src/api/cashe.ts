@@ -1,4 +1,6 @@
 import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec';
+import { type Admin, createAdmin } from '../admin/gen/admin.js';
+import type { AdminInvoker } from '../admin/types.js';
 import type { ClientStatus, Core, StatusEvent } from '../core/index.js';
 import {
   checkedOptions,
@@ -76,6 +78,8 @@ import type { ValueFormat, ValueOf } from './values.js';
  * keys are settled, and `error.errors` has the reason for each failed key.
  */
 export class Cashe<F extends ValueFormat = 'string'> {
+  /** Cluster administration: every method of the Cluster service. Loaded by the first call. */
+  readonly admin: Admin;
   readonly #core: Core;
   readonly #values: F;
   readonly #calls: Calls;
@@ -86,6 +90,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
   readonly #watches: Watches;
+  #adminInvoker: Promise<AdminInvoker> | undefined;
+  #isClosed = false;
 
   /** @internal */
   constructor(
@@ -95,6 +101,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly closeTimeoutMs: number;
       readonly time: Time;
       readonly watches?: Omit<WatchPorts, 'core'> | undefined;
+      readonly loadAdmin?: () => Promise<AdminInvoker>;
     },
   ) {
     this.#core = core;
@@ -125,6 +132,13 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#elections = new Elections(this.#lockVerbs, this.#lines, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#watches = new Watches(core, settings.watches && { ...settings.watches, ownWrites });
+    this.admin = createAdmin(async () => {
+      if (settings.loadAdmin === undefined) throw invalid('admin calls need a real cluster');
+      this.#adminInvoker ??= settings.loadAdmin();
+      const invoker = await this.#adminInvoker;
+      if (this.#isClosed) invoker.close();
+      return invoker;
+    });
   }
 
   /**
@@ -483,6 +497,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * harmless. A leader first stops and hands over, for which it has as long.
    */
   async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
     this.#watches.end();
     const handedOver = this.#elections.end(this.#closeTimeoutMs);
     if (handedOver !== undefined) await handedOver;

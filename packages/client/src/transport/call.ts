@@ -28,6 +28,8 @@ export interface CallTarget {
   readonly authority: string;
   /** The header that says who asks. */
   readonly authorization: string | undefined;
+  /** Sent as the gRPC deadline. */
+  readonly timeoutMs?: number;
 }
 
 export class GrpcCall<T> {
@@ -51,7 +53,7 @@ export class GrpcCall<T> {
 
   #open(
     session: ClientHttp2Session,
-    { path, authority, authorization }: CallTarget,
+    { path, authority, authorization, timeoutMs }: CallTarget,
   ): ClientHttp2Stream {
     const stream = session.request({
       ':method': 'POST',
@@ -61,6 +63,7 @@ export class GrpcCall<T> {
       'content-type': 'application/grpc',
       'user-agent': 'cashe-client',
       ...(authorization !== undefined && { authorization }),
+      ...(timeoutMs !== undefined && { 'grpc-timeout': grpcTimeout(timeoutMs) }),
     });
     stream.on('response', (headers) => this.#onHeaders(headers));
     stream.on('trailers', (headers) => this.#onHeaders(headers));
@@ -96,6 +99,11 @@ export class GrpcCall<T> {
   /** Nothing more will be sent. */
   finish(): void {
     this.#stream?.end();
+  }
+
+  /** Returns a response header or trailer. */
+  header(name: string): unknown {
+    return this.#headers[name];
   }
 
   cancel(): void {
@@ -150,4 +158,10 @@ function decoded(message: string): string {
   } catch {
     return message;
   }
+}
+
+/** The header allows at most eight digits. */
+function grpcTimeout(timeoutMs: number): string {
+  const ms = Math.max(1, Math.ceil(timeoutMs));
+  return ms < 1e8 ? `${ms}m` : `${Math.min(1e8 - 1, Math.ceil(ms / 1_000))}S`;
 }

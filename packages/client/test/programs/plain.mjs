@@ -1,4 +1,4 @@
-// Input for a bundler: writes and reads a key. Argument: endpoint.
+// Input for a bundler: writes and reads a key, and makes an admin call. Argument: endpoint.
 import { connect } from '@cashe/client';
 
 async function main(endpoint) {
@@ -8,7 +8,8 @@ async function main(endpoint) {
     connectTimeoutMs: 600_000,
   });
   await cashe.set('plain', 'välue');
-  process.stdout.write(JSON.stringify({ value: await cashe.get('plain') }));
+  const { members } = await cashe.admin.listMembers();
+  process.stdout.write(JSON.stringify({ value: await cashe.get('plain'), nodes: members.length }));
   await cashe.close();
 }
 

@@ -1,0 +1,39 @@
+import { endpointsOf, timeoutMsDefault } from '../connect.js';
+import { connectOptionsOf } from '../options/connect-options.js';
+import type { ConnectOptions } from '../options/options.js';
+import { TlsSource } from '../transport/tls-source.js';
+import { AdminClient } from './admin-client.js';
+import { type Admin, createAdmin } from './gen/admin.js';
+import type { AdminCallOptions } from './types.js';
+
+export interface AdminConnection extends Admin {
+  /** Resolves when a node has accepted a connection. Other calls do not need this first. */
+  ready(options?: AdminCallOptions): Promise<void>;
+  /** Ends all calls and connections. */
+  close(): void;
+}
+
+/**
+ * Like `connect(...).admin`, but without a key-value client: it opens no session, and contacts only
+ * the given endpoints. Connections are opened by the first call.
+ */
+export async function connectAdmin(
+  first?: string | URL | ConnectOptions,
+  second?: ConnectOptions,
+): Promise<AdminConnection> {
+  const options = connectOptionsOf(first, second, process.env['CASHE_URL']);
+  const tls = options.tls ? new TlsSource(options.tls) : undefined;
+  await tls?.frame();
+  const client = new AdminClient({
+    endpoints: await endpointsOf(options),
+    tls,
+    token: options.token,
+    timeoutMs: options.timeoutMs ?? timeoutMsDefault,
+    clusterId: options.clusterId,
+  });
+  return {
+    ...createAdmin(async () => client),
+    ready: (callOptions) => client.ready(callOptions),
+    close: () => client.close(),
+  };
+}

@@ -1,0 +1,120 @@
+/** The HTTP/2 connection that carries admin calls to one node. */
+import type { CasheOutcome } from '../core/error.js';
+import { type CallEnd, type CallTarget, GrpcCall } from '../transport/call.js';
+import { Connection } from '../transport/connection.js';
+import type { Endpoint } from '../transport/endpoint.js';
+import { explained } from '../transport/explain.js';
+import type { TlsFrame } from '../transport/tls-source.js';
+import { RpcError, statusName } from './rpc-error.js';
+
+const outcomes: ReadonlyMap<unknown, CasheOutcome> = new Map([
+  ['committed', 'committed'],
+  ['not_committed', 'notCommitted'],
+  ['unknown', 'unknown'],
+]);
+
+export interface ResponseReader {
+  /** Resolves to undefined after the last message. Rejects with an RpcError. */
+  next(): Promise<Uint8Array | undefined>;
+  cancel(): void;
+}
+
+export class NodeChannel {
+  /** Set once the node is known to belong to the expected cluster. */
+  isVerified = false;
+  readonly #address: string;
+  readonly #isTls: boolean;
+  readonly #connection: Connection;
+  /** The handshake or ping in flight. */
+  #probe: Promise<void> | undefined;
+
+  constructor(address: string, endpoint: Endpoint, tls: TlsFrame | undefined) {
+    this.#address = address;
+    this.#isTls = tls !== undefined;
+    this.#connection = new Connection(endpoint, tls);
+    this.#startProbe((done) => this.#connection.session.once('remoteSettings', done));
+  }
+
+  get isUsable(): boolean {
+    const { closed, destroyed } = this.#connection.session;
+    return !closed && !destroyed;
+  }
+
+  /**
+   * Resolves when the node shows that it is alive. A write sent to a frozen node would have an
+   * unknown outcome, and could not be retried elsewhere.
+   */
+  responsive(): Promise<void> {
+    const { session } = this.#connection;
+    return this.#probe ?? this.#startProbe((done) => session.ping((error) => error ?? done()));
+  }
+
+  call(target: Omit<CallTarget, 'authority'>, request: Uint8Array): ResponseReader {
+    const received: Uint8Array[] = [];
+    let end: CallEnd | undefined;
+    let wake = (): void => undefined;
+    const addressed = { ...target, authority: this.#address };
+    const call: GrpcCall<Uint8Array> = new GrpcCall(this.#connection.session, addressed, {
+      decode: (message) => message,
+      onMessage: (message) => {
+        // Backpressure: a slow consumer must not make a backup pile up in memory.
+        if (received.push(message) > 1) call.pause();
+        wake();
+      },
+      onDrain: () => undefined,
+      onEnded: (reason) => {
+        end = reason;
+        wake();
+      },
+    });
+    call.send(request);
+    call.finish();
+    const next = async (): Promise<Uint8Array | undefined> => {
+      if (received.length === 0 && end === undefined) {
+        call.resume();
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+      }
+      if (received.length > 0 || end === undefined) return received.shift();
+      if ('error' in end) throw this.#connectionError(end.error);
+      if (end.status === 0) return undefined;
+      const outcome = outcomes.get(call.header('cashe-outcome'));
+      throw new RpcError(this.#address, statusName(end.status), end.message, outcome);
+    };
+    return { next, cancel: () => call.cancel() };
+  }
+
+  close(): void {
+    this.#connection.close();
+  }
+
+  closeWhenIdle(): void {
+    const { session } = this.#connection;
+    if (session.destroyed) this.close();
+    else session.once('close', () => this.close());
+  }
+
+  #startProbe(start: (done: () => void) => void): Promise<void> {
+    const { session } = this.#connection;
+    const probe = new Promise<void>((resolve, reject) => {
+      const fail = (error: unknown = 'the connection was closed'): void =>
+        reject(this.#connectionError(error));
+      if (session.destroyed) return fail();
+      session.once('error', fail).once('close', fail);
+      start(() => {
+        session.off('error', fail).off('close', fail);
+        this.#probe = undefined;
+        resolve();
+      });
+    });
+    // The call that started the probe may have moved on to another node.
+    probe.catch(() => undefined);
+    this.#probe = probe;
+    return probe;
+  }
+
+  #connectionError(error: unknown): RpcError {
+    return new RpcError(this.#address, 'UNAVAILABLE', explained(error, this.#address, this.#isTls));
+  }
+}

@@ -1,0 +1,46 @@
+/** The types that the generated admin client and its hand-written runtime share. */
+import type { CallOptions } from '../options/options.js';
+
+/** For a stream, `timeoutMs` limits the wait for each message; for a watch, only for the first. */
+export interface AdminCallOptions extends CallOptions {
+  /** Sends the call to this node only, as `host:port`. */
+  readonly endpoint?: string | undefined;
+  /** False: try each node once, instead of retrying until the timeout. */
+  readonly retry?: boolean | undefined;
+}
+
+/** A request message in which any field may be left out. */
+export type Input<T> = T extends Uint8Array | string | number | boolean | undefined
+  ? T
+  : T extends readonly (infer Item)[]
+    ? readonly Input<Item>[]
+    : { readonly [Name in keyof T]?: Input<T[Name]> | undefined };
+
+export interface AdminInvoker {
+  unary(method: string, request: unknown, options?: AdminCallOptions): Promise<unknown>;
+  stream(method: string, request: unknown, options?: AdminCallOptions): AsyncIterable<unknown>;
+  close(): void;
+}
+
+export interface FieldSchema {
+  readonly number: number;
+  readonly name: string;
+  readonly kind: 'string' | 'bytes' | 'bool' | 'uint32' | 'uint64' | 'enum' | 'message';
+  /** The type name, if the kind is `message`. */
+  readonly message?: string;
+  readonly isRepeated?: boolean;
+  /** An absent value is undefined, not the zero value. */
+  readonly isOptional?: boolean;
+  /** The property that holds this field as `{ $case, value }`. */
+  readonly oneof?: string;
+}
+
+export type MessageSchemas = Readonly<Record<string, readonly FieldSchema[]>>;
+
+export interface MethodSchema {
+  readonly path: string;
+  readonly request: string;
+  readonly response: string;
+  /** A `watch` sends the whole state in each message, so it can resume on another node. */
+  readonly effect: 'read' | 'write' | 'watch';
+}
