@@ -1,11 +1,11 @@
 /**
- * The one buffer blocks are encoded into. It grows with the blocks up to the largest one and
- * shrinks again when they have been small for a while.
+ * The reusable buffer that WAL blocks are encoded into. It grows to fit large blocks and shrinks
+ * again after a run of small blocks.
  */
 import type { Directory } from './disk.js';
 
 const BUFFER_BYTES_MIN = 64 * 1024;
-/** Blocks that would have fit a quarter of the buffer, in a row, before it shrinks. */
+/** The buffer shrinks after this many consecutive blocks that need at most a quarter of it. */
 const SMALL_BLOCKS_MAX = 256;
 
 export class BlockBuffer {
@@ -18,7 +18,7 @@ export class BlockBuffer {
     this.#bytes = directory.allocate(BUFFER_BYTES_MIN);
   }
 
-  /** At least `bytes` long; what was in it is gone. */
+  /** Returns a buffer of at least `bytes` bytes. Its previous contents are not preserved. */
   take(bytes: number): Uint8Array {
     const size = sizeFor(bytes);
     this.#smallBlocks = size * 4 <= this.#bytes.length ? this.#smallBlocks + 1 : 0;

@@ -1,17 +1,18 @@
 /**
- * The unit of the log (R37), as bytes: a header, the payload, zeros up to the next 4-KiB boundary.
+ * The format of a WAL block, the unit of writing and syncing: a header, the payload, and zero
+ * padding up to the next 4 KiB boundary.
  *
- *     0 magic u32   4 crc u32   8 salt 8 bytes   16 number u64   24 wall time ms u64
+ *      0 magic u32   4 crc u32   8 salt 8 bytes   16 number u64   24 wall time ms u64
  *     32 payload length u32   36 flags u16   38 format version u16   40 payload
  *
- * The CRC covers everything after itself up to the end of the payload. The salt is random and the
- * segment's own, so bytes a client stored are never taken for a block.
+ * The CRC covers the bytes from the salt to the end of the payload. Each segment has its own random
+ * salt, so recovery cannot mistake a value stored by a client for a block.
  */
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter } from './bytes.js';
 import { assert } from './errors.js';
 
-/** Blocks start on multiples of this: no synced byte shares a page with a later write. */
+/** Blocks are page-aligned, so a torn write cannot damage data that was synced earlier. */
 export const PAGE_BYTES = 4096;
 export const BLOCK_HEADER_BYTES = 40;
 export const SALT_BYTES = 8;
@@ -21,20 +22,20 @@ const MAGIC = 0x4b4c4243;
 const CRC_OFFSET = 4;
 const CRC_FROM = 8;
 const FLAG_CHECKPOINT = 1;
-/** To copy from: V8 fills shared memory byte by byte. */
+/** Padding is copied from this array because V8 fills shared memory one byte at a time. */
 const ZEROS = new Uint8Array(PAGE_BYTES);
 
 export interface BlockHeader {
   readonly salt: Uint8Array;
-  /** Blocks are numbered over all segments, without gaps. */
+  /** Block numbers are consecutive across all segments. */
   readonly number: number;
   readonly wallTimeMs: number;
   readonly payloadBytes: number;
-  /** The first block of a segment: the state of all groups, not changes to it. */
+  /** Set on a segment's first block, which holds the state of all groups instead of changes. */
   readonly checkpoint: boolean;
 }
 
-/** Bytes a block with this payload takes on disk. */
+/** The on-disk size of a block with this payload, including header and padding. */
 export function blockBytes(payloadBytes: number): number {
   return Math.ceil((BLOCK_HEADER_BYTES + payloadBytes) / PAGE_BYTES) * PAGE_BYTES;
 }
@@ -64,8 +65,8 @@ export function sealBlock(buffer: Uint8Array, header: BlockHeader): Uint8Array {
 }
 
 /**
- * The header at the start of `bytes` when it could be one of this segment: right magic and salt
- * and a length that fits `bytesMax`. Says nothing about the CRC.
+ * Parses the block header at the start of `bytes` without checking the CRC. Returns undefined
+ * unless the magic number and the salt match and the block fits in `bytesMax`.
  */
 export function peekBlock(
   bytes: Uint8Array,
@@ -87,7 +88,7 @@ export function peekBlock(
   return { salt, number, wallTimeMs, payloadBytes, checkpoint };
 }
 
-/** Whether the CRC of the block at the start of `bytes` holds; `bytes` holds its whole payload. */
+/** Verifies the CRC of the block at the start of `bytes`, which must include the whole payload. */
 export function checkBlock(bytes: Uint8Array, header: BlockHeader): boolean {
   const end = BLOCK_HEADER_BYTES + header.payloadBytes;
   if (bytes.length < end) return false;
@@ -95,7 +96,7 @@ export function checkBlock(bytes: Uint8Array, header: BlockHeader): boolean {
   return stored === crc32(bytes.subarray(CRC_FROM, end));
 }
 
-/** The format a valid block was written in; a newer one is not ours to read. */
+/** The format version in a valid block's header. Recovery rejects unknown versions. */
 export function blockFormatVersion(bytes: Uint8Array): number {
   return new ByteReader(bytes, 38).u16();
 }
@@ -110,7 +111,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.every((byte, i) => byte === b[i]);
 }
 
-/** A flipped bit may make a 64-bit field unreadable as a number; that is no block, not a crash. */
+/** Detects a corrupt 64-bit field above 2^53 - 1, which would make `ByteReader.u64` throw. */
 function highHalfTooLarge(bytes: Uint8Array, offset: number): boolean {
   return new ByteReader(bytes, offset + 4).u32() >= 2 ** 21;
 }

@@ -1,6 +1,6 @@
 /**
- * Little-endian reading and writing over one `Uint8Array`. Numbers up to 2^53 - 1 take eight bytes,
- * as two 32-bit halves: no bigint on the append path.
+ * Little-endian readers and writers over a `Uint8Array`. A 64-bit field holds up to 2^53 - 1 and is
+ * handled as two 32-bit halves, which keeps bigint off the append path.
  */
 import { assert } from './errors.js';
 
@@ -41,33 +41,33 @@ export class ByteWriter {
   }
 
   raw(data: Uint8Array): void {
-    // Into shared memory `set` copies byte by byte, fifteen times as slowly as `fill`.
+    // On shared memory, `set` copies byte by byte and is 15 times slower than `fill`.
     if (data.length < FILLED_BYTES_MIN) this.bytes.set(data, this.offset);
     else this.#bufferOf(data.length).fill(data);
     this.offset += data.length;
   }
 
   #bufferOf(length: number): Buffer {
-    assert(this.offset + length <= this.bytes.length, 'what is written has room');
+    assert(this.offset + length <= this.bytes.length, 'the data fits the buffer');
     return Buffer.from(this.bytes.buffer, this.bytes.byteOffset + this.offset, length);
   }
 }
 
 /**
- * A number as a small integer, where it is one. What was computed or kept as a float stays one
- * to V8, and makes floats of the indexes and terms it meets: the first entry that was read back
- * had all of Raft compiled anew, on the leader, just when a replica began to move.
+ * Converts `value` to V8's small-integer representation (Smi) if it fits. V8 keeps the result of
+ * float arithmetic as a double. One such log index or term, read back from disk, would deoptimize
+ * the leader's Raft code just when a follower needs to catch up.
  */
 export function integerOf(value: number): number {
   return (value | 0) === value ? value | 0 : value;
 }
 
-/** Bytes that are not what their format says. */
+/** Thrown when bytes do not match the expected format. */
 export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes';
 }
 
-/** Reads what `ByteWriter` wrote; throws `MalformedBytes` at the end or on an impossible number. */
+/** Reads `ByteWriter` output. Throws `MalformedBytes` on truncated input or an unsafe integer. */
 export class ByteReader {
   readonly bytes: Uint8Array;
   readonly #view: DataView;
@@ -107,7 +107,7 @@ export class ByteReader {
     return integerOf(value);
   }
 
-  /** A view, not a copy. */
+  /** Returns a view, not a copy. */
   raw(length: number): Uint8Array {
     const at = this.#take(length);
     return this.bytes.subarray(at, at + length);
@@ -115,7 +115,7 @@ export class ByteReader {
 
   #take(length: number): number {
     const at = this.offset;
-    if (at + length > this.end) throw new MalformedBytes('ends too early');
+    if (at + length > this.end) throw new MalformedBytes('unexpected end of data');
     this.offset = at + length;
     return at;
   }

@@ -1,5 +1,6 @@
 /**
- * Who this directory belongs to (R25): nodeUid first, then what the node was told or agreed on.
+ * The small files that identify a data directory: the node's random uid, and the genesis, identity
+ * and tombstone records that are written when the node bootstraps, joins or is removed.
  */
 import type { DataDirectory, DirectoryRecord, StorageDone } from '@cashe/host';
 import { completed, type Directory, type ReadableDirectory, result } from './disk.js';
@@ -11,12 +12,12 @@ import { TEMPORARY_SUFFIX } from './segment.js';
 export const NODE_UID_FILE = 'node-uid';
 const NODE_UID_BYTES = 16;
 export const DIRECTORY_RECORDS: readonly DirectoryRecord[] = ['genesis', 'identity', 'tombstone'];
-/** What a file system puts into its root by itself. */
+/** Names that a file system creates in its own root. They do not make a directory non-empty. */
 const NOT_OURS_ALLOWED = ['lost+found'];
 
 /**
- * Opens `directory`; call it with the lock held. A blank one gets a random nodeUid. One with files
- * but without our nodeUid is somebody else's: `foreign`.
+ * Opens a data directory. The caller must hold its lock. An empty directory gets a random node uid.
+ * A directory that has files but no node uid is rejected with a `foreign` error.
  */
 export async function openDataDirectory(
   directory: Directory,
@@ -39,11 +40,11 @@ export async function openDataDirectory(
   return new FileDataDirectory(directory, nodeUid, records);
 }
 
-/** 32 hex digits. Throws a `StorageError`. */
+/** Returns the node uid as 32 hex digits. Throws a `StorageError`. */
 export async function readNodeUid(directory: ReadableDirectory): Promise<string> {
   const uid = await readRecordFile(directory, NODE_UID_FILE);
   if (uid.length !== NODE_UID_BYTES) {
-    throw corrupt(`${directory.path}/${NODE_UID_FILE}`, 0, 'not the length of a node uid');
+    throw corrupt(`${directory.path}/${NODE_UID_FILE}`, 0, 'the node uid has the wrong length');
   }
   return Buffer.from(uid).toString('hex');
 }
@@ -80,6 +81,6 @@ function requireBlank(directory: Directory, names: readonly string[]): void {
   const [first] = names;
   if (first === undefined) return;
   const { path } = directory;
-  const message = `${path} holds "${first}" but no node uid: it is not a data directory of a node`;
+  const message = `${path} holds "${first}" but no node uid: it is not a Cashe data directory`;
   throw new StorageError('foreign', message, { file: path });
 }

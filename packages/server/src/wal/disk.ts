@@ -1,26 +1,27 @@
 /**
- * What this folder needs of a file system, small enough to double: a simulator crashes at every
- * write and sync boundary and tears 4-KiB pages. Production is `node-disk.ts`.
+ * The file system interface that the WAL uses. `node-disk.ts` is the production implementation. The
+ * interface is small so that the simulator can replace it, crash at any write or sync, and tear
+ * writes at 4 KiB pages.
  *
- * A write is durable only after a later `datasync`; a created, renamed or deleted name only after
- * a later `sync` of its directory. A callback never runs inside the call that got it.
+ * A write is durable only after a later `datasync`. Creating, renaming or deleting a file is
+ * durable only after a later `sync` of its directory. Callbacks are never invoked synchronously.
  */
 import type { StorageDone, WalError } from '@cashe/host';
 
 export interface DiskFile {
-  /** Full path, for messages. */
+  /** The full path, for error messages. */
   readonly path: string;
   /** Writes all of `data` at `offset`. `data` must not change before `done`. */
   write(data: Uint8Array, offset: number, done: StorageDone): void;
-  /** Makes everything written so far durable, with the file's size. */
+  /** Makes all earlier writes and the file size durable. */
   datasync(done: StorageDone): void;
   /**
-   * `write`, then `datasync`, as one call: the one on the path of every acknowledged write. `data`
-   * must come from `allocate` of the directory. At most two calls at a time per directory tree: a
-   * block of the log, and a slice of the segment that is being prepared.
+   * `write` followed by `datasync`, in one call. Every acknowledged write goes through this method.
+   * `data` must come from `Directory.allocate`. At most two calls may be in flight per directory
+   * tree: one for a WAL block and one for zero-filling the next segment.
    */
   writeDurably(data: Uint8Array, offset: number, done: StorageDone): void;
-  /** Fills `into` from `offset`; fewer bytes than asked only at the end of the file. */
+  /** Fills `into` from `offset`. A short read happens only at the end of the file. */
   read(
     into: Uint8Array,
     offset: number,
@@ -32,7 +33,7 @@ export interface DiskFile {
 
 export type FileDone = (error: WalError | undefined, file: DiskFile | undefined) => void;
 
-/** The part of a directory that changes nothing. */
+/** The read-only methods of a directory. */
 export interface ReadableDirectory {
   readonly path: string;
   /** Opens an existing file. A missing one is an `io` error. */
@@ -40,32 +41,32 @@ export interface ReadableDirectory {
   list(done: (error: WalError | undefined, names: readonly string[]) => void): void;
 }
 
-/** Its `open` opens for reading and writing. */
+/** A writable directory. Here, `open` opens files for reading and writing. */
 export interface Directory extends ReadableDirectory {
-  /** Creates (an existing file is emptied) and opens for reading and writing. */
+  /** Creates or truncates a file and opens it for reading and writing. */
   create(name: string, done: FileDone): void;
   rename(from: string, to: string, done: StorageDone): void;
-  /** A name that does not exist is success. */
+  /** Succeeds if the file does not exist. */
   unlink(name: string, done: StorageDone): void;
-  /** Makes created, renamed and deleted names durable. */
+  /** Makes earlier file creations, renames and deletions durable. */
   sync(done: StorageDone): void;
-  /** The subdirectory `name`, created durably when missing. */
+  /** Opens the subdirectory `name`, and creates it durably if it is missing. */
   directory(
     name: string,
     done: (error: WalError | undefined, directory: Directory | undefined) => void,
   ): void;
-  /** Memory that `writeDurably` takes without copying it. */
+  /** Allocates a buffer that `writeDurably` can use without copying. */
   allocate(bytes: number): Uint8Array;
 }
 
-/** For opening, where promises are fine: waits for a call that reports only success. */
+/** Promisifies a call that has no result. For startup and shutdown, not for the write path. */
 export function completed(call: (done: StorageDone) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     call((error) => (error === undefined ? resolve() : reject(error)));
   });
 }
 
-/** For opening: waits for a call that reports a value. */
+/** Promisifies a call that has a result. For startup, not for the write path. */
 export function result<T>(
   call: (done: (error: WalError | undefined, value: T | undefined) => void) => void,
 ): Promise<T> {

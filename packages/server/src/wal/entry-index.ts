@@ -1,9 +1,10 @@
 /**
- * Where one group's entries are: one item per entries record, in index order, without gaps. Item i
- * holds the entries from its first index up to the one before item i + 1's first index; what a
- * later record replaced is thereby out of sight. Struct of arrays: 24 bytes per item.
+ * Maps one group's log indexes to positions in WAL segments. There is one item per entries record,
+ * in index order. An item covers the entries from its first index up to just before the next item's
+ * first index, which hides entries that a later record overwrote.
  *
- * Bounded by the log's bytes on disk: an item belongs to a block of at least one page.
+ * Items are stored in parallel typed arrays, 24 bytes each. The WAL size limit bounds their number,
+ * because each item refers to a block of at least one page.
  */
 import type { LogIndex } from '@cashe/raft';
 import { integerOf } from './bytes.js';
@@ -28,12 +29,12 @@ export class EntryIndex {
     return this.#end - this.#start;
   }
 
-  /** Index of the first entry of item `item` (0 is the oldest). */
+  /** The log index of the item's first entry. Item 0 is the oldest. */
   firstIndex(item: number): LogIndex {
     return integerOf(this.#firstIndexes[this.#at(item)] ?? 0);
   }
 
-  /** The group's record bytes logged before item `item`. */
+  /** The total size in bytes of the group's entries records before this item. */
   bytesBefore(item: number): number {
     return this.#bytesBefore[this.#at(item)] ?? 0;
   }
@@ -46,7 +47,7 @@ export class EntryIndex {
     return this.#offsets[this.#at(item)] ?? 0;
   }
 
-  /** Entries from `firstIndex` on are at `location`; whatever was known of them is replaced. */
+  /** Records that entries from `firstIndex` on are at `location`, replacing earlier locations. */
   push(firstIndex: LogIndex, location: EntryLocation, bytesBefore: number): void {
     while (this.length > 0 && this.firstIndex(this.length - 1) >= firstIndex) this.#end -= 1;
     if (this.#end === this.#firstIndexes.length) this.#makeRoom();
@@ -57,17 +58,17 @@ export class EntryIndex {
     this.#end += 1;
   }
 
-  /** The item that would hold `index`; -1 when it is below the first one. */
+  /** The item that covers `index`, or -1 if `index` precedes the first item. */
   find(index: LogIndex): number {
     return this.#lastWhere((item) => this.firstIndex(item) <= index);
   }
 
-  /** The newest item in `segment` or an older one; -1 when there is none. */
+  /** The newest item in `segment` or an older segment, or -1 if there is none. */
   lastItemThrough(segment: number): number {
     return this.#lastWhere((item) => this.segment(item) <= segment);
   }
 
-  /** Forgets everything in `segment` and older ones. */
+  /** Drops the items in `segment` and all older segments. */
   dropThrough(segment: number): void {
     this.#start += this.lastItemThrough(segment) + 1;
   }
@@ -77,7 +78,7 @@ export class EntryIndex {
     this.#end = 0;
   }
 
-  /** The last item for which `holds`, which is true for a prefix of the items only. */
+  /** Binary search for the last item that satisfies `holds`, which must be true for a prefix. */
   #lastWhere(holds: (item: number) => boolean): number {
     let low = -1;
     let high = this.length - 1;
@@ -94,7 +95,7 @@ export class EntryIndex {
     return this.#start + item;
   }
 
-  /** Doubles the arrays, or only moves the items down when half the room is unused. */
+  /** Doubles the arrays, or only compacts them if at least half of their capacity is unused. */
   #makeRoom(): void {
     const size = this.#firstIndexes.length;
     const to = this.length * 2 > size ? size * 2 : size;

@@ -1,6 +1,7 @@
 /**
- * Reads entries back from segments, beside the appends (R6): at boot, and for followers behind the
- * memory tail. One call reads one slice of one segment, so memory and time are bounded.
+ * Reads log entries back from WAL segments, concurrently with appends. Used at startup and for
+ * followers that need entries which are no longer in memory. Each call reads one slice of one
+ * segment, which bounds its memory and duration.
  */
 
 import type { EntriesDone, Scheduler, WalError } from '@cashe/host';
@@ -21,8 +22,8 @@ interface Request {
   readonly replicaId: number;
   readonly segment: Segment;
   /**
-   * Where the group's last block in the segment begins that was durable when the read began. What
-   * is appended beside it may be known by the index before the bytes that were read have it.
+   * The offset of the group's last durable block in this segment when the read began. A concurrent
+   * append may add later blocks to the index, but the slice may not contain them.
    */
   readonly lastOffset: number;
   readonly fromIndex: LogIndex;
@@ -30,7 +31,7 @@ interface Request {
   readonly done: EntriesDone;
 }
 
-/** A part of a segment in memory. */
+/** A byte range of a segment, loaded into memory. */
 interface Slice {
   readonly bytes: Uint8Array;
   readonly from: number;
@@ -41,7 +42,7 @@ export class EntryReader {
   readonly #segments: readonly Segment[];
   readonly #scheduler: Scheduler;
 
-  /** `segments` is the log's own list, oldest first. */
+  /** `segments` is the WAL's live segment list, oldest first. */
   constructor(groups: Groups, segments: readonly Segment[], scheduler: Scheduler) {
     this.#groups = groups;
     this.#segments = segments;
@@ -77,7 +78,7 @@ export class EntryReader {
     file.read(into, offset, (error, read) => {
       if (error !== undefined) return end(request, error, []);
       if (read < into.length) {
-        return end(request, corrupt(file.path, offset + read, 'the file ends here'), []);
+        return end(request, corrupt(file.path, offset + read, 'unexpected end of file'), []);
       }
       this.#extract(request, { bytes: into, from: offset });
     });
@@ -99,12 +100,12 @@ export class EntryReader {
   }
 }
 
-/** Entries from `fromIndex` on whose blocks lie whole in the slice. */
+/** Returns the entries from `fromIndex` on whose blocks are entirely inside the slice. */
 function entriesIn(request: Request, slice: Slice): Entry[] {
   const { tracked, segment, lastOffset } = request;
   const { entries: index } = tracked;
   const found: Entry[] = [];
-  // The log may have changed during the read: what it says now is looked up again.
+  // The log may have changed during the disk read, so consult the index again.
   let item = tracked.replicaId === request.replicaId ? index.find(request.fromIndex) : -1;
   let next = request.fromIndex;
   let left = request.bytesMax;
@@ -125,14 +126,14 @@ function entriesIn(request: Request, slice: Slice): Entry[] {
   return found;
 }
 
-/** The block's payload; undefined when the slice ends within the block. Throws when damaged. */
+/** The block's payload, or undefined if the slice ends inside it. Throws on a corrupt block. */
 function payloadAt(segment: Segment, slice: Slice, offset: number): Uint8Array | undefined {
   if (offset >= slice.from + slice.bytes.length) return undefined;
   const header = headerAt(segment, slice, offset);
   if (header === undefined) throw new MalformedBytes('no valid block');
   const bytes = slice.bytes.subarray(offset - slice.from);
   if (bytes.length < blockBytes(header.payloadBytes)) return undefined;
-  if (!checkBlock(bytes, header)) throw new MalformedBytes('the CRC does not hold');
+  if (!checkBlock(bytes, header)) throw new MalformedBytes('CRC mismatch');
   return blockPayload(bytes, header);
 }
 
@@ -157,14 +158,14 @@ function collect(
   while (reader.left > 0) {
     const record = decodeRecord(reader);
     if (record.kind !== 'entries' || record.group !== group) continue;
-    // The last one counts: within a block, too, later entries replace earlier ones.
+    // Use the last match: a later record overwrites an earlier record even in the same block.
     if (record.firstIndex === range.firstIndex) body = record.body;
   }
-  if (body === undefined) throw new MalformedBytes('the entries are not in their block');
+  if (body === undefined) throw new MalformedBytes('the block lacks the indexed entries');
   return decodeEntries(body, range, into);
 }
 
 function end(request: Request, error: WalError | undefined, entries: readonly Entry[]): void {
-  // The file is gone from the log: an error on closing it means nothing to who reads.
+  // A close error is ignored: the file is closed here only if the WAL no longer uses it.
   endRead(request.segment, () => request.done(error, entries));
 }

@@ -1,6 +1,6 @@
 import type { WalError, WalErrorKind } from '@cashe/host';
 
-/** The error of everything in this folder; see `WalError`. */
+/** The error class for all storage failures. `WalError` documents the kinds. */
 export class StorageError extends Error implements WalError {
   override readonly name: string = 'StorageError';
   readonly kind: WalErrorKind;
@@ -19,7 +19,7 @@ export class StorageError extends Error implements WalError {
   }
 }
 
-/** What is at `file`, `offset` was durable once and is not what was written. */
+/** Creates the error for durable data that was found corrupt at `offset` in `file`. */
 export function corrupt(file: string, offset: number, what: string): StorageError {
   return new StorageError('corrupt', `${file} is damaged at byte ${offset}: ${what}`, {
     file,
@@ -27,7 +27,7 @@ export function corrupt(file: string, offset: number, what: string): StorageErro
   });
 }
 
-/** Turns what the operating system reported into our error; a full disk has its own kind. */
+/** Wraps an operating system error. A full disk has the kind `noSpace`, anything else `io`. */
 export function systemError(call: string, file: string, cause: unknown): StorageError {
   const code = errorCode(cause);
   const kind = code === 'ENOSPC' || code === 'EDQUOT' ? 'noSpace' : 'io';
@@ -35,18 +35,18 @@ export function systemError(call: string, file: string, cause: unknown): Storage
   return new StorageError(kind, `${call} ${file}: ${detail}`, { file, cause });
 }
 
-/** The `code` of a system error; 'unknown' when there is none. */
+/** The `code` of a system error, or 'unknown' if it has none. */
 export function errorCode(cause: unknown): string {
   if (isObject(cause) && 'code' in cause) return String(cause.code);
   return 'unknown';
 }
 
-/** Not `instanceof`: errors of Node's core may come from another realm. */
+/** Avoids `instanceof`, because errors from Node.js core may come from another realm. */
 function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null;
 }
 
-/** A bug of ours: crash rather than go on with a log we no longer understand. */
+/** Throws on a broken invariant. Crashing is safer than writing to a log in an unknown state. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }

@@ -1,7 +1,8 @@
 /**
- * The write-ahead log on a disk (R36 `fsync`, R37). One append is one block, one write, one sync;
- * block n + 1 is written after n is synced. Everything else happens beside it: preparing the next
- * segment, reading entries back, deleting segments whose entries snapshots cover.
+ * The on-disk write-ahead log (WAL), shared by all Raft groups of a node. Each append is one block,
+ * one write and one fdatasync, and a block is written only after the previous block is synced.
+ * Preallocating the next segment, reading entries back and deleting segments that snapshots cover
+ * all run concurrently with appends. See docs/internals.md#durability.
  */
 
 import type {
@@ -40,15 +41,15 @@ import { SegmentPreparer } from './segment-preparer.js';
 export interface WalEnvironment {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Unpredictable bytes; seeded only in the simulator. */
+  /** Returns unpredictable bytes. Only the simulator uses a seeded generator. */
   random(bytes: number): Uint8Array;
 }
 
 export interface WalSizes {
-  /** Fixed size of a new segment; must hold a checkpoint and the largest block. */
+  /** The size of a new segment. It must hold a checkpoint plus the largest block. */
   readonly segmentBytes: number;
   readonly blockBytesMax: number;
-  /** R6: bound of the log on disk; entries are not to be appended above it. */
+  /** The limit on the WAL's size on disk. Above it, the caller must stop appending entries. */
   readonly walBytesMax: number;
 }
 
@@ -66,7 +67,7 @@ export class FileWal implements Wal {
   #endOffset: number;
   #lastNumber: number;
   #outstanding: StorageDone | undefined = undefined;
-  /** Continues the outstanding append once a segment is prepared. */
+  /** Resumes the pending append when the next segment is ready. */
   #onPrepared: (() => void) | undefined = undefined;
   #failure: WalError | undefined = undefined;
   #closed = false;
@@ -92,10 +93,10 @@ export class FileWal implements Wal {
     this.#reader = new EntryReader(this.#groups, this.#segments, environment.scheduler);
   }
 
-  /** First call: makes a segment current when there is none, and prepares the next one. */
+  /** Must be called first. Creates the first segment if needed and preallocates the next. */
   start(done: StorageDone): void {
     const blank = this.#segments.length === 0;
-    // Nobody could be told that a node without a log waits for space: it does not start.
+    // A starting node cannot report that it waits for disk space, so without a log it fails.
     this.#prepareNext({ waitForSpace: !blank });
     if (!blank) {
       this.#environment.scheduler.defer(() => done(this.#failure));
@@ -197,7 +198,7 @@ export class FileWal implements Wal {
     this.#writeBlock(segment, offset, header, encode, () => {
       const location = { segment: segment.sequence, offset };
       for (const one of records) this.#groups.follow(one, location, wallTimeMs);
-      // A buried replica pins nothing: its entries may go (R8).
+      // The entries of a removed replica no longer keep their segments from being deleted.
       if (records.some((one) => one.tombstone)) this.#deleteReleased();
       this.#settle(undefined);
     });
@@ -215,7 +216,10 @@ export class FileWal implements Wal {
     const buffer = this.#buffer.take(total);
     const writer = new ByteWriter(buffer, BLOCK_HEADER_BYTES);
     encode(writer);
-    assert(writer.offset === BLOCK_HEADER_BYTES + payloadBytes, 'sizes were right');
+    assert(
+      writer.offset === BLOCK_HEADER_BYTES + payloadBytes,
+      'the payload has the precomputed size',
+    );
     const number = this.#lastNumber + 1;
     const { salt } = segment;
     const block = sealBlock(buffer, { salt, number, wallTimeMs, payloadBytes, checkpoint });
@@ -227,7 +231,7 @@ export class FileWal implements Wal {
     });
   }
 
-  /** The next segment becomes current: its first block is the checkpoint (R37). */
+  /** Switches to the preallocated segment and writes a checkpoint as its first block. */
   #rollOver(next: () => void): void {
     const segment = this.#prepared;
     if (segment === undefined) {
@@ -260,7 +264,7 @@ export class FileWal implements Wal {
     });
   }
 
-  /** Whole segments, oldest first, never the current one. */
+  /** Deletes the segments that no group needs, oldest first. The current segment is kept. */
   #deleteReleased(): void {
     while (this.#segments.length > 1 && this.#pinning() === undefined) {
       const oldest = this.#segments.shift();
@@ -280,7 +284,10 @@ export class FileWal implements Wal {
     return undefined;
   }
 
-  /** R39: never retried; whoever waits is told, and everyone later. */
+  /**
+   * Fails the pending append and all later appends. A failed write or sync is never retried,
+   * because the kernel may have dropped the dirty pages and a second sync could falsely succeed.
+   */
   #fail(error: WalError | undefined): void {
     assert(error !== undefined, 'a failure has a reason');
     this.#failure ??= error;
@@ -291,7 +298,7 @@ export class FileWal implements Wal {
   #settle(error: WalError | undefined): void {
     const done = this.#outstanding;
     this.#outstanding = undefined;
-    // What was written may have replaced the last entries that kept a segment.
+    // The append may have overwritten the last entries that pinned a segment.
     if (error === undefined) this.#deleteReleased();
     done?.(error);
   }

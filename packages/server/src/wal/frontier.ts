@@ -1,6 +1,7 @@
 /**
- * What may follow what: the rules an append must keep, checked before anything is written. A broken
- * one is a bug of the caller; on disk it would make the log unreadable.
+ * Checks that new records continue a group's log, before anything is written. The frontier is where
+ * the group's log currently ends. A violation is a bug in the caller and would make the WAL
+ * unreadable.
  */
 
 import type { GroupRecords } from '@cashe/host';
@@ -9,7 +10,7 @@ import { isStorableName } from './records.js';
 
 export interface Frontier {
   readonly replicaId: ReplicaId;
-  /** No new replica has an id up to this (R8). */
+  /** The highest replica id used so far. Ids are never reused, so a new id must be greater. */
   readonly replicaIdMax: ReplicaId;
   readonly snapshotIndex: LogIndex;
   readonly lastIndex: LogIndex;
@@ -22,7 +23,7 @@ export const EMPTY_FRONTIER: Frontier = {
   lastIndex: 0,
 };
 
-/** The frontier after `records`, or why they cannot follow. */
+/** Returns the frontier after `records`, or a message that says why they are invalid. */
 export function advance(frontier: Frontier, records: GroupRecords): Frontier | string {
   const entered = enter(frontier, records.replicaId);
   if (typeof entered === 'string') return entered;

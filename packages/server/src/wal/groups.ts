@@ -1,5 +1,6 @@
 /**
- * All groups of a log: replay of blocks, and the checkpoint that opens a segment (R37).
+ * The state of all Raft groups in the WAL. Replays blocks at startup, tracks appends, and encodes
+ * the checkpoint at the start of each segment.
  */
 import type { GroupRecords } from '@cashe/host';
 import { ByteReader, ByteWriter } from './bytes.js';
@@ -27,7 +28,7 @@ export class Groups {
     return this.#groups.values();
   }
 
-  /** Why an append of `records` would break the log; undefined when it would not. */
+  /** Returns why appending `records` would make the log invalid, or undefined if they are valid. */
   refusal(records: readonly GroupRecords[]): string | undefined {
     const frontiers = new Map<number, Frontier>();
     for (const one of records) {
@@ -46,7 +47,7 @@ export class Groups {
     while (reader.left > 0) this.#apply(decodeRecord(reader), location, wallTimeMs);
   }
 
-  /** Follows an append that became durable; the same effect as replaying its block. */
+  /** Updates the state after a durable append. Has the same effect as replaying its block. */
   follow(records: GroupRecords, location: EntryLocation, wallTimeMs: number): void {
     const tracked = this.#enter(records.group, records.replicaId);
     if (records.hardState !== undefined) tracked.setHardState(records.hardState);
@@ -69,7 +70,7 @@ export class Groups {
     return bytes;
   }
 
-  /** In the order of group numbers, so that equal states give equal bytes. */
+  /** Groups are sorted by number, so that equal states produce equal bytes. */
   encodeCheckpoint(writer: ByteWriter): void {
     const groups = [...this.all()].sort((a, b) => a.group - b.group);
     for (const tracked of groups) {
@@ -78,7 +79,7 @@ export class Groups {
     }
   }
 
-  /** The checkpoint as bytes, to compare with one read back. */
+  /** The encoded checkpoint, which recovery compares with the checkpoint on disk. */
   checkpoint(): Uint8Array {
     const bytes = new Uint8Array(this.checkpointBytes());
     this.encodeCheckpoint(new ByteWriter(bytes));
@@ -126,7 +127,7 @@ export class Groups {
 function checkpointRecords(tracked: TrackedGroup): GroupRecords {
   const { group, replicaId, hardState, snapshot } = tracked;
   const alive = replicaId > 0;
-  // The log was replaced long ago; the group state already says where it stands.
+  // Clear `replacesLog`: on replay it would reset the last index that the group state restores.
   const marker = snapshot === undefined ? undefined : { ...snapshot, replacesLog: false };
   return {
     group,

@@ -1,4 +1,4 @@
-/** Stable storage on a disk: log, snapshots, identity and lock of a data directory. */
+/** Durable storage: the WAL, snapshot files, and the data directory's identity and lock. */
 export { completed } from './disk.js';
 export { corrupt, StorageError } from './errors.js';
 export type { FileWal } from './file-wal.js';

@@ -1,6 +1,6 @@
 /**
- * A data directory as it is on disk, opened for reading only: nothing is locked, created, repaired
- * or deleted (R39, `cashe verify`). What is wrong is collected, so that one report names all of it.
+ * Read-only access to a data directory, for `cashe verify`. Nothing is locked, created, repaired or
+ * deleted. Errors are collected instead of thrown, so that one report can list them all.
  */
 import { join } from 'node:path';
 import type {
@@ -36,16 +36,16 @@ interface Place {
   readonly offset: number;
 }
 
-/** One directory, once opened; `close` it. */
+/** A data directory opened for inspection. The caller must `close` it. */
 export class InspectedStorage {
   readonly path: string;
-  /** What is in the directory itself. */
+  /** The file names at the top level of the directory. */
   readonly names: readonly string[];
   readonly nodeUid: string | undefined;
   readonly records: ReadonlyMap<DirectoryRecord, Uint8Array>;
   /** Names of complete snapshot files, oldest first per group. */
   readonly snapshotFiles: readonly string[];
-  /** Paths of files that were never finished; a start deletes them. */
+  /** Paths of incomplete temporary files, which the node deletes at startup. */
   readonly unfinished: readonly string[];
   readonly problems: readonly WalError[];
   readonly #log: InspectedLog | undefined;
@@ -85,7 +85,7 @@ export class InspectedStorage {
     return this.#log?.tornEnds ?? [];
   }
 
-  /** Empty, too, when the log could not be read. */
+  /** The log state of each group. Empty if the WAL could not be read. */
   get groupLogs(): readonly GroupLog[] {
     const all = [...(this.#log?.groups.all() ?? [])].map((tracked) => tracked.view());
     return all.sort((a, b) => a.group - b.group);
@@ -96,7 +96,7 @@ export class InspectedStorage {
     else this.#entries.read(group, fromIndex, bytesMax, done);
   }
 
-  /** The block that holds the entry `index`, or the log as a whole. */
+  /** The location of the block that holds entry `index`, or the WAL directory if unknown. */
   placeOf(group: number, index: LogIndex): Place {
     const entries = this.#log?.groups.get(group)?.entries;
     const item = entries?.find(index) ?? -1;
@@ -137,8 +137,8 @@ interface Found {
 }
 
 /**
- * Throws a `StorageError` when there is nothing to judge: `locked`, `foreign` (not the directory of
- * a node) or `io` (it cannot be read). Everything else that is wrong is among the problems.
+ * Throws a `StorageError` if the directory cannot be inspected at all: `locked`, `foreign` (not a
+ * data directory) or `io` (unreadable). All other errors are collected in `problems`.
  */
 export async function inspectStorage(
   path: string,
@@ -171,7 +171,7 @@ export async function inspectStorage(
   const isLogLost = log === undefined ? !names.includes(WAL_DIRECTORY) : log.segments.length === 0;
   if (names.includes('identity') && isLogLost) {
     const file = join(root.path, WAL_DIRECTORY);
-    problems.push(corrupt(file, 0, 'the log of a node with an identity is empty'));
+    problems.push(corrupt(file, 0, 'the node has an identity but its WAL is missing or empty'));
   }
   const snapshots = openForReading(join(root.path, SNAPSHOTS_DIRECTORY));
   const files = names.includes(SNAPSHOTS_DIRECTORY)
@@ -197,7 +197,7 @@ export async function inspectStorage(
   return new InspectedStorage(found, scheduler);
 }
 
-/** Again after the reading: a node that started meanwhile changed what was read. */
+/** Throws if a node holds the lock. Call it again after reading, in case a node has started. */
 export async function requireUnlocked(path: string): Promise<void> {
   const pid = await lockHolder(path);
   if (pid === undefined) return;
@@ -209,7 +209,7 @@ function requireNodeDirectory(root: ReadableDirectory, names: readonly string[])
   const own: readonly string[] = [NODE_UID_FILE, ...DIRECTORY_RECORDS];
   if (names.some((name) => own.includes(name))) return;
   const none = `it has none of ${own.join(', ')}`;
-  const message = `${root.path} is not a data directory of a node: ${none}`;
+  const message = `${root.path} is not a Cashe data directory: ${none}`;
   throw new StorageError('foreign', message, { file: root.path });
 }
 

@@ -7,7 +7,7 @@ export function lockName(pid: number, unique: string): string {
   return `${LOCK_PREFIX}${pid}-${unique}`;
 }
 
-/** The process that made the lock `name`; undefined for other files. */
+/** The pid in a lock socket's name, or undefined if `name` is not a lock. */
 export function lockPid(name: string): number | undefined {
   const match = NAME.exec(name);
   return match === null ? undefined : Number(match[1]);

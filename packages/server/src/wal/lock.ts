@@ -1,15 +1,16 @@
 /**
- * One process per data directory.
+ * The data directory lock, which allows only one process per directory.
  *
- * A holder listens on a unix socket in the directory, under a name of its own that nobody ever uses
- * again. The kernel closes it with the process, however that ends, so a lock is held exactly if a
- * connection to it succeeds: no clean-up after kill -9, no guess from process ids, which are reused
- * and mean nothing across containers that share a volume.
+ * The holder listens on a uniquely named Unix socket in the directory. The kernel closes the socket
+ * when the process exits for any reason, so the lock is held exactly when a connection succeeds.
+ * This needs no cleanup after kill -9. It also does not rely on pids, which are reused and are
+ * meaningless across containers that share a volume.
  *
- * Taking it: publish the own socket, then look at all others. Of two processes the one that looks
- * later sees the other's, so never both succeed. Both may see each other and give up; hence a few
- * attempts with random pauses. Sockets nobody listens on belong to ended processes and are deleted.
- * A socket is published by renaming it after `listen`, so one that refuses is never just starting.
+ * To acquire the lock, a process publishes its socket and then probes all other sockets. Of two
+ * competing processes, the later prober sees the other's socket, so they cannot both succeed. Both
+ * may back off, so each retries a few times after a random delay. A socket is published by renaming
+ * it after `listen`. A published socket that refuses connections therefore belongs to a dead
+ * process, and is deleted.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
@@ -21,20 +22,20 @@ import { errorCode, StorageError, systemError } from './errors.js';
 import { lockName, lockPid } from './lock-name.js';
 import { lockByPipe, pipeHolder } from './pipe-lock.js';
 
-/** Socket paths are limited to 104 to 108 bytes, with the terminating zero. */
+/** Unix socket paths are limited to 104-108 bytes, including the terminating NUL. */
 const SOCKET_PATH_BYTES_MAX = 103;
-/** Bytes of the longest name in a directory here: `lock-`, pid, 16 hex digits. */
+/** The longest socket name: `lock-`, the pid and 16 hex digits. */
 const SOCKET_NAME_BYTES_MAX = 40;
 const ATTEMPTS_MAX = 4;
 const PAUSE_MS = 20;
-/** Someone who does not answer, perhaps stopped, still holds the lock. */
+/** If a probe times out, the holder may be suspended, so the lock counts as held. */
 const CONNECT_MS_MAX = 2000;
 
 interface DirectoryLock {
   release(): Promise<void>;
 }
 
-/** Locks the existing directory `path`; throws `locked`, naming the process that holds it. */
+/** Locks the existing directory `path`. Throws `locked` with the holder's pid if it is in use. */
 export async function lockDirectory(path: string): Promise<DirectoryLock> {
   if (process.platform === 'win32') return lockByPipe(path);
   for (let attempt = 1; ; attempt += 1) {
@@ -50,7 +51,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   }
 }
 
-/** The process that holds the directory `path`, if any; takes and changes nothing there. */
+/** Returns the pid of the lock holder, if any, without locking or modifying the directory. */
 export async function lockHolder(path: string): Promise<number | undefined> {
   if (process.platform === 'win32') return pipeHolder(path);
   const absolute = resolve(path);
@@ -72,13 +73,13 @@ interface Claim {
   readonly path: string;
   readonly name: string;
   readonly server: Server;
-  /** A short way to `path` for socket calls; differs from it when `path` is long. */
+  /** A path to the directory that is short enough for socket calls. */
   readonly alias: Alias;
 }
 
 interface Alias {
   readonly path: string;
-  /** May be called again. */
+  /** Idempotent. */
   remove(): Promise<void>;
 }
 
@@ -98,7 +99,7 @@ async function publish(path: string): Promise<Claim> {
   return { path, name, server, alias };
 }
 
-/** The process behind another live lock. Throws what makes the answer uncertain. */
+/** Returns the pid of another live lock holder, if any. Throws if that cannot be determined. */
 async function otherHolder(claim: Claim): Promise<number | undefined> {
   const { path, name: own, alias } = claim;
   try {
@@ -106,10 +107,10 @@ async function otherHolder(claim: Claim): Promise<number | undefined> {
       const pid = lockPid(name);
       if (pid === undefined || name === own) continue;
       if (await isListening(join(alias.path, name))) return pid;
-      // Its process ended, and the name is never used again.
+      // Safe to delete: the socket's process has exited, and socket names are never reused.
       await rm(join(path, name), { force: true });
     }
-    // Held: a socket that listens needs no path, and what a path left here would outlive kill -9.
+    // The lock is acquired. Remove the symlink now, because kill -9 would leave it behind.
     await alias.remove();
   } catch (error) {
     await withdraw(claim);
@@ -132,7 +133,7 @@ function listen(server: Server, path: string): Promise<void> {
     server.once('error', reject);
     server.listen(path, () => {
       server.off('error', reject);
-      // Holding a lock does not keep a process running.
+      // The lock must not keep the process alive.
       server.unref();
       done();
     });
@@ -156,7 +157,7 @@ function isListening(path: string): Promise<boolean> {
   });
 }
 
-/** Sockets need short paths; a symbolic link in the temporary directory makes one. */
+/** If `path` is too long for a socket address, creates a short symlink in the temp directory. */
 async function aliasOf(path: string): Promise<Alias> {
   if (Buffer.byteLength(path) + SOCKET_NAME_BYTES_MAX <= SOCKET_PATH_BYTES_MAX) {
     return { path, remove: () => Promise.resolve() };

@@ -1,6 +1,6 @@
 /**
- * `Directory` and `DiskFile` over node:fs. Log blocks are written and synced by a thread of their
- * own when there is one, everything else by libuv's pool.
+ * Implements `Directory` and `DiskFile` with node:fs. WAL blocks are written and synced on the
+ * dedicated sync thread, if there is one. All other I/O uses libuv's thread pool.
  */
 import {
   chmod,
@@ -35,13 +35,13 @@ const DIRECTORY_MODE = 0o700;
 
 export interface NodeDisk {
   readonly root: Directory;
-  /** Ends the sync thread; all files are closed. */
+  /** Stops the sync thread. All files must already be closed. */
   close(): void;
 }
 
 /**
- * The file system from `path` on, which is created when missing. `syncWorker` (production:
- * `syncWorkerUrl`) is the file the sync thread runs; without one, libuv's pool syncs.
+ * Opens the directory `path`, creating it if needed. `syncWorker` is the script for the sync thread
+ * (`syncWorkerUrl` in production). If it is undefined, syncs use libuv's thread pool.
  */
 export async function openNodeDisk(
   path: string,
@@ -55,12 +55,12 @@ export async function openNodeDisk(
   return { root: new NodeDirectory(absolute, thread), close: () => thread?.close() };
 }
 
-/** The existing directory `path`; the operating system refuses to write to files opened here. */
+/** Opens the existing directory `path`. Its files are opened with O_RDONLY. */
 export function openForReading(path: string): ReadableDirectory {
   return new NodeDirectory(resolvePath(path), undefined, constants.O_RDONLY);
 }
 
-/** The topmost directory that had to be created, if any. */
+/** Like `mkdir -p`. Returns the topmost directory that was created, if any. */
 function makeDirectories(path: string): Promise<string | undefined> {
   return new Promise((done, reject) => {
     mkdir(path, { recursive: true, mode: DIRECTORY_MODE }, (error, created) => {
@@ -72,8 +72,8 @@ function makeDirectories(path: string): Promise<string | undefined> {
 }
 
 /**
- * Takes other users' rights from a data directory that was there before the node. One that belongs
- * to another user, such as a mounted volume, stays as it was given.
+ * Restricts an existing data directory to mode 0700. A directory owned by another user, such as a
+ * mounted volume, is left unchanged.
  */
 export function closeToOthers(path: string): Promise<void> {
   return new Promise((done, reject) => {
@@ -89,7 +89,7 @@ export function closeToOthers(path: string): Promise<void> {
   });
 }
 
-/** A new directory is durable once the one that holds its name is synced. */
+/** A new directory is durable only after its parent directory has been synced. */
 async function syncParents(path: string, topmost: string): Promise<void> {
   for (let at = path; at.length >= topmost.length; at = dirname(at)) {
     const parent = new NodeDirectory(dirname(at), undefined);
@@ -136,7 +136,7 @@ class NodeDirectory implements Directory {
   }
 
   sync(done: StorageDone): void {
-    // Windows cannot flush a directory (EPERM); NTFS journals changes of names itself.
+    // Windows cannot fsync a directory (EPERM). NTFS journals directory changes itself.
     if (process.platform === 'win32') {
       setImmediate(done, undefined);
       return;
@@ -196,7 +196,7 @@ class NodeFile implements DiskFile {
   write(data: Uint8Array, offset: number, done: StorageDone): void {
     write(this.#fd, data, 0, data.length, offset, (error, written) => {
       if (error !== null) return done(failed('write', this.path, error));
-      // A short write is no error; what stopped it shows when the rest is tried.
+      // A short write is not an error. Writing the remainder reports the cause, if there is one.
       if (written === data.length) return done(undefined);
       this.write(data.subarray(written), offset + written, done);
     });

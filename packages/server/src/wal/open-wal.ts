@@ -1,4 +1,4 @@
-/** Opening a log: recovery, then the first segment and its checkpoint. */
+/** Opens the WAL: runs crash recovery, and creates the first segment if there is none. */
 import { BLOCK_HEADER_BYTES, blockBytes, PAGE_BYTES } from './block.js';
 import { completed, type Directory, result } from './disk.js';
 import { assert, corrupt } from './errors.js';
@@ -11,14 +11,14 @@ interface OpenWalOptions extends WalSizes {
   /** The data directory. */
   readonly parent: Directory;
   readonly environment: WalEnvironment;
-  /** True once the node has an identity: then an empty log means that files were lost. */
+  /** True if the node has an identity, in which case an empty WAL means that files were lost. */
   readonly mustExist: boolean;
 }
 
-/** Throws a `StorageError`; `corrupt` names file and offset (R37). */
+/** Throws a `StorageError`. A `corrupt` error includes the file and the offset. */
 export async function openWal(options: OpenWalOptions): Promise<FileWal> {
   const { segmentBytes, blockBytesMax, walBytesMax } = options;
-  // A checkpoint is bounded like any block.
+  // A checkpoint has the same size limit as any other block.
   const segmentBytesMin = 2 * blockBytes(blockBytesMax);
   assert(segmentBytes % PAGE_BYTES === 0, 'a segment is a number of pages');
   assert(segmentBytes >= segmentBytesMin, 'a segment holds a checkpoint and the largest block');
@@ -30,7 +30,7 @@ export async function openWal(options: OpenWalOptions): Promise<FileWal> {
   const wal = new FileWal(directory, recovered, options, options.environment);
   try {
     if (options.mustExist && recovered.segments.length === 0) {
-      throw corrupt(directory.path, 0, 'the log of a node with an identity is empty');
+      throw corrupt(directory.path, 0, 'the node has an identity but its WAL is missing or empty');
     }
     await completed((done) => wal.start(done));
   } catch (error) {

@@ -1,6 +1,7 @@
 /**
- * A small file that is replaced as a whole: magic u32, length u32, crc u32, bytes. Written under a
- * temporary name, synced, renamed, directory synced; a crash leaves the old or the new one.
+ * Small checksummed files that are replaced atomically. Format: magic u32, length u32, crc u32,
+ * content. A write goes to a temporary file, which is synced and renamed before the directory is
+ * synced, so a crash leaves either the old or the new content.
  */
 import { crc32 } from 'node:zlib';
 import type { StorageDone } from '@cashe/host';
@@ -17,7 +18,7 @@ import { TEMPORARY_SUFFIX } from './segment.js';
 
 const MAGIC = 0x31524243;
 const HEAD_BYTES = 12;
-/** The genesis record with its founders is the largest; far below this. */
+/** The largest record is the genesis record, which lists the initial members and is far smaller. */
 const RECORD_BYTES_MAX = 1 << 20;
 
 export function encodeRecordFile(bytes: Uint8Array): Uint8Array {
@@ -37,8 +38,8 @@ export function decodeRecordFile(file: Uint8Array): Uint8Array {
   const length = reader.u32();
   const crc = reader.u32();
   const bytes = reader.raw(length);
-  if (reader.left > 0) throw new MalformedBytes('longer than it says');
-  if (crc !== crc32(bytes)) throw new MalformedBytes('the CRC does not hold');
+  if (reader.left > 0) throw new MalformedBytes('the file is longer than its header says');
+  if (crc !== crc32(bytes)) throw new MalformedBytes('CRC mismatch');
   return bytes;
 }
 
@@ -67,7 +68,7 @@ export function writeRecordFile(
   });
 }
 
-/** Reads the file `name`, which exists. Throws a `StorageError`. */
+/** Reads and verifies the existing record file `name`. Throws a `StorageError`. */
 export async function readRecordFile(
   directory: ReadableDirectory,
   name: string,

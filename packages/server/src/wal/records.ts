@@ -1,9 +1,9 @@
 /**
- * The records in a block's payload, as bytes. Each is
+ * Encoding of the records in a WAL block's payload. Each record has this layout:
  *
  *     0 kind u8   1 group u32   5 replica id u64   13 body length u32   17 body
  *
- * Entry data is copied once, straight from the caller's bytes into the block buffer.
+ * Entry data is copied once, from the caller's buffer straight into the block buffer.
  */
 
 import type { GroupRecords, SnapshotMarker } from '@cashe/host';
@@ -23,10 +23,10 @@ const KIND_TOMBSTONE = 4;
 const KIND_GROUP_STATE = 5;
 
 const ENTRY_KINDS: readonly EntryKind[] = ['normal', 'configuration', 'noop'];
-/** Enough for every name `snapshot-store.ts` makes. */
+/** Long enough for any file name that `snapshot-store.ts` generates. */
 const FILE_NAME_BYTES_MAX = 255;
 
-/** What only a checkpoint says about a group: where its log stood. */
+/** Per-group state that is stored only in checkpoints, because older segments may be deleted. */
 export interface GroupState {
   readonly tombstonedReplicaId: ReplicaId;
   readonly lastIndex: LogIndex;
@@ -47,13 +47,13 @@ export type WalRecord =
       readonly kind: 'entries';
       readonly firstIndex: LogIndex;
       readonly count: number;
-      /** Record bytes, for the snapshot trigger (R37). */
+      /** The record's size, which counts toward the threshold for taking a snapshot. */
       readonly bytes: number;
       /** The encoded entries; see `decodeEntries`. */
       readonly body: Uint8Array;
     });
 
-/** Bytes `records` take in a payload. */
+/** The encoded size of `records` in bytes. */
 export function recordBytes(records: GroupRecords): number {
   let bytes = 0;
   if (records.hardState !== undefined) bytes += RECORD_HEADER_BYTES + HARD_STATE_BYTES;
@@ -65,7 +65,7 @@ export function recordBytes(records: GroupRecords): number {
   return bytes;
 }
 
-/** Writes `records` in their order of effect. */
+/** Encodes `records` in replay order: hard state, snapshot marker, entries, tombstone. */
 export function encodeRecords(writer: ByteWriter, records: GroupRecords): void {
   const { group, replicaId } = records;
   if (records.hardState !== undefined) {
@@ -98,7 +98,7 @@ export function encodeGroupState(
   writer.u64(state.lastEntryWallTimeMs);
 }
 
-/** The next record, its data as views. Throws `MalformedBytes` on anything unknown. */
+/** Decodes the next record without copying its data. Throws `MalformedBytes` if it is invalid. */
 export function decodeRecord(reader: ByteReader): WalRecord {
   const kind = reader.u8();
   const group = reader.u32();
@@ -106,7 +106,7 @@ export function decodeRecord(reader: ByteReader): WalRecord {
   const body = reader.raw(reader.u32());
   const inner = new ByteReader(body);
   const record = decodeBody(kind, group, replicaId, inner);
-  if (inner.left !== 0) throw new MalformedBytes('record longer than its content');
+  if (inner.left !== 0) throw new MalformedBytes('trailing bytes in a record');
   return record;
 }
 
@@ -158,16 +158,16 @@ function decodeBody(
   }
 }
 
-/** What a caller of `decodeEntries` wants of an entries record. */
+/** Selects the entries that `decodeEntries` returns from a record. */
 interface EntryRange {
   readonly firstIndex: LogIndex;
   readonly fromIndex: LogIndex;
   readonly toIndex: LogIndex;
-  /** Data bytes after which no further entry is taken; the first is always taken. */
+  /** The limit on total entry data. The first entry is returned even if it exceeds the limit. */
   readonly bytesMax: number;
 }
 
-/** Appends the wanted entries to `into`, data as views; returns their data bytes. */
+/** Appends the entries in `range` to `into` without copying. Returns their total data size. */
 export function decodeEntries(body: Uint8Array, range: EntryRange, into: Entry[]): number {
   const reader = new ByteReader(body);
   let taken = 0;
@@ -184,7 +184,7 @@ export function decodeEntries(body: Uint8Array, range: EntryRange, into: Entry[]
   return taken;
 }
 
-/** Bytes their record takes. */
+/** The encoded size of a record that holds `entries`. */
 export function entriesRecordBytes(entries: readonly Entry[]): number {
   let bytes = RECORD_HEADER_BYTES + ENTRIES_HEAD_BYTES + entries.length * ENTRY_HEAD_BYTES;
   for (const entry of entries) bytes += entry.data.length;
@@ -267,11 +267,11 @@ export function decodeConfiguration(reader: ByteReader): Configuration {
 
 function decodeIds(reader: ByteReader): ReplicaId[] {
   const count = reader.u32();
-  if (count * 8 > reader.left) throw new MalformedBytes('more replica ids than bytes');
+  if (count * 8 > reader.left) throw new MalformedBytes('truncated replica id list');
   return Array.from({ length: count }, () => reader.u64());
 }
 
-/** Names travel one byte per character; ours are ASCII and short. */
+/** File names are stored as one byte per character, so they must be short and printable ASCII. */
 export function isStorableName(name: string): boolean {
   return name.length <= FILE_NAME_BYTES_MAX && /^[\x20-\x7e]*$/.test(name);
 }

@@ -1,6 +1,6 @@
 /**
- * Boot (R37): finds the segments, replays every block, decides between a torn tail and corruption,
- * zeros the torn tail. What it hands on is everything a running log needs.
+ * WAL crash recovery at startup. Finds the segments, replays every block, distinguishes a torn
+ * final write from corruption, and zeroes the torn tail. See docs/internals.md#recovery.
  */
 import { blockFormatVersion, blockPayload, equalBytes, FORMAT_VERSION } from './block.js';
 import { MalformedBytes } from './bytes.js';
@@ -27,15 +27,15 @@ const ZEROS_BYTES = 1 << 20;
 
 export interface RecoveredLog {
   readonly groups: Groups;
-  /** Oldest first; the last one is where the next block goes. Empty on a blank directory. */
+  /** Oldest first. The next block goes into the last segment. Empty for a new data directory. */
   readonly segments: readonly Segment[];
-  /** A segment that was prepared and not used yet. */
+  /** A preallocated segment that has not been used yet. */
   readonly prepared: Segment | undefined;
   readonly endOffset: number;
   readonly lastNumber: number;
 }
 
-/** Bytes behind the last valid block of a segment: acknowledged to nobody (R37). */
+/** A torn write after a segment's last valid block. Its data was never acknowledged. */
 export interface TornEnd {
   readonly segment: Segment;
   readonly fromOffset: number;
@@ -46,14 +46,14 @@ export interface InspectedLog extends RecoveredLog {
   /** Number of the first block of each of `segments`. */
   readonly firstNumbers: readonly number[];
   readonly tornEnds: readonly TornEnd[];
-  /** Names of files that were never finished. */
+  /** Names of incomplete temporary files. */
   readonly unfinished: readonly string[];
 }
 
 /**
- * Opens what is in `directory` and repairs what a crash left: a torn end is zeroed, unfinished
- * files and a prepared segment of another size than `segmentBytes` are deleted.
- * Throws a `StorageError`; then nothing stays open, and nothing was changed if it is `corrupt`.
+ * Opens the WAL in `directory` and cleans up after a crash: zeroes a torn tail, and deletes
+ * temporary files and a preallocated segment whose size is not `segmentBytes`. On failure it closes
+ * all files and throws a `StorageError`. A `corrupt` WAL is left unmodified.
  */
 export async function recover(directory: Directory, segmentBytes: number): Promise<RecoveredLog> {
   const log = await inspectLog(directory);
@@ -71,7 +71,7 @@ export async function recover(directory: Directory, segmentBytes: number): Promi
   }
 }
 
-/** What `recover` would find, with nothing changed. Throws a `StorageError`, with nothing open. */
+/** Like `recover`, but read-only. On failure it closes all files and throws a `StorageError`. */
 export async function inspectLog(directory: ReadableDirectory): Promise<InspectedLog> {
   const { names, unfinished } = await segmentNames(directory);
   const opened: Segment[] = [];
@@ -84,7 +84,7 @@ export async function inspectLog(directory: ReadableDirectory): Promise<Inspecte
   }
 }
 
-/** Closes the files of a log that nothing else uses. */
+/** Closes the files of a recovered log that was not passed to a `FileWal`. */
 export function closeLog(log: RecoveredLog): Promise<void> {
   return closeAll(log.prepared === undefined ? log.segments : [...log.segments, log.prepared]);
 }
@@ -93,7 +93,7 @@ async function closeAll(segments: readonly Segment[]): Promise<void> {
   for (const segment of segments) await completed((done) => segment.file.close(done));
 }
 
-/** The complete segments, oldest first, and what was never finished. */
+/** Lists the complete segments, oldest first, and the incomplete temporary files. */
 async function segmentNames(
   directory: ReadableDirectory,
 ): Promise<{ readonly names: readonly SegmentName[]; readonly unfinished: readonly string[] }> {
@@ -109,7 +109,7 @@ async function segmentNames(
     const name = parseSegmentName(file);
     if (name === undefined) {
       const path = `${directory.path}/${file}`;
-      throw new StorageError('foreign', `${path} is no segment of a log`, { file: path });
+      throw new StorageError('foreign', `${path} is not a WAL segment`, { file: path });
     }
     names.push(name);
   }
@@ -122,7 +122,7 @@ function requireContiguous(directory: ReadableDirectory, names: readonly Segment
   for (const [i, name] of names.entries()) {
     const expected = (names[0]?.sequence ?? 0) + i;
     if (name.sequence === expected) continue;
-    throw corrupt(directory.path, 0, `segment ${expected} is missing or there twice`);
+    throw corrupt(directory.path, 0, `segment ${expected} is missing or duplicated`);
   }
 }
 
@@ -154,8 +154,8 @@ async function replay(
       replayBlock(groups, segment, block, i === 0);
     });
     if (scan.endOffset === 0) {
-      // No valid first block: it was prepared, perhaps its checkpoint was torn. Only the newest
-      // can.
+      // A segment without a valid first block is unused, or its checkpoint write was torn. Only the
+      // newest segment can be in this state.
       if (i !== all.length - 1 || (i === 0 && segment.sequence !== 1)) {
         throw corrupt(segment.file.path, 0, 'the first block of the segment is not valid');
       }
@@ -191,7 +191,7 @@ function replayBlock(groups: Groups, segment: Segment, block: ScannedBlock, olde
     if (!header.checkpoint || oldest) {
       groups.replay(payload, { segment: segment.sequence, offset }, header.wallTimeMs);
     } else if (!equalBytes(payload, groups.checkpoint())) {
-      throw new MalformedBytes('the checkpoint differs from the log before it');
+      throw new MalformedBytes('the checkpoint does not match the preceding log');
     }
   } catch (error) {
     if (error instanceof MalformedBytes) throw corrupt(path, offset, error.message);
@@ -205,7 +205,7 @@ async function remove(directory: Directory, segment: Segment): Promise<void> {
   await completed((done) => segment.file.close(done));
 }
 
-/** Before anything is written behind it (R37). */
+/** Erases a torn tail. This must be durable before any new block is appended. */
 async function zero(end: TornEnd): Promise<void> {
   const { file } = end.segment;
   const { fromOffset, toOffset } = end;

@@ -1,6 +1,6 @@
 /**
- * Deletes segments in the background, oldest first: unlink, directory sync, then the next, so a
- * crash never leaves a gap among the segments that remain.
+ * Deletes WAL segments in the background, oldest first. The directory is synced after each unlink,
+ * so a crash never leaves a gap in the remaining segments.
  */
 import type { StorageDone, WalError } from '@cashe/host';
 import type { Directory } from './disk.js';
@@ -9,7 +9,7 @@ import { retire, type Segment } from './segment.js';
 export class SegmentDeleter {
   readonly #directory: Directory;
   readonly #onError: (error: WalError) => void;
-  /** Bounded by the segments there are. */
+  /** Bounded by the number of segments on disk. */
   readonly #queue: Segment[] = [];
   #busy = false;
   #onStopped: StorageDone | undefined = undefined;
@@ -24,7 +24,7 @@ export class SegmentDeleter {
     if (!this.#busy) this.#next();
   }
 
-  /** Finishes the deletion under way; the others are done by a later release. */
+  /** Waits for the deletion in flight. Queued segments stay on disk until released again. */
   stop(done: StorageDone): void {
     this.#onStopped = done;
     if (!this.#busy) done(undefined);

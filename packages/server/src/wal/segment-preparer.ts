@@ -1,7 +1,7 @@
 /**
- * Prepares the next segment beside the appends: zeros in slices, each synced before the next so
- * that no large flush ever stands in the way of a log sync; then rename and directory sync. A full
- * disk is waited out, one attempt a second (R9); any other error is final (R39).
+ * Preallocates the next WAL segment in the background. The file is zero-filled in slices, each
+ * synced separately so that no large flush delays a WAL sync. It is then renamed and the directory
+ * is synced. On a full disk the step is retried every second. Any other error is fatal.
  */
 import type { Scheduler, StorageDone, TimerHandle, WalError } from '@cashe/host';
 import type { Directory, DiskFile, FileDone } from './disk.js';
@@ -44,7 +44,7 @@ export class SegmentPreparer {
     this.#zeros = directory.allocate(Math.min(SLICE_BYTES_MAX, segmentBytes));
   }
 
-  /** True while the last attempt failed for want of space. */
+  /** True if the last attempt failed because the disk is full. */
   get waitingForSpace(): boolean {
     return this.#waitingForSpace;
   }
@@ -53,7 +53,7 @@ export class SegmentPreparer {
     return this.#job !== undefined;
   }
 
-  /** One at a time. `done` gets the segment: durable, all zero. */
+  /** Passes a durable, zero-filled segment to `done`. Only one call may be in flight. */
   prepare(name: SegmentName, options: { readonly waitForSpace: boolean }, done: SegmentDone): void {
     assert(this.#job === undefined && this.#onStopped === undefined, 'one segment at a time');
     const { waitForSpace } = options;
@@ -69,7 +69,7 @@ export class SegmentPreparer {
     this.#step(this.#job);
   }
 
-  /** Stops at the next step; what is half done is cleaned up at the next start. */
+  /** Stops after the current step. The next startup deletes any partial file. */
   stop(done: StorageDone): void {
     this.#onStopped = done;
     const job = this.#job;
@@ -108,7 +108,7 @@ export class SegmentPreparer {
     }
   }
 
-  /** Opened again under its name, which is what errors should say from now on. */
+  /** Reopens the file under its final name, so that later errors report that name. */
   #finish(job: Job): void {
     job.file?.close((closeError) => {
       job.file = undefined;
@@ -117,7 +117,7 @@ export class SegmentPreparer {
         if (file === undefined) return this.#failed(job, error);
         this.#job = undefined;
         this.#waitingForSpace = false;
-        // After a stop, too: who gets the segment closes its file.
+        // Deliver the segment even after `stop`, because the receiver closes its file.
         job.done(undefined, segmentOf(job.name, file));
         this.#onStopped?.(undefined);
       });
@@ -138,12 +138,12 @@ export class SegmentPreparer {
       job.offset += bytes;
       this.#waitingForSpace = false;
     });
-    // By the thread that syncs blocks: between two of them at most one slice is written, and a
-    // busy pool cannot starve the log of segments.
+    // This runs on the sync thread, so a busy libuv pool cannot delay new segments. At most one
+    // slice is written between two WAL blocks.
     file.writeDurably(this.#zeros.subarray(0, bytes), job.offset, filled);
   }
 
-  /** Runs `advance` on success and goes on. */
+  /** Returns a callback that, on success, runs `advance` and starts the next step. */
   #then(job: Job, advance: () => void): StorageDone {
     return (error) => {
       if (error !== undefined) return this.#failed(job, error);
@@ -156,7 +156,7 @@ export class SegmentPreparer {
     if (this.#onStopped !== undefined) {
       this.#stopped(job);
     } else if (error?.kind === 'noSpace' && job.waitForSpace) {
-      // A slice that did not reach the disk is no failed sync of anything acknowledged: try again.
+      // Unlike a failed WAL sync, this is safe to retry: the file holds no acknowledged data.
       this.#waitingForSpace = true;
       this.#retry = this.#scheduler.after(RETRY_MS, () => {
         this.#retry = undefined;

@@ -1,7 +1,7 @@
 /**
- * Reads a segment from its start at boot: hands every valid block on, then looks at what follows.
- * After the first bad block every later 4-KiB boundary is tried: a valid block there means that
- * something durable was damaged (R37). Memory: one slice, or the largest block.
+ * Scans a WAL segment at startup and reports each valid block. After the first invalid block it
+ * checks every later 4 KiB boundary. A valid block there proves that synced data is corrupt, as
+ * opposed to a torn final write. Memory use is one slice or the largest block.
  */
 import {
   BLOCK_HEADER_BYTES,
@@ -25,17 +25,17 @@ export interface ScannedBlock {
 }
 
 export interface SegmentScan {
-  /** Where the next block belongs. */
+  /** The offset at which the next block will be written. */
   readonly endOffset: number;
-  /** Number of the last valid block; `previousNumber` when there is none. */
+  /** The number of the last valid block, or `previousNumber` if there is none. */
   readonly lastNumber: number;
-  /** Behind the last byte that is not zero at or after `endOffset`; 0: all zero. */
+  /** The end of the last non-zero page at or after `endOffset`, or 0 if the rest is all zeros. */
   readonly dirtyEnd: number;
 }
 
 /**
- * `previousNumber` is the last block's before this segment; undefined in the oldest segment, whose
- * first number is unknown. Throws `corrupt` when a later block proves that one is damaged.
+ * `previousNumber` is the number of the previous segment's last block, or undefined for the oldest
+ * segment. Throws `corrupt` if a valid block follows an invalid block.
  */
 export async function scanSegment(
   file: DiskFile,
@@ -50,7 +50,7 @@ export async function scanSegment(
     const block = await blockAt(window, name, offset);
     if (block === undefined) break;
     const expected = last === undefined ? block.header.number : last + 1;
-    // Salt and CRC hold, so it is no torn write: blocks in between are lost.
+    // The salt and CRC are valid, so this is not a torn write: blocks have been lost.
     if (block.header.number !== expected) {
       throw corrupt(
         file.path,
@@ -59,7 +59,7 @@ export async function scanSegment(
       );
     }
     if (block.header.checkpoint !== (offset === 0)) {
-      throw corrupt(file.path, offset, 'a checkpoint is the first block of a segment, and only it');
+      throw corrupt(file.path, offset, 'missing or misplaced checkpoint block');
     }
     onBlock(block);
     last = block.header.number;
@@ -70,7 +70,7 @@ export async function scanSegment(
   return { endOffset: offset, lastNumber, dirtyEnd };
 }
 
-/** The last dirty byte after `from`, unless a valid block is found there: then throws. */
+/** Returns the end of the last non-zero page after `from`. Throws if it finds a newer block. */
 async function followUp(
   window: Window,
   name: SegmentName,
@@ -109,12 +109,12 @@ async function blockAt(
 
 const ZERO_PAGE = new Uint8Array(PAGE_BYTES);
 
-/** Compared natively: a boot looks at every page of a mostly empty segment. */
+/** Uses a native comparison, because startup checks every page of a mostly empty segment. */
 function isZero(page: Uint8Array): boolean {
   return Buffer.compare(page, ZERO_PAGE.subarray(0, page.length)) === 0;
 }
 
-/** A sliding view of the file; holds one slice, or one block when that is larger. */
+/** A sliding window over the file. It buffers one slice, or one block if that is larger. */
 class Window {
   readonly file: DiskFile;
   readonly #bytes: number;
@@ -127,7 +127,7 @@ class Window {
     this.#bytes = bytes;
   }
 
-  /** Valid until the next call. The range is within the file. */
+  /** The result is valid until the next call. The range must lie within the file. */
   async view(offset: number, length: number): Promise<Uint8Array> {
     if (offset < this.#from || offset + length > this.#from + this.#length) {
       await this.#load(offset, length);
@@ -141,7 +141,7 @@ class Window {
     if (wanted > this.#buffer.length) this.#buffer = new Uint8Array(wanted);
     const into = this.#buffer.subarray(0, wanted);
     const read = await result<number>((done) => this.file.read(into, offset, done));
-    if (read < wanted) throw corrupt(this.file.path, offset + read, 'the file ends here');
+    if (read < wanted) throw corrupt(this.file.path, offset + read, 'unexpected end of file');
     this.#from = offset;
     this.#length = wanted;
   }

@@ -1,6 +1,7 @@
 /**
- * Segment files: fixed size, zero-filled and durable before they are used, never recycled (R37).
- * Number, salt and size are in the name, so a damaged first block leaves no doubt about any.
+ * WAL segment files. A segment has a fixed size, is zero-filled and synced before use, and is never
+ * recycled. Its sequence number, salt and size are in the file name, so they are known even if the
+ * first block is corrupt.
  */
 
 import type { StorageDone } from '@cashe/host';
@@ -8,19 +9,19 @@ import { SALT_BYTES } from './block.js';
 import type { DiskFile } from './disk.js';
 
 export interface SegmentName {
-  /** Position among the segments, from 1, without gaps. */
+  /** Segments are numbered consecutively from 1. */
   readonly sequence: number;
   readonly salt: Uint8Array;
   readonly bytes: number;
 }
 
-/** A segment that can be read, and is kept open for it. */
+/** A segment whose file is open. */
 export interface Segment extends SegmentName {
   readonly file: DiskFile;
   readonly name: string;
-  /** Reads under way. */
+  /** The number of reads in flight. */
   readers: number;
-  /** Nobody but they need the file any more. */
+  /** True once the WAL no longer uses the file. The last read in flight then closes it. */
   retired: boolean;
 }
 
@@ -34,7 +35,7 @@ export function formatSegmentName(name: SegmentName): string {
   return `${sequence}-${salt}-${name.bytes}.wal`;
 }
 
-/** Undefined for anything that is not the name of a complete segment. */
+/** Returns undefined if `name` is not the file name of a complete segment. */
 export function parseSegmentName(name: string): SegmentName | undefined {
   const match = SEGMENT_NAME.exec(name);
   if (match === null) return undefined;
@@ -48,14 +49,14 @@ export function segmentOf(name: SegmentName, file: DiskFile): Segment {
   return { ...name, name: formatSegmentName(name), file, readers: 0, retired: false };
 }
 
-/** Closes the file once: now, or by the last read under way when there is one. */
+/** Closes the segment's file now, or leaves that to the last read in flight. */
 export function retire(segment: Segment, done: StorageDone): void {
   segment.retired = true;
   if (segment.readers > 0) done(undefined);
   else segment.file.close(done);
 }
 
-/** A read ended. */
+/** Ends a read, and closes the file if this was the last read of a retired segment. */
 export function endRead(segment: Segment, done: StorageDone): void {
   segment.readers -= 1;
   if (segment.retired && segment.readers === 0) segment.file.close(done);

@@ -1,12 +1,12 @@
 /**
- * Snapshot files, as bytes (R38):
+ * The snapshot file format:
  *
  *     head      magic u32, version u16, head bytes u16, crc u32, group u32, index u64, term u64,
  *               configuration
  *     frames    length u32, crc u32, chunk
  *     trailer   0 u32, crc u32, stream bytes u64, frame count u64
  *
- * A frame's CRC starts from its number, so frames cannot change places unnoticed.
+ * Each frame's CRC is seeded with the frame number, so reordered frames are detected.
  */
 import { crc32 } from 'node:zlib';
 import type { SnapshotMeta } from '@cashe/raft';
@@ -17,7 +17,7 @@ import { configurationBytes, decodeConfiguration, encodeConfiguration } from './
 export const SNAPSHOT_CHUNK_BYTES_MAX: number = 256 * 1024;
 export const FRAME_HEAD_BYTES = 8;
 export const TRAILER_BYTES = 24;
-/** Enough to learn how long the head is. */
+/** The number of leading bytes that `headBytes` needs to find the header's length. */
 export const HEAD_PREFIX_BYTES = 12;
 
 const MAGIC = 0x4e534243;
@@ -53,21 +53,20 @@ export function encodeHead(head: SnapshotHead): Uint8Array {
   return writer.bytes;
 }
 
-/** Length of the head that begins with `prefix`. */
+/** Returns the length of the header that starts with `prefix`. */
 export function headBytes(prefix: Uint8Array): number {
   const reader = new ByteReader(prefix);
   if (reader.u32() !== MAGIC) throw new MalformedBytes('not a snapshot');
   const version = reader.u16();
   if (version !== VERSION) throw new MalformedBytes(`snapshot version ${version} is unknown`);
   const length = reader.u16();
-  if (length < HEAD_FIXED_BYTES) throw new MalformedBytes('the head is too short');
+  if (length < HEAD_FIXED_BYTES) throw new MalformedBytes('the header is too short');
   return length;
 }
 
 export function decodeHead(bytes: Uint8Array): SnapshotHead {
   const reader = new ByteReader(bytes, 8, headBytes(bytes));
-  if (reader.u32() !== headCrc(bytes))
-    throw new MalformedBytes('the CRC of the head does not hold');
+  if (reader.u32() !== headCrc(bytes)) throw new MalformedBytes('header CRC mismatch');
   const group = reader.u32();
   const lastIncludedIndex = reader.u64();
   const lastIncludedTerm = reader.u64();
@@ -75,12 +74,12 @@ export function decodeHead(bytes: Uint8Array): SnapshotHead {
   return { group, meta: { lastIncludedIndex, lastIncludedTerm, configuration } };
 }
 
-/** Everything but the CRC itself. */
+/** The CRC of the whole header except the CRC field. */
 function headCrc(bytes: Uint8Array): number {
   return crc32(bytes.subarray(12), crc32(bytes.subarray(0, 8)));
 }
 
-/** Writes the frame of `chunk` into `into`; returns the frame. */
+/** Encodes `chunk` as frame number `frame` in `into`, and returns a view of the frame. */
 export function encodeFrame(into: Uint8Array, chunk: Uint8Array, frame: number): Uint8Array {
   const writer = new ByteWriter(into);
   writer.u32(chunk.length);
@@ -89,16 +88,16 @@ export function encodeFrame(into: Uint8Array, chunk: Uint8Array, frame: number):
   return into.subarray(0, writer.offset);
 }
 
-/** The chunk of frame number `frame` at the start of `bytes`, as a view. */
+/** Verifies frame number `frame` at the start of `bytes` and returns a view of its chunk. */
 export function decodeFrame(bytes: Uint8Array, frame: number): Uint8Array {
   const reader = new ByteReader(bytes);
   const length = reader.u32();
   const crc = reader.u32();
   if (length === 0 || length > SNAPSHOT_CHUNK_BYTES_MAX) {
-    throw new MalformedBytes(`a chunk has ${length} bytes`);
+    throw new MalformedBytes(`invalid chunk length ${length}`);
   }
   const chunk = reader.raw(length);
-  if (crc !== crc32(chunk, frame % 2 ** 32)) throw new MalformedBytes('the CRC does not hold');
+  if (crc !== crc32(chunk, frame % 2 ** 32)) throw new MalformedBytes('CRC mismatch');
   return chunk;
 }
 

@@ -23,7 +23,7 @@ interface Extent {
   readonly fileBytes: number;
 }
 
-/** Checks head and trailer; the frames are checked as they are read. */
+/** Verifies the snapshot's header and trailer. Frames are verified later, as they are read. */
 export function openSnapshot(file: DiskFile, done: Done<FileSnapshotReader>): void {
   file.size((sizeError, fileBytes) => {
     if (sizeError !== undefined) return done(sizeError, undefined);
@@ -67,7 +67,7 @@ class FileSnapshotReader implements SnapshotReader {
     this.#busy = true;
     const left = this.#framesEnd - this.#offset;
     const bytes = Math.min(left, FRAME_HEAD_BYTES + SNAPSHOT_CHUNK_BYTES_MAX);
-    // At the end this reads nothing; it keeps the rule that callbacks come later.
+    // At the end of the file this is an empty read, which keeps the callback asynchronous.
     this.#readFrame(new Uint8Array(bytes), done);
   }
 

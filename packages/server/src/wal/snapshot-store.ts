@@ -1,6 +1,7 @@
 /**
- * Snapshot files of all groups in one directory (R38). A name says group and index and is unique,
- * so a file is never written twice; the marker in the log decides which one counts.
+ * Stores the snapshot files of all groups in one directory. A file name holds the group, the log
+ * index and a random suffix, so no file is ever overwritten. The snapshot marker in the WAL says
+ * which file is current. See docs/internals.md#snapshots.
  */
 
 import type {
@@ -28,7 +29,7 @@ export const SNAPSHOTS_DIRECTORY = 'snapshots';
 const NAME = /^([0-9]+)-([0-9]{16})-[0-9a-f]{16}\.snapshot$/;
 const UNIQUE_BYTES = 8;
 
-/** Opens the store below `parent`, and deletes what was being written when the process ended. */
+/** Opens the snapshot directory in `parent` and deletes temporary files left by a crash. */
 export async function openSnapshotStore(
   parent: Directory,
   random: (bytes: number) => Uint8Array,
@@ -67,7 +68,7 @@ class FileSnapshotStore implements SnapshotStore {
           const target = { directory, file, name, headBytes: head.length };
           return done(undefined, new FileSnapshotWriter(target));
         }
-        // The error that led here is the one to report.
+        // Report the write error and ignore errors from the cleanup.
         closeQuietly(file, () =>
           directory.unlink(name + TEMPORARY_SUFFIX, () => done(error, undefined)),
         );
@@ -85,7 +86,7 @@ class FileSnapshotStore implements SnapshotStore {
   list(group: number, done: (error: WalError | undefined, files: readonly string[]) => void): void {
     this.#directory.list((error, names) => {
       const own = names.filter((name) => snapshotGroup(name) === group);
-      // The index is padded: order of names is order of indexes.
+      // The log index is zero-padded, so sorting by name sorts by index.
       done(error, own.sort());
     });
   }
@@ -111,7 +112,7 @@ class FileSnapshotStore implements SnapshotStore {
   }
 }
 
-/** Opens the snapshot file `name`; a missing or damaged one is `corrupt`. */
+/** Opens the snapshot file `name`. A missing or damaged file yields a `corrupt` error. */
 export function openSnapshotFile(
   directory: ReadableDirectory,
   name: string,
@@ -135,13 +136,13 @@ function snapshotName(group: number, meta: SnapshotMeta, unique: Uint8Array): st
   return `${group}-${index}-${Buffer.from(unique).toString('hex')}.snapshot`;
 }
 
-/** The group a snapshot file's name says; undefined for names of other files. */
+/** The group number in a snapshot file name, or undefined for any other file name. */
 export function snapshotGroup(name: string): number | undefined {
   const match = NAME.exec(name);
   return match === null ? undefined : Number(match[1]);
 }
 
-/** The error that led here is the one to report. */
+/** Closes `file` after a failure. A close error is ignored so that it cannot hide that failure. */
 function closeQuietly(file: DiskFile, next: () => void): void {
   file.close(() => next());
 }

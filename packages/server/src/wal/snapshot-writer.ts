@@ -9,18 +9,18 @@ import {
   SNAPSHOT_CHUNK_BYTES_MAX,
 } from './snapshot-format.js';
 
-/** Synced this often, so that no large flush at the end stands in the way of the log. */
+/** Sync after this many bytes, so that one large flush at the end does not delay WAL syncs. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 
 interface NewSnapshotFile {
   readonly directory: Directory;
-  /** Open under its temporary name, the head already written. */
+  /** The file, open under its temporary name, with the header already written. */
   readonly file: DiskFile;
   readonly name: string;
   readonly headBytes: number;
 }
 
-/** Writes one snapshot file (R38); one call at a time. */
+/** Writes one snapshot file. Only one call may be in flight at a time. */
 export class FileSnapshotWriter implements SnapshotWriter {
   readonly #target: NewSnapshotFile;
   readonly #frame = new Uint8Array(FRAME_HEAD_BYTES + SNAPSHOT_CHUNK_BYTES_MAX);
@@ -83,12 +83,12 @@ export class FileSnapshotWriter implements SnapshotWriter {
     });
   }
 
-  /** A snapshot is tried again later: until then what failed keeps no space and no open file. */
+  /** Closes and deletes a failed snapshot, so that it holds no disk space until the retry. */
   #discard(error: WalError, done: (error: WalError | undefined, file: string) => void): void {
     this.#target.file.close(() => this.#unlink(error, done));
   }
 
-  /** The error that led here is the one to report; a name left behind goes at the next start. */
+  /** Reports `error` even if the unlink fails. The next startup deletes any leftover file. */
   #unlink(error: WalError, done: (error: WalError | undefined, file: string) => void): void {
     const { directory, name } = this.#target;
     directory.unlink(name + TEMPORARY_SUFFIX, () => done(error, ''));

@@ -1,4 +1,4 @@
-/** Everything of a data directory in its order: lock, disk, identity; then log and snapshots. */
+/** Opens a data directory: takes its lock, reads its identity, then opens snapshots and the WAL. */
 import type { DataDirectory, SnapshotStore } from '@cashe/host';
 import { openDataDirectory } from './data-directory.js';
 import { completed } from './disk.js';
@@ -12,7 +12,7 @@ import { openSnapshotStore } from './snapshot-store.js';
 interface StorageOptions {
   readonly path: string;
   readonly environment: WalEnvironment;
-  /** `syncWorkerUrl` in production; undefined: libuv's pool syncs the log. */
+  /** `syncWorkerUrl` in production. If undefined, the WAL is synced on libuv's thread pool. */
   readonly syncWorker: URL | undefined;
 }
 
@@ -21,17 +21,17 @@ export interface OpenedStorage {
   readonly data: DataDirectory;
   readonly snapshots: SnapshotStore;
   /**
-   * One at a time: an earlier one was closed. `mustExist`: the node has an identity, so an empty
-   * log means lost files.
+   * Opens the WAL. Any previously opened WAL must be closed. Set `mustExist` if the node has an
+   * identity, in which case an empty WAL means that files were lost.
    */
   openLog(options: WalSizes & { readonly mustExist: boolean }): Promise<FileWal>;
   /** Returns the uid of the node that owns the log; an unowned log becomes this node's. */
   claimLog?(): Promise<string>;
-  /** Closes the log, ends the thread, gives the lock back; no append is outstanding. */
+  /** Closes the WAL, stops the sync thread and unlocks. No append may be in flight. */
   close(): Promise<void>;
 }
 
-/** Throws a `StorageError`; then nothing stays open. */
+/** On failure, closes everything and throws a `StorageError`. */
 export async function openStorage(options: StorageOptions): Promise<OpenedStorage> {
   const { path, environment, syncWorker } = options;
   const disk = await openNodeDisk(path, { syncWorker });
@@ -48,7 +48,7 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
     try {
       const random = (bytes: number): Uint8Array => environment.random(bytes);
       const data = await openDataDirectory(disk.root, random);
-      // Only now it is certain that the directory is a node's and nobody else's.
+      // Change permissions only now that the directory is known to be a Cashe data directory.
       await closeToOthers(path);
       const snapshots = await openSnapshotStore(disk.root, random);
       const openLog: OpenedStorage['openLog'] = async (sizes) => {

@@ -1,23 +1,23 @@
 /**
- * What travels between `sync-thread.ts` and `sync-worker.ts`. Jobs are numbers in shared memory: a
- * message for each costs the two threads 40 microseconds.
+ * The job queue between `sync-thread.ts` and `sync-worker.ts`. Jobs are passed as numbers in shared
+ * memory, because `postMessage` would cost the two threads 40 microseconds per job.
  */
 
-/** A block of the log, and a slice of the segment being prepared. */
+/** One job for a WAL block and one for zero-filling the next segment. */
 export const JOBS_MAX: number = 2;
 
 export interface SyncJob {
-  /** -1: the thread is to end. */
+  /** The file descriptor, or -1 to stop the thread. */
   readonly fd: number;
   readonly offset: number;
-  /** The data, in the memory that the last message brought. */
+  /** The offset of the data in the shared buffer that was last sent with `postMessage`. */
   readonly start: number;
   readonly length: number;
-  /** A message with other memory is there, to be read before the job. */
+  /** True if a new shared buffer was posted, which the worker must receive before this job. */
   readonly isMoved: boolean;
 }
 
-/** Why a write or its sync failed; of one that did not, nothing is said. */
+/** The error of a failed write or sync. Success is reported as undefined. */
 export interface SyncFailure {
   readonly code: string;
   readonly message: string;
@@ -27,10 +27,10 @@ const JOB_NUMBERS = 5;
 const COUNT_BYTES = 8;
 const MEMORY_BYTES = COUNT_BYTES + JOBS_MAX * JOB_NUMBERS * Float64Array.BYTES_PER_ELEMENT;
 
-/** Jobs on their way; at most JOBS_MAX are posted and not done. */
+/** A ring buffer of jobs. The caller must keep at most JOBS_MAX jobs in flight. */
 export class SyncJobs {
   readonly memory: SharedArrayBuffer;
-  /** How many were ever posted, in 32 bits that wrap around; the thread sleeps on it. */
+  /** A wrapping 32-bit count of posted jobs. The worker blocks on it with `Atomics.wait`. */
   readonly #posted: Int32Array;
   readonly #numbers: Float64Array;
   #count = 0;
@@ -52,9 +52,9 @@ export class SyncJobs {
     Atomics.notify(this.#posted, 0);
   }
 
-  /** Sleeps until there is one. */
+  /** Blocks until a job is available and returns it. */
   next(): SyncJob {
-    // The call that wakes it may come after it has seen the job.
+    // Loop, because the notification for an earlier job can arrive late and wake the worker.
     while (Atomics.load(this.#posted, 0) === this.#count) {
       Atomics.wait(this.#posted, 0, this.#count);
     }

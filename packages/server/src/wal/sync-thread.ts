@@ -1,39 +1,37 @@
 /**
- * A thread that does nothing but write and sync the log. File sync otherwise shares libuv's pool
- * with address look-ups, crypto and snapshot files: four slow look-ups would stop every write
- * (R34). Measured in docs/performance.md, "WAL sync".
+ * A dedicated thread that writes and syncs the WAL. libuv's pool has four threads, shared with DNS
+ * lookups, crypto and snapshot I/O, so there four slow lookups would block every write.
  */
 import { Worker } from 'node:worker_threads';
 import { assert } from './errors.js';
 import { JOBS_MAX, type SyncFailure, SyncJobs } from './sync-job.js';
 
-/** The file the thread runs: what was built, also where the sources run (tests). */
+/** The worker script. It points into dist/ even when tests run the TypeScript sources. */
 export const syncWorkerUrl: URL = new URL('../../dist/wal/sync-worker.js', import.meta.url);
 
-/** undefined: written and synced. */
+/** `failure` is undefined if the data was written and synced. */
 type SyncDone = (failure: SyncFailure | undefined) => void;
 
 export class SyncThread {
   readonly #worker: Worker;
   readonly #jobs = new SyncJobs();
-  /** Of the jobs posted, oldest first: the thread keeps their order. */
+  /** Callbacks of the jobs in flight, oldest first. The worker completes jobs in order. */
   readonly #waiting: SyncDone[] = [];
-  /** Where the data of the last job were: the thread knows it. */
+  /** The shared buffer that was last sent to the worker. */
   #memory: SharedArrayBuffer | undefined;
   #ended: SyncFailure | undefined;
 
   constructor(url: URL) {
-    // Flags of the program are not the thread's: `--input-type` and loaders would keep it from
-    // starting.
+    // Do not inherit Node.js flags: `--input-type` and loaders would stop the worker starting.
     this.#worker = new Worker(url, { workerData: this.#jobs.memory, execArgv: [] });
     this.#worker.on('message', (failure: SyncFailure | undefined) => this.#settle(failure));
     this.#worker.on('error', (error) => this.#end(String(error)));
     this.#worker.on('exit', (code) => this.#end(`the sync thread exited with code ${code}`));
-    // An idle log does not keep a process alive; an outstanding write does.
+    // The worker keeps the process alive only while a write is in flight.
     this.#worker.unref();
   }
 
-  /** `data` is a view of a SharedArrayBuffer, and does not change before `done`. */
+  /** `data` must be a view of a SharedArrayBuffer and must not change until `done` is called. */
   write(
     data: Uint8Array,
     { fd, offset }: { readonly fd: number; readonly offset: number },
@@ -55,7 +53,7 @@ export class SyncThread {
     this.#jobs.post({ fd, offset, start, length, isMoved });
   }
 
-  /** Ends the thread; no write is outstanding. */
+  /** Stops the thread. No write may be in flight. */
   close(): void {
     if (this.#ended !== undefined) return;
     this.#jobs.post({ fd: -1, offset: 0, start: 0, length: 0, isMoved: false });

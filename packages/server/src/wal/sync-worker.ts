@@ -1,6 +1,6 @@
 /**
- * Body of the sync thread: waits on shared memory, writes, syncs, reports, in the order asked. See
- * `sync-thread.ts` for the other side.
+ * The sync thread's main loop: waits for a job, writes, syncs and reports the result, in order.
+ * `sync-thread.ts` is the main thread's side.
  */
 import { fdatasyncSync, writeSync } from 'node:fs';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
@@ -17,7 +17,7 @@ function serve(parent: NonNullable<typeof parentPort>, jobs: SyncJobs): void {
   }
 }
 
-/** Errors travel as data: what a worker throws arrives without its code. */
+/** Returns errors as plain data, because an error thrown in a worker loses its `code`. */
 function run({ fd, offset, start, length }: SyncJob, memory: Uint8Array): SyncFailure | undefined {
   try {
     let written = 0;

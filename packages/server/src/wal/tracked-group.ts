@@ -1,6 +1,6 @@
 /**
- * One group as the records so far describe it. The same code follows the log while it is written
- * and replays it at boot, so both agree by construction.
+ * One Raft group's state according to its WAL records. The same code tracks appends and replays the
+ * WAL at startup, so the two always agree.
  */
 
 import type { GroupLog, SnapshotMarker } from '@cashe/host';
@@ -20,10 +20,10 @@ export class TrackedGroup {
   #snapshot: SnapshotMarker | undefined = undefined;
   #lastIndex: LogIndex = 0;
   #lastEntryWallTimeMs = 0;
-  /** Record bytes of entries, ever; and the part of them the last snapshot covers (R37). */
+  /** Cumulative bytes of entries records: in total, and covered by the last snapshot. */
   #bytesTotal = 0;
   #bytesAtSnapshot = 0;
-  /** Entries up to here may go with their segments. Invariant: <= snapshot's index. */
+  /** Entries up to this index may be deleted. Invariant: at most the snapshot index. */
   #releasedIndex: LogIndex = 0;
   readonly entries: EntryIndex = new EntryIndex();
 
@@ -51,7 +51,7 @@ export class TrackedGroup {
     return this.#snapshot?.meta.lastIncludedIndex ?? 0;
   }
 
-  /** What a checkpoint must say beside hard state and marker. */
+  /** The state that a checkpoint stores in addition to the hard state and the snapshot marker. */
   get groupState(): GroupState {
     return {
       tombstonedReplicaId: this.#tombstonedReplicaId,
@@ -64,7 +64,7 @@ export class TrackedGroup {
     return this.#bytesTotal - this.#bytesAtSnapshot;
   }
 
-  /** The group as the port shows it. */
+  /** The group's state as the `Wal` interface reports it. */
   view(): GroupLog {
     const { currentTerm, votedFor, commitIndex } = this.#hardState;
     const items = this.entries.length;
@@ -72,7 +72,7 @@ export class TrackedGroup {
       group: this.group,
       replicaId: this.#replicaId,
       tombstonedReplicaId: this.#tombstonedReplicaId,
-      // In logs of earlier builds a hard state may lie one block before the entries it speaks of.
+      // Clamp the commit index: older releases could log it one block before its entries.
       hardState: { currentTerm, votedFor, commitIndex: Math.min(commitIndex, this.#lastIndex) },
       snapshot: this.#snapshot,
       firstIndex: items > 0 ? this.entries.firstIndex(0) : this.#lastIndex + 1,
@@ -81,7 +81,7 @@ export class TrackedGroup {
     };
   }
 
-  /** Where the next records of the group must connect. */
+  /** The end of the group's log, which the next records must continue. */
   frontier(): Frontier {
     return {
       replicaId: this.#replicaId,
@@ -91,7 +91,7 @@ export class TrackedGroup {
     };
   }
 
-  /** A checkpoint, the first thing known of the group: adopts what it says. */
+  /** Initializes the group from the checkpoint of the oldest segment. */
   restore(replicaId: ReplicaId, state: GroupState): void {
     this.#replicaId = replicaId;
     this.#tombstonedReplicaId = state.tombstonedReplicaId;
@@ -99,7 +99,7 @@ export class TrackedGroup {
     this.#lastEntryWallTimeMs = state.lastEntryWallTimeMs;
   }
 
-  /** Records of another replica than the known one start it afresh (R8). */
+  /** Resets the group's state if `replicaId` differs from the current replica's id. */
   enter(replicaId: ReplicaId): void {
     if (replicaId === this.#replicaId) return;
     this.#forgetReplica();
@@ -122,7 +122,7 @@ export class TrackedGroup {
     this.#snapshot = marker;
   }
 
-  /** Entries from `firstIndex` on are now those of this record. */
+  /** Adds a record's entries, replacing any existing entries from `firstIndex` on. */
   addEntries(
     record: { readonly firstIndex: LogIndex; readonly count: number; readonly bytes: number },
     location: EntryLocation,
@@ -140,7 +140,7 @@ export class TrackedGroup {
     this.#forgetReplica();
   }
 
-  /** Returns whether anything new may go. */
+  /** Allows entries up to `index` to be deleted. Returns whether the released index advanced. */
   release(index: LogIndex): boolean {
     const to = Math.min(index, this.snapshotIndex);
     if (to <= this.#releasedIndex) return false;
@@ -148,7 +148,7 @@ export class TrackedGroup {
     return true;
   }
 
-  /** The last entry in `segment` and older ones; undefined when all there may go. */
+  /** The last index in `segment` or older, or undefined if all those entries are released. */
   pinnedIndex(segment: number): LogIndex | undefined {
     const item = this.entries.lastItemThrough(segment);
     if (item < 0) return undefined;
@@ -158,7 +158,7 @@ export class TrackedGroup {
     return lastThere > this.#releasedIndex ? lastThere : undefined;
   }
 
-  /** Whether every entry above the snapshot can be read; false after a lost segment. */
+  /** Whether every entry after the snapshot is readable. False if a segment was lost. */
   isComplete(): boolean {
     if (this.#lastIndex <= this.snapshotIndex) return true;
     return this.entries.length > 0 && this.entries.firstIndex(0) <= this.snapshotIndex + 1;
