@@ -1,4 +1,4 @@
-/** One call to whoever listens for peers at an address: there is no link to it yet. */
+/** A one-off unary call to a peer address, for nodes to which there is no link yet. */
 import { plainReason } from '../net/plain-reason.js';
 import { createPeerClient, resolveAddress } from './dial.js';
 import type { TransportOptions } from './options.js';
@@ -13,17 +13,17 @@ interface AddressCall {
 
 export interface AddressResponse {
   readonly bytes: Buffer;
-  /** Who answered as its certificate says; undefined without TLS. */
+  /** The node id in the responder's certificate. Undefined without TLS. */
   readonly certifiedId: string | undefined;
 }
 
-/** Resolves with the answer, or with why there is none in plain words. */
+/** Resolves with the response, or with a readable error message if the call fails. */
 export function callAddress(
   options: TransportOptions,
   { address, method, request, timeoutMs }: AddressCall,
 ): Promise<AddressResponse | string> {
   return new Promise((resolve) => {
-    // Any of a host's IPs: the next attempt may take another one.
+    // Pick one of the host's IP addresses at random, so that a retry can reach a different one.
     const choice = Math.floor(options.random() * 64);
     resolveAddress(address, choice, (problem, target) => {
       if (target === undefined) {
@@ -38,15 +38,15 @@ export function callAddress(
       callUnary(client, method, request, timeoutMs, (error, response) => {
         client.close();
         if (error === null && response !== undefined) resolve({ bytes: response, certifiedId });
-        else resolve(error === null ? 'no answer' : plainReason(error.details));
+        else resolve(error === null ? 'no response' : plainReason(error.details));
       });
     });
   });
 }
 
-/** Why the answer of who says it is this node does not count; undefined when it does. */
+/** Returns an error if the responder's certificate does not match the node id that it claims. */
 export function answererError(answer: AddressResponse, nodeId: string): string | undefined {
   const { certifiedId } = answer;
   if (certifiedId === undefined || certifiedId === nodeId) return undefined;
-  return `IDENTITY_MISMATCH: answered as node ${nodeId}, with the certificate of ${certifiedId}`;
+  return `IDENTITY_MISMATCH: node ${nodeId} responded with the certificate of ${certifiedId}`;
 }

@@ -1,6 +1,7 @@
 /**
- * How founders find each other before there is a cluster (R25). Records travel and are kept as the
- * bytes their first founder wrote, so that all nodes hold equal ones whatever release they run.
+ * The bootstrap RPC (`Found`), with which the initial members discover each other before the
+ * cluster exists. The genesis record is sent and stored exactly as the first initial member encoded
+ * it, so all nodes hold identical bytes even if they run different releases.
  */
 import { CodecError, createReader, createWriter } from '@cashe/codec';
 import { RecoveryNotice as NoticeMessage } from '@cashe/proto';
@@ -16,7 +17,7 @@ export interface FoundRequest {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly foundersHash: string;
-  /** Encoded GenesisRecord, handed over by the first founder. */
+  /** The encoded GenesisRecord, distributed by the first initial member. */
   readonly genesis: Uint8Array | undefined;
   readonly recovery?: RecoveryNotice | undefined;
 }
@@ -33,20 +34,20 @@ export interface BootstrapResponse {
   readonly nodeUid: string;
   readonly blank: boolean;
   readonly foundersHash: string;
-  /** Encoded GenesisRecord. */
+  /** The encoded GenesisRecord, if the node has one. */
   readonly genesis: Uint8Array | undefined;
   readonly joining: boolean;
-  /** As the host's `Room` has it. */
+  /** The node's memory budget for cached data, in bytes. */
   readonly roomBytes: number;
   readonly zone: string;
 }
 
-/** Answers founders; set by genesis, before and after the node belongs to a cluster. */
+/** Handles bootstrap requests, both before and after the node belongs to a cluster. */
 export interface FoundHandler {
   onFound(request: FoundRequest): BootstrapResponse;
 }
 
-/** Why a founder gave no answer, in plain words; asking again later is the remedy. */
+/** An initial member did not return a valid response. The caller should retry later. */
 export class FounderUnreachableError extends Error {
   override readonly name = 'FounderUnreachableError';
 }
@@ -68,7 +69,7 @@ export async function queryInitialMember(
   return answer;
 }
 
-/** Serves Found with whatever handler is set now. */
+/** Serves the `Found` RPC. `handler` is looked up on each call, because it is set after binding. */
 export function serveFound(
   handler: () => FoundHandler | undefined,
   material: PeerMaterial,
@@ -86,7 +87,7 @@ export function serveFound(
     }
     const present = handler();
     if (present === undefined) {
-      callback({ code: status.UNAVAILABLE, details: 'the node is not up to answering yet' });
+      callback({ code: status.UNAVAILABLE, details: 'the node is still starting' });
       return;
     }
     callback(null, encodeBootstrapResponse(present.onFound(request)));

@@ -3,7 +3,7 @@ import { GroupConfiguration } from '@cashe/proto';
 import type { Configuration, ConfigurationCodec, ReplicaId } from '@cashe/raft';
 import { errorText } from '../net/errors.js';
 
-/** Configurations as the bytes of `GroupConfiguration`: data of configuration entries. */
+/** Encodes the data of Raft configuration entries as `GroupConfiguration` messages. */
 export const configurationCodec: ConfigurationCodec = {
   encode(configuration: Configuration): Uint8Array {
     return GroupConfiguration.encode(toGroupConfiguration(configuration)).finish();
@@ -27,25 +27,25 @@ export function toGroupConfiguration(configuration: Configuration): GroupConfigu
   };
 }
 
-/** Throws a CodecError when an id is 0, given twice in a list or above replicaIdMax. */
+/** Throws a CodecError if a replica id is 0, exceeds `replicaIdMax` or is repeated in a list. */
 export function fromGroupConfiguration(message: GroupConfiguration): Configuration {
   const { voters, votersOutgoing, learners, replicaIdMax } = message;
   for (const ids of [voters, votersOutgoing, learners]) checkIds(ids, replicaIdMax);
   return { voters, votersOutgoing, learners, replicaIdMax };
 }
 
-/** Throws a CodecError when nobody votes, or somebody votes and learns: no leader proposes that. */
+/** Throws a CodecError if there are no voters, or if a replica is both a voter and a learner. */
 export function checkMembers({ voters, learners }: Configuration): void {
-  if (voters.length === 0) throw new CodecError('a configuration without voters');
+  if (voters.length === 0) throw new CodecError('the configuration has no voters');
   const both = learners.find((id) => voters.includes(id));
-  if (both !== undefined) throw new CodecError(`replica ${both} votes and learns`);
+  if (both !== undefined) throw new CodecError(`replica ${both} is both a voter and a learner`);
 }
 
 function checkIds(ids: readonly ReplicaId[], replicaIdMax: ReplicaId): void {
   for (const id of ids) {
     if (id < 1 || id > replicaIdMax) {
-      throw new CodecError(`replica id ${id} is not within 1 and ${replicaIdMax}`);
+      throw new CodecError(`replica id ${id} is not between 1 and ${replicaIdMax}`);
     }
   }
-  if (new Set(ids).size !== ids.length) throw new CodecError('a replica id is given twice');
+  if (new Set(ids).size !== ids.length) throw new CodecError('duplicate replica id');
 }

@@ -1,4 +1,7 @@
-/** Where a peer is and how to get there: addresses are resolved here, not by grpc-js (R34). */
+/**
+ * Resolves and dials peer addresses. DNS is resolved here instead of in grpc-js, so that the caller
+ * knows which IP address it reached and controls the retries.
+ */
 import { lookup } from 'node:dns';
 import { connect, isIP } from 'node:net';
 import { type ChannelOptions, Client } from '@grpc/grpc-js';
@@ -15,11 +18,11 @@ interface HostPort {
 export interface DialTarget {
   readonly ip: string;
   readonly port: number;
-  /** The host as it was named. */
+  /** The host name before resolution. */
   readonly host: string;
 }
 
-/** `host:port` or `[ipv6]:port`; undefined when it is neither. */
+/** Parses `host:port` or `[ipv6]:port`. Returns undefined for anything else. */
 export function parseAddress(address: string): HostPort | undefined {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]]+)):([0-9]{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];
@@ -29,8 +32,8 @@ export function parseAddress(address: string): HostPort | undefined {
 }
 
 /**
- * Resolves the address; `attempt` chooses among several IPs, so that each gets its turn. The error
- * does not name the address: the caller does.
+ * Resolves `address` to one IP address. Successive `attempt` numbers rotate through the host's
+ * addresses. The error message omits the address, which the caller adds.
  */
 export function resolveAddress(
   address: string,
@@ -61,9 +64,10 @@ function targetText(target: DialTarget): string {
 type ProbeResult = 'accepted' | 'refused' | 'unreachable';
 
 /**
- * Whether anybody listens there. grpc-js hides the errno of a failed connect in a text; a refused
- * connect right after a reset is what tells a dead process from a slow one (R7). Returns how to
- * give up; `done` is not called after that.
+ * Tests with a plain TCP connection whether anything listens at `target`, because grpc-js does not
+ * expose the errno. ECONNREFUSED right after a lost connection distinguishes a dead process from a
+ * slow process, which allows fast failover. Returns a function that cancels the probe without
+ * calling `done`.
  */
 export function probe(
   target: DialTarget,
@@ -80,7 +84,7 @@ export function probe(
   };
   socket.setTimeout(timeoutMs, () => finish('unreachable'));
   socket.once('connect', () => finish('accepted'));
-  // Stays attached: an error after the end must not become an uncaught one.
+  // Uses `on`, not `once`, so that a late error does not become an uncaught exception.
   socket.on('error', (error) => {
     const refused = 'code' in error && error.code === 'ECONNREFUSED';
     finish(refused ? 'refused' : 'unreachable');
@@ -91,15 +95,15 @@ export function probe(
   };
 }
 
-/** Whom a connection is to reach. */
+/** The node that a connection is expected to reach. */
 interface Expected {
-  /** undefined: any node. */
+  /** If undefined, any node is accepted. */
   readonly nodeId: string | undefined;
-  /** Whose certificate was met there; only with TLS. */
+  /** Called with the node id in the peer's certificate. TLS only. */
   readonly onNode?: (nodeId: string) => void;
 }
 
-/** A channel of its own to one resolved address; the caller closes it. */
+/** Creates a gRPC client with a dedicated connection to `target`. The caller must close it. */
 export function createPeerClient(
   target: DialTarget,
   { tls, limits }: Pick<TransportOptions, 'tls' | 'limits'>,

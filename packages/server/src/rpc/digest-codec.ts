@@ -1,4 +1,4 @@
-/** A digest within a message, as `StateDigest`. */
+/** Writes a state digest as a nested `StateDigest` message. */
 import type { WireReader, WireWriter } from '@cashe/codec';
 import type { Digest } from '@cashe/host';
 

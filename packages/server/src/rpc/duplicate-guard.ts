@@ -9,10 +9,10 @@ import type { Refusal } from './errors.js';
 import { shownName } from './hello.js';
 import type { PeerLink } from './peer-link.js';
 
-/** Starts the details of a rejection that makes the rejected process stop. */
+/** The prefix of the gRPC status details that make the rejected process stop. */
 export const DUPLICATE_NODE = 'DUPLICATE_NODE';
 
-/** Longer than the longest pause between the rejected process's attempts. */
+/** How long a probe result is cached. Exceeds the rejected process's longest reconnect delay. */
 const ALIVE_MS = 5_000;
 
 interface Probe {

@@ -2,13 +2,13 @@ import { CodecError } from '@cashe/codec';
 import type { status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
 
-/** Why a call of a peer is not served; sent as the gRPC status. */
+/** The gRPC status with which a peer's call is rejected. */
 export interface Refusal {
   readonly code: status;
   readonly details: string;
 }
 
-/** Runs a generated decoder, which throws errors of several kinds. */
+/** Runs a decoder and returns any exception as a CodecError. */
 export function tryDecode<T>(decode: () => T): T | CodecError {
   try {
     return decode();

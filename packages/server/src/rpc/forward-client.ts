@@ -7,8 +7,8 @@ import type { TransportOptions } from './options.js';
 import type { LinkPeer } from './peer-link.js';
 
 /**
- * Forwards calls to one node (R30) over a connection that is opened with the first call, and
- * replaced when it is old: then calls may be in flight on both, and no more than that.
+ * Forwards client requests to one peer. The connection opens on first use and is replaced when it
+ * reaches its maximum age. At most two connections exist: the current and a draining one.
  */
 export class ForwardClient {
   readonly #peer: LinkPeer;
@@ -23,7 +23,7 @@ export class ForwardClient {
     this.#hellos = hellos;
   }
 
-  /** `target`: where the peer answers now; undefined when it is not reachable. */
+  /** `target` is the peer's resolved address, or undefined if the peer is unreachable. */
   forward(target: DialTarget | undefined, call: ForwardedCall, done: ForwardDone): void {
     if (target === undefined) {
       done(notServed(call, Code.UNAVAILABLE, `node ${this.#peer.nodeId} is not reachable`));
@@ -38,7 +38,7 @@ export class ForwardClient {
     this.#current.forward(call, done);
   }
 
-  /** The node is gone or not wanted any more: the outcome of what is in flight is unknown. */
+  /** Closes the connections. Requests in flight complete with an unknown outcome. */
   reset(): void {
     this.#current?.close();
     this.#retired?.close();

@@ -1,4 +1,4 @@
-/** Forwarded calls and their answers between the host's types and the wire's. */
+/** Converts forwarded requests and responses between the host's types and the wire format. */
 import {
   Code,
   CodecError,
@@ -23,7 +23,7 @@ import { asBuffer } from './raft-codec.js';
 type AdminKind = NonNullable<ForwardedAdmin['kind']>;
 type AdminResponseKind = NonNullable<ForwardedAdminAnswer['kind']>;
 
-/** The call with this stream's own transmission number in place of the caller's. */
+/** Encodes `call`, replacing the client's transmission number with the forwarding stream's. */
 export function encodeForwardedCall(call: ForwardedCall, transmission: number): Buffer {
   const { origin } = call;
   switch (call.kind) {
@@ -51,7 +51,7 @@ export function encodeForwardedCall(call: ForwardedCall, transmission: number): 
   }
 }
 
-/** Nobody waits for the answer to the call with this number any more. */
+/** Encodes a cancellation of the admin request with this transmission number. */
 export function encodeCallerLeft(transmission: number): Buffer {
   const nothing = { principal: '', address: '', remainingMs: 0, kind: undefined };
   return encodeAdmin({ transmission, ...nothing, callerLeft: true });
@@ -62,7 +62,7 @@ function encodeAdmin(admin: ForwardedAdmin): Buffer {
   return asBuffer(encodeForwardRequest({ kind: 'admin', admin: bytes }));
 }
 
-/** How long the caller still waits; undefined when the call does not say. */
+/** The time left until the request's deadline, or undefined if it has no deadline. */
 export function remainingMsOf(call: ForwardedCall): number | undefined {
   switch (call.kind) {
     case 'write':
@@ -77,22 +77,22 @@ export function remainingMsOf(call: ForwardedCall): number | undefined {
   }
 }
 
-/** Throws a CodecError when the bytes are no admin call. */
+/** Throws a CodecError if the bytes are not a valid admin request. */
 export function decodeAdminCall(bytes: Uint8Array): {
   readonly transmission: number;
-  /** undefined: the caller of the call with that number left. */
+  /** Undefined if the message cancels the request with this transmission number. */
   readonly call: Extract<ForwardedCall, { kind: 'admin' }> | undefined;
 } {
   const admin = tryDecode(() => ForwardedAdmin.decode(bytes));
   if (admin instanceof CodecError) throw admin;
   const { transmission, principal, address, remainingMs, kind, callerLeft } = admin;
   if (callerLeft) return { transmission, call: undefined };
-  if (kind === undefined) throw new CodecError('an admin call without a kind');
+  if (kind === undefined) throw new CodecError('the admin request has no kind');
   const origin = { principal, address };
   return { transmission, call: { kind: 'admin', call: adminCall(kind), origin, remainingMs } };
 }
 
-/** The answer for a stream on which the call had this transmission number. */
+/** Encodes a response with the transmission number that its request had on the stream. */
 export function encodeForwardedResponse(answer: ForwardedResponse, transmission: number): Buffer {
   if (answer.kind !== 'admin') {
     return asBuffer(encodeForwardResponse({ ...answer, transmission }));
@@ -101,7 +101,7 @@ export function encodeForwardedResponse(answer: ForwardedResponse, transmission:
   return asBuffer(encodeForwardResponse({ kind: 'admin', admin: wire }));
 }
 
-/** Throws a CodecError when an admin answer is none. */
+/** Throws a CodecError if an admin response is malformed. */
 export function decodeForwardedResponse(response: Exclude<ForwardResponse, { kind: 'hello' }>): {
   readonly transmission: number;
   readonly answer: ForwardedResponse;
@@ -268,7 +268,7 @@ function adminResponseOf(wire: ForwardedAdminAnswer): AdminResponse {
       return { kind: 'admin', result: 'splitting', groups: kind.value.groups };
     case 'transferLeadership': {
       const { leader } = kind.value;
-      if (leader === undefined) throw new CodecError('a hand-over without leader');
+      if (leader === undefined) throw new CodecError('the transfer response names no leader');
       return { kind: 'admin', result: 'transferred', ...leader };
     }
     case 'getAccess': {
@@ -282,6 +282,6 @@ function adminResponseOf(wire: ForwardedAdminAnswer): AdminResponse {
       return { kind: 'admin', result: 'settings', settings: settingsOf(settings), revision };
     }
     default:
-      throw new CodecError('an admin answer without a kind');
+      throw new CodecError('the admin response has no kind');
   }
 }

@@ -34,25 +34,25 @@ import { type OutgoingStream, openStream } from './service.js';
 
 export type ForwardDone = (answer: ForwardedResponse | undefined) => void;
 
-/** A call on its way; its number on the stream is its key. */
+/** A forwarded request that awaits its response, keyed by its sequence number on the stream. */
 interface InFlight {
   readonly transmission: number;
   readonly origin: Origin;
   readonly bytes: number;
-  /** Sweeps it survives. */
+  /** The number of sweeps left before the request times out. */
   sweepsLeft: number;
   readonly done: ForwardDone;
-  /** Aborted when the caller leaves. */
+  /** Aborted when the client cancels the request. */
   readonly signal: LeaveSignal | undefined;
 }
 
 const SWEEP_MS = 500;
-/** For calls that name no deadline. */
+/** The timeout for requests that have no deadline. */
 const REMAINING_MS_DEFAULT = 5000;
 
 /**
- * Calls forwarded to one node (R30), on a channel of their own. They are numbered; a broken stream
- * leaves the outcome of what was in flight unknown.
+ * A dedicated connection that forwards requests to one peer. Responses are matched to requests by
+ * number. If the stream breaks, the requests in flight have an unknown outcome.
  */
 export class ForwardConnection {
   readonly #peer: LinkPeer;
@@ -67,7 +67,7 @@ export class ForwardConnection {
   readonly #calls: Quotas;
   readonly #bytes: Quotas;
   #lastNumber = 0;
-  /** The peer said who it is. */
+  /** True once the peer's hello has been received and verified. */
   #isIntroduced = false;
   #knowsCallersLeave = false;
   #isOld = false;
@@ -95,13 +95,13 @@ export class ForwardConnection {
     const ageMs = limits.connectionAgeMs * PEER_AGE_FACTOR_MIN;
     this.#ageTimer = tls && scheduler.after(ageMs, () => this.#setOld());
     this.#stream.on('data', (bytes: Buffer) => this.#onResponse(bytes));
-    this.#stream.on('error', () => undefined); // 'status' follows and says the same.
+    this.#stream.on('error', () => undefined); // The 'status' event reports the same error.
     this.#stream.on('status', (ended: StatusObject) => this.#onEnd(plainReason(ended.details)));
     const hello = PeerHello.encode(hellos.hello(nodeId)).finish();
     this.#stream.write(asBuffer(encodeForwardRequest({ kind: 'hello', hello })));
   }
 
-  /** With TLS: another one should be used before the peer ends this one. */
+  /** True if the connection should be replaced before the peer's age limit ends it. TLS only. */
   get isOld(): boolean {
     return this.#isOld;
   }
@@ -135,7 +135,7 @@ export class ForwardConnection {
     this.#stream.write(frame);
   }
 
-  /** Ends the wait there, and thereby here; a peer that cannot be told waits until the deadline. */
+  /** Cancels a request on the peer. Older peers lack this message and wait until the deadline. */
   #tellLeft(number: number): void {
     if (this.#knowsCallersLeave) this.#stream.write(encodeCallerLeft(number));
   }
@@ -147,13 +147,13 @@ export class ForwardConnection {
     return false;
   }
 
-  /** Takes no more calls, and ends once those in flight are answered. */
+  /** Closes the connection once the requests in flight have completed. */
   retire(): void {
     this.#isRetired = true;
     if (this.#inFlight.size === 0) this.close();
   }
 
-  /** The outcome of what is in flight is unknown. */
+  /** Closes the connection. Requests in flight complete with an unknown outcome. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -168,7 +168,7 @@ export class ForwardConnection {
     for (const { done } of lost) done(undefined);
   }
 
-  /** An idle one ends at once: the next call opens another. */
+  /** An idle connection closes immediately. The next request opens a new connection. */
   #setOld(): void {
     this.#isOld = true;
     if (this.#inFlight.size === 0) this.close();
@@ -187,7 +187,7 @@ export class ForwardConnection {
       if (problem === undefined) this.#onIntroduced(decoded.hello);
       else this.#onEnd(problem);
     } else if (!this.#isIntroduced) {
-      this.#onEnd('the first answer carries no hello');
+      this.#onEnd('the first response carries no hello');
     } else {
       this.#settle(decoded.transmission, decoded.answer);
     }
@@ -203,7 +203,7 @@ export class ForwardConnection {
 
   #settle(number: number, answer: ForwardedResponse | undefined): void {
     const call = this.#inFlight.get(number);
-    if (call === undefined) return; // It came after the deadline.
+    if (call === undefined) return; // The request has already timed out.
     this.#inFlight.delete(number);
     this.#calls.give(call.origin, 1);
     this.#bytes.give(call.origin, call.bytes);
@@ -223,7 +223,7 @@ export class ForwardConnection {
     this.close();
   }
 
-  /** Settles what nobody waits for any more. */
+  /** Completes timed-out requests with an unknown outcome. */
   #sweep(): void {
     for (const [number, call] of this.#inFlight) {
       call.sweepsLeft--;

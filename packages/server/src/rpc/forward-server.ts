@@ -15,7 +15,7 @@ import type { TransportOptions } from './options.js';
 import { asBuffer } from './raft-codec.js';
 import { type IncomingStream, malformed, rejectStream } from './service.js';
 
-/** The Forward streams other nodes opened. */
+/** Serves the `Forward` streams on which other nodes forward client requests to this node. */
 export class ForwardServer {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
@@ -49,16 +49,16 @@ interface Greeted {
   readonly from: ForwardingNode;
 }
 
-/** One stream: calls in, answers out, both bounded. */
+/** One incoming stream. Limits both the requests in flight and the unsent response bytes. */
 class ForwardStream {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
   readonly #call: IncomingStream;
   readonly #onEnded: () => void;
   readonly #helloTimer: TimerHandle;
-  /** Who it is and what takes its calls, once it introduced itself. */
+  /** The peer's identity and the request handler, set once its hello is accepted. */
   #greeted: Greeted | undefined;
-  /** Whoever waits for an answer about the cluster, by the number of the call. */
+  /** Abort controllers of the admin requests in flight, by transmission number. */
   readonly #callers = new Map<number, AbortController>();
   #inFlight = 0;
   #responseBytes = 0;
@@ -75,10 +75,10 @@ class ForwardStream {
     this.#call = call;
     this.#onEnded = onEnded;
     this.#helloTimer = options.scheduler.after(options.limits.helloTimeoutMs, () =>
-      this.refuse({ code: status.DEADLINE_EXCEEDED, details: 'no hello in time' }),
+      this.refuse({ code: status.DEADLINE_EXCEEDED, details: 'timed out waiting for hello' }),
     );
     call.on('data', (bytes: Buffer) => this.#onRequest(bytes));
-    call.on('error', () => undefined); // The end is seen by 'cancelled'.
+    call.on('error', () => undefined); // The 'cancelled' handler cleans up.
     call.on('cancelled', () => this.#end());
     call.on('end', () => {
       this.#end();
@@ -97,7 +97,7 @@ class ForwardStream {
     this.#ended = true;
     this.#helloTimer.cancel();
     this.#onEnded();
-    // Whoever waits there is told that the outcome is unknown.
+    // Cancel pending admin requests. The forwarding node reports their outcome as unknown.
     for (const caller of this.#callers.values()) caller.abort();
   }
 
@@ -147,7 +147,7 @@ class ForwardStream {
     });
   }
 
-  /** The call, with a caller that may leave before it is answered. */
+  /** Adds an abort signal to an admin request, so that the forwarding node can cancel it. */
   #leaving(call: ForwardedCall, transmission: number): ForwardedCall {
     if (call.kind !== 'admin') return call;
     const caller = new AbortController();
@@ -160,7 +160,7 @@ class ForwardStream {
     const frame = encodeForwardedResponse(answer, transmission);
     this.#responseBytes += frame.length;
     if (this.#responseBytes > this.#options.limits.forwardAnswerBytesMax) {
-      const details = 'the peer does not take its answers';
+      const details = 'the peer is not reading its responses';
       this.refuse({ code: status.RESOURCE_EXHAUSTED, details });
       return;
     }
@@ -181,7 +181,7 @@ function decodeRequest(bytes: Buffer): Decoded {
   return { transmission: transmissionOf(request), call: request };
 }
 
-/** The call, with a caller that waits for `msMax` at most; a close has a deadline of the host's. */
+/** Caps the request's timeout at `msMax`. The host sets the timeout of a session close itself. */
 function withinDeadline(call: ForwardedCall, msMax: number): ForwardedCall {
   const remainingMs = remainingMsOf(call);
   if (remainingMs === undefined || remainingMs <= msMax) return call;

@@ -4,7 +4,7 @@ import { GroupState as Message } from '@cashe/proto';
 import { errorText } from '../net/errors.js';
 import { fromGroupConfiguration, toGroupConfiguration } from './configuration-codec.js';
 
-/** What a notice says of a group, as the bytes of `GroupState`. */
+/** Encodes the shard status carried by a group heartbeat (`GroupNotice`) as a `GroupState`. */
 export function encodeGroupState(state: GroupState): Uint8Array {
   const { group, leaderId: leader, accessRevision, settingsRevision } = state;
   const configuration = toGroupConfiguration(state.configuration);
@@ -16,7 +16,7 @@ export function encodeGroupState(state: GroupState): Uint8Array {
   return Message.encode(message).finish();
 }
 
-/** The body of a `GroupNotice`. Throws a CodecError when the bytes are none. */
+/** Reads the body of a `GroupNotice`. Throws a CodecError if it is malformed. */
 export function readGroupNotice(reader: WireReader): GroupState {
   const outer = reader.enter();
   let state: GroupState | undefined;
@@ -25,13 +25,13 @@ export function readGroupNotice(reader: WireReader): GroupState {
     else reader.skip(tag);
   }
   reader.leave(outer);
-  if (state === undefined) throw new CodecError('a notice that tells nothing');
+  if (state === undefined) throw new CodecError('the group notice has no state');
   return state;
 }
 
 function decodeGroupState(bytes: Uint8Array): GroupState {
   const { group, leader, configuration, ...rest } = decoded(bytes);
-  if (configuration === undefined) throw new CodecError('a notice without a configuration');
+  if (configuration === undefined) throw new CodecError('the group notice has no configuration');
   const { accessRevision, settingsRevision, caughtUp, withinLimits: isWithinLimits } = rest;
   return {
     group,

@@ -7,33 +7,33 @@ import { buildHello, checkHello, introduction, type LocalIdentity, shownName } f
 import type { TransportOptions } from './options.js';
 import { callerError, type PeerMaterial } from './peer-tls.js';
 
-/** The host's side of the transport, with what only some hosts care for. */
+/** The host's transport callbacks, plus optional callbacks for identity conflicts. */
 export interface PeerHandler extends TransportHandler {
-  /** A member of another cluster counts this node, by its node id, as a member too (R25). */
+  /** A member of a different cluster has contacted this node as a member, using its node id. */
   onForeignCluster?(clusterId: string, peer: PeerIntroduction): void;
   /** A peer is connected to another process with this node's identity. */
   onDuplicate?(reason: string): void;
 }
 
-/** The cluster a node belongs to; known only once it founded or joined one. */
+/** The cluster that this node belongs to, known once it has bootstrapped or joined. */
 export interface Attachment {
   readonly clusterId: string;
-  /** As it is now: settings change while nodes serve (R33). */
+  /** A hash of the current cluster settings, which can change at runtime. */
   readonly settingsHash: number;
   readonly handler: PeerHandler;
 }
 
-/** Reasons remembered so that each is logged once; further ones wait until these are forgotten. */
+/** `logOnce` logs at most this many distinct messages per REMEMBERED_MS. */
 const REMEMBERED_MAX = 64;
 const REMEMBERED_MS = 600_000;
 
-/** Says who this node is, and decides by their hellos which nodes are served. */
+/** The peer handshake: builds this node's hello, and accepts or rejects the hellos of peers. */
 export class HelloExchange {
   readonly processId: string = randomUUID();
   readonly #identity: LocalIdentity;
   readonly #logger: Logger;
   readonly #material: PeerMaterial;
-  /** The id of the member with that data directory. */
+  /** Returns the node id of the member that has this node uid. */
   readonly #ownerOf: (nodeUid: string) => string | undefined;
   readonly #checkDuplicate: (hello: PeerHello) => Refusal | undefined;
   readonly #logged = new Set<string>();
@@ -60,7 +60,7 @@ export class HelloExchange {
     this.#attachment = attachment;
   }
 
-  /** This node's hello; it has no clusterId before the node belongs to a cluster. */
+  /** Builds this node's hello. `clusterId` is empty until the node belongs to a cluster. */
   hello(toNodeId: string): PeerHello {
     const attached = this.#attachment;
     const hello = buildHello(
@@ -72,7 +72,7 @@ export class HelloExchange {
     return { ...hello, processId: this.processId };
   }
 
-  /** The refusal of a peer that introduced itself in this call, or what it may talk to. */
+  /** Verifies a peer's hello. Returns a rejection, or this node's attachment if it is accepted. */
   check(hello: PeerHello | undefined, call: object): Refusal | Attachment {
     const problem = hello && callerError(this.#material, call, hello.nodeId);
     if (problem !== undefined) {
@@ -101,7 +101,7 @@ export class HelloExchange {
     return refusal;
   }
 
-  /** A data directory is one node's: nobody else may speak for it, or say where it listens. */
+  /** Rejects a hello that uses another member's node uid, which could hijack its address. */
   #checkOwner(hello: PeerHello | undefined): Refusal | undefined {
     const owner = this.#ownerOf(hello?.nodeUid ?? '');
     if (hello === undefined || owner === undefined || owner === hello.nodeId) return undefined;
@@ -109,11 +109,11 @@ export class HelloExchange {
     return { code: status.FAILED_PRECONDITION, details };
   }
 
-  /** Warns of something that peers repeat with every attempt. */
+  /** Logs a warning once, for errors that recur each time a peer reconnects. */
   logOnce(message: string): void {
     if (this.#logged.has(message)) return;
     if (this.#logged.size >= REMEMBERED_MAX) {
-      // Reasons quote what was sent: whoever varies it must not fill the log.
+      // Messages quote peer input, so a peer could otherwise flood the log by varying that input.
       if (performance.now() - this.#rememberedSinceMs < REMEMBERED_MS) return;
       this.#logged.clear();
     }

@@ -1,4 +1,7 @@
-/** Who is who (R8, R25, R33): every stream and call between nodes begins with a PeerHello. */
+/**
+ * Every stream and call between members starts with a `PeerHello`, which identifies the sender.
+ * This module builds hellos and checks their protocol version, cluster id and node id.
+ */
 import { NODE_ID_BYTES_MAX } from '@cashe/codec';
 import type { PeerIntroduction } from '@cashe/host';
 import type { PeerHello } from '@cashe/proto';
@@ -7,21 +10,21 @@ import type { Refusal } from './errors.js';
 
 const VERSIONS_SHOWN_MAX = 8;
 
-/** Protocol versions this release speaks. */
+/** The peer protocol versions that this release supports. */
 const protocolVersions: readonly number[] = [1, 2];
-/** From this version on a node takes word of callers that left (ForwardedAdmin.caller_left). */
+/** The first version that can cancel forwarded requests (`ForwardedAdmin.caller_left`). */
 const CALLERS_LEAVE_VERSION = 2;
 
-/** What a node says about itself; fixed once its data directory has an identity. */
+/** The identity that this node presents to its peers. */
 export interface LocalIdentity {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly clientAddress: string;
   readonly raftAddress: string;
   readonly formatVersionMax: number;
-  /** As the host's `Room` has it. */
+  /** The node's memory budget for cached data, in bytes. */
   readonly roomBytes: number;
-  /** As its record has it. */
+  /** The node's availability zone (`node.zone`). */
   readonly zone: string;
 }
 
@@ -59,7 +62,7 @@ export function introduction(hello: PeerHello): PeerIntroduction {
   };
 }
 
-/** What a hello is held against. */
+/** The local values that a peer's hello is checked against. */
 interface HelloExpectation {
   readonly clusterId: string;
   /** This node's own id. */
@@ -67,7 +70,7 @@ interface HelloExpectation {
   readonly nodeUid: string;
 }
 
-/** Why the node that sent this hello is not served; undefined when it is. */
+/** Returns the rejection for an invalid hello, or undefined if the hello is accepted. */
 export function checkHello(
   hello: PeerHello | undefined,
   expected: HelloExpectation,
@@ -98,26 +101,26 @@ export function checkHello(
   return undefined;
 }
 
-/** Why the node that answered is not the peer that was dialled; undefined when it is. */
+/** Returns an error if the responding node is not the peer that was dialed. */
 export function checkResponse(
   hello: PeerHello | undefined,
   clusterId: string,
   peer: { readonly nodeId: string; readonly nodeUid: string },
 ): string | undefined {
-  if (hello === undefined) return 'the first answer carries no hello';
+  if (hello === undefined) return 'the first response carries no hello';
   if (hello.clusterId !== clusterId) {
-    return `CLUSTER_MISMATCH: answered by node ${hello.nodeId} of cluster ${hello.clusterId}`;
+    return `CLUSTER_MISMATCH: reached node ${hello.nodeId} of cluster ${hello.clusterId}`;
   }
-  if (hello.nodeId !== peer.nodeId) return `NODE_MISMATCH: answered by node ${hello.nodeId}`;
+  if (hello.nodeId !== peer.nodeId) return `NODE_MISMATCH: reached node ${hello.nodeId}`;
   if (hello.nodeUid !== peer.nodeUid) {
-    return `NODE_MISMATCH: node ${hello.nodeId} answered with another data directory`;
+    return `NODE_MISMATCH: node ${hello.nodeId} now has a different data directory`;
   }
   return undefined;
 }
 
 /**
- * A peer's name as reasons quote it: whoever sends a long one must not fill logs and answers with
- * it, and grpc-js throws on a surrogate that stands alone, as one that was cut in two does.
+ * Truncates a peer-supplied name for use in logs and errors. Truncation can split a surrogate pair,
+ * and grpc-js throws on lone surrogates, so those are replaced.
  */
 export function shownName(name: string): string {
   if (name.length <= NODE_ID_BYTES_MAX) return name;

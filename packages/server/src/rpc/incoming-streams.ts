@@ -17,36 +17,36 @@ import {
 import { type IncomingStream, malformed, rejectStream } from './service.js';
 
 interface IncomingEvents {
-  /** A node of this cluster opened its stream. */
+  /** Called when a node of this cluster has opened a stream. */
   onHello(hello: PeerHello): void;
-  /** Returns false for a message the node must not send (R8). */
+  /** Returns whether `node` may send messages on behalf of the replica `from`. */
   mayCarry(node: Sender, from: ReplicaAddress): boolean;
   onMessages(messages: readonly GroupedMessage[]): void;
-  /** A message was thrown away because of who sent it. */
+  /** Called when a message is dropped because its replica does not belong to the sending node. */
   onForeign(): void;
 }
 
-/** Replicas that one stream may speak for: a node's of all groups, before and after a rejoin. */
+/** Limits the replicas tracked per stream. Allows for all groups, before and after a rejoin. */
 const REPLICAS_PER_STREAM_MAX = 4096;
 
-/** A stream a node opened to this one, once it introduced itself. */
+/** An incoming stream whose hello was accepted. */
 interface Accepted {
   readonly call: IncomingStream;
   readonly node: Sender;
   readonly outbox: Outbox;
-  /** Who spoke on it: answers to them go back the same way. */
+  /** The replicas that have sent on this stream. Responses to them use the same stream. */
   readonly replicas: ReplicaMap<true>;
 }
 
 /**
- * The AppendEntries streams other nodes opened. Answers leave on the answer side of the stream the
- * request came from: a node that was just admitted may not know the leader's address yet.
+ * The AppendEntries streams that other nodes opened to this node. A response is sent on the stream
+ * that carried the request, because a node that just joined may not know the leader's address.
  */
 export class IncomingStreams {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
   readonly #events: IncomingEvents;
-  /** Every open call, introduced or not. */
+  /** All open calls, including those that have not sent a hello yet. */
   readonly #calls = new Set<IncomingStream>();
   readonly #byUid = new Map<string, Accepted>();
   readonly #byReplica = new ReplicaMap<Accepted>();
@@ -57,17 +57,19 @@ export class IncomingStreams {
     this.#events = events;
   }
 
-  /** Serves a new call. */
   accept(call: IncomingStream): void {
     const { limits, scheduler } = this.#options;
-    call.on('error', () => undefined); // The end is seen by 'cancelled'.
+    call.on('error', () => undefined); // The 'cancelled' handler cleans up.
     if (this.#calls.size >= limits.incomingStreamsMax) {
       rejectStream(call, { code: status.RESOURCE_EXHAUSTED, details: 'too many streams' });
       return;
     }
     this.#calls.add(call);
     const timer = scheduler.after(limits.helloTimeoutMs, () =>
-      this.#refuse(call, { code: status.DEADLINE_EXCEEDED, details: 'no hello in time' }),
+      this.#refuse(call, {
+        code: status.DEADLINE_EXCEEDED,
+        details: 'timed out waiting for hello',
+      }),
     );
     call.once('data', (bytes: Buffer) => this.#onFirst(call, bytes, timer));
     call.on('end', () => {
@@ -81,7 +83,7 @@ export class IncomingStreams {
     });
   }
 
-  /** False when there is no stream of that replica's node, or no room on it. */
+  /** Queues `message` on the stream that its recipient opened, if there is such a stream. */
   send(group: number, message: StreamMessage): 'sent' | 'full' | 'noStream' {
     const accepted = this.#byReplica.get({ group, replicaId: message.to });
     if (accepted === undefined) return 'noStream';
@@ -92,7 +94,7 @@ export class IncomingStreams {
     for (const accepted of this.#byUid.values()) accepted.outbox.flush();
   }
 
-  /** Forgets whom a stream spoke for when the peers say otherwise now. */
+  /** After a membership change, drops routes to replicas that belong to a different node. */
   recheck(): void {
     for (const [replica, accepted] of this.#byReplica.entries()) {
       if (this.#events.mayCarry(accepted.node, replica)) continue;
@@ -101,7 +103,7 @@ export class IncomingStreams {
     }
   }
 
-  /** Ends every stream; new ones are refused by the caller. */
+  /** Ends all open streams. The caller must stop accepting new streams. */
   close(): void {
     for (const call of [...this.#calls]) {
       this.#refuse(call, { code: status.UNAVAILABLE, details: 'the node is stopping' });
@@ -117,7 +119,7 @@ export class IncomingStreams {
       this.#refuse(call, verdict);
       return;
     }
-    const hello = frame.hello!; // Checked, hence there.
+    const hello = frame.hello!; // `check` rejects a missing hello.
     const outbox = new Outbox(this.#options.limits, (answer, written) => {
       call.write(answer, written);
     });
@@ -161,7 +163,7 @@ export class IncomingStreams {
     if (messages.length > 0) this.#events.onMessages(messages);
   }
 
-  /** Takes note that the replica lives at the other end; false when it must not. */
+  /** Routes responses for `replica` to this stream. Returns false if that is not allowed. */
   #learn(accepted: Accepted, replica: ReplicaAddress): boolean {
     if (!this.#events.mayCarry(accepted.node, replica)) return false;
     if (this.#byReplica.get(replica) !== undefined) return false;

@@ -25,7 +25,7 @@ export { PeerTransport } from './transport.js';
 import type { TransportOptions } from './options.js';
 import { PeerTransport } from './transport.js';
 
-/** The peer transport of one node; `bind` it, then `attach` the node's cluster. */
+/** Creates a node's peer transport. Call `bind` first, then `attach` once the cluster is known. */
 export function createTransport(options: TransportOptions): PeerTransport {
   return new PeerTransport(options);
 }

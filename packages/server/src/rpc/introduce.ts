@@ -1,6 +1,7 @@
 /**
- * How a member learns who waits at a raft address, and tells it that it was admitted (R25): the
- * operator names an address, not a data directory. Served by every node, also without a cluster.
+ * The RPCs that add a node by its Raft address. `Introduce` asks the node at the address for its
+ * identity, and `Admit` notifies it that it has been added. Every node serves them, even before it
+ * belongs to a cluster.
  */
 import { CodecError } from '@cashe/codec';
 import { AdmitRequest, AdmitResponse, IntroduceRequest, IntroduceResponse } from '@cashe/proto';
@@ -18,11 +19,11 @@ export type Admitting = Readonly<AdmitRequest>;
 
 export interface IntroductionHandler {
   onIntroduce(request: Introducing): Introduced;
-  /** Resolves once it is durable here; rejects with why it is refused. */
+  /** Resolves once the admission is durable on this node. Rejects if the node declines it. */
   onAdmit(request: Admitting): Promise<void>;
 }
 
-/** Nobody answered, or the answer was no; the message says why. */
+/** The node was unreachable or rejected the call. The message gives the reason. */
 export class IntroductionError extends Error {
   override readonly name = 'IntroductionError';
 }
@@ -110,4 +111,4 @@ export function serveAdmit(handler: () => IntroductionHandler | undefined): Serv
   };
 }
 
-const notUp = { code: status.UNAVAILABLE, details: 'the node is not up to answering yet' };
+const notUp = { code: status.UNAVAILABLE, details: 'the node is still starting' };

@@ -8,23 +8,23 @@ import type { PeerMaterial } from './peer-tls.js';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Bounds and times of the peer transport (R35). */
+/** Size limits and timeouts of the peer transport. */
 export interface TransportLimits extends ConnectionLimits {
-  /** One gRPC message (R20). */
+  /** The maximum size of one gRPC message. */
   readonly messageBytesMax: number;
-  /** Replication queued for one peer; more is dropped and reported. */
+  /** AppendEntries bytes queued per peer. Further messages are dropped and reported to Raft. */
   readonly peerQueueBytesMax: number;
-  /** Heartbeats and answers queued for one peer, beside replication (R5). */
+  /** Heartbeat and response bytes queued per peer, in a separate priority queue. */
   readonly peerUrgentBytesMax: number;
-  /** A frame takes further messages while it is below this, so that heartbeats pass in between. */
+  /** The target frame size. Small frames let heartbeats through between batches of entries. */
   readonly frameBytesTarget: number;
-  /** Bytes handed to grpc-js and not yet written; what is there can no longer be overtaken. */
+  /** Unsent bytes allowed inside grpc-js, where heartbeats can no longer overtake them. */
   readonly writeAheadBytesMax: number;
-  /** Frames handed to grpc-js and not yet written; below its own high-water mark. */
+  /** Unsent frames allowed inside grpc-js. Must stay below its high-water mark. */
   readonly writeAheadFramesMax: number;
-  /** What all streams of a connection, and of all connections, may make this port hold. */
+  /** Limits on the memory that incoming streams can use, per connection and in total. */
   readonly traffic: TrafficLimits;
-  /** HTTP/2 receive window of a stream and of a connection (R32). */
+  /** The HTTP/2 receive window, for each stream and for each connection. */
   readonly windowBytes: number;
   readonly connectTimeoutMs: number;
   readonly probeTimeoutMs: number;
@@ -32,38 +32,38 @@ export interface TransportLimits extends ConnectionLimits {
   readonly reconnectDelayMsMax: number;
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** A stream must introduce itself within this. */
+  /** A new stream must send its hello within this time. */
   readonly helloTimeoutMs: number;
   readonly incomingStreamsMax: number;
   readonly callsPerConnectionMax: number;
-  /** A connection without a call is closed after this. */
+  /** A connection with no active calls is closed after this time. */
   readonly connectionIdleMs: number;
   readonly voteTimeoutMs: number;
-  /** How long an incoming vote request waits for the replica. */
+  /** How long an incoming vote request waits for the local replica's decision. */
   readonly voteAnswerTimeoutMs: number;
   readonly pendingVotesMax: number;
   readonly snapshotChunkBytesMax: number;
   readonly snapshotWriteAheadChunksMax: number;
   readonly snapshotsIncomingMax: number;
   readonly snapshotsOutgoingMax: number;
-  /** A transfer without progress for this long is given up. */
+  /** A snapshot transfer is aborted after this long without progress. */
   readonly snapshotIdleMsMax: number;
-  /** From the last byte to the follower's answer: verify, sync, restore. */
+  /** How long the follower may take to verify, sync and restore a fully received snapshot. */
   readonly snapshotFinishMsMax: number;
   readonly forwardsInFlightMax: number;
   readonly forwardBytesMax: number;
-  /** Answers of forwarded calls not yet taken by the peer; more ends the stream (R32). */
+  /** Unsent response bytes allowed per forwarding stream. Exceeding this ends the stream. */
   readonly forwardAnswerBytesMax: number;
-  /** How long after the caller's deadline an answer is still waited for. */
+  /** How long past the client's deadline a forwarding node still waits for the response. */
   readonly forwardGraceMs: number;
-  /** The remaining time of a call that another node forwards is cut to this, ms. */
+  /** The cap on the timeout of a request that another node forwards. */
   readonly forwardMsMax: number;
 }
 
 export const defaultTransportLimits: TransportLimits = {
   ...defaultConnectionLimits,
   connectionsMax: 1024,
-  // Before genesis the cluster's own value limit is not known, and it bounds what is sent (R20).
+  // Sized for the largest possible value limit, because the cluster's limit is not known yet.
   messageBytesMax: deriveLimits(VALUE_BYTES_MAX_LIMIT).messageBytesMax,
   peerQueueBytesMax: 64 * MIB,
   peerUrgentBytesMax: MIB,
@@ -95,7 +95,7 @@ export const defaultTransportLimits: TransportLimits = {
   forwardBytesMax: 64 * MIB,
   forwardAnswerBytesMax: 64 * MIB,
   forwardGraceMs: 1000,
-  // A day: no deadline that can be configured is longer.
+  // One day, the longest configurable deadline.
   forwardMsMax: 86_400_000,
 };
 
@@ -103,11 +103,11 @@ export interface TransportOptions {
   readonly identity: LocalIdentity;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
-  /** With it peers verify each other, both ways; undefined: plain text. */
+  /** The certificate for mutual TLS between peers, or undefined for plaintext. */
   readonly tls: PeerMaterial;
   readonly limits: TransportLimits;
-  /** Where to dial a node instead of its advertised address: node id to host:port. */
+  /** Overrides of advertised peer addresses, as a map from node id to host:port. */
   readonly peerRoutes: ReadonlyMap<string, string>;
-  /** 0 to 1; spreads reconnects. */
+  /** Returns a random number in [0, 1), for reconnect jitter. */
   readonly random: () => number;
 }

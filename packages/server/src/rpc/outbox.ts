@@ -5,7 +5,7 @@ import {
   type StreamMessage,
 } from './raft-codec.js';
 
-/** Sent messages that may stand before the head of the queue until it is copied. */
+/** The queue is compacted once this many sent messages precede its head. */
 const SENT_MAX = 1024;
 
 type OutboxLimits = Readonly<{
@@ -17,20 +17,20 @@ type OutboxLimits = Readonly<{
   writeAheadFramesMax: number;
 }>;
 
-/** Hands one frame to the stream; `written` is called once when its bytes have left. */
+/** Writes one frame to the stream, and calls `written` once the frame has been flushed. */
 type WriteFrame = (frame: Buffer, written: () => void) => void;
 
 /**
- * Messages on their way into one stream. Little is handed to the stream in advance: the rest waits
- * here, where heartbeats and answers pass replication (R5). Both parts are bounded; what does not
- * fit is refused, and Raft sends it again (R35).
+ * The send queue of one peer stream, with backpressure. Only a little data is passed to the stream
+ * at a time. The rest waits here, where heartbeats and responses overtake log entries. Both queues
+ * are bounded. A message that does not fit is dropped, and Raft resends it.
  */
 export class Outbox {
   readonly #limits: OutboxLimits;
   readonly #write: WriteFrame;
   #urgent: GroupedMessage[] = [];
   #urgentBytes = 0;
-  /** Replication in order; what stands before #bulkHead is gone. */
+  /** Queued AppendEntries requests, in order. Those before `#bulkHead` have been sent. */
   #bulk: GroupedMessage[] = [];
   #bulkHead = 0;
   #bulkBytes = 0;
@@ -42,12 +42,12 @@ export class Outbox {
     this.#write = write;
   }
 
-  /** Bytes that wait here or in the stream. */
+  /** Bytes that are queued here or still unsent in the stream. */
   get bytes(): number {
     return this.#urgentBytes + this.#bulkBytes + this.#aheadBytes;
   }
 
-  /** False when there is no room for the message. */
+  /** Queues a message. Returns false if it does not fit. */
   offer(group: number, message: StreamMessage): boolean {
     const bytes = frameBytesOf(message);
     const limits = this.#limits;
@@ -64,7 +64,7 @@ export class Outbox {
     return true;
   }
 
-  /** Forgets what waits; the stream is gone. */
+  /** Discards the queued messages after the stream has closed. */
   close(): void {
     this.#urgent = [];
     this.#urgentBytes = 0;
@@ -73,7 +73,7 @@ export class Outbox {
     this.#bulkBytes = 0;
   }
 
-  /** Writes what the stream may take now; the rest follows as it empties. */
+  /** Writes frames up to the write-ahead limits. The rest follows as the stream drains. */
   flush(): void {
     const { writeAheadBytesMax, writeAheadFramesMax } = this.#limits;
     while (
@@ -94,7 +94,7 @@ export class Outbox {
     this.flush();
   }
 
-  /** Messages of the next frame: urgent ones first, then replication up to the target. */
+  /** Dequeues the next frame: all urgent messages, then AppendEntries up to the target size. */
   #take(): GroupedMessage[] {
     const messages = this.#urgent;
     let bytes = this.#urgentBytes;

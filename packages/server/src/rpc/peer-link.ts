@@ -17,7 +17,7 @@ import {
 } from './raft-codec.js';
 import { type OutgoingStream, openStream } from './service.js';
 
-/** The node at the other end. */
+/** The remote node of a link. */
 export interface LinkPeer {
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -27,18 +27,18 @@ export interface LinkPeer {
 
 interface LinkEvents {
   onOpen(link: PeerLink, hello: PeerHello): void;
-  /** The connection is gone; what was queued is lost. */
+  /** The connection was lost, along with any queued messages. */
   onLost(link: PeerLink): void;
-  /** The peer's process is gone: its connection broke and nobody listens there any more (R7). */
+  /** The peer's process is dead: its connection broke and its port now refuses connections. */
   onRefused(link: PeerLink): void;
   onMessages(link: PeerLink, messages: readonly GroupedMessage[]): void;
-  /** Another connection took over from an old one: what was under way on that may be lost. */
+  /** A new connection replaced an aged connection. Messages in flight may have been lost. */
   onRenewed(link: PeerLink): void;
   /** The peer ended a stream with these details. */
   onStatus(details: string): void;
 }
 
-/** A stream that waits for the peer's hello. */
+/** A connection attempt that is waiting for the peer's hello. */
 interface Attempt {
   readonly target: DialTarget;
   readonly client: Client;
@@ -46,14 +46,14 @@ interface Attempt {
   readonly timer: TimerHandle;
 }
 
-/** What the link is doing; each state owns what has to be given up with it. */
+/** The link's state. Each state holds the resources that must be released on leaving it. */
 type LinkState =
   | { readonly name: 'closed' }
   | { readonly name: 'resolving' }
   | { readonly name: 'probing'; readonly cancel: () => void }
   | (Attempt & {
       readonly name: 'connecting';
-      /** It takes over from an old connection, which the peer has ended already. */
+      /** True if this attempt replaces an aged connection that the peer has already closed. */
       readonly isRenewal: boolean;
     })
   | {
@@ -62,21 +62,20 @@ type LinkState =
       readonly client: Client;
       readonly stream: OutgoingStream;
       readonly outbox: Outbox;
-      /** Until the connection has lasted. */
+      /** Fires when the connection has stayed up long enough to count as stable. */
       readonly steadyTimer: TimerHandle;
-      /** Until the connection is old; only with TLS. */
+      /** Fires when the connection is due to be replaced. TLS only. */
       readonly ageTimer: TimerHandle | undefined;
-      /** What takes over from it then. */
+      /** The replacement connection, while it is being established. */
       readonly next: Attempt | undefined;
     }
   | { readonly name: 'backoff'; readonly timer: TimerHandle };
 
 /**
- * The one outgoing stream to a node (R28), dialled again and again until it is closed: after 50 ms,
- * then up to a second apart, jittered. One that was open is dialled at once, but not for ever: a
- * peer that takes every connection and ends it (two processes with one data directory's identity
- * replace each other there) is dialled with pauses, too. Nothing is queued while it is not open:
- * Raft repeats itself.
+ * The outgoing Raft stream to one peer. It reconnects until it is closed, with jittered exponential
+ * backoff from 50 ms to 1 s. A lost connection is redialed immediately, unless the peer keeps
+ * accepting and then dropping connections, as when two processes share one node identity. Messages
+ * are dropped while the link is down, because Raft retransmits them.
  */
 export class PeerLink {
   readonly peer: LinkPeer;
@@ -84,11 +83,11 @@ export class PeerLink {
   readonly #hellos: HelloExchange;
   readonly #events: LinkEvents;
   #state: LinkState = { name: 'closed' };
-  /** Attempts since the link was last open. */
+  /** Connection attempts since the link was last open. */
   #attempts = 0;
-  /** Connections lost since one lasted. */
+  /** Connections lost since the last stable connection. */
   #losses = 0;
-  /** Where it was last open: until that refuses once, a refused connect means a dead process. */
+  /** The IP of the last connection. If that IP refuses a probe, the peer's process is dead. */
   #openIp: string | undefined;
   #lastError = '';
   #processId: string | undefined;
@@ -114,30 +113,30 @@ export class PeerLink {
     return this.isOpen ? this.#processId : undefined;
   }
 
-  /** The channel for unary calls; they may be made as soon as it is being connected. */
+  /** The gRPC client for unary calls, available while the link is connecting or open. */
   get client(): Client | undefined {
     const state = this.#state;
     return state.name === 'open' || state.name === 'connecting' ? state.client : undefined;
   }
 
-  /** Where the peer answers; only while the link is open. */
+  /** The peer's resolved address, while the link is open. */
   get target(): DialTarget | undefined {
     return this.#state.name === 'open' ? this.#state.target : undefined;
   }
 
-  /** Bytes that wait to leave. */
+  /** The number of unsent bytes. */
   get queuedBytes(): number {
     return this.#state.name === 'open' ? this.#state.outbox.bytes : 0;
   }
 
-  /** Begins to dial; the link must be new. */
+  /** Starts connecting. Call this once. */
   start(): void {
     this.#dial();
   }
 
   /**
-   * The peer was heard of: there is no point in waiting any longer. An attempt under way may still
-   * fail by what was true before (a founder belongs to no cluster yet): the next one comes soon.
+   * Skips the backoff because the peer has just contacted this node. Also resets the delay, since
+   * an attempt in flight can still fail if it arrived before the peer finished bootstrapping.
    */
   kick(): void {
     this.#attempts = 0;
@@ -146,7 +145,7 @@ export class PeerLink {
     this.#dial();
   }
 
-  /** False when the message was dropped. */
+  /** Returns false if the message was dropped. */
   send(group: number, message: StreamMessage): boolean {
     return this.#state.name === 'open' && this.#state.outbox.offer(group, message);
   }
@@ -160,7 +159,7 @@ export class PeerLink {
     this.#state = { name: 'closed' };
   }
 
-  /** Gives up what the present state holds. */
+  /** Releases the resources of the current state. */
   #leave(): void {
     const state = this.#state;
     switch (state.name) {
@@ -199,12 +198,12 @@ export class PeerLink {
         this.#connect(target);
         return;
       }
-      // Another address of the host says nothing about the process that was there.
+      // A refusal from another IP of the same host does not prove that the process is dead.
       if (result === 'refused' && target.ip === this.#openIp) {
         this.#openIp = undefined;
         this.#events.onRefused(this);
       }
-      // The host may have closed this link from within.
+      // The `onRefused` handler may have closed this link.
       if (this.#state.name === 'probing') this.#retry(`connection ${result}`);
     });
     this.#state = { name: 'probing', cancel };
@@ -220,10 +219,10 @@ export class PeerLink {
     const client = createPeerClient(target, this.#options, { nodeId });
     const stream = openStream(client, 'appendEntries');
     const timer = scheduler.after(limits.connectTimeoutMs, () =>
-      this.#onEnd(stream, 'no answer in time'),
+      this.#onEnd(stream, 'connection timed out'),
     );
     stream.on('data', (bytes: Buffer) => this.#onFrame(stream, bytes));
-    stream.on('error', () => undefined); // 'status' follows and says the same.
+    stream.on('error', () => undefined); // The 'status' event reports the same error.
     stream.on('status', (ended: StatusObject) => {
       this.#onEnd(stream, plainReason(ended.details));
       this.#events.onStatus(ended.details);
@@ -248,7 +247,7 @@ export class PeerLink {
     else this.#events.onMessages(this, frame.messages);
   }
 
-  /** The first frame of the peer: only now it is known to be the right one. */
+  /** Verifies the hello in the peer's first frame, and opens the link if it is the right node. */
   #onResponse(attempt: Attempt, hello: PeerHello | undefined): void {
     const clusterId = this.#hellos.attachment?.clusterId ?? '';
     const problem = checkResponse(hello, clusterId, this.peer);
@@ -276,14 +275,14 @@ export class PeerLink {
     this.#processId = hello.processId;
     this.#lastError = '';
     if (isRenewal) {
-      this.#losses = 0; // The one before lasted, however soon it is called old.
+      this.#losses = 0; // A planned renewal means that the last connection was stable.
       this.#events.onRenewed(this);
     } else {
       this.#events.onOpen(this, hello);
     }
   }
 
-  /** Jittered upwards by a quarter, so that not all connections of a cluster go at once. */
+  /** Schedules a renewal with up to 25% jitter, so that connections do not all renew together. */
   #renewAfter(ms: number): TimerHandle {
     const { random, scheduler } = this.#options;
     return scheduler.after(ms * (1 + 0.25 * random()), () => {
@@ -308,7 +307,7 @@ export class PeerLink {
     }
     if ((state.name !== 'open' && state.name !== 'connecting') || state.stream !== stream) return;
     if (state.name === 'open' && state.next !== undefined) {
-      // The peer ends the old stream when it sees the new one, and that may be heard first.
+      // The peer ends the old stream on seeing the new one, possibly before its hello arrives here.
       this.#leaveOld(state);
       this.#state = { name: 'connecting', isRenewal: true, ...state.next };
       return;
@@ -324,7 +323,7 @@ export class PeerLink {
     this.#options.logger.warn('peer lost', { nodeId, address, reason });
     this.#lastError = reason;
     this.#losses += 1;
-    // At once, not after a pause: a refused connect now says that the process is gone.
+    // Redial without a delay: a refused connection reveals at once that the process is dead.
     if (this.#losses <= LOSSES_MAX) {
       this.#dial();
     } else {
@@ -334,7 +333,7 @@ export class PeerLink {
     this.#events.onLost(this);
   }
 
-  /** The old connection goes on; the peer may still take another one before it ends this. */
+  /** Keeps using the old connection after a failed renewal, and retries the renewal shortly. */
   #onNotRenewed(state: Extract<LinkState, { name: 'open' }>, next: Attempt, reason: string): void {
     const { nodeId, address } = this.peer;
     endAttempt(next);
@@ -360,7 +359,7 @@ export class PeerLink {
   }
 }
 
-/** Connections lost one after the other, none of them steady, before there are pauses. */
+/** Backoff starts after this many consecutive short-lived connections. */
 const LOSSES_MAX = 3;
 
 function endAttempt({ timer, stream, client }: Attempt): void {
@@ -374,15 +373,15 @@ function endStream(stream: OutgoingStream, client: Client): void {
   client.close();
 }
 
-/** Of the maximum age: the peer that takes the connection ends it later than that. */
+/** The dialer renews at this fraction of the maximum age, before the peer closes the connection. */
 export const PEER_AGE_FACTOR_MIN = 0.8;
 
-/** Frames without entries are smaller; nothing of them is kept. */
+/** Smaller frames cannot contain entries, so nothing retains them. */
 const ENTRY_FRAME_BYTES_MIN = 64;
 
 /**
- * Entries stay in memory as views on the frame, so a frame that is a slice of a much larger slab
- * is copied: a kept entry of 100 bytes must not pin 8 KiB.
+ * Copies a frame that is a small slice of a large buffer. Otherwise a 100-byte view of the frame
+ * could keep an 8 KiB slab in memory.
  */
 export function ownBytes(frame: Buffer): Uint8Array {
   if (frame.length < ENTRY_FRAME_BYTES_MIN) return frame;

@@ -2,10 +2,10 @@ import { type PeerIdentity, type ReplicaAddress, ReplicaMap } from '@cashe/host'
 import type { ForwardClient } from './forward-client.js';
 import type { LinkPeer, PeerLink } from './peer-link.js';
 
-/** A node as its hello names it. */
+/** A node's identity as given in its hello. */
 export type Sender = Pick<PeerIdentity, 'nodeId' | 'nodeUid'>;
 
-/** What is kept open to a node. */
+/** The outgoing connections to one node. */
 interface PeerConnections {
   readonly link: PeerLink;
   readonly forwards: ForwardClient;
@@ -16,12 +16,12 @@ interface PeerNode extends PeerConnections {
   readonly identity: PeerIdentity;
 }
 
-/** The peers the host named, by replica and by node. */
+/** The current set of peers, indexed by node uid and by replica. */
 export class PeerRegistry {
   readonly #byUid = new Map<string, PeerNode>();
   readonly #byReplica = new ReplicaMap<PeerNode>();
 
-  /** Where the replica lives. */
+  /** Returns the node that hosts `replica`. */
   node(replica: ReplicaAddress): PeerNode | undefined {
     return this.#byReplica.get(replica);
   }
@@ -35,9 +35,9 @@ export class PeerRegistry {
   }
 
   /**
-   * Whether a message from the replica may come from that node (R8): it may unless the replica is
-   * known to live elsewhere. With TLS the node's certificate names its id. Whether a replica that
-   * nobody knows is listened to, its addressee decides.
+   * Whether a node may send messages as the replica `from`. It may, unless that replica is known to
+   * be on another node. The receiving replica decides whether to accept messages from unknown
+   * replicas. With TLS, the node id has been verified against the node's certificate.
    */
   mayCarry({ nodeId, nodeUid }: Sender, from: ReplicaAddress): boolean {
     const owner = this.#byReplica.get(from)?.peer;
@@ -45,8 +45,8 @@ export class PeerRegistry {
   }
 
   /**
-   * Takes over the new list. Links to nodes whose identity and address stayed are kept; `open`
-   * makes the others, `close` ends those that are not needed any more.
+   * Replaces the set of peers. Connections are kept if the node's identity and address are
+   * unchanged. `open` is called for new or changed peers, and `close` for obsolete connections.
    */
   replace(
     peers: readonly PeerIdentity[],

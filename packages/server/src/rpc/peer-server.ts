@@ -9,10 +9,10 @@ import type { TransportOptions } from './options.js';
 import { peerPortTls } from './peer-tls.js';
 import { type RawRaftServer, rawRaftService } from './service.js';
 
-/** Above what jitter makes of the age at which a node renews a connection itself. */
+/** Multiplies the connection age limit, so that the dialing peer always renews first. */
 const PEER_AGE_FACTOR = 1.5;
 
-/** The gRPC server of the peer port. It serves Found before the node belongs to a cluster. */
+/** The gRPC server on the peer port. It starts early, because bootstrap uses it too. */
 export class PeerServer {
   readonly #options: TransportOptions;
   readonly #server: Server;
@@ -28,7 +28,7 @@ export class PeerServer {
       'grpc.max_concurrent_streams': limits.callsPerConnectionMax,
       'grpc.keepalive_time_ms': limits.keepaliveMs,
       'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
-      // Peers always have a stream open: only connections that never became one are idle.
+      // Peers always keep a stream open, so this closes only connections that are not from peers.
       'grpc.max_connection_idle_ms': limits.connectionIdleMs,
     });
     this.#server.addService(rawRaftService, { ...service });
@@ -41,18 +41,18 @@ export class PeerServer {
     this.#listener = await listen({
       server: this.#server,
       tls: peerPortTls(tls),
-      // Peers renew their connections in time; this ends those of who does not.
+      // A backstop for peers that fail to renew their connections.
       limits: { ...limits, connectionAgeMs: limits.connectionAgeMs * PEER_AGE_FACTOR },
       addresses,
       windowBytes,
       onRejected: (rejection) => rejections.note(rejection),
       onRefused: (address) => {
-        logger.warn('a connection of a peer was refused', { address, connectionsMax });
+        logger.warn('peer connection rejected: too many connections', { address, connectionsMax });
       },
     });
     this.#guardTraffic();
     if (!this.#listener.hasLargeWindow) {
-      logger.warn('peer connections keep a 64-KiB window: grpc-js is not as known');
+      logger.warn('peer connections keep a 64 KiB window: unsupported grpc-js version');
     }
     return this.#listener.port;
   }
@@ -61,7 +61,7 @@ export class PeerServer {
     const { limits, logger } = this.#options;
     const streaming = Object.values(rawRaftService).filter(({ requestStream }) => requestStream);
     const onRefused = quietly((reason: TrafficRejection) => {
-      logger.warn('a stream of a peer was ended', { reason });
+      logger.warn('peer stream closed by a traffic limit', { reason });
     });
     const guard = new TrafficGuard({
       limits: limits.traffic,
@@ -71,11 +71,11 @@ export class PeerServer {
       onRefused,
     });
     if (!guard.watch(this.#server)) {
-      logger.warn('what peers may make this node hold is not bounded: grpc-js is not as known');
+      logger.warn('memory limits for peer traffic are disabled: unsupported grpc-js version');
     }
   }
 
-  /** Stops listening and ends connections, by force after the grace. */
+  /** Stops listening and closes connections. Any still open after `graceMs` are destroyed. */
   close(graceMs: number): Promise<void> {
     this.#listener?.close();
     return new Promise((resolve) => {

@@ -1,7 +1,7 @@
 /**
- * Mutual TLS between nodes (R40). Either end takes only certificates of the one CA that name a
- * node, and holds the name against what the other end says in its hello: the peer port is reached
- * by addresses that say little about who is there, so host names play no part.
+ * Mutual TLS between nodes. Each side accepts only node certificates signed by the configured CA,
+ * and checks the certificate's node id against the peer's hello. Host names are not verified,
+ * because an address does not identify a node.
  */
 import { type ChannelCredentials, type ChannelOptions, credentials } from '@grpc/grpc-js';
 import { connectionOf, socketOf } from '../net/grpc-js/call-stream.js';
@@ -11,10 +11,10 @@ import { RevocationGuard } from '../net/revocation-guard.js';
 import type { PortTls } from '../net/tls-acceptor.js';
 import { shownName } from './hello.js';
 
-/** The certificate of this node as it is now; undefined: peers speak plain text. */
+/** This node's current TLS material, or undefined if peers use plaintext. */
 export type PeerMaterial = PortTls['material'] | undefined;
 
-/** Credentials for one connection to a node; `onNode` hears whose certificate was met there. */
+/** Credentials for one connection to a peer. `onNode` receives the peer's certified node id. */
 export function dialCredentials(
   material: PeerMaterial,
   nodeId: string | undefined,
@@ -22,13 +22,13 @@ export function dialCredentials(
 ): ChannelCredentials {
   if (material === undefined) return endingWithChannel(credentials.createInsecure());
   const secure = credentials.createFromSecureContext(material.current.context, {
-    // Called once the certificate has verified; grpc-js gives no other name to it.
+    // Runs after the certificate chain has been verified. Checks the node id, not the host.
     checkServerIdentity: (_host, { subjectaltname }) => {
       const identity = identityOfNames(subjectaltname);
       const principal = identity === undefined ? 'nobody' : principalName(identity);
       if (identity?.kind !== 'node' || (nodeId !== undefined && identity.name !== nodeId)) {
         const expected = nodeId === undefined ? 'a node' : `node/${nodeId}`;
-        return new Error(`the certificate found there is of ${principal}, not of ${expected}`);
+        return new Error(`the peer's certificate identifies ${principal}, expected ${expected}`);
       }
       onNode?.(identity.name);
       return undefined;
@@ -37,12 +37,12 @@ export function dialCredentials(
   return endingWithChannel(secure, () => new RevocationGuard(material));
 }
 
-/** Without a name to send, grpc-js would send the address, which RFC 6066 (3) does not allow. */
+/** Sets a fixed SNI name. grpc-js would send the IP address, which RFC 6066 section 3 forbids. */
 export function dialOptions(material: PeerMaterial): ChannelOptions {
   return material === undefined ? {} : { 'grpc.ssl_target_name_override': 'cashe' };
 }
 
-/** How the peer port takes connections. */
+/** The TLS settings of the peer port, which requires a node certificate from every client. */
 export function peerPortTls(material: PeerMaterial): PortTls | undefined {
   if (material === undefined) return undefined;
   return {
@@ -51,12 +51,12 @@ export function peerPortTls(material: PeerMaterial): PortTls | undefined {
     rejectionOf: (identity) => {
       if (identity?.kind === 'node') return undefined;
       const principal = identity === undefined ? 'nobody' : principalName(identity);
-      return `this port is for nodes, and the certificate is of ${principal}`;
+      return `this port requires a node certificate, but the certificate identifies ${principal}`;
     },
   };
 }
 
-/** Why who makes a call is not the node it says it is; undefined when it is. */
+/** Returns an error if the caller's certificate does not match the node id that it claims. */
 export function callerError(
   material: PeerMaterial,
   call: object,

@@ -1,7 +1,7 @@
 /**
- * AppendEntriesRequest and AppendEntriesResponse by hand: a frame carries one turn's messages of
- * all groups to one node (R28). A frame is allocated once and each entry's data copied once into
- * it; a decoded entry, which the log keeps, does not hold on to the frame it came in.
+ * Hand-written protobuf encoding of the frames on the AppendEntries stream. A frame carries all
+ * groups' messages to one peer from one loop iteration. Encoding allocates the frame once and
+ * copies each entry once. Decoded entries stay in the log, so they must not retain the frame.
  */
 import {
   CodecError,
@@ -35,7 +35,7 @@ import { readDigest, writeDigest } from './digest-codec.js';
 import { encodeGroupState, readGroupNotice } from './group-state-codec.js';
 import { receivedEntry } from './received-entry.js';
 
-/** What travels on the AppendEntries streams; the other messages have calls of their own. */
+/** The messages sent on the AppendEntries stream. Votes and snapshots use separate RPCs. */
 export type StreamMessage =
   | AppendEntriesRequest
   | TracedAppend
@@ -57,18 +57,18 @@ export interface Frame {
   readonly messages: readonly GroupedMessage[];
 }
 
-/** Upper bounds of what stands around the data of an entry and in a message beside entries. */
+/** Upper bounds on the encoding overhead of an entry, a message and a trace. */
 const ENTRY_OVERHEAD_BYTES = 24;
 const MESSAGE_OVERHEAD_BYTES = 96;
 const TRACE_BYTES = TRACEPARENT_BYTES + 16;
-/** Upper bounds of what a notice says of a group, and of each replica's id there. */
+/** Upper bounds on the encoded size of a group state, a replica id and a held index. */
 const GROUP_STATE_BYTES = 64;
 const REPLICA_ID_BYTES = 8;
 const HELD_INDEX_BYTES = 20;
-/** One per voter; far more than any group has. */
+/** A heartbeat has one held index per voter. This limit is far above any real group's size. */
 const HELD_INDEXES_MAX = 1024;
 
-/** Field of GroupMessage per kind. */
+/** The `GroupMessage` field number of each message kind. */
 const fieldOf = {
   appendEntriesRequest: 5,
   appendEntriesResponse: 6,
@@ -91,7 +91,7 @@ const entryKinds: readonly (EntryKind | undefined)[] = [
   'noop',
 ];
 
-/** At least the bytes the message takes in a frame. */
+/** An upper bound on the message's encoded size. */
 export function frameBytesOf(message: StreamMessage): number {
   if (message.kind === 'groupNotice') return noticeBytes(message);
   if (message.kind === 'heartbeatRequest') {
@@ -110,7 +110,7 @@ function noticeBytes({ about }: GroupNotice): number {
   return MESSAGE_OVERHEAD_BYTES + GROUP_STATE_BYTES + named * REPLICA_ID_BYTES;
 }
 
-/** A frame without hello. */
+/** Encodes a frame of messages, without a hello. */
 export function encodeFrame(messages: readonly GroupedMessage[]): Buffer {
   let bytes = MESSAGE_OVERHEAD_BYTES;
   for (const { message } of messages) bytes += frameBytesOf(message);
@@ -119,14 +119,14 @@ export function encodeFrame(messages: readonly GroupedMessage[]): Buffer {
   return asBuffer(writer.finish());
 }
 
-/** The first frame of either direction. */
+/** Encodes the hello frame, which is the first frame in each direction. */
 export function encodeHelloFrame(hello: PeerHello): Buffer {
   const writer = createWriter();
   writer.bytesAlways(1, PeerHello.encode(hello).finish());
   return asBuffer(writer.finish());
 }
 
-/** Throws a CodecError when the bytes are not a frame of this protocol. */
+/** Throws a CodecError if the frame is malformed. */
 export function decodeFrame(bytes: Uint8Array): Frame {
   const reader = createReader(bytes);
   let hello: PeerHello | undefined;
@@ -139,7 +139,7 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   return { hello, messages };
 }
 
-/** A view of the bytes as a Buffer, which grpc-js wants. */
+/** Wraps `bytes` in a Buffer for grpc-js, without copying. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
@@ -256,7 +256,7 @@ function writeAppendRequest(
   }
 }
 
-/** Fields of GroupMessage beside its kind; the kind's own field comes after them. */
+/** The common fields of a `GroupMessage`, which must precede its body on the wire. */
 interface Head {
   from: number;
   to: number;
@@ -273,13 +273,13 @@ function readGroupMessage(reader: WireReader): GroupedMessage {
     else if (tag === 16) head.from = reader.uint();
     else if (tag === 24) head.to = reader.uint();
     else if (tag === 32) head.term = reader.uint();
-    else if (message !== undefined) throw new CodecError('a field after the kind of a message');
+    else if (message !== undefined) throw new CodecError('unexpected field after the message body');
     else message = readBody(reader, tag, head);
   }
   reader.leave(outer);
-  if (message === undefined) throw new CodecError('a message without a kind');
+  if (message === undefined) throw new CodecError('the message has no body');
   if (message.from === 0 || message.to === 0 || message.from !== head.from) {
-    throw new CodecError('a message without replica ids before its kind');
+    throw new CodecError('replica ids must precede the message body');
   }
   return { group, message };
 }
@@ -303,7 +303,7 @@ function readBody(reader: WireReader, tag: number, head: Head): StreamMessage {
     case 98:
       return { kind: 'groupNotice', ...head, about: readGroupNotice(reader) };
     default:
-      throw new CodecError(`a message of a kind this release does not know (tag ${tag})`);
+      throw new CodecError(`unknown message kind (tag ${tag})`);
   }
 }
 
@@ -344,7 +344,7 @@ function readAppendRequest(reader: WireReader, head: Head): StreamMessage {
   return traces === undefined ? message : { ...message, traces };
 }
 
-/** Of one of the entries before it: there are no more traces than entries (R35). */
+/** Reads a trace, which must refer to an entry that precedes it in the same message. */
 function readTrace(reader: WireReader, prevLogIndex: number, entryCount: number): EntryTrace {
   const outer = reader.enter();
   let index = 0;
@@ -356,12 +356,12 @@ function readTrace(reader: WireReader, prevLogIndex: number, entryCount: number)
   }
   reader.leave(outer);
   const isHere = index > prevLogIndex && index <= prevLogIndex + entryCount;
-  if (!isHere) throw new CodecError('a trace of an entry that is not in the message');
+  if (!isHere) throw new CodecError('a trace refers to an entry outside the message');
   if (traceparent.length > TRACEPARENT_BYTES) throw new CodecError('traceparent is too long');
   return { index, traceparent };
 }
 
-/** Entries are numbered while they are read, so the index before them comes first. */
+/** `prev_log_index` must precede the entries, because their indexes are derived from it. */
 function readPrevLogIndex(reader: WireReader, entryCount: number): number {
   if (entryCount > 0) throw new CodecError('prev_log_index after the entries');
   return reader.uint();
@@ -379,8 +379,8 @@ function readEntry(reader: WireReader, index: number): Entry {
     else reader.skip(tag);
   }
   reader.leave(outer);
-  if (kind === undefined) throw new CodecError('an entry without a kind this release knows');
-  if (term === 0) throw new CodecError('an entry without a term');
+  if (kind === undefined) throw new CodecError('missing or unknown entry kind');
+  if (term === 0) throw new CodecError('an entry has no term');
   return receivedEntry(term, index, kind, ownedBytes(data));
 }
 
@@ -479,7 +479,7 @@ function readDigestMessage(reader: WireReader, head: Head, verdict: boolean): St
     else reader.skip(tag);
   }
   reader.leave(outer);
-  if (digest === undefined) throw new CodecError('a digest message without digest');
+  if (digest === undefined) throw new CodecError('the digest message has no digest');
   const { from, to, term } = head;
   if (!verdict) return { kind: 'digestReport', from, to, term, digest };
   return { kind: 'digestVerdict', from, to, term, digest, agreed };

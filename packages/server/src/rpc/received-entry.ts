@@ -4,7 +4,10 @@ import type { EntryKind } from '@cashe/raft';
 import { decodeForApply } from '@cashe/store';
 import { checkMembers, configurationCodec } from './configuration-codec.js';
 
-/** An entry of a peer; throws a CodecError when no replica could take it from its log again. */
+/**
+ * Validates an entry from a peer, so that an undecodable entry never reaches the log. Throws a
+ * CodecError if it is invalid.
+ */
 export function receivedEntry(
   term: number,
   index: number,
@@ -18,7 +21,7 @@ export function receivedEntry(
       checkMembers(configurationCodec.decode(data));
       break;
     case 'noop':
-      if (data.length > 0) throw new CodecError('a no-op with data');
+      if (data.length > 0) throw new CodecError('a no-op entry must have no data');
       break;
   }
   return { term, index, kind, data, decoded: undefined };

@@ -1,4 +1,4 @@
-/** Both ends of the Relay call between nodes. */
+/** Both sides of the `Relay` RPC, which passes a client's status or backup call to another node. */
 import type { Origin } from '@cashe/codec';
 import { RaftService, RelayRequest, RelayResponse } from '@cashe/proto';
 import { type ServerWritableStream, type ServiceError, status } from '@grpc/grpc-js';
@@ -102,7 +102,7 @@ export class PeerRelay {
     stream.on('end', succeeded).on('status', succeeded);
     stream.on('error', ({ code, details, metadata }: ServiceError) => {
       finish(() => {
-        // Only failures meant for the client carry this trailer; others concern the peer link.
+        // Only errors meant for the client have this trailer. Other errors concern the peer link.
         if (metadata.get('cashe-code').length === 0) {
           unavailable(code === status.UNIMPLEMENTED ? 'upgrade it' : plainReason(details));
         } else {

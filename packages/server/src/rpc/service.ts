@@ -1,6 +1,6 @@
 /**
- * The Raft service with messages as bytes: what is decoded by hand, and when, is decided by the
- * code that receives it, and bytes that cannot be decoded never reach grpc-js as an exception.
+ * The Raft gRPC service with raw bytes as its messages. Handlers do their own decoding, so they can
+ * use the hand-written codecs and a malformed message never throws inside grpc-js.
  */
 import { RaftService } from '@cashe/proto';
 import {
@@ -28,7 +28,7 @@ export type IncomingStream = ServerDuplexStream<Buffer, Buffer>;
 export type IncomingUpload = ServerReadableStream<Buffer, Buffer>;
 export type UnaryMethod = 'requestVote' | 'timeoutNow' | 'found' | 'introduce' | 'admit';
 
-/** What the peer server implements. */
+/** The methods that the peer server implements. */
 export interface RawRaftServer {
   readonly appendEntries: handleBidiStreamingCall<Buffer, Buffer>;
   readonly requestVote: handleUnaryCall<Buffer, Buffer>;
@@ -83,7 +83,7 @@ export function openUpload(
   return client.makeClientStreamRequest(RaftService.installSnapshot.path, same, same, done);
 }
 
-/** `done` always comes, at the latest after the timeout. */
+/** Makes a unary call. `done` is always called, at the latest after `timeoutMs`. */
 export function callUnary(
   client: Client,
   name: UnaryMethod,
@@ -95,14 +95,14 @@ export function callUnary(
   return client.makeUnaryRequest(RaftService[name].path, same, same, request, options, done);
 }
 
-/** Ends a stream of a peer with an error status; whatever it still sends is thrown away. */
+/** Ends a peer's stream with an error status and discards any further input. */
 export function rejectStream(call: IncomingStream, refusal: Refusal): void {
   call.removeAllListeners('data');
   call.resume();
   call.emit('error', refusal);
 }
 
-/** The refusal for bytes that are not what the protocol says. */
+/** The gRPC status for a message that cannot be decoded. */
 export function malformed(error: unknown): Refusal {
   return { code: status.INVALID_ARGUMENT, details: `malformed: ${errorText(error)}` };
 }

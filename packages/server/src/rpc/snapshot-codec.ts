@@ -1,4 +1,4 @@
-/** Chunks of a snapshot on the wire. */
+/** The wire format of InstallSnapshot: a header, then CRC-checked chunks. */
 import { crc32 } from 'node:zlib';
 import { CodecError } from '@cashe/codec';
 import {
@@ -32,12 +32,12 @@ export function snapshotHead(
   };
 }
 
-/** The message the head stands for; a CodecError when it is not whole. */
+/** Converts a snapshot header to a Raft message. Returns a CodecError if it is incomplete. */
 export function messageOfHead(head: InstallSnapshotHead): InstallSnapshotRequest | CodecError {
   const { from, to, term, lastIncludedIndex, lastIncludedTerm, configuration } = head;
-  if (from === 0 || to === 0) return new CodecError('a snapshot without replica ids');
-  if (lastIncludedIndex === 0) return new CodecError('a snapshot of nothing');
-  if (configuration === undefined) return new CodecError('a snapshot without configuration');
+  if (from === 0 || to === 0) return new CodecError('the snapshot has no replica ids');
+  if (lastIncludedIndex === 0) return new CodecError('the snapshot has no log index');
+  if (configuration === undefined) return new CodecError('the snapshot has no configuration');
   return tryDecode(() => ({
     kind: 'installSnapshotRequest' as const,
     from,
@@ -61,11 +61,11 @@ export function encodeChunk(
   return asBuffer(Chunk.encode({ head, offset, data, crc: crc32(data), done }).finish());
 }
 
-/** A chunk that is whole; its data is a view. */
+/** Decodes a chunk and verifies its size and CRC. The returned data is a view of `bytes`. */
 export function decodeChunk(bytes: Buffer, dataBytesMax: number): Chunk | CodecError {
   const chunk = tryDecode(() => Chunk.decode(bytes));
   if (chunk instanceof CodecError) return chunk;
-  if (chunk.data.length > dataBytesMax) return new CodecError('a chunk above its limit');
+  if (chunk.data.length > dataBytesMax) return new CodecError('the chunk is too large');
   if (crc32(chunk.data) !== chunk.crc) {
     return new CodecError(`CRC of the chunk at ${chunk.offset} does not match`);
   }

@@ -15,7 +15,7 @@ import { decodeChunk, messageOfHead } from './snapshot-codec.js';
 
 const CHECKS_PER_TIMEOUT = 4;
 
-/** Incoming snapshots: bounded in number, each with one chunk on its way to the sink. */
+/** Receives snapshots. Limits concurrent transfers, and writes one chunk at a time for each. */
 export class SnapshotReceiver {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
@@ -44,7 +44,7 @@ export class SnapshotReceiver {
     this.#uploads.add(upload);
   };
 
-  /** Hands the replica's answer to the node that sent the snapshot; false when nobody waits. */
+  /** Sends the replica's response to the snapshot's sender. Returns false if no transfer waits. */
   answer(group: number, message: InstallSnapshotResponse): boolean {
     for (const upload of this.#uploads) {
       if (upload.isFrom(group, message.to, message.from)) return upload.answer(message);
@@ -62,9 +62,9 @@ export class SnapshotReceiver {
     if (isRejection(verdict)) return verdict;
     const message = messageOfHead(head);
     if (message instanceof CodecError) return malformed(message);
-    const hello = head.hello!; // Admitted, hence there.
+    const hello = head.hello!; // `check` rejects a missing hello.
     if (!this.#mayCarry(hello, { group: head.group, replicaId: message.from })) {
-      const details = `replica ${message.from} is not of node ${shownName(hello.nodeId)}`;
+      const details = `replica ${message.from} does not belong to node ${shownName(hello.nodeId)}`;
       return { code: status.FAILED_PRECONDITION, details };
     }
     for (const other of this.#uploads) {
@@ -73,7 +73,10 @@ export class SnapshotReceiver {
     }
     const sink = verdict.handler.onSnapshot(head.group, message, head.sizeBytes);
     if (sink !== undefined) return sink;
-    return { code: status.FAILED_PRECONDITION, details: 'the replica takes no snapshot now' };
+    return {
+      code: status.FAILED_PRECONDITION,
+      details: 'the replica cannot accept a snapshot now',
+    };
   }
 }
 
@@ -82,7 +85,7 @@ interface UploadEvents {
   ended(): void;
 }
 
-/** One snapshot that arrives. */
+/** One incoming snapshot transfer. */
 class Upload {
   readonly #options: TransportOptions;
   readonly #call: IncomingUpload;
@@ -92,7 +95,7 @@ class Upload {
   #head: InstallSnapshotHead | undefined;
   #sink: SnapshotSink | undefined;
   #offset = 0;
-  /** A call of the sink has not returned; it is aborted after that. */
+  /** True while a write to the sink is in flight. An abort must wait for that write. */
   #sinkBusy = false;
   #finishing = false;
   #ended = false;
@@ -123,7 +126,7 @@ class Upload {
     return head !== undefined && head.group === group && head.from === from && head.to === to;
   }
 
-  /** False unless the snapshot is complete and waits for this. */
+  /** Completes the call. Returns false unless the whole snapshot arrived and the call is open. */
   answer(message: InstallSnapshotResponse): boolean {
     if (!this.#finishing || this.#ended) return false;
     this.#end();
@@ -175,10 +178,10 @@ class Upload {
     }
   }
 
-  /** Asks the host for a place to put the snapshot. */
+  /** Asks the host for a sink to write the snapshot to. Returns false if it is rejected. */
   #begin(head: InstallSnapshotHead | undefined): boolean {
     if (head === undefined) {
-      this.fail(malformed(new CodecError('the first chunk carries no head')));
+      this.fail(malformed(new CodecError('the first chunk has no header')));
       return false;
     }
     const sink = this.#events.begin(head);
@@ -210,7 +213,7 @@ class Upload {
     this.#idleChecks = 0;
     this.#call.resume();
     const sink = this.#sink;
-    this.#sink = undefined; // `finish` ends it, whatever comes of it.
+    this.#sink = undefined; // `finish` closes the sink even if it fails.
     sink?.finish((error) => {
       if (error !== undefined) this.fail(sinkFailed(error));
     });

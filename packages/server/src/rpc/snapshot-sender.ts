@@ -19,16 +19,16 @@ interface SnapshotTransfer {
   readonly group: number;
   readonly message: InstallSnapshotRequest;
   readonly source: SnapshotSource;
-  /** Called once: with the follower's answer, or undefined when it did not arrive whole. */
+  /** Called once, with the follower's response, or with undefined if the transfer failed. */
   readonly done: (answer: InstallSnapshotResponse | undefined) => void;
 }
 
-/** Looks at progress this often within the time it may be missing. */
+/** The number of progress checks per idle timeout. */
 const CHECKS_PER_TIMEOUT = 4;
 
 /**
- * Streams one snapshot over a channel of its own, so that nothing else waits behind it (R32). A
- * chunk is read only when the stream has taken the ones before it.
+ * Streams one snapshot over a dedicated connection, so that it cannot delay other messages. For
+ * backpressure, it reads only a few chunks ahead of what the stream has sent.
  */
 export class SnapshotSender {
   readonly #options: TransportOptions;
@@ -43,7 +43,7 @@ export class SnapshotSender {
   #reading = false;
   #wroteAll = false;
   #ended = false;
-  /** Checks since bytes last moved. */
+  /** Progress checks since a chunk was last sent. */
   #idleChecks = 0;
 
   constructor(options: TransportOptions, transfer: SnapshotTransfer) {
@@ -53,7 +53,7 @@ export class SnapshotSender {
     const { nodeId, target } = transfer;
     this.#client = createPeerClient(target, options, { nodeId });
     this.#stream = openUpload(this.#client, (error, bytes) => this.#onResponse(error, bytes));
-    this.#stream.on('error', () => undefined); // The callback above says the same.
+    this.#stream.on('error', () => undefined); // The upload callback gets the same error.
     const every = limits.snapshotIdleMsMax / CHECKS_PER_TIMEOUT;
     this.#checks = scheduler.every(every, () => this.#check());
   }
@@ -62,7 +62,7 @@ export class SnapshotSender {
     this.#read();
   }
 
-  /** Gives up; `done` is called. */
+  /** Aborts the transfer and calls `done` with undefined. */
   abort(reason: string): void {
     this.#end(undefined, reason);
   }
@@ -79,7 +79,7 @@ export class SnapshotSender {
     });
   }
 
-  /** Writes a chunk, or the end when there is none left. */
+  /** Writes `chunk`, or the end marker if `chunk` is undefined. */
   #write(chunk: Uint8Array | undefined): void {
     const { hello, group, message, source } = this.#transfer;
     const head = this.#headSent ? undefined : snapshotHead(hello, group, message, source.sizeBytes);
@@ -97,7 +97,7 @@ export class SnapshotSender {
     this.#stream.end();
     const { limits, scheduler } = this.#options;
     this.#finishTimer = scheduler.after(limits.snapshotFinishMsMax, () =>
-      this.abort('the follower did not answer'),
+      this.abort('the follower did not respond'),
     );
   }
 
@@ -114,7 +114,7 @@ export class SnapshotSender {
 
   #onResponse(error: ServiceError | null, bytes: Buffer | undefined): void {
     if (error !== null || bytes === undefined) {
-      this.#end(undefined, error === null ? 'no answer' : plainReason(error.details));
+      this.#end(undefined, error === null ? 'no response' : plainReason(error.details));
       return;
     }
     const answer = tryDecode(() => Reply.decode(bytes));
@@ -138,7 +138,7 @@ export class SnapshotSender {
       this.#stream.cancel();
     }
     this.#client.close();
-    // A read that is under way closes the source when it returns.
+    // If a read is in flight, its callback closes the source.
     if (!this.#reading) this.#transfer.source.close();
     this.#transfer.done(answer);
   }

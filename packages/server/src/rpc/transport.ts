@@ -45,17 +45,17 @@ import { SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { requestVote, timeoutNow, VoteServer } from './vote-calls.js';
 
-/** Messages that were not delivered, by reason; Raft sends again what still matters. */
+/** Counts of dropped messages, by reason. Raft retransmits whatever is still needed. */
 interface DropCounts {
-  /** The addressee's node is not among the peers. */
+  /** The recipient's node is not a known peer. */
   readonly unknownPeer: number;
-  /** There was no connection. */
+  /** There was no connection to the peer. */
   readonly notConnected: number;
-  /** The queue was full. */
+  /** The send queue was full. */
   readonly queueFull: number;
-  /** An answer nobody waits for any more. */
+  /** A response was ready only after its call had ended. */
   readonly late: number;
-  /** Received from a node that does not own the sender's replica id (R8). */
+  /** A message came from a node that does not host the sending replica. */
   readonly foreign: number;
 }
 
@@ -65,7 +65,7 @@ interface PeerState {
   readonly queuedBytes: number;
 }
 
-/** Carries everything between nodes over gRPC. */
+/** The gRPC transport between nodes, for Raft messages, snapshots and forwarded requests. */
 export class PeerTransport implements Transport {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
@@ -77,10 +77,10 @@ export class PeerTransport implements Transport {
   readonly #forwards: ForwardServer;
   readonly #relay: PeerRelay;
   readonly #server: PeerServer;
-  /** Each with the uid of the node that receives. */
+  /** Outgoing snapshot transfers, each with the uid of the receiving node. */
   readonly #senders = new Map<SnapshotSender, string>();
   readonly #drops = { unknownPeer: 0, notConnected: 0, queueFull: 0, late: 0, foreign: 0 };
-  /** Replicas that lost entries since the last flush. */
+  /** Replicas for which an AppendEntries request was dropped since the last flush. */
   readonly #unreachable = new ReplicaMap<true>();
   #foundHandler: FoundHandler | undefined;
   #introductionHandler: IntroductionHandler | undefined;
@@ -125,24 +125,25 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Listens on all addresses, with one port; returns it. Works before the node belongs to a
-   * cluster. Rejects with AddressInUseError or BindError, and then listens nowhere. Call it once.
+   * Listens on all `addresses` using one port number, and returns that port. Call it once. The node
+   * need not belong to a cluster yet. On failure it closes all listeners and rejects with
+   * AddressInUseError or BindError.
    */
   bind(addresses: readonly HostPort[]): Promise<number> {
     return this.#server.bind(addresses);
   }
 
-  /** The node belongs to a cluster now: peers are served and may be dialled. */
+  /** Enables peer traffic, once the node belongs to a cluster. */
   attach(attachment: Attachment): void {
     this.#hellos.attach(attachment);
   }
 
-  /** Who answers founders (R25); until then they are told to ask again. */
+  /** Sets the handler for bootstrap requests. Until then, they fail with UNAVAILABLE. */
   serveFounders(handler: FoundHandler): void {
     this.#foundHandler = handler;
   }
 
-  /** Rejects with a FounderUnreachableError when there is no answer. */
+  /** Rejects with a FounderUnreachableError if there is no valid response. */
   queryInitialMember(
     address: string,
     request: FoundRequest,
@@ -151,17 +152,19 @@ export class PeerTransport implements Transport {
     return queryInitialMember(this.#options, address, request, timeoutMs);
   }
 
-  /** Who tells members what this node is (R25); until then they are told to ask again. */
+  /** Sets the handler for `Introduce` and `Admit`. Until then, they fail with UNAVAILABLE. */
   serveIntroductions(handler: IntroductionHandler): void {
     this.#introductionHandler = handler;
   }
 
-  /** Asks who listens there; rejects with an IntroductionError. */
+  /** Asks the node at `address` for its identity. Rejects with an IntroductionError. */
   introduce(address: string, request: Introducing, timeoutMs: number): Promise<Introduced> {
     return introduce(this.#options, address, request, timeoutMs);
   }
 
-  /** Hands a node that waits its admission; rejects with an IntroductionError. */
+  /**
+   * Notifies a waiting node that it was added to the cluster. Rejects with an IntroductionError.
+   */
   admitAt(address: string, request: Admitting, timeoutMs: number): Promise<void> {
     return admitAt(this.#options, address, request, timeoutMs);
   }
@@ -224,7 +227,7 @@ export class PeerTransport implements Transport {
         if (!this.#receiver.answer(group, message)) this.#drops.late++;
         return;
       case 'installSnapshotRequest':
-        throw new Error('snapshots leave by sendSnapshot');
+        throw new Error('use sendSnapshot to send snapshots');
     }
   }
 
@@ -288,7 +291,7 @@ export class PeerTransport implements Transport {
     void this.stop(0);
   }
 
-  /** Says good-bye to the peers, then ends; connections that linger are cut after the grace. */
+  /** Ends all streams and stops the server. Connections open after `graceMs` are destroyed. */
   stop(graceMs: number): Promise<void> {
     for (const node of this.#registry.nodes()) {
       node.link.close();
@@ -302,7 +305,7 @@ export class PeerTransport implements Transport {
     return this.#server.close(graceMs);
   }
 
-  /** What was not delivered since the start. */
+  /** The number of messages dropped since startup. */
   drops(): DropCounts {
     return { ...this.#drops };
   }
@@ -387,7 +390,7 @@ export class PeerTransport implements Transport {
     }
   }
 
-  /** Answers go back the way the request came (incoming stream), else like requests. */
+  /** Sends a response on the peer's incoming stream, or else on the outgoing link. */
   #answer(group: number, message: StreamMessage): void {
     const result = this.#incoming.send(group, message);
     if (result === 'noStream') this.#request(group, message);
@@ -404,7 +407,7 @@ export class PeerTransport implements Transport {
     if (node.link.send(group, message)) return;
     if (node.link.isOpen) this.#drops.queueFull++;
     else this.#drops.notConnected++;
-    // A lost heartbeat is repeated anyway; lost entries must be sent again.
+    // Heartbeats repeat anyway, but Raft must be notified to resend dropped entries.
     if (message.kind === 'appendEntriesRequest') this.#unreachable.set(to, true);
   }
 
@@ -435,7 +438,7 @@ export class PeerTransport implements Transport {
 
   #abortSnapshots(nodeUid: string): void {
     for (const [sender, to] of [...this.#senders]) {
-      if (to === nodeUid) sender.abort('the node is no peer any more');
+      if (to === nodeUid) sender.abort('the node is no longer a peer');
     }
   }
 }

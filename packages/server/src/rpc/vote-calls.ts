@@ -1,4 +1,4 @@
-/** RequestVote and TimeoutNow as unary calls; the answer of the replica comes some turns later. */
+/** RequestVote and TimeoutNow as unary RPCs. A vote call stays open until the replica responds. */
 import { CodecError } from '@cashe/codec';
 import type { ReplicaAddress, TimerHandle } from '@cashe/host';
 import {
@@ -27,7 +27,7 @@ import { callUnary, malformed } from './service.js';
 
 type OnMessage = (group: number, message: Message) => void;
 
-/** Asks for a vote; the answer, if one comes in time, goes to `onMessage`. */
+/** Requests a vote, and passes the response to `onMessage` if it arrives in time. */
 export function requestVote(
   client: Client,
   hello: PeerHello,
@@ -41,13 +41,13 @@ export function requestVote(
   const wire = { ...head, preVote, lastLogIndex, lastLogTerm, leadershipTransfer };
   const bytes = asBuffer(VoteRequest.encode(wire).finish());
   callUnary(client, 'requestVote', bytes, timeoutMs, (error, answer) => {
-    if (error !== null || answer === undefined) return; // As good as lost: Raft asks again.
+    if (error !== null || answer === undefined) return; // Raft retries lost vote requests.
     const message = readVoteResponse(request, answer);
     if (message !== undefined) onMessage(group, message);
   });
 }
 
-/** undefined when the answer cannot be read, which is as good as lost. */
+/** Returns undefined for a malformed response, which is treated as a lost message. */
 function readVoteResponse(
   request: RequestVoteRequest,
   bytes: Buffer,
@@ -72,7 +72,7 @@ function readVoteResponse(
   };
 }
 
-/** Asks for a campaign at once; whether it arrived shows in the election. */
+/** Asks a replica to start an election now, for a leader transfer. The response is ignored. */
 export function timeoutNow(
   client: Client,
   hello: PeerHello,
@@ -95,12 +95,12 @@ interface PendingVote {
   readonly callback: sendUnaryData<Buffer>;
 }
 
-/** Incoming RequestVote and TimeoutNow calls. */
+/** Serves incoming RequestVote and TimeoutNow calls. */
 export class VoteServer {
   readonly #options: TransportOptions;
   readonly #hellos: HelloExchange;
   readonly #mayCarry: (node: Sender, from: ReplicaAddress) => boolean;
-  /** By what identifies a campaign; bounded by pendingVotesMax. */
+  /** Open vote calls, keyed by `keyOf`. Limited to `pendingVotesMax`. */
   readonly #pending = new Map<string, PendingVote>();
 
   constructor(
@@ -123,12 +123,12 @@ export class VoteServer {
     const onMessage = this.#checked(request, call, callback);
     if (onMessage === undefined) return;
     const key = keyOf(group, from, to, term, preVote);
-    this.#settle(key, { code: status.ABORTED, details: 'asked again' });
+    this.#settle(key, { code: status.ABORTED, details: 'replaced by a newer request' });
     if (this.#pending.size >= this.#options.limits.pendingVotesMax) {
       callback({ code: status.RESOURCE_EXHAUSTED, details: 'too many vote requests' });
       return;
     }
-    const late = { code: status.DEADLINE_EXCEEDED, details: 'the replica did not answer' };
+    const late = { code: status.DEADLINE_EXCEEDED, details: 'the replica did not respond' };
     const { limits, scheduler } = this.#options;
     const timer = scheduler.after(limits.voteAnswerTimeoutMs, () => this.#settle(key, late));
     this.#pending.set(key, { group, from, to, timer, callback });
@@ -150,7 +150,7 @@ export class VoteServer {
     callback(null, asBuffer(TimeoutNowResult.encode({}).finish()));
   };
 
-  /** Hands the replica's decision to the node that asked; false when nobody waits for it. */
+  /** Sends the replica's vote to the candidate. Returns false if the call has already ended. */
   answer(group: number, message: RequestVoteResponse): boolean {
     const { from, to, requestTerm, preVote, term, voteGranted, clusterTimeTerm } = message;
     const key = keyOf(group, to, from, requestTerm, preVote);
@@ -166,12 +166,12 @@ export class VoteServer {
     });
   }
 
-  /** Tells a candidate that it is no member any more; false when it did not ask for a vote. */
+  /** Notifies a candidate that it was removed. Returns false if it has no open vote call. */
   answerGone(group: number, message: GoneNotice): boolean {
     const { to, term } = message;
     let found = false;
     for (const [key, vote] of this.#pending) {
-      // Whichever replica was asked: it may be this node's of before a rejoin.
+      // Ignore the recipient id: the candidate may know this node by its id before a rejoin.
       if (vote.group !== group || vote.from !== to) continue;
       const none = { clusterTimeMs: 0, clusterTimeTerm: 0 };
       const gone = { term, voteGranted: false, ...none, gone: true };
@@ -180,13 +180,13 @@ export class VoteServer {
     return found;
   }
 
-  /** Ends what waits. */
+  /** Fails all open vote calls. */
   close(): void {
     const stopping = { code: status.UNAVAILABLE, details: 'the node is stopping' };
     for (const key of [...this.#pending.keys()]) this.#settle(key, stopping);
   }
 
-  /** Where the message goes, if its sender's hello is right; otherwise the call is answered. */
+  /** Verifies the sender and returns the message handler. Otherwise rejects the call. */
   #checked(
     request: VoteRequest | TimeoutNow,
     call: object,
@@ -198,9 +198,9 @@ export class VoteServer {
       return undefined;
     }
     const { group, from, to } = request;
-    const hello = request.hello!; // Checked, hence there.
+    const hello = request.hello!; // `check` rejects a missing hello.
     if (from === 0 || to === 0 || !this.#mayCarry(hello, { group, replicaId: from })) {
-      const details = `replica ${from} is not of node ${shownName(hello.nodeId)}`;
+      const details = `replica ${from} does not belong to node ${shownName(hello.nodeId)}`;
       callback({ code: status.FAILED_PRECONDITION, details });
       return undefined;
     }
