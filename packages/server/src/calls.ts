@@ -1,5 +1,7 @@
 // @cashe/server/calls is internal: it may change in any release.
-/** What a program that calls nodes shares with them, light enough for each command to load. */
+/**
+ * Helpers that the CLI shares with the server. They load quickly, as every command imports them.
+ */
 
 export { ConfigError } from './config/errors.js';
 export { describeFailure } from './failure.js';

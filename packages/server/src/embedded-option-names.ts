@@ -1,7 +1,9 @@
 import { misspelledOption } from '@cashe/codec';
 import { ConfigError } from './config/errors.js';
 
-/** Names from the command line or from other servers, in lower case, with the option they mean. */
+/**
+ * Maps option names from the command line or other servers, in lower case, to embedding options.
+ */
 const otherNames: ReadonlyMap<string, string> = new Map([
   ['listenaddr', 'listen'],
   ['raftaddr', 'raftListen'],

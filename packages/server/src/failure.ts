@@ -1,11 +1,11 @@
-/** How a failure is told: one line for what an operator can act on, a trace for a bug. */
+/** Formats fatal errors: one line for an operational error, plus a stack trace for a bug. */
 import { ConfigError } from './config/errors.js';
 import { AddressInUseError, BindError, errorCode } from './net/errors.js';
 
 interface Failure {
   readonly line: string;
   readonly exitCode: 1 | 2;
-  /** Only of what nobody foresaw. */
+  /** The stack trace, set only for unexpected errors. */
   readonly trace: string | undefined;
 }
 
@@ -17,12 +17,12 @@ export function describeFailure(error: unknown): Failure {
   if (!isErrorLike(error)) return { line: String(error), exitCode: 1, trace: undefined };
   const system = systemError(error);
   if (system !== undefined) return { line: system, exitCode: 1, trace: undefined };
-  // Our typed errors have a name of their own and a message for people; the language's do not.
+  // Cashe's own error classes have user-facing messages. Built-in errors indicate a bug.
   const isForeseen = !unforeseenErrors.has(error.name);
   return { line: error.message, exitCode: 1, trace: isForeseen ? undefined : error.stack };
 }
 
-/** The language's, and those of our own that only a bug raises. */
+/** Names of errors that indicate a bug: the built-in errors and Cashe's assertion failures. */
 const unforeseenErrors: ReadonlySet<string> = new Set([
   'InvariantError',
   'AssertionFailure',
@@ -44,7 +44,7 @@ interface ErrorLike {
   readonly path?: unknown;
 }
 
-/** Errors of Node's core need not be instances of this realm's Error. */
+/** Avoids `instanceof`, because errors from Node.js core may come from another realm. */
 function isErrorLike(error: unknown): error is ErrorLike {
   return typeof error === 'object' && error !== null && 'message' in error && 'name' in error;
 }

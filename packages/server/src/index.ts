@@ -1,4 +1,6 @@
-/** @cashe/server: nodes inside another program. The `cashe` command is `bin/cashe.mjs`. */
+/**
+ * @cashe/server: the API for embedding nodes in a program. The `cashe` command is `bin/cashe.mjs`.
+ */
 
 export type { HostConfig, Logger } from '@cashe/host';
 export type {

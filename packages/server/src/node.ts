@@ -1,4 +1,4 @@
-/** The composition root: one node, from options to a running server (the embedding API). */
+/** Starts one node from fully resolved options. */
 
 import type { Logger } from '@cashe/host';
 import type { NodeOptions, RunningNode } from './config/options.js';
@@ -6,9 +6,9 @@ import { NodeRuntime, type NodeTuning } from './node/runtime.js';
 import { createLogger } from './telemetry/log.js';
 
 /**
- * Starts a node in this process. It resolves once the ports are bound; `ready` of the result
- * settles when the node serves for the first time. Rejects when it cannot start: the message is
- * one line for people. Several nodes may run in one process, each with its own data directory.
+ * Starts a node in this process and resolves once its ports are bound. The result's `ready` promise
+ * resolves when the node first serves requests. If the node cannot start, this rejects with a
+ * one-line, user-facing message. Each node in a process needs its own data directory.
  */
 export async function startNode(
   options: NodeOptions,

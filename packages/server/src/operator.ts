@@ -1,5 +1,5 @@
 // @cashe/server/operator is internal: it may change in any release.
-/** What a program that manages a cluster shares with its nodes: settings, access, channels. */
+/** Helpers that the CLI's admin commands share with the server: settings, access and channels. */
 
 export { newToken, tokenSha256 } from './frontends/shared/tokens.js';
 export { endingWithChannel } from './net/grpc-js/ending-credentials.js';

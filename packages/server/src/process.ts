@@ -1,5 +1,5 @@
 // @cashe/server/process is internal: it may change in any release.
-/** What a process needs that is a node, or looks at one's data. */
+/** Entry points for the CLI commands that run a node or open its data directory. */
 
 export { openRecovery, type Recovery, type RecoveryReport } from './node/offline/recover.js';
 export { RecoveryRefusal } from './node/offline/survivor.js';

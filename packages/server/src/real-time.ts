@@ -1,4 +1,4 @@
-/** Time and chance as Node.js has them, for the host and for the node's own sessions. */
+/** The production clock, scheduler and random source, for the host and the proxy sessions. */
 import { randomBytes } from 'node:crypto';
 import { type Random, type Scheduler as SessionScheduler, soonOf } from '@cashe/client/core';
 import type { Clock, Scheduler, TimerHandle } from '@cashe/host';
@@ -8,7 +8,7 @@ export const realClock: Clock = {
   wallMs: () => Date.now(),
 };
 
-/** Node.js fires a timer with a longer delay after 1 ms. */
+/** The longest delay that `setTimeout` supports. Longer delays fire after 1 ms. */
 const timerMsMax = 2 ** 31 - 1;
 
 export const realScheduler: Scheduler & SessionScheduler = {
@@ -21,13 +21,13 @@ export const realScheduler: Scheduler & SessionScheduler = {
   cancel: (timer) => (timer as TimerHandle).cancel(),
 };
 
-/** For the turns of one node. */
+/** Creates the scheduler for one node's host loop. */
 export function turnScheduler(): Scheduler {
   return { ...realScheduler, soon: soonOf({ afterCallback, defer: realScheduler.defer }) };
 }
 
 function afterCallback(run: () => void): void {
-  // Asked for by a continuation, the next tick comes when all continuations are over.
+  // Calling `nextTick` from a microtask makes `run` wait until all microtasks have finished.
   void Promise.resolve(run).then(process.nextTick);
 }
 

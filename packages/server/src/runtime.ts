@@ -1,14 +1,14 @@
 // @cashe/server/runtime is internal: it may change in any release.
 /**
- * @cashe/server/runtime: how Node.js is best started for a node. V8 and malloc read these options
- * only when a process starts; what each is worth stands in docs/performance.md, "The runtime".
+ * The recommended V8 flags and malloc settings for a server process. They take effect only at
+ * process start. See docs/performance.md.
  */
 import { availableParallelism } from 'node:os';
 import { nodeMemory } from './config/memory.js';
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
-/** As `fork` of `node:child_process` takes them. */
+/** Options for `fork` of `node:child_process`. */
 export interface Runtime {
   readonly execArgv: readonly string[];
   readonly env: Variables;
@@ -21,41 +21,41 @@ interface Machine {
 }
 
 const MIB = 1024 * 1024;
-/** As many as Node.js has by itself. */
+/** The default size of Node.js's V8 thread pool. */
 const HELPER_THREADS_MAX = 4;
-/** With less, no memory is given for speed: the formulas of config/memory.ts leave none. */
+/** With less memory, the budget in config/memory.ts leaves none to trade for speed. */
 const AMPLE_BYTES = 2048 * MIB;
 
-/** Other C libraries than glibc do not read them. */
+/** C libraries other than glibc ignore these settings. */
 const MALLOC_TUNABLES = [
-  // One fault, and one place in the processor's tables, for each 2 MiB of entries.
+  // Use huge pages: one page fault and one TLB entry per 2 MiB of cached data.
   'glibc.malloc.hugetlb=1',
-  // The engine's pages go back to the system at once; the buffers of messages are used again.
+  // Return the store's large pages to the OS immediately, but reuse message buffers.
   'glibc.malloc.mmap_threshold=2000000',
   `glibc.malloc.trim_threshold=${32 * MIB}`,
 ].join(':');
 
-/** Adds to what is given; an option that is stated there, or in NODE_OPTIONS, stays as it is. */
+/** Adds the recommended options, except those already set in `execArgv` or NODE_OPTIONS. */
 export function runtimeForNode(
   execArgv: readonly string[] = [],
   env: Variables = process.env,
   { cores, memoryBytes, nodeVersion }: Machine = thisMachine(),
 ): Runtime {
-  // Another V8 may lack one of the options, and would not start.
+  // Other Node.js versions may not know one of these flags and would fail to start.
   if (!nodeVersion.startsWith('24.')) return { execArgv, env };
   const stated = `${execArgv.join(' ')} ${env['NODE_OPTIONS'] ?? ''}`.replaceAll('_', '-');
   const isAmple = memoryBytes >= AMPLE_BYTES;
   const options = [
-    // Compilers and collector leave a core to the loop.
+    // Keep V8's compiler and GC threads from taking the event loop's core.
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
-    // Buffers are freed with the new objects that hold them, so those are collected early.
+    // A small young generation is collected often, which frees dead Buffers sooner.
     '--max-semi-space-size=4',
-    // Once a busy moment made V8 put some arrays among the old objects, all that they ever held
-    // outlives them there: a follower copied every op it received.
+    // After a load spike, V8 can start allocating short-lived arrays in the old generation.
+    // Everything they refer to then survives minor GCs, including each op that a follower receives.
     '--no-allocation-site-pretenuring',
-    // Buffers count towards the heap's limit: a low one is reached several times a second.
+    // Buffers count toward the heap limit. A low initial limit causes several major GCs a second.
     ...(isAmple && !/old-space|heap-size/.test(stated) ? ['--initial-old-space-size=128'] : []),
-    // What elects and leads may have run last a week ago, and is waited for by everybody.
+    // Keep the bytecode of rarely run code, so that an election does not wait for recompilation.
     '--no-flush-bytecode',
     '--max-inlined-bytecode-size-cumulative=2400',
   ];

@@ -1,7 +1,6 @@
 /**
- * What the simulator and the host's tests need beside the host: the real log, snapshot files,
- * records and Session streams, to run over doubles of disk and network. No part of the public
- * surface; may change with any release.
+ * Internal exports for the simulator and the host's tests, which run the real WAL, snapshots,
+ * bootstrap and Session streams on a simulated disk and network. They may change in any release.
  */
 export type { Founder } from './config/options.js';
 export { defaultSessionLimits } from './frontends/shared/limits.js';

@@ -1,4 +1,4 @@
-/** Where this node listens, which addresses it tells others, and where it asks founders. */
+/** This node's listen and advertised addresses, and the routes to the initial members. */
 import { FORMAT_VERSION } from '@cashe/codec';
 import { advertisedAddress, type BindPlan, bindPlan, thisMachine } from '../config/listen.js';
 import { localAddressTowards } from '../config/local-address.js';
@@ -26,7 +26,7 @@ export class AddressBook implements LocalIdentity {
     this.#options = options;
   }
 
-  /** Known once the ports are bound. */
+  /** The advertised client address. Empty until the ports are bound. */
   get clientAddress(): string {
     return this.#clientAddress;
   }
@@ -45,7 +45,7 @@ export class AddressBook implements LocalIdentity {
     };
   }
 
-  /** Founders are peers from the first question on: a route to one counts already then. */
+  /** The address to dial for an initial member. Peer routes also apply during bootstrap. */
   routeTo(founderAddress: string): string {
     const { founders, peerRoutes } = this.#options;
     const founder = founders?.find(({ raft }) => raft === founderAddress);

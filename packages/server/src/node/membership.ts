@@ -1,4 +1,4 @@
-/** What a node does about its own membership: keep its record true, hand over, leave. */
+/** A node's own membership tasks: updating its record, leaving, and leader transfer at shutdown. */
 import { FORMAT_VERSION, Outcome } from '@cashe/codec';
 import {
   type AdminResponse,
@@ -18,17 +18,17 @@ import { type Pausing, pause } from './bootstrap/admission.js';
 const UPDATE_MS = 5_000;
 const UPDATE_AGAIN_MS = 10_000;
 const LEAVE_MS = 60_000;
-/** Longest wait to hear of the own removal when the answer to it was lost. */
+/** How long to wait for a removal notice if the response to the leave request was lost. */
 const GONE_NOTICE_MS = 15_000;
-/** Longest wait for another leader while stopping. */
+/** How long shutdown waits for leader transfers. */
 const LEADER_TRANSFER_MS = 2_000;
 const LEADER_TRANSFER_STEP_MS = 10;
-/** For the new leader's first answers, before it and clients have lost connections to see to. */
+/** A grace period in which the new leader starts serving before this node's connections close. */
 const SUCCESSOR_MS = 50;
 
 /**
- * A restart may have changed the addresses and the zone that group 0 knows, or what formats this
- * node applies; tried until it knows them.
+ * Updates this node's record in the meta group if a restart changed its addresses, zone or
+ * supported format version. Retries until the update succeeds.
  */
 export function keepRecordCurrent(
   calls: Pick<NodeCalls, 'admin' | 'serving' | 'topology' | 'onServing' | 'onTopology'>,
@@ -74,8 +74,9 @@ export function keepRecordCurrent(
 }
 
 /**
- * Asks the leader to remove this node; rejects with the reason when it may not go. The answer can
- * be lost, since a removed node is cut off: then it hears that it is gone, and ends (R8).
+ * Asks the leader to remove this node, and rejects with the reason if it cannot leave. The response
+ * can be lost because a removed node is cut off. In that case the node learns of its removal from a
+ * peer and shuts down, which also counts as success.
  */
 export async function leaveCluster(
   calls: Pick<NodeCalls, 'admin'>,
@@ -86,11 +87,11 @@ export async function leaveCluster(
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     calls.admin(call, byNode(nodeId), LEAVE_MS, resolve);
   });
-  // A node whose disk fails meanwhile ends without an answer.
+  // The node can shut down before the response arrives, for example after a disk failure.
   const answer = await Promise.race([asked, closed]);
   if (answer.kind !== 'admin') {
     if (answer.kind === 'removed') return;
-    throw new Error('the node ended before it was removed');
+    throw new Error('the node stopped before it was removed');
   }
   if (answer.result === 'removed') return;
   if (answer.result !== 'refused') throw new Error('not removed');
@@ -99,7 +100,7 @@ export async function leaveCluster(
   throw new Error(answer.message);
 }
 
-/** Undefined when it does not come in time. */
+/** Resolves with the node's exit reason, or with undefined after `withinMs`. */
 function endOf(closed: Promise<ExitReason>, withinMs: number): Promise<ExitReason | undefined> {
   return new Promise((resolve) => {
     const timer = realScheduler.after(withinMs, () => resolve(undefined));
@@ -110,7 +111,7 @@ function endOf(closed: Promise<ExitReason>, withinMs: number): Promise<ExitReaso
   });
 }
 
-/** What handing over needs of the host. */
+/** The part of the host that leader transfer uses. */
 interface LeadingHost {
   readonly replicas: ReadonlyMap<number, LeadingReplica>;
   wake(): void;
@@ -126,15 +127,15 @@ interface LeadingReplica {
 }
 
 interface LeaderTransferOptions {
-  /** Whether messages to the replica can leave now. */
+  /** Whether there is an open connection to the replica's node. */
   isConnected(replica: ReplicaAddress): boolean;
   readonly deadlineMs: number;
   readonly log: Logger;
 }
 
 /**
- * Moves what this node leads to the voter that is furthest. Ends when others lead, when nobody is
- * there who could (the last node of a cluster that stops), or with the time.
+ * Transfers each leadership of this node to the most up-to-date voter. Returns when all are
+ * transferred, when no voter is available to take over, or on a timeout.
  */
 export async function handOver(host: LeadingHost, options: LeaderTransferOptions): Promise<void> {
   const led = [...host.replicas.values()].filter((one) => one.leads && otherVoters(one).length > 0);
@@ -157,19 +158,19 @@ export async function handOver(host: LeadingHost, options: LeaderTransferOptions
   if (restMs > 0) await new Promise<void>((resolve) => realScheduler.after(restMs, resolve));
 }
 
-/** Another replica leads now. */
+/** Whether another replica is now the leader. */
 function isTaken(replica: LeadingReplica): boolean {
   return !replica.leads && replica.leaderId !== 0;
 }
 
-/** Asks the best voter that could serve to take over; false when there is none to wait for. */
+/** Starts a leader transfer to the best connected voter. Returns false if there is none. */
 function offer(replica: LeadingReplica, { isConnected }: LeaderTransferOptions): boolean {
   const { group } = replica;
   const answers = (replicaId: ReplicaId): boolean => isConnected({ group, replicaId });
   if (!replica.leads) return otherVoters(replica).some(answers);
   const best = replica.raft.ablePeers().find((peer) => !peer.learner && answers(peer.replicaId));
   if (best === undefined) return false;
-  // 'pending' while an earlier offer has not timed out.
+  // Has no effect while an earlier transfer is still pending.
   replica.raft.transferLeadership(best.replicaId);
   return true;
 }

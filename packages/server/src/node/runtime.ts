@@ -1,4 +1,4 @@
-/** A node while it runs: what it is made of, how it gets into its cluster, and how it ends. */
+/** A running node: wires its components together, enters the cluster, and shuts down. */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { askedError, FORMAT_VERSION } from '@cashe/codec';
@@ -61,24 +61,24 @@ import { Observation } from './wiring/telemetry.js';
 import { loadMaterial, openStorage, peerLimits, portTls } from './wiring/tls.js';
 import { hostSettings, storageSizes } from './wiring/tuning.js';
 
-/** For tests and measurements; everything has a default. */
+/** Overrides of internal limits and timers, for tests and benchmarks. */
 export interface NodeTuning {
   readonly host?: Partial<HostConfig>;
   readonly storage?: Partial<StorageSizes>;
   readonly transport?: Partial<TransportLimits>;
   readonly api?: Partial<GrpcLimits>;
   readonly memory?: NodeMemory;
-  /** How often certificate files are looked at. */
+  /** How often certificate files are checked for changes. */
   readonly certificatePollMs?: number;
 }
 
-/** What a node is handed open, and closes. */
+/** Resources that are opened before the node is constructed, and that the node closes. */
 interface Owned {
   readonly storage: Storage;
   readonly material: TlsMaterial | undefined;
 }
 
-/** Time for peers' connections to end by themselves. */
+/** The grace period for peer connections to close at shutdown. */
 const PEER_GRACE_MS = 500;
 /** Timeout of a recovery notice to a former member. */
 const NOTICE_MS = 5_000;
@@ -91,7 +91,7 @@ export class NodeRuntime implements RunningNode {
   readonly #log: Logger;
   readonly #config: HostConfig;
   readonly #storage: Storage;
-  /** undefined: no TLS. */
+  /** Undefined without TLS. */
   readonly #material: TlsMaterial | undefined;
   readonly #calls: NodeCalls;
   readonly #access: NodeAccess;
@@ -185,7 +185,7 @@ export class NodeRuntime implements RunningNode {
     this.#transport.serveIntroductions(this.#introductions);
   }
 
-  /** Binds the ports; everything after that goes on in the background. */
+  /** Resolves once the ports are bound. The node enters its cluster in the background. */
   static async start(options: NodeOptions, log: Logger, tuning: NodeTuning): Promise<NodeRuntime> {
     const sizes = { ...storageSizes(options.raft), ...tuning.storage };
     const material = await loadMaterial(options, log, tuning.certificatePollMs);
@@ -245,7 +245,7 @@ export class NodeRuntime implements RunningNode {
     });
   }
 
-  // ---- into the cluster ----
+  // ---- Startup ----
 
   async #enter(existing: Admission | undefined): Promise<void> {
     try {
@@ -296,7 +296,7 @@ export class NodeRuntime implements RunningNode {
     const { genesis, identity } = admission;
     const unfit = tailError(this.#options.raft, genesis.settings.valueBytesMax);
     if (unfit !== undefined) throw new AdmissionError(unfit);
-    this.#waitFor('its log to be read back');
+    this.#waitFor('its log to be replayed');
     const openLog = await this.#storage.log(admission);
     const { nodeUid } = this.#storage;
     const own = { ...clusterIdentity(admission, nodeUid), raftAddress: this.raftAddress };
@@ -377,7 +377,7 @@ export class NodeRuntime implements RunningNode {
     });
   }
 
-  /** A recovered node counts this node's id and address among its former members. */
+  /** Handles a notice that this node's id and address belonged to a now recovered cluster. */
   #onRecovery(notice: RecoveryNotice, clusterId: string): void {
     if (notice.clusterId === clusterId || this.#hasReportedRecovery) return;
     this.#hasReportedRecovery = true;
@@ -415,7 +415,10 @@ export class NodeRuntime implements RunningNode {
     };
   }
 
-  /** R25: the data directory was lost, and the node founded a cluster of its own by mistake. */
+  /**
+   * Stops a single-node cluster that another cluster counts as a member. Such a node has lost its
+   * data directory and bootstrapped by mistake.
+   */
   #onForeignCluster(clusterId: string): void {
     const founders = this.#admission?.genesis.founders.length ?? 0;
     if (founders !== 1 || this.#calls.topology().members.length !== 1) return;
@@ -429,7 +432,7 @@ export class NodeRuntime implements RunningNode {
 
   #status(): NodeView {
     const { members: records, replicas } = this.#calls.topology();
-    // Without a leader the records cannot follow a change of address, but peers announce theirs.
+    // Prefer the addresses that peers announce: the records cannot be updated without a leader.
     const peers = this.#cluster?.members() ?? [];
     const members = records.map((record) => {
       const { clientAddress, raftAddress } =
@@ -452,7 +455,7 @@ export class NodeRuntime implements RunningNode {
     };
   }
 
-  // ---- the end ----
+  // ---- Shutdown ----
 
   async stop(): Promise<void> {
     if (this.#options.leaveOnExit && this.#cluster !== undefined && this.#ending === undefined) {
@@ -490,13 +493,13 @@ export class NodeRuntime implements RunningNode {
     const drainMs = failed ? 0 : this.#options.drainMs;
     const deadlineMs = realClock.nowMs() + drainMs;
     this.#stopping.abort();
-    // NOT_SERVING at once, so that clients turn away; calls are served until another node leads.
+    // Report NOT_SERVING so that clients move away, but keep serving during leader transfer.
     this.#grpc.announceStop();
     if (!failed && this.#cluster !== undefined) {
       const isConnected = this.#transport.isConnected.bind(this.#transport);
       await handOver(this.#cluster.host, { isConnected, deadlineMs, log: this.#log });
     }
-    // Whatever fails on the way down, the rest is still ended, and `closed` settles.
+    // Every step runs even if an earlier step fails, so `closed` always resolves.
     this.#http?.stopAccepting();
     await this.#attempt('calls drained', () =>
       this.#grpc.drain(Math.max(0, deadlineMs - realClock.nowMs())),
@@ -518,7 +521,7 @@ export class NodeRuntime implements RunningNode {
     }
   }
 
-  /** No turn runs any more; what is being written gets written, if the disk still answers. */
+  /** Stops the host's loop, waits for the last WAL write, and records a removal on disk. */
   async #stopHost(reason: ExitReason): Promise<void> {
     const cluster = this.#cluster;
     if (cluster === undefined) return;

@@ -1,10 +1,10 @@
 import type { Logger } from '@cashe/host';
 import { insecureWarning } from '../config/listen.js';
 
-/** Majors of Node.js that Cashe runs on and that get no security fixes any more. */
+/** Node.js major versions that Cashe runs on but that no longer get security fixes. */
 const abandonedMajors: ReadonlySet<number> = new Set([20, 21, 23]);
 
-/** What every start says, once, as long as it is so. */
+/** Logs startup warnings about `--insecure` and end-of-life Node.js versions. */
 export function warnAtStart(log: Logger, insecure: boolean, nodeVersion: string): void {
   const warning = insecureWarning(insecure);
   if (warning !== undefined) log.warn(warning);

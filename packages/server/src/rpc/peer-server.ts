@@ -47,7 +47,7 @@ export class PeerServer {
       windowBytes,
       onRejected: (rejection) => rejections.note(rejection),
       onRefused: (address) => {
-        logger.warn('peer connection rejected: too many connections', { address, connectionsMax });
+        logger.warn('a connection of a peer was refused', { address, connectionsMax });
       },
     });
     this.#guardTraffic();
@@ -61,7 +61,7 @@ export class PeerServer {
     const { limits, logger } = this.#options;
     const streaming = Object.values(rawRaftService).filter(({ requestStream }) => requestStream);
     const onRefused = quietly((reason: TrafficRejection) => {
-      logger.warn('peer stream closed by a traffic limit', { reason });
+      logger.warn('a stream of a peer was ended', { reason });
     });
     const guard = new TrafficGuard({
       limits: limits.traffic,
@@ -71,7 +71,7 @@ export class PeerServer {
       onRefused,
     });
     if (!guard.watch(this.#server)) {
-      logger.warn('memory limits for peer traffic are disabled: unsupported grpc-js version');
+      logger.warn('what peers may make this node hold is not bounded: grpc-js is not as known');
     }
   }
 

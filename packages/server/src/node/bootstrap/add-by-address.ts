@@ -1,7 +1,7 @@
 /**
- * Adds a node by its raft address (R25): asks there who it is, has the leader admit it as any
- * joiner, and hands it the genesis record. Whatever breaks in between, asking again goes on from
- * there: admission is idempotent, and the node keeps what it was handed before it answers.
+ * Adds a node by its Raft address: asks the node for its identity, has the leader add it as a
+ * member, and sends it the genesis record. The operation can be retried after any failure, because
+ * adding a member is idempotent and the node persists its admission before it responds.
  */
 import { Code, Outcome } from '@cashe/codec';
 import type { AdminCall, AdminResponse, Calls, LeaveSignal, Requester } from '@cashe/host';
@@ -17,15 +17,15 @@ import { isUid, isZone, zoneAllowed } from '../../wire/ids.js';
 import { type AdmissionContext, pause } from './admission.js';
 import { recordsOf } from './records.js';
 
-/** Longest wait for one answer of the node. */
+/** The timeout of each RPC to the new node. */
 const ASK_MS = 5_000;
-/** Pause before it is told again. */
+/** The delay between attempts to deliver the admission. */
 const RETRY_MS = 200;
 
 interface AddingPorts extends Pick<AdmissionContext, 'scheduler' | 'random' | 'signal'> {
   readonly calls: Calls;
   readonly nowMs: () => number;
-  /** Encoded GenesisRecord of this node's cluster; undefined: it has none yet. */
+  /** The cluster's encoded GenesisRecord, or undefined if this node has no cluster yet. */
   readonly genesisRecord: () => Uint8Array | undefined;
   introduce(address: string, request: Introducing, timeoutMs: number): Promise<Introduced>;
   admit(address: string, request: Admitting, timeoutMs: number): Promise<void>;
@@ -56,17 +56,17 @@ export async function addByAddress(
   if (hello === undefined || genesisRecord === undefined) {
     return refused(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
   }
-  // Before anything is dialled for somebody who may not add members.
+  // Check permissions first, so that an unauthorized client cannot make this node dial out.
   const denied = calls.checkNodeAdmin(origin, 'addMember');
   if (denied !== undefined) return refused(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
-  // Nodes of the release before join only when what they were told to have is the same.
+  // Nodes of the previous release join only if these settings match their own.
   const cache = settings && cacheSettings(settings);
   const request = { nodeId, genesisRecord, cache };
   const timeoutMs = Math.min(ASK_MS, remainingMs);
   const found = await answered(ports.introduce(raftAddress, request, timeoutMs));
   if (typeof found === 'string') {
-    return refused(Code.UNAVAILABLE, `no node answers at ${raftAddress} (${found})`);
+    return refused(Code.UNAVAILABLE, `no node responds at ${raftAddress} (${found})`);
   }
   const problem = rejectionOf(found, added, hello.clusterId);
   if (problem !== undefined) return problem;
@@ -89,7 +89,7 @@ function addMemberCall(found: Introduced, clusterId: string): AddMember {
   return { kind: 'addMember', ...node, clusterId, rejoin: false, roomBytes, zone };
 }
 
-/** Why the node that answered is not admitted; undefined: it may be. */
+/** Returns an error response if the node that responded cannot be added. */
 function rejectionOf(
   found: Introduced,
   added: Added,
@@ -101,7 +101,7 @@ function rejectionOf(
   if (!isUid(found.nodeUid)) return bad(`${raftAddress} has no nodeUid`);
   for (const address of [found.clientAddress, found.raftAddress]) {
     const parsed = parseAddress(address, 'advertise');
-    if (!parsed.ok) return bad(`the address that node ${nodeId} tells: ${parsed.problem}`);
+    if (!parsed.ok) return bad(`node ${nodeId} advertises an invalid address: ${parsed.problem}`);
   }
   if (!isZone(found.zone)) return bad(`the zone of node ${nodeId} has to be ${zoneAllowed}`);
   if (found.clusterId === clusterId) return undefined;
@@ -110,12 +110,15 @@ function rejectionOf(
     return refused(Code.CLUSTER_MISMATCH, message);
   }
   if (!found.waiting) {
-    return bad(`node ${nodeId} does not wait to be added: start it with --wait-for-join`);
+    return bad(`node ${nodeId} is not waiting to be added: start it with --wait-for-join`);
   }
   return found.problem === '' ? undefined : bad(`node ${nodeId}: ${found.problem}`);
 }
 
-/** Tells the node until it has it, the time is over or the caller leaves; undefined: it has it. */
+/**
+ * Delivers the admission, retrying until it succeeds, times out or is cancelled. Returns the last
+ * error message, or undefined on success.
+ */
 async function tell(
   ports: AddingPorts,
   address: string,
@@ -133,7 +136,7 @@ async function tell(
   }
 }
 
-/** What was answered, or why nothing was. */
+/** Returns the call's result, or the error message if it fails with an IntroductionError. */
 async function answered<T>(call: Promise<T>): Promise<T | string> {
   try {
     return await call;
@@ -148,8 +151,8 @@ function refused(code: Code, message: string): AdminResponse {
 }
 
 function notTold(nodeId: string, reason: string): AdminResponse {
-  const message = `the cluster admitted node ${nodeId}, which could not be told (${reason})`;
+  const message = `the cluster admitted node ${nodeId} but could not notify it (${reason})`;
   const code = Code.UNAVAILABLE;
   const outcome = Outcome.UNKNOWN;
-  return { kind: 'admin', result: 'refused', code, outcome, message: `${message}: ask again` };
+  return { kind: 'admin', result: 'refused', code, outcome, message: `${message}: try again` };
 }

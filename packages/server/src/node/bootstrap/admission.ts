@@ -1,4 +1,4 @@
-/** What a node has once it belongs to a cluster, however it got there (R25). */
+/** The records that make a node a cluster member, whether it bootstrapped or joined. */
 import type { ClusterIdentity, LeaveSignal, Scheduler } from '@cashe/host';
 import type { Genesis, Identity } from './records.js';
 
@@ -7,7 +7,7 @@ export interface Admission {
   readonly identity: Identity;
 }
 
-/** The admission as the replicas need it. */
+/** Converts an admission to the identity that the host uses. */
 export function clusterIdentity(
   { genesis, identity }: Admission,
   nodeUid: string,
@@ -24,35 +24,35 @@ export function clusterIdentity(
   };
 }
 
-/** The node cannot get into a cluster, and waiting would not help. */
+/** The node cannot enter a cluster, and retrying would not help. */
 export class AdmissionError extends Error {
   override readonly name = 'AdmissionError';
 }
 
-/** What a loop with pauses needs. */
+/** The dependencies of a retry loop. */
 export interface Pausing {
-  /** Ends the attempt: the node is being stopped. */
+  /** Aborted when the node is stopping. */
   readonly signal: AbortSignal;
   readonly scheduler: Pick<Scheduler, 'after'>;
-  /** Between 0 and 1. */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
 }
 
-/** What founding and joining need of the node. */
+/** The node's identity and hooks, as needed for bootstrapping or joining a cluster. */
 export interface AdmissionContext extends Pausing {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly clientAddress: string;
   readonly raftAddress: string;
-  /** As the host's `Room` has it. */
+  /** The node's memory budget for cached data, in bytes. */
   readonly roomBytes: number;
-  /** As its record has it. */
+  /** The node's availability zone (`node.zone`). */
   readonly zone: string;
-  /** For people: log (once per text) and Status. */
+  /** Reports what startup is waiting for, in the node's status and once in the log. */
   waitFor(what: string): void;
 }
 
-/** Resolves after about `ms`, with jitter, or at once when a signal says so. */
+/** Sleeps for `ms` with ±25% jitter. Resolves early if any of `signals` aborts. */
 export function pause(
   { scheduler, random }: Omit<Pausing, 'signal'>,
   ms: number,

@@ -1,4 +1,4 @@
-/** How a node gets into a cluster (R25): it is in one already, founds one, or joins one. */
+/** Decides how a node enters a cluster: it resumes its membership, bootstraps, or joins. */
 
 import type { NodeOptions } from '../../config/options.js';
 import type { BootstrapResponse, FoundHandler, FoundRequest } from '../../rpc/index.js';
@@ -10,12 +10,12 @@ import { join, type MemberClient } from './join.js';
 import type { GenesisTerms, Identity } from './records.js';
 import { WaitingForJoin } from './waiting-for-join.js';
 
-/** What a node is started with, as far as it matters here. */
+/** The node options that affect bootstrapping and joining. */
 type AdmittingOptions = Pick<NodeOptions, 'id' | 'dataDir' | 'join' | 'founders' | 'rejoin'>;
 
-/** How a node reaches founders and members. */
+/** The interfaces through which a node reaches initial members and existing members. */
 export interface AdmissionPorts {
-  /** What a cluster founded by this node starts with. */
+  /** The initial configuration, used if this node bootstraps a cluster. */
   readonly terms: GenesisTerms;
   readonly randomBytes: (count: number) => Uint8Array;
   serveFounders(handler: FoundHandler): void;
@@ -24,15 +24,16 @@ export interface AdmissionPorts {
     request: FoundRequest,
     timeoutMs: number,
   ): Promise<BootstrapResponse>;
-  /**
-   * Given when the node is to wait until it is added: members that ask are told so from now on.
-   */
+  /** Set with `--wait-for-join`. Registers the handler through which a member adds this node. */
   readonly serveWaiting?: ((waiting: WaitingForJoin) => void) | undefined;
-  /** Speaks to a client port. */
+  /** Connects to a member's client port. */
   dial(address: string): MemberClient;
 }
 
-/** A directory that can be used as it is, or why not. Throws AdmissionError. */
+/**
+ * Returns the membership stored in the data directory, or undefined if the node must bootstrap or
+ * join. Throws AdmissionError if this node cannot use the directory.
+ */
 export function existingAdmission(
   options: AdmittingOptions,
   storage: Storage,
@@ -58,7 +59,7 @@ export function existingAdmission(
   return undefined;
 }
 
-/** Founds or joins; undefined when the node was stopped meanwhile. */
+/** Bootstraps or joins a cluster. Returns undefined if the node is stopped first. */
 export async function admit(
   options: AdmittingOptions,
   context: AdmissionContext,
@@ -101,7 +102,7 @@ export async function admit(
   return through(result.addresses);
 }
 
-/** Empty: this node is a founder. */
+/** The client addresses to join through. Empty if this node takes part in the bootstrap. */
 function joinAddresses(
   options: AdmittingOptions,
   context: AdmissionContext,

@@ -1,7 +1,8 @@
 /**
- * Genesis (R25): the founders of one file find each other. Once all are up and blank, the first in
- * the file writes the genesis record and hands it over; who is named in a record by its nodeUid
- * adopts it, however late; who is not joins as a new node.
+ * Cluster bootstrap. The initial members listed in the configuration poll each other. Once all are
+ * running with empty data directories, the first in the list creates the genesis record and
+ * distributes it. A node whose uid is in the record adopts it, no matter how late. Any other node
+ * joins as a new member. See docs/internals.md#membership.
  */
 import { createHash } from 'node:crypto';
 import { memoryBudgetError, type Room } from '@cashe/host';
@@ -23,15 +24,15 @@ import {
   readGenesis,
 } from './records.js';
 
-/** Each question is a new connection: nodes that get little of a processor need seconds for one. */
+/** The RPC timeout. Each RPC opens a connection, which can take seconds on a CPU-starved node. */
 const ASK_MS = 5000;
 const ROUND_MS = 200;
-/** Between rounds, however many ask: a node that is flooded must not flood the others. */
+/** The minimum delay between polling rounds, so that a flood of requests is not amplified. */
 const ROUND_MS_MIN = 20;
 
 type BootstrapResult =
   | { readonly kind: 'founded'; readonly admission: Admission }
-  /** A cluster exists that does not know this node: join it through these client addresses. */
+  /** The cluster already exists without this node, which must join through these addresses. */
   | { readonly kind: 'join'; readonly addresses: readonly string[] }
   | { readonly kind: 'stopped' };
 
@@ -39,43 +40,43 @@ interface BootstrapOptions {
   readonly founders: readonly Founder[];
   readonly terms: GenesisTerms;
   readonly randomBytes: (count: number) => Uint8Array;
-  /** Makes the record durable here before anybody else hears of it. */
+  /** Persists the admission. Must complete before other nodes can see the genesis record. */
   persist(admission: Admission): Promise<void>;
   ask(address: string, request: FoundRequest, timeoutMs: number): Promise<BootstrapResponse>;
 }
 
-/** What the founders must agree on. */
+/** A hash of the bootstrap configuration, on which all initial members must agree. */
 export function foundersHash(founders: readonly Founder[], terms: GenesisTerms): string {
   const list = founders.map(({ id, client, raft }) => [id, client, raft]);
   const { roles, bindings, tokens } = terms.access;
-  // Releases that knew one group left their number out.
+  // Omit a group count of 1, so that the hash matches releases that predate sharding.
   const groups = terms.groupCount === 1 ? [] : [terms.groupCount];
   const text = JSON.stringify([list, terms.settings, roles, bindings, tokens, ...groups]);
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
-/** What the genesis record says of a founder that no file does. */
+/** The fields of an initial member that come from its response, not from the configuration. */
 type OpPayload = Pick<BootstrapResponse, 'nodeUid' | 'zone'>;
 
-/** A founder and what it answered, or why it did not. */
+/** The result of polling one initial member: its response or an error message. */
 type Asked =
   | { readonly founder: Founder; readonly answer: BootstrapResponse }
   | { readonly founder: Founder; readonly problem: string };
 
-/** One founder's part; also answers the others' questions. */
+/** Runs this node's side of the bootstrap and responds to the other initial members. */
 export class Bootstrap implements FoundHandler {
   readonly #context: AdmissionContext;
   readonly #options: BootstrapOptions;
   readonly #hash: string;
   readonly #others: readonly Founder[];
   #genesis: Genesis | undefined;
-  /** A record that names this node, handed over by the first founder. */
+  /** A genesis record that includes this node, received from the first initial member. */
   #offered: Genesis | undefined;
-  /** Aborted by the offer. */
+  /** Aborted when `#offered` is set, which cuts the current round short. */
   readonly #offer: AbortController = new AbortController();
-  /** Aborted by whatever makes another round worth while at once. */
+  /** Aborted to start the next polling round early. */
   #news: AbortController = new AbortController();
-  /** The nodeUids of who answered in the last round. */
+  /** The uids of the nodes that responded in the last round. */
   #heard: ReadonlySet<string> = new Set();
   /** The client address of a recovered node whose cluster this node belonged to. */
   #recoveredAt: string | undefined;
@@ -114,7 +115,7 @@ export class Bootstrap implements FoundHandler {
     return { kind: 'stopped' };
   }
 
-  /** A record is adopted at once; who asks and did not answer before has just come up. */
+  /** Starts the next round early if the request has a genesis record or is from a new node. */
   #learn({ genesis, nodeUid, recovery }: FoundRequest): void {
     if (this.#genesis !== undefined || this.#offered !== undefined) return;
     if (recovery?.toNodeId === this.#context.nodeId) this.#recoveredAt = recovery.clientAddress;
@@ -137,13 +138,13 @@ export class Bootstrap implements FoundHandler {
     if (found === undefined) return undefined;
     const first = this.#options.founders[0];
     if (first?.id !== this.#context.nodeId) {
-      this.#context.waitFor(`founder ${first?.id} to write the genesis record`);
+      this.#context.waitFor(`initial member ${first?.id} to bootstrap the cluster`);
       return undefined;
     }
     return this.#found(found, this.#rooms(asked));
   }
 
-  /** Nobody's answer counts once this node was handed the record. */
+  /** Polls all other initial members. Returns nothing if a genesis record arrives meanwhile. */
   async #askAll(): Promise<readonly Asked[]> {
     const { signal } = this.#offer;
     if (signal.aborted) return [];
@@ -167,7 +168,7 @@ export class Bootstrap implements FoundHandler {
     }
   }
 
-  /** All founders in the order of the file, once all are up, blank and agree. */
+  /** Lists the initial members in configured order, or undefined until all are ready. */
   #foundNodes(asked: readonly Asked[]): FoundNode[] | undefined {
     const problem = this.#errorOf(asked);
     if (problem !== undefined) {
@@ -182,21 +183,21 @@ export class Bootstrap implements FoundHandler {
     });
   }
 
-  /** What is waited for; undefined: nothing. */
+  /** Describes what blocks the bootstrap, or returns undefined if nothing does. */
   #errorOf(asked: readonly Asked[]): string | undefined {
     const silent: string[] = [];
     for (const one of asked) {
       const { id, raft } = one.founder;
       if ('problem' in one) {
-        silent.push(`founder ${id} at ${raft} (${one.problem})`);
+        silent.push(`initial member ${id} at ${raft} (${one.problem})`);
       } else if (one.answer.nodeId !== id) {
-        const what = `founder ${id}: ${raft} answers as ${one.answer.nodeId}`;
-        return `${what}; two nodes may have one id, or the file is wrong`;
+        const what = `initial member ${id}: the node at ${raft} is ${one.answer.nodeId}`;
+        return `${what}; check for duplicate node ids and wrong addresses in cluster.genesis`;
       } else if (one.answer.joining) {
-        return `founder ${id} to join the recovered cluster that it belonged to`;
+        return `initial member ${id} to join the recovered cluster that it belonged to`;
       } else if (one.answer.foundersHash !== this.#hash) {
-        const what = `founder ${id} to be started with the same founders, settings and access`;
-        return `${what} as this node; its file disagrees`;
+        const what = `initial member ${id} to be started with the same members, settings and access`;
+        return `${what} policy as this node; its configuration differs`;
       }
     }
     return silent.length === 0 ? undefined : silent.join(', ');
@@ -218,7 +219,7 @@ export class Bootstrap implements FoundHandler {
     const result = await this.#adopt(genesis);
     const { nodeId, nodeUid } = this.#context;
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: genesis.bytes };
-    // Who misses this finds the record by asking; it stays served for as long as the node runs.
+    // Best effort: a node that misses this message gets the record when it next polls.
     void Promise.allSettled(
       this.#others.map((founder) => this.#options.ask(founder.raft, request, ASK_MS)),
     );
@@ -239,7 +240,7 @@ export class Bootstrap implements FoundHandler {
     return genesis.founders.find((founder) => founder.nodeUid === this.#context.nodeUid);
   }
 
-  /** The record, when it names this node's data directory. */
+  /** Decodes a genesis record and returns it only if it includes this node's uid. */
   #naming(bytes: Uint8Array): Genesis | undefined {
     try {
       const genesis = readGenesis(bytes);
@@ -251,7 +252,7 @@ export class Bootstrap implements FoundHandler {
   }
 }
 
-/** Answers founders that are late or started anew, once this node belongs to a cluster. */
+/** Responds to late or restarted initial members after this node has entered a cluster. */
 export class BootstrapResponder implements FoundHandler {
   readonly #answer: BootstrapResponse;
   readonly #onRecovery: ((notice: RecoveryNotice) => void) | undefined;

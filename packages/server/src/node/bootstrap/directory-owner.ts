@@ -17,7 +17,7 @@ export function recordError({ genesis, identity }: Admission, nodeUid: string): 
       `"identity" is that of ${nodeId} with uid ${own.nodeUid}, "node-uid" is ${nodeUid}`,
     );
   }
-  // Replica ids are never reused, so those of initial members name the same nodes for ever.
+  // Replica ids are never reused, so an initial member's id always refers to the same node.
   const isForeign = genesis.founders.some((founder) =>
     members.some((one) => one.replicaId === founder.replicaId && one.nodeUid !== founder.nodeUid),
   );

@@ -1,8 +1,8 @@
 /**
- * Guards against a second cluster after `cashe recover`. Former members that start on empty
- * directories with their usual commands know nothing of the recovered node, and would bootstrap a
- * new cluster at the old addresses. So the recovered node contacts them: one that has not
- * bootstrapped yet joins it, and one that just has stops.
+ * Prevents a second cluster after `cashe recover`. Former members that restart on empty data
+ * directories do not know about the recovered node, and would bootstrap a new cluster at the old
+ * addresses. The recovered node therefore contacts them. A former member that has not bootstrapped
+ * yet joins the recovered node, and a member of a newly bootstrapped cluster stops.
  */
 import type { GroupView, Logger } from '@cashe/host';
 import type { NodeRecord } from '@cashe/store';
@@ -12,9 +12,9 @@ import { type Admission, type Pausing, pause } from './admission.js';
 import { readGenesis } from './records.js';
 
 const INTERVAL_MS = 250;
-/** About a day, after which a cluster that was left smaller on purpose stops asking. */
+/** Give up after about a day, since the cluster may have been left smaller on purpose. */
 const ROUNDS_MAX = (24 * 3_600_000) / INTERVAL_MS;
-/** A cluster that has run longer, or has a longer log, is in use and is never stopped. */
+/** Thresholds of uptime and log length above which a cluster counts as in use. */
 const NEW_CLUSTER_MS = 60_000;
 const NEW_CLUSTER_ENTRIES = 10_000;
 
@@ -26,7 +26,10 @@ interface FormerMemberPorts {
   notify(member: NodeRecord): Promise<BootstrapResponse>;
 }
 
-/** Whether this node was recovered: a replica id is an index of the history it was admitted in. */
+/**
+ * Whether this node has been recovered since it was admitted. Its replica id is a log index from
+ * the time of admission, and each recovery advances log indexes by HISTORY_STEP.
+ */
 export function isRecovered({ identity }: Admission, metaIndex: number): boolean {
   return Math.floor(metaIndex / HISTORY_STEP) > Math.floor(identity.replicaId / HISTORY_STEP);
 }
@@ -75,7 +78,7 @@ function errorOf(
   return `a former member has bootstrapped or joined a second cluster: ${remedy}`;
 }
 
-/** Whether a cluster is so new or unused that it is taken for one bootstrapped by mistake. */
+/** Whether a cluster is new or unused enough to assume that it was bootstrapped by mistake. */
 export function isNewCluster(groups: readonly GroupView[], uptimeMs: number): boolean {
   if (groups.some(({ raft }) => raft.lastIndex >= NEW_CLUSTER_ENTRIES)) return false;
   return uptimeMs < NEW_CLUSTER_MS || groups.every(({ stats }) => stats.revision === 0);

@@ -1,4 +1,4 @@
-/** Joining a cluster through the client port of any member (R25). */
+/** Joins an existing cluster through the client port of any member. */
 import { FORMAT_VERSION } from '@cashe/codec';
 import type { AdminCall } from '@cashe/host';
 import type { NodeRecord } from '@cashe/store';
@@ -7,12 +7,12 @@ import { readGenesis } from './records.js';
 
 const RETRY_MS = 500;
 
-/** What a joiner asks of a member. Calls reject with a MemberRefusal. */
+/** The calls that a joining node makes to a member. They reject with a MemberRefusal. */
 export interface MemberClient {
-  /** Which data directory it has. */
+  /** Returns the member's node uid, which identifies its data directory. */
   nodeUid(): Promise<string>;
   addMember(call: Extract<AdminCall, { kind: 'addMember' }>): Promise<Admitted>;
-  /** Ends what is under way. */
+  /** Cancels the calls in flight. */
   close(): void;
 }
 
@@ -24,7 +24,7 @@ interface Admitted {
 
 export class MemberRefusal extends Error {
   override readonly name = 'MemberRefusal';
-  /** Asking again does not help. */
+  /** True if retrying cannot succeed. */
   readonly isFinal: boolean;
 
   constructor(message: string, isFinal: boolean) {
@@ -34,13 +34,13 @@ export class MemberRefusal extends Error {
 }
 
 interface JoinOptions {
-  /** Client addresses to try in turn, for ever. */
+  /** The client addresses to try, round-robin and indefinitely. */
   readonly addresses: () => readonly string[];
   readonly rejoin: boolean;
   dial(address: string): MemberClient;
 }
 
-/** Retries until admitted; undefined when the node was stopped meanwhile. */
+/** Retries until the node is admitted. Returns undefined if the node is stopped first. */
 export async function join(
   context: AdmissionContext,
   options: JoinOptions,
@@ -70,7 +70,7 @@ async function tryJoin(
     return await addMember(client, context, options.rejoin);
   } catch (error) {
     if (!(error instanceof MemberRefusal)) throw error;
-    if (error.isFinal) throw new AdmissionError(`${address} refuses this node: ${error.message}`);
+    if (error.isFinal) throw new AdmissionError(`${address} rejected this node: ${error.message}`);
     context.waitFor(`${address} to admit this node (${error.message})`);
     return undefined;
   } finally {

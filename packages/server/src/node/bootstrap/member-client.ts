@@ -1,4 +1,4 @@
-/** A member's client port over gRPC, as a joiner uses it. */
+/** A gRPC client for a member's client port, used for joining, rediscovery and recovery. */
 import { ClusterClient, type StatusResponse, type WatchTopologyResponse } from '@cashe/proto';
 import type { NodeRecord } from '@cashe/store';
 import { type CallOptions, Metadata, type ServiceError, status } from '@grpc/grpc-js';
@@ -11,7 +11,7 @@ import { clientAddressBehind } from './rest-member.js';
 const CALL_MS = 10_000;
 const PLACES_MS = 3_000;
 
-/** These do not get better by asking again; what an admin may permit meanwhile does. */
+/** Status codes that are not retried. Permission errors are, since an admin may grant access. */
 const FINAL: ReadonlySet<status> = new Set([
   status.INVALID_ARGUMENT,
   status.FAILED_PRECONDITION,
@@ -57,20 +57,20 @@ export async function contactAt(
   }
 }
 
-/** What a node knows. */
+/** A member's view of the cluster. */
 export interface MemberView {
-  /** Those that it has a replica of. */
+  /** The groups that the member has a replica of. */
   readonly groups: readonly number[];
   readonly members: readonly NodeRecord[];
 }
 
 export interface PlacesView {
-  /** All replicas of all groups, as of this index of group 0. */
+  /** The replicas of all groups, as of `appliedIndex` in the meta group's log. */
   readonly replicas: readonly { readonly group: number; readonly replicaId: number }[];
   readonly appliedIndex: number;
 }
 
-/** The member at its client address or, without TLS, at its REST address. */
+/** Connects to a member by its client address or, without TLS, by its REST address. */
 export function memberAt(address: string, material: PeerMaterial): AskedMember {
   const closed = new AbortController();
   let client = memberClient(address, material);
@@ -98,10 +98,10 @@ export function memberAt(address: string, material: PeerMaterial): AskedMember {
   };
 }
 
-/** What answers there does not speak HTTP/2. */
+/** The server at the address does not speak HTTP/2. */
 class NoGrpc extends MemberRefusal {}
 
-/** With TLS the joiner shows its own certificate, and takes that of any node. */
+/** With TLS, presents this node's certificate and accepts any node's certificate. */
 function memberClient(address: string, material: PeerMaterial): AskedMember {
   const client = new ClusterClient(address, dialCredentials(material, undefined), {
     ...dialOptions(material),
@@ -140,7 +140,7 @@ type AddMemberDone = Extract<
   (error: ServiceError | null, response: never) => void
 >;
 
-/** The first of its answers; rejects with a MemberRefusal. */
+/** Returns the first message of a topology watch. Rejects with a MemberRefusal. */
 function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
   return new Promise((resolve, reject) => {
     const stream = client.watchTopology({}, new Metadata(), { deadline: Date.now() + PLACES_MS });
@@ -152,7 +152,7 @@ function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
   });
 }
 
-/** Rejects with a MemberRefusal. */
+/** Promisifies a unary call. Rejects with a MemberRefusal. */
 function asked<Reply>(
   call: (
     options: Partial<CallOptions>,
@@ -171,5 +171,5 @@ function rejectionOf({ details, code }: ServiceError): MemberRefusal {
   if (!/Protocol error/.test(details)) {
     return new MemberRefusal(plainReason(details), FINAL.has(code));
   }
-  return new NoGrpc('no client port of a member: it does not speak gRPC', false);
+  return new NoGrpc("not a member's client port: it does not speak gRPC", false);
 }

@@ -22,9 +22,9 @@ interface RediscoveryPorts {
   readonly pausing: Pausing;
   /** Resolves with undefined if the seed does not respond. */
   ask(address: string): Promise<Contact | undefined>;
-  /** The members as the log records them. */
+  /** The members as recorded in the meta group's log. */
   records(): readonly Addressed[];
-  /** The peers without a connection, at the addresses that are being dialled. */
+  /** The disconnected peers, with the addresses that are being dialed. */
   unreachable(): readonly Addressed[];
   introduce(peer: PeerIntroduction): void;
 }
@@ -38,13 +38,13 @@ export class Rediscovery {
     this.#ports = ports;
   }
 
-  /** Set while a seed belongs to another cluster; completes "this node waits for". */
+  /** The status text for `waitingFor`, set while a seed belongs to another cluster. */
   get waitingFor(): string | undefined {
     const [foreign] = this.#foreign;
     return foreign && `an operator: ${this.#mismatch(...foreign)}`;
   }
 
-  /** Runs until the node stops. `isVerified`: a seed has just admitted this node. */
+  /** Runs until the node stops. `isVerified` is true if a seed has just admitted this node. */
   async run(isVerified: boolean): Promise<void> {
     const { seeds, pausing } = this.#ports;
     let intervalMs = INTERVAL_MS_MIN;
@@ -78,7 +78,7 @@ export class Rediscovery {
       const isSeed = contact.self.nodeUid === nodeUid;
       const found = isSeed ? contact.self : contact.members.find((one) => one.nodeUid === nodeUid);
       if (found === undefined || found.raftAddress === dialled) continue;
-      // A seed that only repeats the record knows less than a peer that introduced itself here.
+      // Ignore a seed that repeats the logged address: the peer may have announced a newer one.
       const record = this.#ports.records().find((one) => one.nodeUid === nodeUid);
       if (!isSeed && found.raftAddress === record?.raftAddress) continue;
       const { clientAddress, raftAddress } = found;

@@ -1,17 +1,17 @@
 /**
- * A member whose REST address was stated in place of its client address, as minicacher's nodes are
- * told where to join. Asked there, it says where its clients connect.
+ * Finds a member's client address from its REST address. This supports minicacher-style command
+ * lines, which give a REST address to join through.
  */
 import { z } from 'zod';
 import { parseAddress } from '../../net/address.js';
 
 const ASK_MS = 5_000;
-/** What a member says of itself and its cluster is far smaller. */
+/** Far larger than any real cluster status response. */
 const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 
 const status = z.object({ client_address: z.string() });
 
-/** undefined when no member answers REST there, without TLS. */
+/** Returns undefined unless a member serves plain HTTP REST at `restAddress`. */
 export async function clientAddressBehind(
   restAddress: string,
   signal: AbortSignal,
@@ -24,7 +24,7 @@ export async function clientAddressBehind(
     const { client_address: address } = status.parse(JSON.parse(await textOf(answer)));
     return parseAddress(address, 'advertise').ok ? address : undefined;
   } catch {
-    return undefined; // Whoever asks tells why the address itself did not do.
+    return undefined; // The caller reports the original gRPC error instead.
   }
 }
 
@@ -33,7 +33,7 @@ async function textOf({ body }: Response): Promise<string> {
   let bytes = 0;
   for await (const part of body ?? []) {
     bytes += part.byteLength;
-    if (bytes > RESPONSE_BYTES_MAX) throw new Error('this is no answer of a member');
+    if (bytes > RESPONSE_BYTES_MAX) throw new Error('the response is too large');
     parts.push(part);
   }
   return Buffer.concat(parts).toString();

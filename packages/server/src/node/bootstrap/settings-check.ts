@@ -1,6 +1,6 @@
 /**
- * R25: what a start states of the replicated settings is a wish for a cluster that is founded.
- * Where an existing one has something else, that counts, and the operator is told.
+ * Warns when a node's configured cluster settings differ from the cluster's. Configured values
+ * apply only at bootstrap. After that, the replicated values take precedence.
  */
 
 import { type AdminResponse, byNode, type Calls, type Logger } from '@cashe/host';
@@ -12,8 +12,8 @@ const ASK_MS = 10_000;
 const AGAIN_MS = 100;
 
 /**
- * Warns once this node serves. What is stated is compared with what the leader has: a log that was
- * just read back may end before the latest change.
+ * Runs the check once the node is serving. It queries the leader, because the local log may not
+ * include the latest settings change yet.
  */
 export function checkSettings(
   calls: Pick<Calls, 'admin' | 'serving' | 'onServing'>,
@@ -35,7 +35,7 @@ export function checkSettings(
         }
         return;
       }
-      // Refused at once while the leader is heard but not yet reached.
+      // The query fails immediately if the leader is known but not yet connected.
       await pause(pausing, AGAIN_MS, pausing.signal);
     }
     isAsking = false;

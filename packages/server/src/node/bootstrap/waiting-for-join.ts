@@ -1,7 +1,7 @@
 /**
- * A node that starts blank and waits to be added (`--wait-for-join`, R25): a member that was given
- * its raft address asks who it is, has it admitted, and hands it the genesis record. From then on
- * it is a joiner like any other. Every step may be repeated, by the same member or another one.
+ * The joining side of `--wait-for-join`. The node starts with an empty data directory and waits. A
+ * member that is given the node's Raft address asks for its identity, adds it to the cluster and
+ * sends it the genesis record. Every step is idempotent and can be retried by any member.
  */
 import { FORMAT_VERSION } from '@cashe/codec';
 import type {
@@ -15,7 +15,7 @@ import type { Admission, AdmissionContext } from './admission.js';
 import { type Genesis, readGenesis } from './records.js';
 
 interface WaitingOptions {
-  /** Makes the admission durable here before the member hears that it arrived. */
+  /** Persists the admission. Must complete before the member receives a response. */
   persist(admission: Admission): Promise<void>;
 }
 
@@ -32,8 +32,8 @@ export class WaitingForJoin {
   }
 
   /**
-   * Resolves once this node was admitted; undefined when it was stopped meanwhile. Rejects when the
-   * admission cannot be kept.
+   * Resolves when this node is admitted, or with undefined if it is stopped first. Rejects if the
+   * admission cannot be persisted.
    */
   async run(): Promise<Admission | undefined> {
     const { signal, raftAddress, nodeId } = this.#context;
@@ -51,18 +51,18 @@ export class WaitingForJoin {
     }
   }
 
-  /** The cluster it was handed to; empty: none yet. */
+  /** The id of the cluster that admitted this node, or an empty string. */
   get clusterId(): string {
     return this.#adopting?.admission.genesis.clusterId ?? '';
   }
 
-  /** Why it would not join the cluster that asks; empty: nothing speaks against it. */
+  /** Returns why this node cannot join the requesting cluster, or an empty string if it can. */
   errorWith({ genesisRecord }: Introducing): string {
     const genesis = genesisOf(genesisRecord);
     return typeof genesis === 'string' ? genesis : '';
   }
 
-  /** Resolves once the admission is durable; rejects with why it is refused. */
+  /** Resolves once the admission is durable. Rejects if it is invalid or for a second cluster. */
   async admit(request: Admitting): Promise<void> {
     const { nodeId, nodeUid } = this.#context;
     const genesis = genesisOf(request.genesisRecord);
@@ -70,7 +70,7 @@ export class WaitingForJoin {
     if (this.#adopting === undefined) {
       const { replicaId, members } = request;
       const own = members.find((member) => member.nodeUid === nodeUid);
-      if (own?.replicaId !== replicaId) throw new Error('the members do not name this node');
+      if (own?.replicaId !== replicaId) throw new Error('the member list lacks this node');
       const admission = { genesis, identity: { nodeId, replicaId, members } };
       this.#adopting = { admission, kept: this.#keep(admission) };
     }
@@ -85,14 +85,14 @@ export class WaitingForJoin {
       await this.#options.persist(admission);
       this.#resolve(admission);
     } catch (error) {
-      // R39: a node whose disk fails stops.
+      // A disk failure stops the node.
       this.#reject(error);
       throw error;
     }
   }
 }
 
-/** Answers members about this node, whatever it is doing. */
+/** Handles the `Introduce` and `Admit` RPCs in every state of the node. */
 export class Introductions implements IntroductionHandler {
   readonly #own: LocalIdentity;
   #waiting: WaitingForJoin | undefined;
@@ -102,12 +102,12 @@ export class Introductions implements IntroductionHandler {
     this.#own = own;
   }
 
-  /** It waits to be added from now on. */
+  /** Marks this node as waiting to be added. */
   waits(waiting: WaitingForJoin): void {
     this.#waiting = waiting;
   }
 
-  /** It belongs to this cluster. */
+  /** Marks this node as a member of the cluster. */
   belongsTo(clusterId: string): void {
     this.#clusterId = clusterId;
   }
@@ -136,7 +136,7 @@ export class Introductions implements IntroductionHandler {
     const genesis = genesisOf(request.genesisRecord);
     const asked = typeof genesis === 'string' ? '' : genesis.clusterId;
     if (this.#clusterId === '' || this.#clusterId !== asked) {
-      throw new Error(`node ${nodeId} does not wait to be added`);
+      throw new Error(`node ${nodeId} is not waiting to be added`);
     }
   }
 
@@ -145,7 +145,7 @@ export class Introductions implements IntroductionHandler {
   }
 }
 
-/** The record, or why it cannot be read. */
+/** Decodes a genesis record, or returns the error message. */
 function genesisOf(bytes: Uint8Array): Genesis | string {
   try {
     return readGenesis(bytes);

@@ -1,35 +1,35 @@
-/** Which members of a cluster still run, asked at their client ports (R47). */
+/** Probes the other members' client ports, so that `cashe recover` knows which still run. */
 import type { NodeRecord } from '@cashe/store';
 import { realScheduler } from '../../real-time.js';
 import type { PeerMaterial } from '../../rpc/index.js';
 import { type MemberView, memberAt, type PlacesView } from '../bootstrap/member-client.js';
 
-/** A machine that is gone does not even refuse; one that is busy is not to be taken for gone. */
+/** Long enough that a busy node is not mistaken for a dead machine, which never responds. */
 const RESPONSE_MS = 10_000;
 
 export interface AskedMember {
   readonly nodeId: string;
   readonly clientAddress: string;
-  /** It answered, and with the data directory that made it a member. */
+  /** True if the member responded with the node uid that it is registered with. */
   readonly isAlive: boolean;
-  /** That it has a replica of; of who is alive only. */
+  /** The groups that the member has a replica of. Empty unless it is alive. */
   readonly groups: readonly number[];
-  /** Groups whose replica on the node that asks is gone for ever, as this one knows. */
+  /** The groups whose replica on the recovering node has been removed, according to this member. */
   readonly movedAway: readonly number[];
-  /** For people: what came of asking. */
+  /** The result of the probe, as text for the operator. */
   readonly answer: string;
 }
 
 interface Requester {
   readonly self: NodeRecord;
-  /** Those of groups of keys that it has. */
+  /** The recovering node's shard replicas. */
   readonly replicas: PlacesView['replicas'];
   readonly material: PeerMaterial;
 }
 
 /**
- * All members that `self` knows, and those that came while it was down: whoever still runs tells of
- * them.
+ * Probes `members`, and then any further members that they report, which joined while this node was
+ * down.
  */
 export async function askMembers(
   requester: Requester,
@@ -61,11 +61,11 @@ async function ask(member: NodeRecord, { replicas, material }: Requester): Promi
     const movedAway = gone.map(({ group }) => group);
     return { ...who, isAlive: true, groups, movedAway, knows: members, answer: 'runs' };
   } catch (error) {
-    return { ...dead, answer: `no answer: ${(error as Error).message}` };
+    return { ...dead, answer: `no response: ${(error as Error).message}` };
   }
 }
 
-/** As the node would find itself once it runs (R44). An older release tells of no replicas. */
+/** Whether the cluster has removed this replica. Older releases report no replicas. */
 function isLetGo(
   { group, replicaId }: PlacesView['replicas'][number],
   { replicas, appliedIndex }: PlacesView,
@@ -79,7 +79,7 @@ interface Answering extends MemberView {
 }
 
 interface Running extends Answering {
-  /** undefined: it did not tell, which is no reason to take it for dead. */
+  /** Undefined if the topology query failed. The member still counts as alive. */
   readonly places: PlacesView | undefined;
 }
 
@@ -87,7 +87,7 @@ async function whatRunsAt(address: string, material: PeerMaterial): Promise<Runn
   const client = memberAt(address, material);
   const asked = new Promise<Answering>((resolve, reject) => {
     const timer = realScheduler.after(RESPONSE_MS, () =>
-      reject(new Error(`silent for ${RESPONSE_MS / 1000} s`)),
+      reject(new Error(`timed out after ${RESPONSE_MS / 1000} s`)),
     );
     const both = async (): Promise<Answering> => {
       const nodeUid = await client.nodeUid();

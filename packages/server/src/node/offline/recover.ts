@@ -1,6 +1,7 @@
 /**
- * `cashe recover` (R47): a cluster that has lost its majority for good goes on from one node. The
- * directory is read and others are asked first; nothing changes before `run`.
+ * `cashe recover`: disaster recovery from one node after a cluster has permanently lost its quorum.
+ * It first reads the data directory and probes the other members. Nothing is modified until `run`
+ * is called. See docs/internals.md#recovery.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '@cashe/host';
@@ -25,26 +26,26 @@ import {
   type Survivor,
 } from './survivor.js';
 
-/** A group as a node has it: of several survivors the one with the highest log is to go on. */
+/** A group's log on a surviving node. Recovery should use the most up-to-date survivor. */
 interface RecoverableGroup {
   readonly group: number;
-  /** Whose log it is: this node's, or that of another that was given. */
+  /** The node whose log is used: this node, or a node named with `--from`. */
   readonly from: string;
-  /** Ids of nodes; of both halves while the voters were changing. */
+  /** The voters' node ids. During joint consensus, this includes both configurations. */
   readonly voters: readonly string[];
-  /** Known to be committed; the rest of the log may be, too. */
+  /** The highest index known to be committed. Later entries may be committed too. */
   readonly committedIndex: number;
   readonly lastTerm: number;
   readonly lastIndex: number;
-  /** When the newest entry was written here, as ISO 8601; undefined: nothing ever was. */
+  /** When the newest entry was written, in ISO 8601. Undefined if there is no entry. */
   readonly newestEntry: string | undefined;
   readonly newestEntryAgeMs: number | undefined;
 }
 
-/** That no directory has which was given. */
+/** A group that is in none of the given data directories. */
 interface LostGroup {
   readonly group: number;
-  /** Ids of the nodes that had it, as far as this one knows. */
+  /** The ids of the nodes that hosted the group, according to this node. */
   readonly nodes: readonly string[];
 }
 
@@ -52,41 +53,41 @@ export interface RecoveryReport {
   readonly directory: string;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** Where the other nodes join afterwards, unless this node moves. */
+  /** The address that other nodes join through afterwards, unless this node's address changes. */
   readonly clientAddress: string;
   readonly groups: readonly RecoverableGroup[];
-  /** These begin anew without a key, if that was asked for; else it is refused. */
+  /** Groups that restart empty with `--lost-groups=empty`. Without it they block recovery. */
   readonly lostGroups: readonly LostGroup[];
-  /** Those are all groups of the cluster. */
+  /** True if the recovery covers all groups of the cluster. */
   readonly isWhole: boolean;
-  /** All other members, which are out afterwards. */
+  /** The other members, which the recovery removes from the recovered groups. */
   readonly members: readonly AskedMember[];
-  /** This node is the only voter of all these groups. */
+  /** True if this node is already the only voter of all these groups. */
   readonly isAlone: boolean;
-  /** Why it must not be done as things are. */
+  /** Why the recovery cannot run, or undefined if it can. */
   readonly refusal: string | undefined;
 }
 
 export interface Recovery {
   readonly report: RecoveryReport;
-  /** Once; rejects with a `StorageError` or a `RecoveryRefusal`, and may be begun anew then. */
+  /** Call once. After a `StorageError` or `RecoveryRefusal`, a new recovery can be opened. */
   run(): Promise<void>;
 }
 
 type RecoveryOptions = Pick<NodeOptions, 'dataDir' | 'tls' | 'log' | 'audit' | 'raft'>;
 
 interface RecoveryScope {
-  /** undefined: all, and only that way also group 0. */
+  /** The shards to recover. Undefined means all groups, including the meta group. */
   readonly groups?: readonly number[] | undefined;
-  /** Directories of other nodes that survived, for groups of keys of which they have more. */
+  /** Data directories of other survivors, used for shards in which their log is more recent. */
   readonly from: readonly string[];
-  /** Groups that are nowhere begin anew, empty. */
+  /** Whether groups that have no surviving replica may restart empty. */
   readonly isLossAccepted: boolean;
 }
 
 /**
- * Throws a `StorageError` for a directory that is in use or cannot be read, a `RecoveryRefusal` for
- * one that nothing can be recovered from.
+ * Plans a recovery. Throws a `StorageError` if the directory is locked or unreadable, and a
+ * `RecoveryRefusal` if nothing can be recovered from it.
  */
 export async function openRecovery(
   options: RecoveryOptions,
@@ -128,12 +129,12 @@ async function planOf(survivor: Survivor, scope: RecoveryScope): Promise<Recover
     return { isWhole, found, lost, isLossAccepted };
   }
   if (wanted.includes(0)) {
-    const why = 'group 0 says where all others are, and goes on with them only';
+    const why = 'group 0 holds the placement of all groups and cannot be recovered alone';
     throw new RecoveryRefusal(`${why}: leave out --group`);
   }
   if (from.length > 0 || isLossAccepted) {
-    const why = '--from and --lost-groups are for all groups';
-    throw new RecoveryRefusal(`${why}: with --group, take a node that has the group`);
+    const why = '--from and --lost-groups apply only when all groups are recovered';
+    throw new RecoveryRefusal(`${why}: with --group, use a node that has the group`);
   }
   const found = wanted.map((group) => {
     const own = best(group, survivor, []);
@@ -147,10 +148,10 @@ function notHere(survivor: Survivor, group: number): string {
   const { groups, identity } = survivor;
   const there = groups.map(({ log }) => log.group).join(', ');
   const why = `${identity.nodeId} has no group ${group}, only ${there}`;
-  if (group >= groupCountOf(survivor)) return `${why}: the cluster has none of that number`;
+  if (group >= groupCountOf(survivor)) return `${why}: the cluster has no such group`;
   const nodes = hostsOf(survivor, group).join(', ');
   return (
-    `${why}: take a node that has it (${nodes}). If all of those are lost, recover all groups: ` +
+    `${why}: use a node that has it (${nodes}). If all of those are lost, recover all groups: ` +
     'stop every node, leave out --group, and name the directories of the others with --from=DIR'
   );
 }
@@ -167,7 +168,7 @@ async function othersOf(survivor: Survivor, from: readonly string[]): Promise<re
   return others;
 }
 
-/** As an election would have it; of equal ones this node's. */
+/** Picks the most up-to-date log by Raft's election rule. This node wins ties. */
 function best(group: number, survivor: Survivor, others: readonly Survivor[]): Found | undefined {
   let most: Found | undefined;
   for (const from of [survivor, ...others]) {
@@ -219,7 +220,7 @@ async function reportOf(
   };
 }
 
-/** Without this node's certificate nobody is asked: an operator sees that, and can go on. */
+/** Probes the other members. If the TLS files cannot be loaded, reports that for each member. */
 async function asked(
   survivor: Survivor,
   options: Parameters<typeof loadMaterial>[0],
@@ -243,7 +244,7 @@ async function asked(
   }
 }
 
-/** What is wrong with certificates shows in the answers. */
+/** No logging is needed, because certificate errors appear in the probe results. */
 const silent: Logger = {
   error: () => undefined,
   warn: () => undefined,
@@ -255,7 +256,7 @@ function votersOf({ voters, votersOutgoing }: Configuration): readonly number[] 
   return [...new Set([...voters, ...votersOutgoing])];
 }
 
-/** A node of which there is no record any more has only the id of its replica. */
+/** The id of the node that hosts a replica, or "replica N" if that node has no record. */
 function nameOf(survivor: Survivor, group: number, id: number): string {
   const nodes = [...nodesOf(survivor), ...survivor.genesis.founders];
   const placed = placementOf(survivor).find((one) => one.group === group && one.replicaId === id);
@@ -285,8 +286,8 @@ function groupReport(
 }
 
 /**
- * A member that lives has a copy of its own, and perhaps a majority with this node. `groups`: only
- * who has one of these counts; undefined: everybody.
+ * Blocks recovery while another member runs, because it has its own copy of the data and may form a
+ * quorum with this node. If `groups` is set, only members that host one of them count.
  */
 function rejectionOf(
   nodeId: string,
@@ -301,13 +302,13 @@ function rejectionOf(
   const first = alive[0]?.clientAddress;
   const what = groups === undefined ? '' : ` that have group ${groups.join(' or ')}`;
   return (
-    `not all others${what} are lost: ${named} still runs. Start ${nodeId} as usual and ask ` +
-    `'cashe status --endpoint=${first}'; if there is no majority even so, stop them all, compare ` +
-    `their logs by 'cashe recover --dry-run', and recover the one that has most`
+    `other members${what} are still running: ${named}. Start ${nodeId} as usual and run ` +
+    `'cashe status --endpoint=${first}'; if there is still no quorum, stop them all, compare ` +
+    `their logs with 'cashe recover --dry-run', and recover the most up-to-date node`
   );
 }
 
-/** A replica that the cluster has let go is deleted as soon as its node runs again (R44). */
+/** Also blocks recovery of a removed replica, which the node would delete at its next start. */
 function partRejectionOf(
   nodeId: string,
   members: readonly AskedMember[],
@@ -318,8 +319,8 @@ function partRejectionOf(
   const gone = groups.find((group) => members.some(({ movedAway }) => movedAway.includes(group)));
   if (alive !== undefined || gone === undefined) return alive;
   return (
-    `group ${gone} was moved away from ${nodeId} while that was down, and what is left of it ` +
-    'here would be deleted: take a node that had the group last. If all of those are lost, ' +
+    `group ${gone} was moved away from ${nodeId} while the node was down, so its data ` +
+    'here would be deleted: use a node that had the group last. If all of those are lost, ' +
     'recover all groups: stop every node, leave out --group, and name this directory, too, ' +
     'with --from=DIR'
   );
@@ -329,9 +330,9 @@ function lossOf(nodeId: string, lost: readonly LostGroup[]): string | undefined 
   if (lost.length === 0) return undefined;
   const named = lost.map(({ group, nodes }) => `group ${group} (${nodes.join(', ')})`).join(', ');
   return (
-    `${nodeId} does not have ${named}. If the data directory of such a node is left, name it or ` +
-    'a copy of it with --from=DIR; if none is, --lost-groups=empty lets them begin anew, without ' +
-    'the keys they had'
+    `${nodeId} does not have ${named}. If one of those nodes' data directories survives, pass it or ` +
+    'a copy of it with --from=DIR; otherwise --lost-groups=empty recreates those groups without ' +
+    'their keys'
   );
 }
 
@@ -345,10 +346,10 @@ async function write(
     const ports = await storage.log(survivor);
     for (const { log } of survivor.groups) {
       if (isDeepStrictEqual(ports.wal.groupLog(log.group), log)) continue;
-      const what = `${survivor.identity.nodeId} has run meanwhile`;
-      throw new RecoveryRefusal(`${what}, and has more than was shown: begin again`);
+      const what = `${survivor.identity.nodeId} has run since the report was made`;
+      throw new RecoveryRefusal(`${what}, and its log has changed: run the command again`);
     }
-    // The recovered node contacts these former members, so that they form no second cluster.
+    // The recovered node contacts these former members to keep them from forming a new cluster.
     const members = nodesOf(survivor);
     if (isWhole && members.length > 1)
       await storage.updateIdentity({ ...survivor.identity, members });
@@ -360,7 +361,7 @@ async function write(
   }
 }
 
-/** A line of the audit log, where the node writes its own (R40). */
+/** Runs the recovery and records its outcome in the node's audit log. */
 async function audited(
   { log: logOptions, audit: level }: RecoveryOptions,
   { nodeId, groups, lostGroups }: RecoveryReport,

@@ -1,7 +1,8 @@
 /**
- * Makes this node all that its groups have (R47). Each state is written as a snapshot that begins
- * a new history, and one block of the log then turns to all of them: a crash before that leaves
- * the node as it was, and files that the next attempt or start deletes.
+ * Rewrites the data directory so that this node is the only voter of the recovered groups. Each
+ * group's state is written as a snapshot that starts a new history. A single WAL block then
+ * switches all groups to those snapshots atomically. A crash before that block leaves the node
+ * unchanged, apart from files that the next attempt or startup deletes.
  */
 
 import type { SlotMap } from '@cashe/codec';
@@ -26,15 +27,15 @@ import {
 } from './survivor.js';
 
 /**
- * So far above this replica's own indexes and revisions the new ones begin: further than any lost
- * replica was ahead, were it by months at full speed.
+ * How far a recovery advances log indexes and revisions. This exceeds anything that a lost replica
+ * can have reached, even after months at full speed.
  */
 export const HISTORY_STEP = 1e12;
-/** Revisions are kept in 48 bits: room for 280 recoveries. */
+/** Revisions are stored in 48 bits, which allows about 280 recoveries. */
 const REVISION_MAX = 2 ** 48 - HISTORY_STEP;
 /**
- * Elections that the lost ones may have held alone. Clients follow whoever leads in the highest
- * term, and a blank replica takes terms up to 2^32 (R3).
+ * How far a recovery advances the term, to exceed any term that the lost replicas reached. Clients
+ * follow the leader with the highest term. New replicas accept terms up to 2^32.
  */
 const TERM_STEP = 2 ** 20;
 
@@ -44,8 +45,9 @@ interface OnlyVoterPorts {
 }
 
 /**
- * All of `groups` or, when it fails, none: then it may be tried again with a new `Survivor`. With
- * group 0 they must be all that the cluster has; those of another node get a replica here.
+ * Recovers all of `groups` or none. After a failure, retry with a freshly read `Survivor`. If
+ * `groups` includes group 0, it must include every group. Groups that come from another node's
+ * directory get a new replica on this node.
  */
 export async function makeOnlyVoter(
   survivor: Survivor,
@@ -87,8 +89,9 @@ function nothingOf(group: number, replicaId: ReplicaId): GroupRecords {
 interface Start {
   readonly replicaId: ReplicaId;
   /**
-   * Ids are indexes of group 0's log. Where that begins anew, every id up to there is gone, also
-   * those that only the lost replicas gave out; else all that are known here.
+   * The highest retired replica id. Ids are log indexes of the meta group, so recovering that group
+   * retires all ids up to its new first index, including ids that only lost replicas assigned.
+   * Otherwise this is the highest id that this node knows.
    */
   readonly replicaIdMax: ReplicaId;
 }
@@ -123,7 +126,7 @@ function clusterOf(
     return group === 0 ? [] : [{ group, nodeUid: own.nodeUid, replicaId, leaving: false }];
   });
   return {
-    // Whoever survives alone stays, also if it was about to leave.
+    // The sole survivor stays a member even if it was leaving.
     nodes: [{ ...own, leaving: false }],
     placement,
     accessRevision: 1 + Math.max(...groups.map(({ store }) => store.accessRevision())),
@@ -141,7 +144,7 @@ async function newHistory(
   const { group, hardState } = log;
   const revision = store.stats().revision + HISTORY_STEP;
   if (revision > REVISION_MAX) {
-    const wayOut = 'found a new cluster, and restore a backup into it';
+    const wayOut = 'bootstrap a new cluster and restore a backup into it';
     throw new RecoveryRefusal(`group ${group} was recovered too often: ${wayOut}`);
   }
   const index = firstIndexOf(one);
@@ -158,7 +161,7 @@ async function newHistory(
         reject(writeError);
         return;
       }
-      // Read back first: once it counts, the log before it cannot be reached any more (R38).
+      // Verify the snapshot first: once it is current, the log before it is no longer usable.
       verifySnapshot(snapshots, name, (error) => {
         if (error === undefined) resolve(name);
         else reject(error);
@@ -169,8 +172,8 @@ async function newHistory(
 }
 
 /**
- * Whose the slots are when the group begins anew; undefined: as founded. While one is being split,
- * what it has given belongs to the other, which may be the one that was lost.
+ * The slot map for a group that restarts empty, or undefined to use the bootstrap map. During a
+ * split, slots that the source shard has already migrated belong to the target shard.
  */
 function slotsOf(
   groups: readonly SurvivingGroup[],
@@ -184,16 +187,16 @@ function slotsOf(
 }
 
 /**
- * A group that nobody has any more, without a key, under the permissions and settings of group 0.
- * How far the lost one had come can only be told from the others; it may have been recovered once
- * more than they, so it begins a step higher.
+ * Creates an empty replacement for a lost group, with the meta group's access policy and settings.
+ * Its index, revision and term are estimated from the other groups. They are advanced by an extra
+ * step, because the lost group may have been recovered once more than the others.
  */
 export function emptyGroup(
   { genesis, groups }: Pick<Survivor, 'genesis' | 'groups'>,
   group: number,
 ): SurvivingGroup {
   const meta = groups.find(({ log }) => log.group === 0);
-  if (meta === undefined) throw new RecoveryRefusal('without group 0 no group begins anew');
+  if (meta === undefined) throw new RecoveryRefusal('recreating a group requires group 0');
   const [settings, access] = [meta.store.settings(), meta.store.access()];
   const store = createStore({ ...genesis.group(group), settings, access });
   const most = (of: (one: SurvivingGroup) => number): number => Math.max(...groups.map(of));

@@ -1,7 +1,7 @@
 /**
- * What a stopped node has of its groups, read for `cashe recover` (R47) without changing anything:
- * its log to the very end, since nobody can tell any more whether the lost majority had committed
- * that too, and acknowledged it.
+ * Reads a stopped node's groups for `cashe recover`, without modifying anything. The whole log is
+ * applied, including entries not known to be committed, because the lost majority may have
+ * committed and acknowledged them.
  */
 import { bootReplica, type GroupLog } from '@cashe/host';
 import type { Configuration, LogIndex, Term } from '@cashe/raft';
@@ -12,21 +12,21 @@ import { type InspectedStorage, inspectStorage, requireUnlocked } from '../../wa
 import type { Admission } from '../bootstrap/admission.js';
 import { decodeIdentity, readGenesis } from '../bootstrap/records.js';
 
-/** Entries read from the log at a time. */
+/** The maximum size of one log read. */
 const READ_BYTES_MAX = 1 << 20;
 
-/** Why a group cannot go on from this node, or need not; nothing was changed. */
+/** Recovery from this node is impossible or unnecessary. Nothing was modified. */
 export class RecoveryRefusal extends Error {
   override readonly name = 'RecoveryRefusal';
 }
 
 export interface SurvivingGroup {
   readonly log: GroupLog;
-  /** With every entry of the log applied. */
+  /** The state machine, with every log entry applied. */
   readonly store: StateMachine;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** The latest in the log, committed or not. */
+  /** The latest configuration in the log, whether or not it is committed. */
   readonly configuration: Configuration;
 }
 
@@ -35,7 +35,7 @@ export interface Survivor extends Admission {
   readonly groups: readonly SurvivingGroup[];
 }
 
-/** A directory that is read, on whatever disk. */
+/** The read-only storage methods that recovery needs. */
 type ReadableStorage = Pick<
   InspectedStorage,
   'path' | 'problems' | 'records' | 'groupLogs' | 'readEntries' | 'open'
@@ -60,17 +60,17 @@ export async function survivorIn(storage: ReadableStorage): Promise<Survivor> {
   for (const log of storage.groupLogs.filter(isLive)) {
     if (log.group === 0 && log.replicaId !== replicaId) continue;
     const group = await readGroup(storage, log, admission);
-    // One that was placed here, but has nothing yet or was let go again, is none to go on from.
+    // Skip a replica that has not received its configuration yet, or that was removed.
     if (isMember(group)) groups.push(group);
   }
   if (groups[0]?.log.group !== 0) {
-    const why = `${nodeId} is no member of group 0 as far as its log says`;
-    throw new RecoveryRefusal(`${why}: take another node that survived`);
+    const why = `${nodeId} is not a member of group 0 according to its log`;
+    throw new RecoveryRefusal(`${why}: use another surviving node`);
   }
   return { path: storage.path, ...admission, groups };
 }
 
-/** Of groups of keys each replica has an id of its own (R44). */
+/** Whether the group has a replica on this node that has not been removed. */
 export function isLive({ replicaId, tombstonedReplicaId }: GroupLog): boolean {
   return replicaId > tombstonedReplicaId;
 }
@@ -80,17 +80,17 @@ function isMember({ log, configuration }: SurvivingGroup): boolean {
   return [...voters, ...votersOutgoing, ...learners].includes(log.replicaId);
 }
 
-/** The nodes as this one knows them. */
+/** The cluster's members, according to the survivor. */
 export function nodesOf({ groups }: Pick<Survivor, 'groups'>): readonly NodeRecord[] {
   return groups.find(({ log }) => log.group === 0)?.store.nodes() ?? [];
 }
 
-/** How many groups the cluster has, as this node knows it: splits made some of them. */
+/** The number of groups according to the survivor, including groups created by splits. */
 export function groupCountOf({ genesis, groups }: Pick<Survivor, 'genesis' | 'groups'>): number {
   return groups.find(({ log }) => log.group === 0)?.store.groups().count ?? genesis.groupCount;
 }
 
-/** Where the replicas of groups of keys are, as this node knows it. */
+/** The placement of shard replicas, according to the survivor. */
 export function placementOf({ groups }: Pick<Survivor, 'groups'>): readonly PlacedReplica[] {
   return groups.find(({ log }) => log.group === 0)?.store.placement() ?? [];
 }
@@ -99,13 +99,13 @@ export function ownNode(survivor: Survivor): NodeRecord {
   const { nodeId, replicaId } = survivor.identity;
   const own = nodesOf(survivor).find((node) => node.replicaId === replicaId);
   if (own !== undefined) return own;
-  throw new RecoveryRefusal(`${nodeId} has no record of itself: take another node that survived`);
+  throw new RecoveryRefusal(`${nodeId} has no record of itself: use another surviving node`);
 }
 
 function admissionOf({ path, problems, records }: ReadableStorage): Admission {
   const [problem] = problems;
   if (problem !== undefined) {
-    const wayOut = `cashe verify ${path} lists what is wrong; take another node that survived`;
+    const wayOut = `cashe verify ${path} lists what is wrong; use another surviving node`;
     throw new RecoveryRefusal(`${problem.message}: ${wayOut}`);
   }
   const [genesis, identity, tombstone] = (['genesis', 'identity', 'tombstone'] as const).map(
@@ -117,7 +117,7 @@ function admissionOf({ path, problems, records }: ReadableStorage): Admission {
   const admission = { genesis: readGenesis(genesis), identity: decodeIdentity(identity) };
   const { nodeId, replicaId } = admission.identity;
   if (tombstone !== undefined && decodeIdentity(tombstone).replicaId === replicaId) {
-    const wayOut = 'take one that still was a member';
+    const wayOut = 'use a node that was still a member';
     throw new RecoveryRefusal(`${nodeId} was removed from its cluster: ${wayOut}`);
   }
   return admission;

@@ -1,6 +1,6 @@
 /**
- * `cashe verify` (R39): reads a data directory as a start would, through the same code, and says
- * what it found. Nothing is written, and no lock is taken.
+ * `cashe verify`: checks a data directory by reading it with the same code as startup, and reports
+ * the results. It writes nothing and takes no lock.
  */
 import { decodeEntry } from '@cashe/codec';
 import {
@@ -26,14 +26,14 @@ import {
 import { logError, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';
 
-/** Entries read from the log at a time. */
+/** The maximum size of one log read. */
 const READ_BYTES_MAX = 1 << 20;
 
 export interface VerifiedGroup {
   readonly log: GroupLog;
-  /** Of the newest entry, or of the snapshot when there is none above it. */
+  /** The term of the newest entry, or of the snapshot if no entry follows it. */
   readonly lastTerm: Term | undefined;
-  /** After everything that is known to be committed; undefined when that was not reached. */
+  /** The state after applying all committed entries. Undefined if replay did not get that far. */
   readonly state: VerifiedState | undefined;
 }
 
@@ -48,11 +48,11 @@ export interface VerifiedSnapshot {
   readonly meta: SnapshotMeta;
   readonly bytes: number;
   readonly digest: string;
-  /** Whether the log points at it; others are deleted by the next start. */
+  /** True if the WAL refers to this snapshot. The next startup deletes the others. */
   readonly current: boolean;
 }
 
-/** Behind the last write that was synced: normal after a power loss (R37). */
+/** A torn write after the last synced block, which is normal after a power loss. */
 interface DroppedTail {
   readonly file: string;
   readonly offset: number;
@@ -71,11 +71,11 @@ export interface Verification {
   readonly snapshots: readonly VerifiedSnapshot[];
   readonly droppedTails: readonly DroppedTail[];
   readonly unfinished: readonly string[];
-  /** One line each, naming file and offset; none: the directory is sound. */
+  /** One line per error, with file and offset. Empty if the directory is intact. */
   readonly problems: readonly string[];
 }
 
-/** Throws a `StorageError` when there is nothing to judge: see `inspectStorage`. */
+/** Throws a `StorageError` if the directory cannot be inspected; see `inspectStorage`. */
 export async function verifyDirectory(path: string): Promise<Verification> {
   const storage = await inspectStorage(path, realScheduler);
   try {
@@ -90,7 +90,7 @@ export async function verifyDirectory(path: string): Promise<Verification> {
 class Verifier {
   readonly #storage: InspectedStorage;
   readonly #problems: string[];
-  /** What the snapshots in use restored to, by file. */
+  /** The state machines restored from the current snapshots, by file name. */
   readonly #restored: Map<string, StateMachine> = new Map();
 
   constructor(storage: InspectedStorage) {
@@ -138,7 +138,7 @@ class Verifier {
     };
   }
 
-  /** Runs one check; what it throws becomes a line, at `place` unless it says where itself. */
+  /** Runs one check and records any error. `place` locates errors that have no location. */
   async #check<T>(
     run: () => T | Promise<T>,
     place: () => { readonly file: string; readonly offset: number },
@@ -165,7 +165,7 @@ class Verifier {
     );
   }
 
-  /** The identity is written last: what it builds on was there once. */
+  /** The identity is written last, so the genesis record and the groups must exist too. */
   async #requireGroups(genesis: Genesis | undefined): Promise<void> {
     const { groupLogs, segments } = this.#storage;
     const file = this.#storage.pathOf('genesis');
@@ -206,7 +206,7 @@ class Verifier {
       const { lastIncludedIndex, lastIncludedTerm } = log.snapshot.meta;
       const told = `group ${log.group}, index ${lastIncludedIndex}, term ${lastIncludedTerm}`;
       const own = `group ${group}, index ${meta.lastIncludedIndex}, term ${meta.lastIncludedTerm}`;
-      if (told !== own) throw new Error(`it is of ${own}, but the log says ${told}`);
+      if (told !== own) throw new Error(`it has ${own}, but the log says ${told}`);
       this.#restored.set(file, store);
     }
     const digest = digestText(store);
@@ -223,12 +223,12 @@ class Verifier {
     return { log, lastTerm, state: await this.#state(log, genesis) };
   }
 
-  /** What a start would apply, applied; the digests that entries carry are compared (R12). */
+  /** Replays the committed entries as startup would, and checks the digests that they carry. */
   async #state(log: GroupLog, genesis: Genesis | undefined): Promise<VerifiedState | undefined> {
     const { replicaId, snapshot, group } = log;
     if (replicaId === 0 || snapshot === undefined) return undefined;
     const base = this.#baseOf(log, genesis);
-    // Without it there is a line already: the snapshot, or the genesis record, is damaged.
+    // The snapshot or the genesis record is corrupt, which has already been reported.
     if (base === undefined) return undefined;
     this.#restored.delete(snapshot.file);
     const booted = await this.#check(
@@ -267,8 +267,9 @@ function compareDigest(result: AppliedEntry | undefined, store: StateMachine): v
 }
 
 /**
- * Reads every entry: contiguous, terms in order and none above the current one, contents that
- * decode, and agreement with the snapshot marker. Returns the last term; `at` follows the index.
+ * Checks that the log's entries are contiguous, decodable and consistent with the snapshot marker,
+ * and that their terms never decrease or exceed the current term. Returns the last term. Calls `at`
+ * with each index, so that the caller can locate an error.
  */
 async function checkEntries(
   storage: InspectedStorage,
@@ -294,7 +295,7 @@ async function checkEntries(
   return term;
 }
 
-/** What is wrong with `entry`, which follows one of `termBefore`. */
+/** Validates one entry. `termBefore` is the previous entry's term. */
 function entryError(
   entry: Entry,
   index: LogIndex,

@@ -1,4 +1,4 @@
-/** What decides who may do what on a node, put together. */
+/** Creates a node's authenticator and audit log. */
 
 import type { AccessPorts, Calls, Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
@@ -9,10 +9,10 @@ import { auditSinkOf } from '../../telemetry/log.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 
 export interface NodeAccess {
-  /** Shared by every surface. */
+  /** Shared by all frontends. */
   readonly authenticator: Authenticator;
   readonly ports: AccessPorts;
-  /** Logs what the audit log still has to tell. */
+  /** Flushes the audit log. */
   close(): void;
 }
 

@@ -1,4 +1,4 @@
-/** The HTTP ports of a node: REST, and health and metrics where they have a port of their own. */
+/** A node's HTTP ports: REST, and the optional separate port for health checks and metrics. */
 
 import type { Logger } from '@cashe/host';
 import type { NodeOptions } from '../../config/options.js';
@@ -18,11 +18,11 @@ interface HttpPortsOptions {
   readonly dispatcher: Dispatcher;
   readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt'>;
   readonly observation: Observation;
-  /** undefined: no TLS. */
+  /** Undefined without TLS. */
   readonly material: TlsMaterial | undefined;
   /** Encoded GenesisRecord; undefined until the node belongs to a cluster. */
   readonly genesisRecord: () => Uint8Array | undefined;
-  /** The node is being stopped. */
+  /** Aborted when the node is stopping. */
   readonly signal: AbortSignal;
 }
 
@@ -35,7 +35,7 @@ export class HttpPorts {
     this.#metrics = metrics;
   }
 
-  /** Binds what the options ask for; when one cannot be bound, none is. */
+  /** Binds the configured ports. If any bind fails, all ports are closed again. */
   static async open(options: HttpPortsOptions): Promise<HttpPorts> {
     const metrics = await openMetrics(options);
     try {
@@ -54,7 +54,7 @@ export class HttpPorts {
     return this.#metrics?.address;
   }
 
-  /** Of the ports there are. */
+  /** The number of connections on each open port. */
   connections(): readonly { readonly port: string; readonly count: number }[] {
     const ports = [
       { port: 'rest', count: this.#rest?.connectionCount() },
@@ -63,12 +63,12 @@ export class HttpPorts {
     return ports.flatMap(({ port, count }) => (count === undefined ? [] : [{ port, count }]));
   }
 
-  /** REST takes no new calls; health goes on telling that the node drains. */
+  /** Rejects new REST requests. Health checks keep reporting that the node is draining. */
   stopAccepting(): void {
     this.#rest?.stopAccepting();
   }
 
-  /** Once no call is in flight any more. */
+  /** Call this after the requests in flight have been drained. */
   async close(): Promise<void> {
     await Promise.all([this.#rest?.close(), this.#metrics?.close()]);
   }

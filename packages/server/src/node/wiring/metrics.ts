@@ -1,4 +1,4 @@
-/** The port of a node's metrics and health checks, when they have one of their own. */
+/** The optional separate HTTP port for metrics and health checks. */
 
 import type { Logger } from '@cashe/host';
 import { bindPlan, thisMachine } from '../../config/listen.js';
@@ -9,11 +9,11 @@ import { formatAddress, type HostPort } from '../../net/address.js';
 import type { Metrics } from '../../telemetry/metrics/metrics.js';
 import { addHealthRoutes } from '../../telemetry/metrics/routes.js';
 
-/** Scrapers and probes; more are refused. */
+/** Enough for scrapers and health probes. Further connections are rejected. */
 const connectionsMax = 256;
 
 export interface MetricsPort {
-  /** HOST:PORT that was bound first. */
+  /** The first bound address, as HOST:PORT. */
   readonly address: string;
   connectionCount(): number;
   close(): Promise<void>;
@@ -21,7 +21,7 @@ export interface MetricsPort {
 
 interface MetricsPortOptions {
   readonly listen: HostPort;
-  /** TLS or --insecure is on: an empty host is every interface. */
+  /** True with TLS or --insecure, in which case an empty host means all interfaces. */
   readonly open: boolean;
   readonly browsers: HttpOptions['browsers'];
   readonly log: Logger;
@@ -31,7 +31,7 @@ interface MetricsPortOptions {
 
 type TlsPort = NonNullable<Parameters<typeof HttpPort.create>[0]['tls']>['material'] | undefined;
 
-/** With TLS it never asks for a certificate: probes have none, and health is nobody's secret. */
+/** This port never requests a client certificate, because health probes do not have one. */
 export async function openMetricsPort(options: MetricsPortOptions): Promise<MetricsPort> {
   const { listen, open, log, metrics, material } = options;
   const port = await HttpPort.create({

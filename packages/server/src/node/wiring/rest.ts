@@ -1,4 +1,4 @@
-/** A node's REST surface: what the node gives it, and its port. */
+/** Creates a node's REST frontend and binds its port. */
 
 import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { HttpOptions } from '../../config/options.js';
@@ -11,23 +11,23 @@ import { addHealthRoutes } from '../../telemetry/metrics/routes.js';
 import type { Observation } from './telemetry.js';
 
 export interface RestPort {
-  /** HOST:PORT that was bound first. */
+  /** The first bound address, as HOST:PORT. */
   readonly address: string;
   connectionCount(): number;
-  /** No new calls; those in flight go on. */
+  /** Rejects new requests and lets requests in flight finish. */
   stopAccepting(): void;
-  /** Once the calls in flight are over: their answers leave, then connections end. */
+  /** Flushes pending responses and closes the connections. Call this after draining. */
   close(): Promise<void>;
 }
 
 interface RestWiring extends RestNode {
   readonly http: HttpOptions;
   readonly listen: HostPort;
-  /** TLS or --insecure is on: an empty host is every interface. */
+  /** True with TLS or --insecure, in which case an empty host means all interfaces. */
   readonly open: boolean;
   readonly tls: HttpTls | undefined;
   readonly observation: Observation;
-  /** Of what clients send, and of what they do not take. */
+  /** Caps buffered request bodies and, separately, unsent responses. */
   readonly heldBytesMax: number;
 }
 
@@ -46,7 +46,7 @@ export async function openRestPort(wiring: RestWiring): Promise<RestPort> {
     tls,
     browsers: { ...http.browsers, isLocalOnly: !open },
     compat: http.compat,
-    // Health and metrics are here unless they have a port of their own.
+    // Serve health checks and metrics on this port unless they have their own.
     register: (app) => {
       if (metrics !== undefined && http.metrics === undefined) addHealthRoutes(app, metrics);
     },

@@ -1,4 +1,4 @@
-/** Everything a node keeps on disk: opened in order, closed in order. */
+/** A node's persistent state: its membership records, WAL and snapshots. */
 import { randomBytes } from 'node:crypto';
 import { deriveLimits, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
@@ -17,7 +17,7 @@ import {
 export interface StorageSizes {
   readonly segmentBytes: number;
   readonly walBytesMax: number;
-  /** Unless stated: what the cluster's largest value needs (R20). */
+  /** Defaults to the size that the cluster's value size limit requires. */
   readonly blockBytesMax?: number;
 }
 
@@ -26,13 +26,13 @@ interface OpenLog {
   readonly snapshots: SnapshotStore;
 }
 
-/** One data directory, locked for this process. */
+/** One data directory, locked by this process. */
 export class Storage {
   readonly nodeUid: string;
   readonly #opened: OpenedStorage;
   readonly #sizes: StorageSizes;
   #wal: Promise<FileWal> | undefined;
-  /** Admission that is being written. */
+  /** The `admit` call in flight, which `close` waits for. */
   #admitting: Promise<void> | undefined;
 
   constructor(opened: OpenedStorage, sizes: StorageSizes) {
@@ -58,7 +58,7 @@ export class Storage {
     return bytes && decodeIdentity(bytes);
   }
 
-  /** The identity this directory lost when its node was removed; undefined: it was not. */
+  /** The node's last identity if it was removed from its cluster, otherwise undefined. */
   removedIdentity(): Identity | undefined {
     const bytes = this.#opened.data.read('tombstone');
     const removed = bytes && decodeIdentity(bytes);
@@ -66,22 +66,22 @@ export class Storage {
   }
 
   /**
-   * Fills the first segment of a new log while the node waits for founders or for admission. What
-   * goes wrong is told by `admit`.
+   * Preallocates the first WAL segment while the node waits to bootstrap or join. Any error is
+   * reported later by `admit`.
    */
   prepareLog(): void {
     this.#openWal(VALUE_BYTES_MAX_DEFAULT, false).catch(() => undefined);
   }
 
-  /** Makes the node a member, durably. */
+  /** Durably records that the node is a cluster member. */
   admit(admission: Admission): Promise<void> {
     this.#admitting = this.#admit(admission);
     return this.#admitting;
   }
 
   /**
-   * Genesis, then the log, then the identity: a directory with an identity has everything else, so
-   * that a log which is missing later was lost (R37).
+   * Writes the genesis record, then the WAL, then the identity. A directory with an identity is
+   * therefore complete, and a missing WAL means data loss.
    */
   async #admit(admission: Admission): Promise<void> {
     await this.#write('genesis', admission.genesis.bytes);
@@ -91,14 +91,14 @@ export class Storage {
   }
 
   /**
-   * The node was removed. The file comes first: it is what a later start goes by, and what is left
-   * to bury is buried then.
+   * Records that the node was removed and deletes its snapshots. The tombstone file is written
+   * first, because the next startup relies on it if the rest is interrupted.
    */
   async bury(identity: Identity): Promise<void> {
     await this.#write('tombstone', encodeIdentity(identity));
     const wal = await this.#wal;
     if (wal === undefined) return;
-    // The replicas are gone for ever: durable before anything of them is deleted (R8).
+    // Make the replicas' tombstones durable before deleting any of their data.
     const groups = wal.groupLogs().map(({ group }) => group);
     await append(wal, openReplicas(wal).map(tombstoneOf));
     for (const group of groups) {
@@ -125,7 +125,9 @@ export class Storage {
     return this.#write('identity', encodeIdentity(identity));
   }
 
-  /** The log of an admitted node. Throws an AdmissionError if the files are of different nodes. */
+  /**
+   * Opens an admitted node's WAL. Throws an AdmissionError if files of different nodes are mixed.
+   */
   async log(admission: Admission): Promise<OpenLog> {
     const wal = await this.#openWal(admission.genesis.settings.valueBytesMax, true);
     const problem = logError(admission, wal.groupLog(0));
@@ -145,7 +147,7 @@ export class Storage {
     return this.#wal;
   }
 
-  /** Keeps a log that is open, unless it was prepared for values of another size. */
+  /** Reuses the open WAL, unless it was opened with a different block size limit. */
   async #reopen(
     opened: Promise<FileWal> | undefined,
     blockBytesMax: number,
@@ -158,8 +160,8 @@ export class Storage {
   }
 
   /**
-   * A group starts from the founders' configuration at index 0, on founders and joiners alike. Who
-   * joins has group 0, and gets others once that says so.
+   * Creates the initial replicas, each at index 0 with the initial members as voters. A joining
+   * node creates only the meta group, which later assigns shards to it.
    */
   #createGroups(wal: Wal, genesis: Genesis, identity: Identity): Promise<void> {
     const voters = genesis.founders.map((founder) => founder.replicaId);
@@ -176,7 +178,7 @@ export class Storage {
     const missing = Array.from({ length: groupCount }, (_, group) => group).filter(
       (group) => !known.has(group),
     );
-    // Replicas of an earlier membership that a crash left without their tombstone.
+    // Replicas from an earlier membership whose tombstones were lost in a crash.
     const open = openReplicas(wal).filter(({ replicaId }) => replicaId !== identity.replicaId);
     const buried = open.map(tombstoneOf);
     const records = missing.map((group) => ({
@@ -191,15 +193,15 @@ export class Storage {
     return append(wal, [...buried, ...records]);
   }
 
-  /** The host must have no append outstanding. */
+  /** No WAL append may be in flight. */
   async close(): Promise<void> {
-    // A node may be stopped while it enters its cluster; how that ends is told elsewhere.
+    // The node may be stopped while it is joining. The callers of these report their errors.
     await Promise.allSettled([this.#admitting, this.#wal]);
     await this.#opened.close();
   }
 }
 
-/** Those without a tombstone. */
+/** The replicas that have no tombstone. */
 function openReplicas(wal: Wal): readonly { readonly group: number; readonly replicaId: number }[] {
   return wal.groupLogs().filter((log) => log.replicaId > log.tombstonedReplicaId);
 }

@@ -1,4 +1,4 @@
-/** What is measured and traced of a node: made first, and given to every part that reports. */
+/** A node's metrics and tracing. Created first, then passed to every component that reports. */
 
 import type { Cluster, ClusterPorts, HostObserver, HostTracer, NodeCalls } from '@cashe/host';
 import type { HttpOptions } from '../../config/options.js';
@@ -18,7 +18,7 @@ interface ObservedParts extends Pick<ClusterPorts, 'transport'> {
 }
 
 export class Observation {
-  /** undefined: no port serves them, and nothing is measured. */
+  /** Undefined if no port serves metrics, in which case none are collected. */
   readonly metrics: Metrics | undefined;
   readonly tracing: Tracing;
   readonly #replicated = new ReplicatedTraces();
@@ -37,7 +37,7 @@ export class Observation {
     return this.metrics?.reporters;
   }
 
-  /** For the cluster: what leaves for other nodes, and what the host does, is seen. */
+  /** The host's telemetry hooks, and the transport wrapped with tracing. */
   clusterPorts(transport: PeerTransport): ObservedParts {
     const observer = this.metrics?.host;
     return {
@@ -51,7 +51,7 @@ export class Observation {
     };
   }
 
-  /** Hands the host what peers send. */
+  /** Returns a handler that traces peer messages and passes them to the host. */
   received(host: Cluster['host']): PeerHandler['onMessage'] {
     return (group, message) => {
       this.#appends.received(group, message);
@@ -59,7 +59,7 @@ export class Observation {
     };
   }
 
-  /** Serves what other nodes forward. */
+  /** Returns a handler that traces and serves the requests that other nodes forward. */
   forwarded(calls: NodeCalls): PeerHandler['onForwarded'] {
     return (call, from, answer) =>
       tracedForwarded(this.tracing, call, answer, (traced, done) =>

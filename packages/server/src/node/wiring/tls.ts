@@ -1,4 +1,4 @@
-/** A node's certificate: loaded before anything else of the node, for all of its ports. */
+/** Loads a node's TLS certificate, which all its ports share. This is the first startup step. */
 
 import type { Logger } from '@cashe/host';
 import type { NodeOptions, TlsOptions } from '../../config/options.js';
@@ -8,7 +8,7 @@ import { realScheduler } from '../../real-time.js';
 import { defaultTransportLimits, type TransportLimits } from '../../rpc/index.js';
 import { Storage, type StorageSizes } from './storage.js';
 
-/** Rejects with a TlsMaterialError; undefined without TLS. */
+/** Returns undefined without TLS. Rejects with a TlsMaterialError. */
 export async function loadMaterial(
   { id, tls }: Pick<NodeOptions, 'id' | 'tls'>,
   log: Logger,
@@ -32,14 +32,14 @@ export async function openStorage(
   }
 }
 
-/** One certificate is behind all connections of a node: those of peers live no longer either. */
+/** Peer connections use the same certificate as client connections, so they share the age limit. */
 export function peerLimits({
   connectionAgeMs,
 }: Pick<NodeOptions['limits'], 'connectionAgeMs'>): TransportLimits {
   return { ...defaultTransportLimits, connectionAgeMs };
 }
 
-/** How the client port takes connections. */
+/** The TLS settings of the client port. */
 export function portTls(
   tls: TlsOptions | undefined,
   material: TlsMaterial | undefined,

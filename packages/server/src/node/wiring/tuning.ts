@@ -1,10 +1,10 @@
-/** What the options of the section `raft` mean for the host and for the log on disk. */
+/** Converts the `raft` configuration section to host and WAL settings. */
 
 import type { HostConfig } from '@cashe/host';
 import type { RaftOptions } from '../../config/options.js';
 import type { StorageSizes } from './storage.js';
 
-/** Times are multiples of the tick: the rules of the configuration see to it. */
+/** Converts milliseconds to ticks. Validation has ensured that they are multiples of the tick. */
 export function hostSettings(raft: RaftOptions): Partial<HostConfig> {
   const ticks = (ms: number): number => Math.round(ms / raft.tickMs);
   return {
