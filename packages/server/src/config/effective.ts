@@ -1,4 +1,4 @@
-/** What holds in the end, option by option, and where it was stated. */
+/** The effective configuration: the final value of each option and the source that set it. */
 import type { OptionSpec } from './option.js';
 import type { NodeOptions } from './options.js';
 import type { Origin, Resolved } from './resolve.js';
@@ -6,12 +6,12 @@ import { ownEntry } from './rules.js';
 import { type OptionKey, optionKeys, optionSpecs, sectionOf } from './schema.js';
 import type { FounderEntry } from './sections/cluster.js';
 
-/** One option as it holds. */
+/** The effective value of one option. */
 export interface Effective {
   readonly key: OptionKey;
-  /** As a file states it, without secrets; undefined: nothing, as `note` says. */
+  /** The value in config file form, with secrets redacted. Undefined if the option is unset. */
   readonly value: unknown;
-  /** undefined: the default. */
+  /** Undefined if the value is the default. */
   readonly origin: Origin | undefined;
 }
 
@@ -20,7 +20,7 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
   const founder = ownEntry(resolved.stated);
   return optionKeys.map((key) => {
     const spec: OptionSpec<unknown> = optionSpecs[key];
-    // What is replicated is the cluster's to say: its default holds only where one is founded.
+    // Show no default for a replicated setting: it applies only when bootstrapping a cluster.
     const fallback = spec.replicated === true ? undefined : spec.fallback;
     const raw: unknown = resolved.stated[key] ?? derived.get(key) ?? fallback;
     const entryKey = founderValues.get(key);
@@ -31,7 +31,7 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
   });
 }
 
-/** What a founder has from its entry in the genesis list unless it states another value. */
+/** Options that an initial member inherits from its `cluster.genesis` entry unless they are set. */
 const founderValues: ReadonlyMap<OptionKey, keyof FounderEntry> = new Map([
   ['listen.client', 'client'],
   ['listen.raft', 'raft'],
@@ -46,7 +46,7 @@ function shown(spec: OptionSpec<unknown>, value: unknown): unknown {
   return spec.format === undefined ? value : spec.format(value);
 }
 
-/** Defaults that follow from other options, or from the memory of the node. */
+/** Defaults that are derived from other options or from the node's memory. */
 function derivedValues(options: NodeOptions): ReadonlyMap<OptionKey, unknown> {
   return new Map<OptionKey, unknown>([
     ['node.data_dir', options.dataDir],
@@ -64,10 +64,12 @@ function derivedValues(options: NodeOptions): ReadonlyMap<OptionKey, unknown> {
   ]);
 }
 
-/** Tuning that few change: only what is stated of it is logged. */
+/** Rarely changed sections, whose options are logged only if they were set explicitly. */
 const quietSections: ReadonlySet<string> = new Set(['raft', 'limits', 'logging']);
 
-/** What holds as flat fields for the log line at start; `cashe config print` shows all of it. */
+/**
+ * The effective options as fields for the startup log line. `cashe config print` shows them all.
+ */
 export function effectiveSettings(resolved: Resolved): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   for (const { key, value, origin } of effectiveValues(resolved)) {

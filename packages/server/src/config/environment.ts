@@ -1,6 +1,7 @@
 /**
- * Reads options from variables of the environment: `cache.max_bytes` is CASHE_CACHE_MAX_BYTES, or
- * DCACHE_CACHE_MAX_BYTES. An empty variable states nothing, as compose files leave them.
+ * Reads options from environment variables: `cache.max_bytes` is CASHE_CACHE_MAX_BYTES or
+ * DCACHE_CACHE_MAX_BYTES. An empty variable counts as unset, since Compose files often leave
+ * variables empty.
  */
 
 import { didYouMean, yamlError } from '@cashe/codec';
@@ -16,7 +17,7 @@ interface EnvironmentConfig {
   readonly source: Source;
   /** The file to read when --config is not given. */
   readonly configFile: string | undefined;
-  /** Variables that look like options and are none; each one line. */
+  /** One warning for each variable that has Cashe's prefix but is not an option. */
   readonly warnings: readonly string[];
 }
 
@@ -24,7 +25,7 @@ const prefixes = ['CASHE', 'DCACHE'] as const;
 const configVariable = 'CONFIG';
 const structuredCharactersMax = 256 * 1024;
 
-/** Variables with our prefix that are no node's: gen.sh's, the client commands', compose files'. */
+/** Variables that are not node options, but are used by gen.sh, the CLI or Compose files. */
 const otherVariables: ReadonlySet<string> = new Set([
   'CASHE_NODES',
   'CASHE_ID',
@@ -37,12 +38,12 @@ const otherVariables: ReadonlySet<string> = new Set([
   'CASHE_URL',
 ]);
 
-/** The name of an option's variable; `name` may be one of its aliases. */
+/** The environment variable for the option or alias `name`. */
 export function variableOf(name: string, prefix: string = prefixes[0]): string {
   return `${prefix}_${name.replaceAll('.', '_').toUpperCase()}`;
 }
 
-/** Throws ConfigError for a variable that cannot be read, and for two that contradict. */
+/** Throws ConfigError if a variable is malformed or two variables conflict. */
 export function environmentConfig(variables: Variables): EnvironmentConfig {
   const options = new Map<string, OptionName>();
   for (const prefix of prefixes) {
@@ -82,7 +83,7 @@ function isOurs(variable: string): boolean {
 }
 
 function contradiction(variable: string, first: Found): ConfigError {
-  const other = `${first.variable} states the same option differently; unset one of the two`;
+  const other = `${first.variable} sets the same option to a different value; unset one of the two`;
   return new ConfigError({ key: variable }, other);
 }
 
@@ -100,7 +101,7 @@ function isContainerLink(variable: string, text: string): boolean {
 /** A warning, not an error: other programs may use the same prefix. */
 function unknown(variable: string, known: readonly string[]): string[] {
   if (otherVariables.has(variable)) return [];
-  return [`${variable} in the environment is no option${didYouMean(variable, known)}`];
+  return [`${variable} in the environment is not an option${didYouMean(variable, known)}`];
 }
 
 function givenBy(key: OptionKey, { variable, text, option }: Found): Given {
@@ -111,7 +112,7 @@ function givenBy(key: OptionKey, { variable, text, option }: Found): Given {
   return { value, key: variable, from: 'environment', isAlias, place: () => ({}) };
 }
 
-/** Lists and maps are YAML, of which JSON is a part. */
+/** Parses a list or a map, given as YAML or JSON. */
 function parsed(variable: string, text: string): unknown {
   if (text.length > structuredCharactersMax) {
     throw new ConfigError({ key: variable }, `has more than ${structuredCharactersMax} characters`);

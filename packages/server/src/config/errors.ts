@@ -1,15 +1,15 @@
 import { printable, redactAddress, redactSecrets } from '@cashe/codec';
 
-/** Where a value was stated. */
+/** Where a configuration value was set. */
 export interface ConfigPlace {
-  /** The option: `--capacity` for a flag, `cache.capacity` in a file. */
+  /** The option's name in its source: `--capacity` for a flag, `cache.capacity` in a file. */
   readonly key: string;
   readonly file?: string;
-  /** From 1. */
+  /** The 1-based line number. */
   readonly line?: number;
 }
 
-/** The configuration is wrong; the message is one line: where, what, and what is allowed. */
+/** Invalid configuration. The one-line message gives the location, the error and what is valid. */
 export class ConfigError extends Error {
   readonly key: string;
   readonly file: string | undefined;
@@ -30,7 +30,7 @@ function placeText({ key, file, line }: ConfigPlace): string {
   return key === '' ? position : `${position}: ${key}`;
 }
 
-/** A rejected value for a message: short, on one line and without credentials. */
+/** Formats a rejected value for an error message: truncated, on one line, and without secrets. */
 export function show(value: unknown): string {
   const text = JSON.stringify(value, withoutSecrets) ?? String(value);
   return text.length > shownCharactersMax ? `${text.slice(0, shownCharactersMax)}…` : text;

@@ -2,7 +2,7 @@ import type { OptionSpec } from './option.js';
 import { type OptionKey, type OptionValues, optionSpecs } from './schema.js';
 import type { Stated } from './source.js';
 
-/** The options that have a default which follows from nothing else. */
+/** The options that have a constant default. */
 type FallbackKey =
   | 'node.id'
   | 'node.zone'
@@ -24,7 +24,7 @@ type FallbackKey =
   | 'logging.files_max'
   | Extract<OptionKey, `raft.${string}` | `limits.${string}`>;
 
-/** What is stated for the option, or its default. */
+/** Returns the option's configured value, or its default. */
 export function withFallback<K extends FallbackKey>(options: Stated, key: K): OptionValues[K] {
   const own = options[key];
   if (own !== undefined) return own;

@@ -9,13 +9,13 @@ import { Tree } from './tree.js';
 
 export const configBytesMax: number = 1024 * 1024;
 
-/** What a file states, and what is wrong with its keys; its values are checked when resolved. */
+/** A file's option values and its structural errors. The values are validated later. */
 interface ConfigFile {
   readonly source: Source;
   readonly errors: readonly ConfigError[];
 }
 
-/** Throws ConfigError when the file cannot be read or parsed, or has a key that is no option. */
+/** Throws ConfigError if the file cannot be read or parsed, or has an unknown key. */
 export function readConfigFile(file: string): Source {
   return parseConfig(readConfigText(file), file);
 }
@@ -36,7 +36,7 @@ export function parseConfig(content: string, file: string): Source {
   return source;
 }
 
-/** What the file states, and all that is wrong with it. */
+/** Like `parseConfig`, but returns all errors instead of throwing the first. */
 export function examineConfig(content: string, file: string): ConfigFile {
   const tree = new Tree(content, file);
   const broken = tree.syntaxErrors();

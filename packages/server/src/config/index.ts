@@ -1,5 +1,7 @@
 // @cashe/server/config is internal: it may change in any release.
-/** The options of a node: what there is, where it comes from, and how it is shown. */
+/**
+ * Node configuration: the option table, loading from flags, environment and files, and printing.
+ */
 export { effectiveSettings, effectiveValues } from './effective.js';
 export type { Variables } from './environment.js';
 

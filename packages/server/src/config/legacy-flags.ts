@@ -15,21 +15,21 @@ const systems = ['raft-cache', 'minicache', 'minicacher'] as const;
 type System = (typeof systems)[number];
 
 interface LegacyFlag {
-  /** The system that the flag selects. */
+  /** The legacy system whose defaults this flag turns on. */
   readonly system?: System;
-  /** A Go boolean: on when given alone, or `=true` or `=false`. */
+  /** A Go-style boolean flag: given alone it means true, and it accepts `=true` or `=false`. */
   readonly isSwitch?: true;
-  /** The option that it sets; without one, the flag is handled below or has no meaning here. */
+  /** The option that the flag sets. Flags without a key are handled below or ignored. */
   readonly key?: OptionKey;
   readonly read?: (value: string) => unknown;
-  /** Why it has no effect. */
+  /** Set if the flag is ignored, to the reason that is logged. */
   readonly ignored?: string;
 }
 
 /** Added to the flags by the CLI when `-config` has one dash, which only the old systems use. */
 export const GO_CONFIG_FLAG = '--go-config';
 
-/** A flag source carries these under their own names, with the text that was given. */
+/** The legacy flags. The CLI passes them through in the flag source, unparsed and by name. */
 export const legacyFlags: ReadonlyMap<string, LegacyFlag> = new Map<string, LegacyFlag>([
   ['--defaults', {}],
   [GO_CONFIG_FLAG, { isSwitch: true }],
@@ -49,7 +49,7 @@ export const legacyFlags: ReadonlyMap<string, LegacyFlag> = new Map<string, Lega
   ['--rest_port', { system: 'minicache', key: 'http.rest', read: anyHost }],
   ['--enable_https', { system: 'minicache', isSwitch: true }],
   ['--enable_client_auth', { system: 'minicache', isSwitch: true }],
-  // minicache's, but too common a name to select that system's ports and TLS.
+  // A minicache flag, but its name is too common to turn on minicache's port and TLS defaults.
   ['--verbose', { isSwitch: true }],
 ]);
 
@@ -60,8 +60,8 @@ interface Sources {
 }
 
 /**
- * Returns the sources in order of precedence, and lines for the log. Without anything of an old
- * system, the sources are unchanged. Throws ConfigError.
+ * Returns the translated sources in order of precedence, and notes for the log. The sources are
+ * unchanged if they use no legacy flags or variables. Throws ConfigError.
  */
 export function translateLegacy(
   given: Sources,
@@ -99,7 +99,7 @@ class Translation {
     return [this.flags, this.environment, this.file, this.#defaults];
   }
 
-  /** The text of a legacy flag. Go programs treat an empty one as absent. */
+  /** The value of a legacy flag. As in the Go programs, an empty value counts as absent. */
   text(name: string): string | undefined {
     return String(this.flags.get(name)?.value ?? '') || undefined;
   }
@@ -129,7 +129,7 @@ class Translation {
   }
 }
 
-/** `isAlias` makes the client port follow from the Raft port: the old systems have no such port. */
+/** Sets `isAlias` to derive the client port from the Raft port, as legacy flags do not set it. */
 function givenBy(name: string, value: unknown): Given {
   return { value, key: name, from: 'flag', isAlias: true, place: () => ({}) };
 }
@@ -197,7 +197,7 @@ function minicacherVariables(options: Translation): void {
   const names = [...environment.values()].map(({ key }) => key);
   if (flags.size + file.size > 0 || names.length === 0) return;
   if (!names.every((name) => name.startsWith('DCACHE_'))) return;
-  // With ports of its own it may be one of several nodes on this machine.
+  // A node with explicit ports may share the machine, so do not claim the default REST port.
   if (!environment.has('listen.client') && !environment.has('listen.raft')) {
     options.setDefault('http.rest', ':11000');
   }
@@ -208,7 +208,7 @@ function minicache(options: Translation, thisHost: string): void {
   const hasNodeList = isMinicacheSource(options.file);
   const nodes = hasNodeList ? (options.given('cluster.genesis')?.value as FounderEntry[]) : [];
   const port = addressOf(options.given('listen.client')?.value)?.port ?? 5005;
-  // minicache finds its entry by host name; several nodes on one machine differ in the port.
+  // minicache finds its own entry by host name. The port distinguishes nodes on one machine.
   const local = nodes.find(({ client }) => {
     const address = addressOf(client);
     if (address?.port !== port) return false;

@@ -1,13 +1,13 @@
-/** Where a node listens and which address it tells others (R40: without TLS, loopback only). */
+/** Chooses a node's bind and advertised addresses. Without TLS, the default is loopback only. */
 import { hostname, networkInterfaces } from 'node:os';
 import { formatAddress, type HostPort, isLoopback, isUnspecified } from '../net/address.js';
 
-/** What the rules need to know of the machine. */
+/** The facts about this machine that affect binding. */
 interface Machine {
   readonly hostName: string;
-  /** ::1 is there. */
+  /** Whether an interface has the address ::1. */
   readonly ipv6Loopback: boolean;
-  /** Some IPv6 address is there. */
+  /** Whether any interface has an IPv6 address. */
   readonly ipv6: boolean;
 }
 
@@ -21,15 +21,15 @@ export function thisMachine(): Machine {
   };
 }
 
-/** Where to bind. With port 0 the addresses after the first take the port the first one got. */
+/** The addresses to bind. With port 0, all addresses use the port assigned to the first. */
 export interface BindPlan {
   readonly addresses: readonly HostPort[];
   readonly scope: 'loopback' | 'everyInterface' | 'host';
-  /** For the log: where it listens and why. */
+  /** Explains the choice of addresses, for the log. */
   readonly reason: string;
 }
 
-/** `open`: TLS or --insecure is on, so an empty host is every interface. */
+/** `open` is true with TLS or --insecure, in which case an empty host means all interfaces. */
 export function bindPlan(listen: HostPort, open: boolean, machine: Machine): BindPlan {
   const { host, port } = listen;
   if (host.toLowerCase() === 'localhost' || (host === '' && !open)) {
@@ -39,7 +39,7 @@ export function bindPlan(listen: HostPort, open: boolean, machine: Machine): Bin
     return { addresses: hosts.map((one) => ({ host: one, port })), scope: 'loopback', reason };
   }
   if (host === '') {
-    // A socket on :: takes IPv4 too.
+    // A socket bound to :: also accepts IPv4.
     const everywhere = machine.ipv6 ? '::' : '0.0.0.0';
     const reason = 'every interface: no host was given';
     return { addresses: [{ host: everywhere, port }], scope: 'everyInterface', reason };
@@ -52,28 +52,28 @@ export function bindPlan(listen: HostPort, open: boolean, machine: Machine): Bin
   return { addresses: [{ host, port }], scope, reason: `${host}, as configured` };
 }
 
-/** What is wrong with a host beyond loopback that nothing protects or allows (R40). */
+/** Returns an error if `listen` is a non-loopback address and neither TLS nor --insecure is on. */
 export function exposure(listen: HostPort, open: boolean): string | undefined {
   if (open || listen.host === '' || isLoopback(listen.host)) return undefined;
   const address = formatAddress(listen.host, listen.port);
   return (
-    `${address} is not loopback, and without TLS whoever reaches it may read and write; ` +
+    `${address} is not loopback, and without TLS anyone who can reach it can read and write; ` +
     'use 127.0.0.1 or no host, turn TLS on, or allow it with --insecure'
   );
 }
 
 interface AdvertiseInput {
-  /** --advertise-addr or the founder's own entry. */
+  /** The address from --advertise-addr or from this node's `cluster.genesis` entry. */
   readonly stated: string | undefined;
   readonly listen: HostPort;
   readonly boundPort: number;
   readonly scope: BindPlan['scope'];
-  /** Local address of the connection to the join address or a founder: `localAddressTowards`. */
+  /** The local IP address used to reach other members; see `localAddressTowards`. */
   readonly localAddress: string | undefined;
   readonly hostName: string;
 }
 
-/** The HOST:PORT that others are told. */
+/** The HOST:PORT that this node advertises to clients or peers. */
 export function advertisedAddress(input: AdvertiseInput): string {
   if (input.stated !== undefined) return input.stated;
   const { host } = input.listen;
@@ -83,8 +83,8 @@ export function advertisedAddress(input: AdvertiseInput): string {
   return formatAddress(input.localAddress ?? input.hostName, input.boundPort);
 }
 
-/** The line that every start without TLS beyond loopback logs (R40); undefined: none is due. */
+/** The warning that is logged at every startup with --insecure. */
 export function insecureWarning(insecure: boolean): string | undefined {
   if (!insecure) return undefined;
-  return '--insecure: no TLS; whoever reaches the ports can listen, and take part as a node';
+  return '--insecure: no TLS; anyone who can reach the ports can eavesdrop and act as a node';
 }

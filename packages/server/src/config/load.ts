@@ -1,4 +1,4 @@
-/** All sources of a process together: flags, then the environment, then the file. */
+/** Loads a node's configuration. Flags override the environment, which overrides the file. */
 
 import { environmentConfig, type Variables } from './environment.js';
 import { readConfigFile } from './file.js';
@@ -9,15 +9,15 @@ import type { Source } from './source.js';
 
 interface LoadInput {
   readonly flags: Source;
-  /** --config; undefined: what the environment names, or none. */
+  /** The value of --config. If undefined, CASHE_CONFIG is used if it is set. */
   readonly configFile: string | undefined;
   readonly variables: Variables;
-  /** The log goes to a terminal. */
+  /** True if the log goes to a terminal. */
   readonly terminal: boolean;
 }
 
 export interface Loaded extends Resolved {
-  /** For the log: nothing that keeps a node from starting. */
+  /** Non-fatal configuration warnings, for the log. */
   readonly warnings: readonly string[];
 }
 

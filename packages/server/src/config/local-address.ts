@@ -4,8 +4,9 @@ import { parseAddress } from '../net/address.js';
 const probedTargetsMax = 64;
 
 /**
- * The address this machine uses towards the first target that accepts a connection: the one a
- * member there can most likely dial back. Undefined when none accepts in time.
+ * Returns this machine's IP address on the first connection that any target accepts. Other members
+ * can most likely reach this node at that address. Returns undefined if no target accepts a
+ * connection in time.
  */
 export function localAddressTowards(
   targets: readonly string[],
@@ -26,7 +27,7 @@ export function localAddressTowards(
       const socket = connect({ host: host || '127.0.0.1', port });
       sockets.add(socket);
       socket.once('connect', () => finish(withoutMapping(socket.localAddress)));
-      // A target that is not up is normal here: others are still being tried.
+      // Some targets may not be running yet, so keep waiting for the others.
       socket.once('error', () => {
         sockets.delete(socket);
         if (sockets.size === 0) finish(undefined);
@@ -36,7 +37,7 @@ export function localAddressTowards(
   });
 }
 
-/** ::ffff:10.0.0.1 is an IPv4 address on a dual-stack socket. */
+/** Unwraps an IPv4-mapped address such as ::ffff:10.0.0.1, which dual-stack sockets report. */
 function withoutMapping(address: string | undefined): string | undefined {
   return address?.replace(/^::ffff:(?=[0-9.]+$)/i, '');
 }

@@ -1,54 +1,54 @@
 /**
- * What fits into the memory that a node may use: of `cache.max_bytes`, and of what clients send.
- * The formulas stand in docs/operations.md, under sizing, with what they were measured by.
+ * Derives memory budgets from the node's available memory: the limit for `cache.max_bytes`, and the
+ * limits on client buffers. docs/operations.md explains the formulas.
  */
 import { totalmem } from 'node:os';
 
 const MIB = 1024 * 1024;
-/** A busy node without entries, beside the tail of its log, and what the collector finds late. */
+/** The memory that a busy node needs apart from its data and log tail, including GC lag. */
 const BESIDE_BYTES = 256 * MIB;
 /**
- * A snapshot that arrives is read into a second state while the first one serves, and pages hold up
- * to a quarter more than what lives in them.
+ * Memory needed per byte of `cache.max_bytes`. An incoming snapshot is restored next to the live
+ * state (2×), and pages waste up to a quarter through fragmentation (1.25×).
  */
 const BYTES_PER_COUNTED = 2.5;
-/** So that a node with hardly any memory still starts. */
+/** The minimum budget, so that a node with very little memory still starts. */
 const ROOM_BYTES_MIN = 8 * MIB;
-/** Of a machine whose memory nobody limits: three nodes on it, and something else. */
+/** Without a container limit, assume a quarter of the machine: three nodes and other programs. */
 const DEFAULT_PART = 4;
-/** What clients of one kind may make a node hold: there are several kinds, and the node itself. */
+/** Each kind of client buffer may use an eighth of the node's memory. */
 const CLIENT_PART = 8;
 /** Each stream must be able to carry the largest batch. */
 const CLIENT_BYTES_MIN = 16 * MIB;
 
 export interface NodeMemory {
   readonly bytes: number;
-  /** A container or another control group sets it: all of it is the node's. */
+  /** True if a container or cgroup sets the limit, so that all of it is available to the node. */
   readonly isOwn: boolean;
 }
 
 export function nodeMemory(): NodeMemory {
   const machine = totalmem();
-  // 0 or more than there is: no limit.
+  // A value of 0, or more than the machine has, means that there is no limit.
   const limit = process.constrainedMemory();
   const isOwn = limit > 0 && limit < machine;
   return { bytes: isOwn ? limit : machine, isOwn };
 }
 
-/** The most of `cache.max_bytes` that this memory holds. */
+/** The largest `cache.max_bytes` that fits in `memoryBytes`. */
 export function roomIn(memoryBytes: number, tailBytesMax: number): number {
   const left = memoryBytes - BESIDE_BYTES - tailBytesMax;
   return Math.max(ROOM_BYTES_MIN, Math.floor(left / BYTES_PER_COUNTED));
 }
 
-/** The most of each bound on what clients send and do not take, where nobody states one (R35). */
+/** The cap on the default value of each limit on buffered requests and responses. */
 export function clientBytesIn(memoryBytes: number): number {
   return Math.max(CLIENT_BYTES_MIN, Math.floor(memoryBytes / CLIENT_PART));
 }
 
-/** What a cluster founded here has when nobody states `cache.max_bytes`. */
+/** The default `cache.max_bytes` for a cluster that this node bootstraps. */
 export function defaultBytesMax({ bytes, isOwn }: NodeMemory, tailBytesMax: number): number {
   const room = roomIn(isOwn ? bytes : bytes / DEFAULT_PART, tailBytesMax);
-  // People read it.
+  // Round down to whole MiB for readability.
   return room - (room % MIB);
 }

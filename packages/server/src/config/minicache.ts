@@ -1,6 +1,7 @@
 /**
- * Reads minicache's node list: a map `nodes` of { id, host, rest_port, grpc_port } with switches
- * for TLS and names of log files. What it states is translated; errors point at its own keys.
+ * Translates minicache's configuration file into Cashe options. The file has a `nodes` map of { id,
+ * host, rest_port, grpc_port }, TLS switches and log file names. Errors refer to the file's
+ * original keys.
  */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -14,7 +15,7 @@ import type { Given, Source } from './source.js';
 import type { Tree } from './tree.js';
 import { integer, nodeId, text } from './values.js';
 
-/** Other than in Cashe's own files, there is a map of maps named `nodes`, and no section. */
+/** Recognizes a minicache file: it has a map of maps named `nodes` and no Cashe section. */
 export function isMinicache(tree: Tree): boolean {
   const names = tree.pairs([], []).map(({ name }) => name);
   if (!names.includes('nodes') || names.some((name) => sectionNames.has(name))) return false;
@@ -31,7 +32,7 @@ const nodeFields = {
   rest_port: port.optional(),
   raft_port: port.optional(),
 };
-/** Computed by minicache itself. */
+/** Fields that minicache computes itself. */
 const ignoredNodeKeys: ReadonlySet<string> = new Set(['hash_id', 'HashId']);
 
 const topFields = {
@@ -40,14 +41,15 @@ const topFields = {
   server_logfile: text('a file').optional(),
   server_errfile: text('a file').optional(),
 };
-/** Of minicache's client, which is not this process. */
+/** Keys that configure minicache's client, not its server. */
 const ignoredTopKeys: ReadonlySet<string> = new Set(['client_logfile', 'client_errfile']);
 
 export const RAFT_PORT_OFFSET = 1000;
 
 /**
- * minicache has one certificate for all nodes, but a Cashe certificate names its node. So the files
- * are those of `./gen.sh certs`, unless there is a certificate under minicache's name.
+ * The default certificate paths. minicache shares one certificate among all nodes, but a Cashe
+ * certificate names its node. So this uses the files from `./gen.sh certs`, unless a certificate
+ * exists at minicache's path.
  */
 export function minicacheCertificates(): ReadonlyMap<OptionKey, string> {
   const hasOldNames = existsSync('certs/server-cert.pem');
@@ -58,13 +60,13 @@ export function minicacheCertificates(): ReadonlyMap<OptionKey, string> {
   ]);
 }
 
-/** Whether `source` was read from a node list. */
+/** Whether `source` was read from a minicache file. */
 export function isMinicacheSource(source: Source): boolean {
   return source.get('cluster.genesis')?.key === 'nodes';
 }
 
 interface Node {
-  /** Its key in the map. */
+  /** The node's key in the `nodes` map. */
   readonly name: string;
   readonly id: string;
   readonly host: string;
@@ -73,7 +75,7 @@ interface Node {
   readonly raft_port?: number | undefined;
 }
 
-/** Appends to `errors` what is wrong. */
+/** Converts a minicache file to an option source, and appends any errors to `errors`. */
 export function minicacheSource(
   tree: Tree,
   errors: ConfigError[],
@@ -135,7 +137,7 @@ function rejectUnknown(
   }
 }
 
-/** The fields of the map at the path; undefined when one of them is wrong. */
+/** Validates the map at `at`. Returns undefined if any field is invalid. */
 function fieldsAt<T extends z.ZodRawShape>(
   tree: Tree,
   at: readonly string[],
@@ -156,7 +158,7 @@ function fieldsAt<T extends z.ZodRawShape>(
   return undefined;
 }
 
-/** What of a node an address of its founder entry is made of. */
+/** Maps a `cluster.genesis` field to the minicache key that it came from, for error messages. */
 const addressKeys: ReadonlyMap<PropertyKey, keyof typeof nodeFields> = new Map([
   ['id', 'id'],
   ['client', 'grpc_port'],
@@ -182,7 +184,7 @@ function foundersGiven(tree: Tree, nodes: readonly Node[]): Given {
   return { value, key: 'nodes', from: 'file', place };
 }
 
-/** Nodes on one host would share the file: then each has its own, by its id. */
+/** Adds the node id to the log file name if several nodes share a host. */
 function logName(file: string, nodes: readonly Node[]): string {
   const hosts = new Set(nodes.map(({ host }) => host));
   if (hosts.size === nodes.length) return file;

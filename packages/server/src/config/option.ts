@@ -1,46 +1,46 @@
 import type { z } from 'zod';
 
-/** One option. `T` is what its schema makes of a flag's text or a file's value. */
+/** The declaration of one option. `T` is the type of its parsed value. */
 export interface OptionSpec<T> {
   readonly schema: z.ZodType<T>;
-  /** Absent: only a file or the environment can state it. */
+  /** If absent, the option can be set only in a file or the environment. */
   readonly flag?: {
     readonly name: `--${string}`;
-    /** What follows the flag; absent: a switch. */
+    /** The argument's placeholder in help text. If absent, the flag is a boolean switch. */
     readonly argument?: string;
     readonly repeatable?: boolean;
   };
-  /** Further names, in files and in the environment. */
+  /** Alternative names, accepted in files and in the environment. */
   readonly aliases?: readonly OptionAlias[];
-  /** A list or a map: a variable of the environment has it as YAML or JSON. */
+  /** The value is a list or a map, which an environment variable gives as YAML or JSON. */
   readonly structured?: true;
-  /** Files of minicacher state it as "" where there is none. */
+  /** An empty string means unset, as it does in minicacher's files. */
   readonly emptyIsUnset?: true;
-  /** The cluster's own, the same on all nodes: what is not stated is whatever the cluster has. */
+  /** A cluster-wide setting. The configured value is used only when bootstrapping a cluster. */
   readonly replicated?: true;
   readonly help: string;
-  /** What holds where nothing is stated; absent: nothing does, or what `defaultText` says. */
+  /** The default value. If absent, the option is unset by default or `defaultText` describes it. */
   readonly fallback?: T;
-  /** The default in words, where `fallback` does not say it. */
+  /** A description of the default, if `fallback` is absent or not self-explanatory. */
   readonly defaultText?: string;
-  /** What the example file states where there is no `fallback`, as YAML. */
+  /** The YAML value shown in the example file if there is no `fallback`. */
   readonly example?: string;
-  /** A value as a file states it; absent: as it is. */
+  /** Converts a parsed value to its config file form. The default is the value itself. */
   format?(value: T): unknown;
-  /** A value without what nobody should read; absent: nothing is secret. */
+  /** Removes secrets from a value before it is printed or logged. */
   redact?(value: T): unknown;
 }
 
 export interface OptionAlias {
   readonly key: string;
-  /** What the option's schema is given for a value under this name; absent: the value. */
+  /** Converts a value given under this alias before the option's schema parses it. */
   read?(value: unknown): unknown;
 }
 
-/** The options of one section of a file: `section.name` → spec. */
+/** The option declarations of one section, keyed by `section.name`. */
 export type OptionSpecs<V> = { readonly [K in keyof V]: OptionSpec<V[K]> };
 
-/** The default as help and reference word it. */
+/** The option's default, as shown in help text and the reference. */
 export function defaultText({ defaultText, fallback, format }: OptionSpec<unknown>): string {
   if (defaultText !== undefined) return defaultText;
   if (fallback === undefined || (Array.isArray(fallback) && fallback.length === 0)) return 'none';

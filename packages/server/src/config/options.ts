@@ -1,11 +1,13 @@
-/** What a node is started with, validated and resolved; see `schema.ts` for where it comes from. */
+/**
+ * The types of a node's validated, resolved options. `schema.ts` declares the options themselves.
+ */
 
 import type { AccessPolicy, Settings } from '@cashe/codec';
 import type { HostPort } from '../net/address.js';
 import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { TrafficLimits } from '../net/traffic-guard.js';
 
-/** One node of the genesis list (R25); both addresses are HOST:PORT as others reach it. */
+/** An initial member in `cluster.genesis`. Both addresses are the advertised HOST:PORT. */
 export interface Founder {
   readonly id: string;
   readonly client: string;
@@ -17,66 +19,66 @@ export type LogLevel = 'error' | 'warn' | 'info' | 'debug';
 export type LogFormat = 'json' | 'pretty';
 
 /**
- * The replicated settings that were stated at this start, and only those: what a cluster is founded
- * with. One that exists keeps what it has, and a stated value that differs is warned of (R25).
+ * The replicated settings that were explicitly configured. They apply only when bootstrapping a
+ * cluster. An existing cluster keeps its own values, and the node logs a warning if they differ.
  */
 export type GivenSettings = Partial<Settings>;
 
-/** `denials`: those and changes of the cluster; `all`: what is read and written, too. */
+/** `denials` logs denied requests and cluster changes. `all` also logs reads and writes. */
 export type AuditLevel = 'none' | 'denials' | 'all';
 
-/** Files are PEM and read again when they change. */
+/** Paths of PEM files, which are reloaded when they change. */
 export interface TlsOptions {
   readonly certFile: string;
   readonly keyFile: string;
-  /** The one CA of nodes, clients and admins (R40). */
+  /** The CA that signs all node, client and admin certificates. */
   readonly caFile: string;
   /** Revocation lists of the CA. */
   readonly crlFile?: string | undefined;
-  /** Of the gRPC client port; the peer port always requires a node's certificate. */
+  /** Applies to the gRPC client port. The peer port always requires a node certificate. */
   readonly clientAuth: ClientAuth;
 }
 
 export interface HttpOptions {
-  /** undefined: no REST. */
+  /** The REST listen address. Undefined disables REST. */
   readonly rest: HostPort | undefined;
-  /** Client certificates on the REST port, with TLS. */
+  /** Whether the REST port asks for client certificates when TLS is on. */
   readonly clientAuth: ClientAuth;
-  /** Serve the routes of the systems that Cashe replaces, too. */
+  /** Also serve the REST routes of raft-cache, minicache and minicacher. */
   readonly compat: boolean;
-  /** Where health and metrics are; undefined: on the REST port. Never asks for certificates. */
+  /** The address for health checks and metrics. If undefined, the REST port serves them. */
   readonly metrics: HostPort | undefined;
-  /** Exceptions to the protection against web pages, on both HTTP ports. */
+  /** Exceptions to the Host and Origin header checks, on both HTTP ports. */
   readonly browsers: {
     readonly allowedHosts: readonly string[];
     readonly trustedOrigins: readonly string[];
   };
 }
 
-/** Times of Raft (R7) and bounds of its log (R6); the same times on every node. */
+/** Raft timing and log size limits. The timing must be the same on every node. */
 export interface RaftOptions {
   readonly tickMs: number;
-  /** These four are multiples of the tick. */
+  /** This and the next three fields are multiples of `tickMs`. */
   readonly heartbeatMs: number;
   readonly stickinessMs: number;
   readonly electionMsMin: number;
   readonly electionMsMax: number;
-  /** What electionMsMax may grow to. */
+  /** The upper limit for the adaptive election timeout, which can grow beyond `electionMsMax`. */
   readonly electionMsLimit: number;
   readonly slowSyncMs: number;
   readonly spareMessagesMax: number;
   readonly proposalBytesMax: number;
   readonly tailBytesMax: number;
-  /** Log since the last snapshot that triggers one. */
+  /** Take a snapshot after this many bytes of log. */
   readonly snapshotBytes: number;
   readonly followerLogBytesMax: number;
-  /** Changes remembered for watches. */
+  /** The size limit of the change history that watches read. */
   readonly changeBytesMax: number;
   readonly segmentBytes: number;
   readonly walBytesMax: number;
 }
 
-/** Bounds of the public services that can be configured; `GrpcLimits` says what each means. */
+/** The configurable limits of the client-facing services. `GrpcLimits` documents each field. */
 export interface LimitOptions {
   readonly connectionsMax: number;
   readonly callsPerConnectionMax: number;
@@ -102,13 +104,13 @@ export interface LimitOptions {
 export interface LogOptions {
   readonly level: LogLevel;
   readonly format: LogFormat;
-  /** undefined: standard error. */
+  /** The log file. If undefined, the log goes to standard error. */
   readonly file: string | undefined;
-  /** Errors stand here too. */
+  /** An additional file that receives only errors. */
   readonly errorFile: string | undefined;
-  /** The audit log stands here alone; undefined: where the log is. */
+  /** A separate file for the audit log. If undefined, audit records go to the main log. */
   readonly auditFile: string | undefined;
-  /** A file that is larger is put aside; so many are kept, the current one included. */
+  /** Log files are rotated at this size. `filesMax` files are kept, including the current file. */
   readonly fileBytesMax: number;
   readonly filesMax: number;
 }
@@ -117,61 +119,61 @@ export interface NodeOptions {
   readonly id: string;
   readonly listen: HostPort;
   readonly raftListen: HostPort;
-  /** HOST:PORT; undefined: found by the rule of `advertisedAddress` once the port is bound. */
+  /** HOST:PORT. If undefined, `advertisedAddress` derives it once the port is bound. */
   readonly advertiseClient: string | undefined;
   readonly advertiseRaft: string | undefined;
-  /** HOST:PORT of any member's client port. */
+  /** The client address, as HOST:PORT, of a member to join through. */
   readonly join: string | undefined;
-  /** The genesis list. A node that it does not name joins through any founder that answers. */
+  /** The initial members. A node that is not in the list joins through any of them. */
   readonly founders: readonly Founder[] | undefined;
-  /** Node id → HOST:PORT this node dials instead of the peer's own raft address. */
+  /** Maps a node id to the HOST:PORT to dial instead of that node's advertised Raft address. */
   readonly peerRoutes: ReadonlyMap<string, string>;
   readonly dataDir: string;
-  /** Where the node stands; empty: not told. */
+  /** The node's availability zone, or an empty string if it is not set. */
   readonly zone: string;
-  /** Groups that a cluster founded here deals its keys to. */
+  /** The initial number of shards, used only when bootstrapping a cluster. */
   readonly keyGroups: number;
   readonly settings: GivenSettings;
   readonly tls: TlsOptions | undefined;
   readonly http: HttpOptions;
-  /** What the cluster starts with; ignored by a node that has a cluster (it is replicated). */
+  /** The initial access policy, used only when bootstrapping a cluster. */
   readonly access: AccessPolicy;
   readonly audit: AuditLevel;
-  /** Start blank and wait to be added by a member that dials this node's raft address. */
+  /** Instead of bootstrapping or joining, wait until a member adds this node. */
   readonly waitForJoin: boolean;
-  /** Serve without TLS beyond loopback (R40). */
+  /** Allow non-loopback addresses without TLS. */
   readonly insecure: boolean;
   readonly leaveOnExit: boolean;
   readonly rejoin: boolean;
   readonly raft: RaftOptions;
   readonly limits: LimitOptions;
   readonly log: LogOptions;
-  /** Bound of a graceful stop. */
+  /** The time limit for a graceful shutdown. */
   readonly drainMs: number;
 }
 
-/** Why a node ended. */
+/** Why a node shut down. */
 export type ExitReason =
   | { readonly kind: 'stopped' }
-  /** It was removed from the cluster and wrote its tombstone (R26). */
+  /** The node was removed from the cluster and recorded that in its data directory. */
   | { readonly kind: 'removed' }
   | { readonly kind: 'failed'; readonly message: string };
 
 export interface RunningNode {
   readonly id: string;
-  /** HOST:PORT as advertised, with the port that was bound. */
+  /** The advertised HOST:PORT, with the port that was actually bound. */
   readonly clientAddress: string;
   readonly raftAddress: string;
-  /** Where health and metrics are on a port of their own, with the port that was bound. */
+  /** The bound HOST:PORT for health checks and metrics, if they have a separate port. */
   readonly metricsAddress?: string | undefined;
-  /** HOST:PORT of REST; undefined: it is off. */
+  /** The bound HOST:PORT for REST, or undefined if REST is off. */
   readonly restAddress?: string | undefined;
-  /** Settles when the node serves for the first time; pending while it waits. */
+  /** Resolves when the node first serves requests. */
   readonly ready: Promise<void>;
-  /** Stops within `drainMs`; with `leaveOnExit` it leaves first. May be called more than once. */
+  /** Stops the node within `drainMs`, after leaving the cluster if `leaveOnExit`. Idempotent. */
   stop(): Promise<void>;
-  /** Leaves the cluster, then stops. Rejects when it may not leave; the node then still runs. */
+  /** Leaves the cluster and stops. If the node cannot leave, this rejects and it keeps running. */
   leave(): Promise<void>;
-  /** Settles once, when the node has ended for whatever reason; never rejects. */
+  /** Resolves when the node has shut down for any reason. Never rejects. */
   readonly closed: Promise<ExitReason>;
 }

@@ -1,11 +1,11 @@
-/** The effective configuration as text: a file that states the same, with each value's origin. */
+/** Formats the effective configuration, with each value's source, for `cashe config print`. */
 import type { Effective } from './effective.js';
 import { defaultText, type OptionSpec } from './option.js';
 import type { Origin } from './resolve.js';
 import { type OptionKey, optionSpecs, sectionOf } from './schema.js';
 import { printableYaml } from './yaml-text.js';
 
-/** YAML that a node takes again, a comment behind each value. */
+/** Returns a valid config file, with each value's source in a trailing comment. */
 export function effectiveYaml(values: readonly Effective[]): string {
   const lines: string[] = [];
   let section = '';
@@ -24,24 +24,26 @@ export function effectiveYaml(values: readonly Effective[]): string {
 
 const valueColumns = 36;
 
-/** On one line. */
+/** Formats a value as single-line YAML. */
 export function yamlText(value: unknown): string {
   const oneLine = { blockQuote: false, collectionStyle: 'flow', lineWidth: 0 } as const;
   return printableYaml(value, oneLine).trimEnd();
 }
 
 function unstated(spec: OptionSpec<unknown>): string {
-  return spec.replicated === true ? `${defaultText(spec)} when founding` : defaultText(spec);
+  return spec.replicated === true ? `${defaultText(spec)} at bootstrap` : defaultText(spec);
 }
 
-/** `flag --id`, `environment CASHE_NODE_ID`, `cashe.yaml:3`. */
+/**
+ * Describes a value's source, such as `flag --id`, `environment CASHE_NODE_ID` or `cashe.yaml:3`.
+ */
 function originText({ from, key: name, file, line }: Origin, key: OptionKey): string {
   if (file === undefined) return `${from} ${name}`;
   const place = line === undefined ? file : `${file}:${line}`;
   return name === key ? place : `${place} ${name}`;
 }
 
-/** For programs: option → value and origin. */
+/** Returns a JSON object that maps each option to its value and source. */
 export function effectiveJson(values: readonly Effective[]): string {
   const entries = values.map(({ key, value, origin }) => {
     const { from = 'default', key: name, ...place } = origin ?? {};

@@ -1,4 +1,4 @@
-/** What is written about the options from their table: the reference page and the example file. */
+/** Generates the option reference (docs/configuration.md) and the example configuration file. */
 import { variableOf } from './environment.js';
 import { defaultText, type OptionSpec } from './option.js';
 import { yamlText } from './print.js';
@@ -35,9 +35,9 @@ function meaning({ help, aliases = [], replicated }: OptionSpec<unknown>): strin
   return `${help}${replicated === true ? `; ${replicatedNote}` : ''}${also}`;
 }
 
-const replicatedNote = 'replicated: stated when the cluster is founded';
+const replicatedNote = 'cluster-wide, read only at bootstrap';
 
-/** Outside of code, `<` would begin a tag, and `|` a cell. */
+/** Escapes a Markdown table cell: `|` everywhere, and `<` outside code spans. */
 function cell(text: string): string {
   const parts = text.replaceAll('|', '\\|').split('`');
   return parts
@@ -45,12 +45,12 @@ function cell(text: string): string {
     .join('`');
 }
 
-/** A file with every option: those with a default state it, the others are commented out. */
+/** A config file with every option. Options that have no constant default are commented out. */
 export function exampleYaml(): string {
   const intro = [
-    'Every option of a node, printed by `cashe config example`. What has a default states it here;',
-    'the rest is commented out. Flags win over the environment, and that over this file. Unknown',
-    'keys are refused.',
+    'Every node option, printed by `cashe config example`. Options with a default show that value;',
+    'the rest are commented out. Flags override the environment, which overrides this file.',
+    'Unknown keys are rejected.',
   ];
   const sections = [...sectionTitles.keys()].map((section) => {
     const options = keysOf(section).flatMap((key) => exampleLines(key));
@@ -68,7 +68,7 @@ function exampleLines(key: OptionKey): readonly string[] {
   const ending = words === undefined ? '.' : `. Default: ${words}.`;
   const comment = wrapped(`${names}: ${help}${note}${ending}`, '  # ');
   const name = key.slice(sectionOf(key).length + 1);
-  // An empty list says nothing of what may stand there.
+  // Prefer the example if there is one, because a default such as an empty list shows no syntax.
   if (fallback !== undefined && example === undefined) {
     const value = spec.format === undefined ? fallback : spec.format(fallback);
     return [...comment, `  ${name}: ${yamlText(value)}`];

@@ -1,4 +1,4 @@
-/** The rules between options: what each of them takes alone is its schema's to say. */
+/** Validation rules that involve several options. Each option's own schema checks its value. */
 import { validateAccessPolicy } from '@cashe/codec';
 import { formatAddress, type HostPort, isLoopback, parseAddress } from '../net/address.js';
 import { withFallback } from './fallback.js';
@@ -8,14 +8,14 @@ import type { OptionKey } from './schema.js';
 import type { FounderEntry } from './sections/cluster.js';
 import type { Stated } from './source.js';
 
-/** A rule is broken; what is stated at `key`, and inside it at `path`, is to be changed. */
+/** A violated rule. `key`, and `path` within its value, locate the option to change. */
 export interface Problem {
   readonly key: OptionKey;
   readonly path?: readonly PropertyKey[];
   readonly text: string;
 }
 
-/** Every rule that the options of one node break, the most basic ones first. */
+/** Yields every rule that one node's options violate, the most basic first. */
 export function* problems(options: Stated): Generator<Problem> {
   yield* tlsErrors(options);
   yield* entryErrors(options);
@@ -29,7 +29,7 @@ export function* problems(options: Stated): Generator<Problem> {
 
 const tlsFiles = ['tls.cert', 'tls.key', 'tls.ca'] as const;
 
-/** The port is safe beyond loopback, or whoever started the node says that it may be unsafe. */
+/** Whether non-loopback addresses are allowed, which requires TLS or --insecure. */
 function isOpen(options: Stated): boolean {
   return hasTls(options) || withFallback(options, 'listen.insecure');
 }
@@ -38,7 +38,7 @@ export function hasTls(options: Stated): boolean {
   return tlsFiles.every((key) => options[key] !== undefined);
 }
 
-/** The founder that the process is. */
+/** This node's entry in `cluster.genesis`, if it is an initial member. */
 export function ownEntry(options: Stated): FounderEntry | undefined {
   const id = withFallback(options, 'node.id');
   return options['cluster.genesis']?.find((one) => one.id === id);
@@ -60,12 +60,12 @@ function* tlsErrors(options: Stated): Generator<Problem> {
   if (options['tls.crl'] !== undefined) {
     yield {
       key: 'tls.crl',
-      text: 'needs TLS (tls.cert, tls.key, tls.ca): it has the certificates',
+      text: 'needs TLS: set tls.cert, tls.key and tls.ca',
     };
   }
   for (const key of ['tls.client_auth', 'http.client_auth'] as const) {
     const mode = options[key] ?? 'none';
-    const text = `${mode} needs TLS (tls.cert, tls.key, tls.ca): it has the certificates`;
+    const text = `${mode} needs TLS: set tls.cert, tls.key and tls.ca`;
     if (mode !== 'none') yield { key, text };
   }
 }
@@ -78,7 +78,7 @@ function* entryErrors(options: Stated): Generator<Problem> {
   const joins = options['cluster.join_addr'] !== undefined;
   const waits = withFallback(options, 'cluster.wait_for_join');
   const founder = ownEntry(options);
-  const conflict = `cluster.genesis names ${founder?.id} as a founder, and a founder does not`;
+  const conflict = `cluster.genesis names ${founder?.id} as an initial member, which cannot`;
   if (founder !== undefined && waits) {
     yield { key: 'cluster.wait_for_join', text: `${conflict} wait; remove one of the two` };
   }
@@ -95,7 +95,7 @@ const entryFields = {
   'http.rest': 'rest',
 } as const;
 
-/** Without TLS only loopback is bound, unless it is allowed (R40). */
+/** Rejects non-loopback addresses unless TLS or --insecure is on. */
 function* addressErrors(options: Stated): Generator<Problem> {
   const open = isOpen(options);
   const { 'listen.host': host, 'listen.client': client } = options;
@@ -117,7 +117,7 @@ function* addressErrors(options: Stated): Generator<Problem> {
   }
 }
 
-/** What the own entry says for an address that is not stated. */
+/** The address for `key` in this node's `cluster.genesis` entry. */
 function entryAddress(options: Stated, key: keyof typeof entryFields): HostPort | undefined {
   const entry = ownEntry(options)?.[entryFields[key]];
   const parsed = entry === undefined ? undefined : parseAddress(entry, 'advertise');
@@ -125,8 +125,9 @@ function entryAddress(options: Stated, key: keyof typeof entryFields): HostPort 
 }
 
 /**
- * Stated, or where the own entry says. An entry says how others reach the node, which need not be
- * an address of this machine: beyond loopback only its port counts.
+ * The configured listen address, or else the address in this node's `cluster.genesis` entry. That
+ * entry holds an advertised address, which need not be local, so only its port is used unless the
+ * host is loopback.
  */
 export function listenAddress(
   options: Stated,
@@ -139,7 +140,7 @@ export function listenAddress(
   return { host: options['listen.host'] ?? '', port: entry.port };
 }
 
-/** Two listeners cannot have one address; binding would tell, but not which options to change. */
+/** Detects two options with the same address. A bind error would not name the options. */
 function* portErrors(options: Stated): Generator<Problem> {
   const seen = new Map<string, OptionKey>();
   for (const key of addressKeys) {
@@ -149,8 +150,9 @@ function* portErrors(options: Stated): Generator<Problem> {
     const first = seen.get(address);
     if (first === undefined) seen.set(address, key);
     else if (key === 'http.metrics' && first === 'http.rest') {
-      yield { key, text: `${address} is the REST port, where health and metrics are without it` };
-    } else yield { key, text: `${address} is already ${first}: every port has its own` };
+      yield { key, text: `${address} is the REST port; omit this option to serve metrics there` };
+    } else
+      yield { key, text: `${address} is already ${first}: each listener needs its own address` };
   }
 }
 
@@ -180,5 +182,5 @@ function* logErrors(options: Stated): Generator<Problem> {
   }
   const errorFile = options['logging.error_file'];
   if (errorFile === undefined || errorFile !== options['logging.file']) return;
-  yield { key: 'logging.error_file', text: 'is logging.file, where errors stand anyway' };
+  yield { key: 'logging.error_file', text: 'is logging.file, which already receives errors' };
 }

@@ -1,7 +1,7 @@
 /**
- * Every option, once: name, flag, what it takes, default, and what it is for. Flags, variables of
- * the environment, files, defaults, `--help`, the reference and the example file follow from this
- * table; a further option is one more entry in the section's own file.
+ * The table of all options, with each option's name, flag, schema, default and help text. Flags,
+ * environment variables, file keys, `--help`, the reference and the example file are all derived
+ * from it. To add an option, add an entry to its file in `sections/`.
  */
 import type { OptionAlias, OptionSpec, OptionSpecs } from './option.js';
 import { type AccessValues, accessOptions } from './sections/access.js';
@@ -44,7 +44,7 @@ export const optionSpecs: OptionSpecs<OptionValues> = {
 
 export const optionKeys: readonly OptionKey[] = Object.keys(optionSpecs) as OptionKey[];
 
-/** The sections with their titles, in the order of help and reference. */
+/** The section titles, in the order used by `--help` and the reference. */
 export const sectionTitles: ReadonlyMap<string, string> = new Map([
   ['node', 'Node'],
   ['listen', 'Addresses'],
@@ -58,13 +58,13 @@ export const sectionTitles: ReadonlyMap<string, string> = new Map([
   ['logging', 'Log'],
 ]);
 
-/** An option under one of its names. */
+/** An option's canonical key, and the alias by which it was named, if any. */
 export interface OptionName {
   readonly key: OptionKey;
   readonly alias: OptionAlias | undefined;
 }
 
-/** Every name that a file may use, its own ones first. */
+/** All accepted option names: first the canonical keys, then the aliases. */
 export const optionNames: ReadonlyMap<string, OptionName> = new Map([
   ...optionKeys.map((key): [string, OptionName] => [key, { key, alias: undefined }]),
   ...optionKeys.flatMap((key) => {

@@ -1,4 +1,4 @@
-/** A file in Cashe's own shape: sections with the options as their keys. */
+/** Reads Cashe's own config file format, in which options are grouped into sections. */
 
 import { didYouMean } from '@cashe/codec';
 import { ConfigError } from './errors.js';
@@ -9,7 +9,7 @@ import type { Pair, Tree } from './tree.js';
 
 export const sectionNames: ReadonlySet<string> = new Set([...optionNames.keys()].map(sectionOf));
 
-/** Appends to `errors` what is wrong with the keys. */
+/** Converts the file to an option source, and appends errors about its keys to `errors`. */
 export function sectionsSource(tree: Tree, errors: ConfigError[]): Source {
   const source = new Map<string, Given>();
   for (const section of tree.pairs([], errors)) {
@@ -39,7 +39,7 @@ function readSection(
     if (option === undefined) {
       errors.push(tree.error(key, line, `unknown key${nearestKey(section.name, name)}`));
     } else if (other !== undefined) {
-      const both = `is another name of ${other.key}, which is stated too; remove one of the two`;
+      const both = `is an alias of ${other.key}, which is also set; remove one of the two`;
       errors.push(tree.error(key, line, both));
     } else {
       const given = givenAt(tree, [section.name, name], option, errors);
@@ -69,7 +69,7 @@ function givenAt(
   }
 }
 
-/** The key may be misspelt, or right and in the wrong section. */
+/** Suggests a correction for a key that is misspelled or in the wrong section. */
 function nearestKey(section: string, name: string): string {
   const all = [...optionNames.keys()];
   const elsewhere = all.find((key) => key.endsWith(`.${name}`));

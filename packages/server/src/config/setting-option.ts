@@ -1,4 +1,4 @@
-/** What files, flags and `cashe config set` take for a replicated setting; from its rule. */
+/** Derives the option for a replicated setting from its rule in the codec's settings table. */
 import {
   type ChangeableSetting,
   type ChoiceRule,
@@ -12,13 +12,13 @@ import {
 import type { OptionSpec } from './option.js';
 import { bytes, bytesText, integer, oneOf } from './values.js';
 
-/** The settings that files state in this section, by their keys. */
+/** The value types of the replicated settings in one config section, by option key. */
 export type SettingOptions<Section extends string> = {
   readonly [Name in AskedSetting as SettingRules[Name]['key'] &
     `${Section}.${string}`]: Settings[Name];
 };
 
-/** Those that the cluster does not set itself. */
+/** The settings that users can set, as opposed to those that the cluster manages itself. */
 type AskedSetting = {
   readonly [Name in ChangeableSetting]: SettingRules[Name] extends { readonly isOwn: true }
     ? never

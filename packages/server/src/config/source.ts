@@ -1,26 +1,26 @@
-/** What the sources of values have in common. */
+/** The common representation of option values from flags, the environment and files. */
 import type { ConfigPlace } from './errors.js';
 import type { OptionKey, OptionName, OptionValues } from './schema.js';
 
-/** A value as stated, with where it was stated. */
+/** An unparsed option value and its source. */
 export interface Given {
   readonly value: unknown;
-  /** The option as its source names it: `--capacity`, `CASHE_CACHE_CAPACITY`, `cache.capacity`. */
+  /** The option's name in its source: `--capacity`, `CASHE_CACHE_CAPACITY` or `cache.capacity`. */
   readonly key: string;
   readonly from: 'flag' | 'environment' | 'file';
-  /** Under another name of the option, which only minicacher's files and variables use. */
+  /** True if the value was given under an alias, as minicacher's files and variables do. */
   readonly isAlias?: boolean;
-  /** Where exactly, for a path inside the value; with a key where the source has its own. */
+  /** Locates `path` within the value, for error messages. May override the key. */
   place(path: readonly PropertyKey[]): Partial<ConfigPlace>;
 }
 
-/** Option key → what one source states for it. */
+/** The values that one source provides, by option key. */
 export type Source = ReadonlyMap<string, Given>;
 
-/** What is stated, checked one by one. */
+/** The explicitly configured options, each validated by its own schema. */
 export type Stated = { [K in OptionKey]?: OptionValues[K] };
 
-/** The value that an option's schema is given. */
+/** Applies the alias's conversion, if any, before the value is validated. */
 export function readAs({ alias }: OptionName, value: unknown): unknown {
   return alias?.read === undefined ? value : alias.read(value);
 }

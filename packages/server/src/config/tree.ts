@@ -1,4 +1,4 @@
-/** A parsed file: what stands at a path, and in which line. */
+/** A parsed YAML or JSON file, with lookup of values and line numbers by path. */
 import { type TextInputError, yamlError } from '@cashe/codec';
 import { type Document, isMap, isNode, isScalar, LineCounter } from 'yaml';
 import { ConfigError, type ConfigPlace, show } from './errors.js';
@@ -28,12 +28,12 @@ export class Tree {
 
   syntaxErrors(): ConfigError[] {
     if (this.#content.trim() === '') {
-      return [this.error('', undefined, 'is empty; state an option there, or name no file')];
+      return [this.error('', undefined, 'is empty; add an option or start without a config file')];
     }
     return this.#syntaxErrors.map(({ line, message }) => this.error('', line, message));
   }
 
-  /** The keys of the map at the path; nothing (`cache:` with all below commented) is fine. */
+  /** The keys of the map at `path`. An empty section, such as a bare `cache:`, is valid. */
   pairs(path: Path, errors: ConfigError[]): readonly Pair[] {
     const node = path.length === 0 ? this.#document.contents : this.#document.getIn(path, true);
     const key = path.join('.');
@@ -47,7 +47,7 @@ export class Tree {
       const name = isScalar(pair.key) ? pair.key : undefined;
       const line = this.#lineAt(name?.range?.[0]);
       if (typeof name?.value === 'string') return [{ name: name.value, line }];
-      errors.push(this.error(key, line, `has a key that is not a word: ${show(name?.value)}`));
+      errors.push(this.error(key, line, `has a key that is not a string: ${show(name?.value)}`));
       return [];
     });
   }
@@ -60,11 +60,11 @@ export class Tree {
     return this.#document.hasIn(path);
   }
 
-  /** The plain value at the path; null where nothing stands. Throws ConfigError. */
+  /** The plain value at `path`, or null if there is none. Throws ConfigError. */
   value(path: Path, key: string): unknown {
     try {
       const node = this.#document.getIn(path, true);
-      // An alias to nothing, and aliases that multiply, fail here.
+      // This throws on an unresolved YAML alias or on excessive alias expansion.
       return (
         (isNode(node) ? node.toJS(this.#document, { maxAliasCount: aliasesMax }) : node) ?? null
       );
@@ -73,7 +73,7 @@ export class Tree {
     }
   }
 
-  /** Where the node at the path begins; for a missing one, where its parent does. */
+  /** The line of the YAML node at `path`, or of its nearest ancestor if it is missing. */
   line(path: Path): number | undefined {
     for (let depth = path.length; depth > 0; depth -= 1) {
       const node = this.#document.getIn(path.slice(0, depth), true);

@@ -1,6 +1,6 @@
 /**
- * The kinds of values options have. Each schema takes what a file gives (numbers, booleans, maps)
- * and what a flag gives (text), and its message says what is allowed.
+ * Schemas for option values. Each accepts both typed values from files and strings from flags, and
+ * its error message says what is allowed.
  */
 
 import { didYouMean } from '@cashe/codec';
@@ -44,7 +44,7 @@ export function oneOf<const T extends string>(words: readonly T[]): z.ZodType<T>
   return z.enum(words, must(`one of ${words.join(', ')}`));
 }
 
-/** An integer, and words that stand for one. */
+/** An integer in a range, or one of `words`, which map to integers. */
 export function integer(
   min: number,
   max: number,
@@ -85,7 +85,7 @@ export function bytes(min: number, max: number = Number.MAX_SAFE_INTEGER): z.Zod
   return z.union([z.number(), sized], error).pipe(z.int(error).min(min, error).max(max, error));
 }
 
-/** A number of bytes with the largest unit that divides it. */
+/** Formats a byte count with the largest binary unit that divides it exactly. */
 export function bytesText(count: number): string | number {
   const units = [...byteUnits].reverse().filter(([, size]) => size > 1);
   const [unit, size] = units.find(([, one]) => count > 0 && count % one === 0) ?? [];
@@ -101,7 +101,7 @@ function address(use: AddressUse): z.ZodType<HostPort> {
   });
 }
 
-/** `:3000` to dial is this machine. A loopback listener always has 127.0.0.1, so it is that. */
+/** A dial address without a host means 127.0.0.1, which every loopback listener binds. */
 const dialled = ({ host, port }: HostPort): string => formatAddress(host || '127.0.0.1', port);
 
 export const addresses: {
@@ -114,7 +114,7 @@ export const addresses: {
   advertised: address('advertise').transform(({ host, port }) => formatAddress(host, port)),
 };
 
-/** A host without a port; an IPv6 address has no brackets. */
+/** A host without a port. IPv6 addresses are written without brackets. */
 export const hostName: z.ZodType<string> = z
   .string(must('a host name or IP address'))
   .transform((input, context) => {
@@ -130,7 +130,7 @@ export const hostName: z.ZodType<string> = z
 
 const peerRoutesMax = 256;
 
-/** `ID=HOST:PORT` words from flags, or a map from a file. */
+/** Accepts `ID=HOST:PORT` strings from flags, or a map from a file. */
 export const peerRoutes: z.ZodType<ReadonlyMap<string, string>> = peerRoutesSchema();
 
 function peerRoutesSchema(): z.ZodType<ReadonlyMap<string, string>> {
@@ -147,7 +147,7 @@ function peerRoutesSchema(): z.ZodType<ReadonlyMap<string, string>> {
   const fromMap = z
     .record(z.string(), z.string(must('HOST:PORT')), must('a map of node ids to HOST:PORT'))
     .transform((map) => Object.entries(map));
-  // The shape decides the branch here, so that messages come from the branch that was meant.
+  // Choose the schema by input type instead of using a union, to get specific error messages.
   const pairs = z.unknown().transform((input, context): [string, string][] => {
     const parsed = (Array.isArray(input) ? fromWords : fromMap).safeParse(input);
     if (parsed.success) return parsed.data;
@@ -163,7 +163,7 @@ function peerRoutesSchema(): z.ZodType<ReadonlyMap<string, string>> {
     for (const [id, route] of list) {
       const parsed = addresses.dialled.safeParse(route);
       if (!isNodeId(id)) refuse(`node id ${show(id)} must be ${nodeIdAllowed}`);
-      else if (routes.has(id)) refuse(`node ${id} has two routes; one is possible`);
+      else if (routes.has(id)) refuse(`node ${id} has two routes; only one is allowed`);
       else if (!parsed.success) refuse(parsed.error.issues[0]?.message ?? 'is not an address');
       else routes.set(id, parsed.data);
     }
@@ -185,7 +185,7 @@ export function listOf<T>(
   return z.array(item, error).min(min, error).max(max, error);
 }
 
-/** A map with these keys; what else stands in it is refused with the nearest of them. */
+/** A map with exactly these keys. The error for an unknown key suggests the closest match. */
 export function record<T extends z.ZodRawShape>(
   what: string,
   shape: T,

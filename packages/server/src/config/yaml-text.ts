@@ -21,7 +21,7 @@ const errorsMax = 20;
 
 interface ParsedYaml {
   readonly document: Document;
-  /** The document is usable only if there are none. */
+  /** Syntax errors. `document` is usable only if this is empty. */
   readonly errors: readonly TextInputError[];
 }
 

@@ -1,13 +1,13 @@
-/** The section `cluster`: how a node gets into its cluster, and how it reaches the others. */
+/** The `cluster` section: bootstrapping, joining, replication and routes to peers. */
 import { z } from 'zod';
 import type { OptionSpecs } from '../option.js';
 import type { Founder } from '../options.js';
 import { type SettingOptions, settingOption } from '../setting-option.js';
 import { addresses, integer, listOf, nodeId, peerRoutes, record, toggle } from '../values.js';
 
-/** A founder, and what only its own process needs of it. */
+/** An entry of `cluster.genesis`. */
 export interface FounderEntry extends Founder {
-  /** HOST:PORT where it serves REST. */
+  /** The node's REST address as HOST:PORT. Only the node itself uses it. */
   readonly rest?: string | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface ClusterValues extends SettingOptions<'cluster'> {
 const foundersMax = 64;
 export const groupsMax = 12;
 
-const founder = record('a founder', {
+const founder = record('an initial member', {
   id: nodeId.schema,
   client: addresses.advertised,
   raft: addresses.advertised,
@@ -30,7 +30,7 @@ const founder = record('a founder', {
 });
 
 const genesis: z.ZodType<readonly FounderEntry[]> = listOf(
-  'founders',
+  'initial members',
   founder,
   1,
   foundersMax,
@@ -42,7 +42,7 @@ const genesis: z.ZodType<readonly FounderEntry[]> = listOf(
         if (one[field] === undefined) continue;
         const key = `${field === 'id' ? 'id' : 'address'} ${one[field]}`;
         const first = seen.get(key);
-        const message = `${key} is already ${first}: every founder has its own`;
+        const message = `${key} is already ${first}: ids and addresses must be unique`;
         if (first !== undefined) {
           context.addIssue({ code: 'custom', path: [index, field], message });
         }
@@ -62,10 +62,10 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
     schema: genesis,
     structured: true,
     help:
-      'the founding nodes, the same list on each, { id, client, raft } and where REST is served ' +
-      'rest; --id says which one a process is. They form one cluster whatever the order of their ' +
-      'starts; a node that is not named joins through any founder that answers. Read at the ' +
-      'first start only',
+      'the initial members, each { id, client, raft } and optionally rest. Use the same list on ' +
+      'every node; --id selects the entry. The nodes can start in any order and bootstrap one ' +
+      'cluster. A node that is not listed joins through any of them. The list defines the ' +
+      'membership only at the first start',
     example: genesisExample,
   },
   'cluster.join_addr': {
@@ -74,33 +74,32 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
     aliases: [{ key: 'cluster.join' }],
     emptyIsUnset: true,
     help:
-      'join the cluster of this node (client address of any member); retried until admitted. ' +
-      'Later it is asked for peers that have moved. A founder that has it joins and never ' +
-      'bootstraps',
-    defaultText: 'none: without founders, found a one-node cluster',
+      'client address of any member to join through; retried until the node is admitted. ' +
+      'Later used to find peers that have moved. An initial member with this option joins and ' +
+      'never bootstraps',
+    defaultText: 'none: without cluster.genesis, bootstrap a one-node cluster',
     example: '"127.0.0.1:3001"',
   },
   'cluster.groups': {
     schema: integer(1, groupsMax),
     flag: { name: '--groups', argument: 'N' },
     help:
-      'groups that a new cluster deals its keys to, each with a leader of its own; more than one ' +
-      'pays when one node is too little for all writes or all keys. Read when the cluster is ' +
-      'founded only; every founder states the same. A cluster that grows splits its groups ' +
-      'by itself',
+      'initial number of shards, each a Raft group with its own leader; use more than one when ' +
+      'one node cannot handle all writes or hold all keys. Read only at bootstrap, and must be ' +
+      'the same on all initial members. A growing cluster splits its shards automatically',
     fallback: 1,
   },
   'cluster.wait_for_join': {
     schema: toggle,
     flag: { name: '--wait-for-join' },
-    help: 'start blank and wait until a member adds this node, instead of founding or joining',
+    help: 'wait until a member adds this node, instead of bootstrapping or joining',
     fallback: false,
   },
   'cluster.peer_routes': {
     schema: peerRoutes,
     flag: { name: '--peer-route', argument: 'ID=HOST:PORT', repeatable: true },
     structured: true,
-    help: 'dial that node here instead of at its peer address (NAT, proxies)',
+    help: 'reach a node at this address instead of its advertised Raft address (NAT, proxies)',
     example: '{ raft1: "127.0.0.1:4001" }',
     format: (routes) => Object.fromEntries(routes),
   },
@@ -108,8 +107,8 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
     ...settingOption('replicationFactor'),
     flag: { name: '--replication-factor', argument: 'N' },
     help:
-      'voters aimed for, 1 to 9; the largest odd number that the members allow is used, further ' +
-      'members are spares',
+      'target number of voters per group, 1 to 9; rounded down to an odd number that the members ' +
+      'can provide. Further members are spares',
   },
   'cluster.auto_split': {
     ...settingOption('autoSplit'),
@@ -121,7 +120,7 @@ export const clusterOptions: OptionSpecs<ClusterValues> = {
   'cluster.repair_after_ms': {
     ...settingOption('repairAfterMs'),
     help:
-      'a node that answers nothing for so long leaves for good, as by cashe leave, and others ' +
-      'take over what it had; only while most nodes answer and enough are left. From 60000',
+      'permanently remove a node that is unreachable for this long, as cashe leave does, and ' +
+      'move its replicas; only while most nodes are reachable and enough remain. At least 60000',
   },
 };

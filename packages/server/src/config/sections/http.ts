@@ -1,4 +1,4 @@
-/** The section `http`: REST, health and metrics. */
+/** The `http` section: REST, health checks and metrics. */
 import { z } from 'zod';
 import { addressText, type HostPort } from '../../net/address.js';
 import type { ClientAuth } from '../../net/tls-acceptor.js';
@@ -25,7 +25,7 @@ const origin = text(originAllowed)
     return `${protocol}//${host}`;
   });
 
-/** A list, or one string with commas between the items, as an environment variable has it. */
+/** Accepts a list, or a comma-separated string as used in environment variables. */
 function commaList(what: string, item: z.ZodType<string>): z.ZodType<readonly string[]> {
   return z.preprocess(
     (value) => (typeof value === 'string' ? value.split(',').map((one) => one.trim()) : value),
@@ -38,15 +38,15 @@ export const httpOptions: OptionSpecs<HttpValues> = {
     schema: addresses.listen,
     flag: { name: '--restaddr', argument: 'HOST:PORT' },
     aliases: [{ key: 'http.port', read: anyHost }, { key: 'http.bind_addr' }],
-    help: 'serve REST here; the host as for --listenaddr',
-    defaultText: 'none: no REST; for a founder the port of `rest` in its own entry',
+    help: 'address to serve REST on; the host defaults as for --listenaddr',
+    defaultText: 'no REST, unless the cluster.genesis entry of this node has `rest`',
     example: '":8080"',
     format: addressText,
   },
   'http.metrics': {
     schema: addresses.listen,
     flag: { name: '--metricsaddr', argument: 'HOST:PORT' },
-    help: 'serve health and metrics here, without asking for certificates',
+    help: 'separate address for health checks and metrics; never requires client certificates',
     defaultText: 'the REST port',
     example: '":9090"',
     format: addressText,

@@ -1,7 +1,7 @@
 /**
- * The section `limits`: bounds of the public services that an operator may have to move (R35). A
- * further one is a key in LimitsValues, its entry in the table, its field in LimitOptions, and its
- * line in `limitOptions` of resolve.ts.
+ * The `limits` section: configurable limits of the client-facing services. To add a limit, add its
+ * key to LimitsValues, its entry to the table below, its field to LimitOptions, and a line to
+ * `limitOptions` in resolve.ts.
  */
 
 import { defaultGrpcLimits } from '../../frontends/grpc/limits.js';
@@ -36,10 +36,10 @@ export interface LimitsValues {
 const MIB = 1024 * 1024;
 const countMax = 1_000_000;
 const msMax = 86_400_000;
-/** The largest batch at the largest value limit: a stream must be able to carry one. */
+/** A stream must be able to carry the largest batch at the largest possible value limit. */
 const streamBytesMin = 16 * MIB;
 
-/** The least is what clients, nodes and their handshakes can live with. */
+/** `least` is the smallest value at which clients and peers still work. */
 const count = (field: Counted, help: string, least = 1): Count => ({
   schema: integer(least, countMax),
   help,
@@ -56,7 +56,7 @@ type Count = OptionSpecs<LimitsValues>['limits.connections_max'];
 export const limitsOptions: OptionSpecs<LimitsValues> = {
   'limits.connections_max': count(
     'connectionsMax',
-    'client connections per listen address; more are refused',
+    'client connections per listen address; more are rejected',
   ),
   'limits.calls_per_connection_max': count(
     'callsPerConnectionMax',
@@ -64,39 +64,39 @@ export const limitsOptions: OptionSpecs<LimitsValues> = {
   ),
   'limits.unary_calls_max': count(
     'unaryCallsMax',
-    'calls in flight on this node that are no stream; more are RESOURCE_EXHAUSTED',
+    'unary calls in flight on this node; more get RESOURCE_EXHAUSTED',
   ),
   'limits.session_streams_max': count(
     'sessionStreamsMax',
-    'Session streams, one per SDK client and connection; more are RESOURCE_EXHAUSTED',
+    'Session streams, one per SDK client and connection; more get RESOURCE_EXHAUSTED',
   ),
   'limits.watch_streams_max': count(
     'watchStreamsMax',
-    'streams of Watch, of topology, health and reflection, each; more are RESOURCE_EXHAUSTED',
+    'Watch, topology, health and reflection streams, per kind; more get RESOURCE_EXHAUSTED',
   ),
   'limits.principals_max': count(
     'ownSessionPrincipalsMax',
-    'principals whose calls without a session run here at a time; more are RESOURCE_EXHAUSTED',
+    'principals with concurrent unary or REST calls on this node; more get RESOURCE_EXHAUSTED',
   ),
   'limits.stream_batches_max': count(
     'batchesMax',
-    'batches in flight granted to each Session stream; more end the stream',
+    'batches in flight per Session stream; a stream that exceeds this is closed',
   ),
   'limits.stream_bytes_max': {
     schema: bytes(streamBytesMin),
-    help: 'bytes of ops in flight granted to each Session stream; more end the stream',
+    help: 'bytes of ops in flight per Session stream; a stream that exceeds this is closed',
     fallback: defaultGrpcLimits.bytesMax,
     format: bytesText,
   },
   'limits.total_bytes_max': {
     schema: bytes(streamBytesMin),
-    help: 'bytes of ops in flight over all streams; beyond it batches are refused as BUSY',
+    help: 'bytes of ops in flight across all streams; further batches are rejected with BUSY',
     fallback: defaultGrpcLimits.totalBytesMax,
     format: bytesText,
   },
   'limits.output_stall_ms': time(
     'outputStallMs',
-    'a client that takes none of its answers for this long loses its stream',
+    'close a stream whose client reads no responses for this long',
     1000,
   ),
   'limits.connection_idle_ms': time(
@@ -104,20 +104,20 @@ export const limitsOptions: OptionSpecs<LimitsValues> = {
     'a connection without calls is closed after this time',
     1000,
   ),
-  'limits.call_deadline_ms': time('callDeadlineMs', 'deadline of a call that states none', 100),
+  'limits.call_deadline_ms': time('callDeadlineMs', 'default deadline of a call', 100),
   'limits.call_deadline_ms_max': time(
     'callDeadlineMsMax',
-    'a longer deadline of a call is cut to this',
+    'maximum deadline of a call; longer deadlines are shortened to this',
     100,
   ),
   'limits.handshakes_in_flight_max': count(
     'handshakesInFlightMax',
-    'TLS handshakes under way per port; more connections are closed',
+    'concurrent TLS handshakes per port; more connections are closed',
     16,
   ),
   'limits.handshakes_per_second_max': count(
     'handshakesPerSecondMax',
-    'TLS handshakes begun per second in the long run; each takes about a millisecond of the loop',
+    'sustained rate of TLS handshakes per second; each blocks the event loop for about 1 ms',
     10,
   ),
   'limits.handshake_ms_max': time(
@@ -127,23 +127,23 @@ export const limitsOptions: OptionSpecs<LimitsValues> = {
   ),
   'limits.connection_age_ms': time(
     'connectionAgeMs',
-    'with TLS: a connection ends at this age, so that none outlives its certificate for long',
+    'maximum age of a TLS connection, so that it cannot outlive its certificate for long',
     10_000,
   ),
   'limits.streams_max': {
     schema: integer(1, countMax),
-    help: 'calls and streams on the client port over all connections; more are RESOURCE_EXHAUSTED',
+    help: 'total calls and streams on the client port; more get RESOURCE_EXHAUSTED',
     fallback: defaultTrafficLimits.streamsMax,
   },
   'limits.connection_bytes_max': {
     schema: bytes(streamBytesMin),
-    help: 'bytes held for one connection in both directions; beyond it its streams end',
+    help: 'request and response bytes buffered per connection; above this its streams are closed',
     fallback: defaultTrafficLimits.connectionBytesMax,
     format: bytesText,
   },
   'limits.held_bytes_max': {
     schema: bytes(streamBytesMin),
-    help: 'the same over all connections',
+    help: 'request and response bytes buffered across all connections',
     fallback: defaultTrafficLimits.totalBytesMax,
     format: bytesText,
   },

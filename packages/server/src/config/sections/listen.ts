@@ -1,4 +1,4 @@
-/** The section `listen`: the ports of a node and the addresses that others are told. */
+/** The `listen` section: a node's listen addresses and advertised addresses. */
 import { addressText, type HostPort } from '../../net/address.js';
 import type { OptionSpecs } from '../option.js';
 import { addresses, hostName, toggle } from '../values.js';
@@ -16,7 +16,7 @@ export const listenOptions: OptionSpecs<ListenValues> = {
   'listen.host': {
     schema: hostName,
     aliases: [{ key: 'node.bind_addr' }],
-    help: 'the host of every address below, and of REST and metrics, that states only a port',
+    help: 'default host for the client, Raft, REST and metrics addresses that give only a port',
     defaultText: 'loopback, or every interface with TLS or --insecure',
     example: '127.0.0.1',
   },
@@ -26,7 +26,7 @@ export const listenOptions: OptionSpecs<ListenValues> = {
     help:
       'where clients connect; without a host: loopback, or every interface with TLS or ' +
       '--insecure; port 0 takes any free port',
-    defaultText: ':3000, or the port of its own entry for a founder',
+    defaultText: ":3000, or the port in this node's cluster.genesis entry",
     example: '":3000"',
     format: addressText,
   },
@@ -34,24 +34,24 @@ export const listenOptions: OptionSpecs<ListenValues> = {
     schema: addresses.listen,
     flag: { name: '--raftaddr', argument: 'HOST:PORT' },
     aliases: [{ key: 'raft.port', read: anyHost }, { key: 'raft.bind_addr' }],
-    help: 'where the other nodes connect; the host as for --listenaddr',
-    defaultText: ':4000, or the port of its own entry for a founder',
+    help: 'where the other nodes connect; the host defaults as for --listenaddr',
+    defaultText: ":4000, or the port in this node's cluster.genesis entry",
     example: '":4000"',
     format: addressText,
   },
   'listen.advertise_client': {
     schema: addresses.advertised,
     flag: { name: '--advertise-addr', argument: 'HOST:PORT' },
-    help: 'the client address that others are told',
+    help: 'the client address advertised to clients and other nodes',
     defaultText:
       'the listen host; without one 127.0.0.1 on loopback, else the local address ' +
-      'of the connection to the join address or a founder, else the host name',
+      'of the connection to the join address or an initial member, else the host name',
     example: '"127.0.0.1:3000"',
   },
   'listen.advertise_raft': {
     schema: addresses.advertised,
     flag: { name: '--advertise-raft-addr', argument: 'HOST:PORT' },
-    help: 'the peer address that others are told',
+    help: 'the Raft address advertised to other nodes',
     defaultText: 'as --advertise-addr',
     example: '"127.0.0.1:4000"',
   },
@@ -59,13 +59,13 @@ export const listenOptions: OptionSpecs<ListenValues> = {
     schema: toggle,
     flag: { name: '--insecure' },
     help:
-      'serve without TLS beyond this machine: whoever reaches the ports may read and write; ' +
-      'every start says so in the log',
+      'allow non-loopback addresses without TLS, so anyone who can reach the ports can read and ' +
+      'write; logs a warning at every start',
     fallback: false,
   },
 };
 
-/** minicacher's `raft.port` and `http.port` are a port without a host. */
+/** Converts a bare port, as in minicacher's `raft.port` and `http.port`, to `:PORT`. */
 export function anyHost(port: unknown): unknown {
   return typeof port === 'number' || /^[0-9]+$/.test(String(port)) ? `:${port}` : port;
 }

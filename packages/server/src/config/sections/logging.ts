@@ -1,4 +1,4 @@
-/** The section `logging`: what is logged, how, and where to. */
+/** The `logging` section: log level, format, files and rotation. */
 import { z } from 'zod';
 import type { OptionSpecs } from '../option.js';
 import type { LogLevel } from '../options.js';
@@ -13,7 +13,7 @@ export interface LoggingValues {
   readonly 'logging.files_max': number;
 }
 
-/** `--log-format=json`, `log.format: pretty`, `logging.json: true`: one option. */
+/** Accepts the values of all three spellings: `--log-format`, `log.format` and `logging.json`. */
 const json = z
   .union([z.boolean(), z.enum(['true', 'false', 'json', 'pretty'])], {
     error: ({ input }) => `must be true or json, false or pretty, not ${JSON.stringify(input)}`,
@@ -32,31 +32,31 @@ export const loggingOptions: OptionSpecs<LoggingValues> = {
     schema: json,
     flag: { name: '--log-format', argument: 'FORMAT' },
     aliases: [{ key: 'log.format' }],
-    help: 'true or json: one JSON object per line; false or pretty: text for people',
+    help: 'true or json: one JSON object per line; false or pretty: human-readable text',
     defaultText: 'false on a terminal, else true',
     example: 'true',
   },
   'logging.file': {
     schema: text('a file'),
     flag: { name: '--log-file', argument: 'FILE' },
-    help: 'log into this file instead of standard error; `<id>` in its name is the id of the node',
+    help: 'log to this file instead of standard error; `<id>` stands for the node id',
     defaultText: 'standard error',
     example: './logs/raft0.log',
   },
   'logging.error_file': {
     schema: text('a file'),
-    help: 'errors stand in this file too',
+    help: 'also write errors to this file',
     example: './logs/raft0.err',
   },
   'logging.file_bytes_max': {
     schema: bytes(64 * 1024),
-    help: 'a log file that has become this large is put aside and a new one begun',
+    help: 'rotate a log file when it reaches this size',
     fallback: 64 * 1024 * 1024,
     format: bytesText,
   },
   'logging.files_max': {
     schema: integer(1, 100),
-    help: 'files kept per log, the current one included; the oldest goes',
+    help: 'files kept per log, including the current file; the oldest is deleted',
     fallback: 5,
   },
 };

@@ -1,4 +1,4 @@
-/** The section `node`: who this node is, and how it starts and ends. */
+/** The `node` section: the node's identity, data directory, and startup and shutdown behavior. */
 import type { OptionSpecs } from '../option.js';
 import { integer, nodeId, text, toggle, zone } from '../values.js';
 
@@ -25,7 +25,7 @@ export const nodeOptions: OptionSpecs<NodeValues> = {
     flag: { name: '--data-dir', argument: 'DIR' },
     help:
       'where the node keeps its log and snapshots, relative to the working directory; ' +
-      'one directory for one node',
+      'each node needs its own',
     defaultText: './data/<id>',
     example: './data/raft0',
   },
@@ -33,8 +33,8 @@ export const nodeOptions: OptionSpecs<NodeValues> = {
     schema: zone.schema,
     flag: { name: '--zone', argument: 'ZONE' },
     help:
-      'where the node stands, such as a data centre or a rack: replicas and votes of a group go ' +
-      `to different zones while they can; ${zone.allowed}`,
+      "the node's failure domain, such as a data center or rack; a group's replicas and voters " +
+      `are spread across zones where possible; ${zone.allowed}`,
     fallback: '',
     defaultText: 'none',
     example: 'eu-west-1a',
@@ -50,13 +50,13 @@ export const nodeOptions: OptionSpecs<NodeValues> = {
   'node.rejoin': {
     schema: toggle,
     flag: { name: '--rejoin' },
-    help: 'start although this node was removed from its cluster: ask to be admitted again',
+    help: 'let a node that was removed from its cluster start and ask to join again',
     fallback: false,
   },
   'node.drain_ms': {
     schema: integer(0, drainMsMax),
     flag: { name: '--drain-ms', argument: 'MS' },
-    help: `a graceful stop takes this long at most, 0 to ${drainMsMax}`,
+    help: `time limit for a graceful shutdown, 0 to ${drainMsMax}`,
     fallback: 10_000,
   },
 };

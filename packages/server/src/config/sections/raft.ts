@@ -1,4 +1,4 @@
-/** The section `raft`: timing (R7), what is kept of the log (R6) and when the disk is slow (R9). */
+/** The `raft` section: heartbeat and election timeouts, log retention, and slow-disk detection. */
 import { hostConfig } from '@cashe/host';
 import type { OptionSpecs } from '../option.js';
 import { bytes, bytesText, integer } from '../values.js';
@@ -30,87 +30,87 @@ const size = { format: bytesText };
 export const raftOptions: OptionSpecs<RaftValues> = {
   'raft.tick_ms': {
     schema: integer(5, 1000),
-    help: 'the unit of Raft time; the other times are multiples of it, the same on every node',
+    help: 'Raft tick length; the other Raft times must be multiples of it and equal on all nodes',
     fallback: host.tickMs,
   },
   'raft.heartbeat_ms': {
     schema: integer(5, electionMsMax),
-    help: 'a leader that has nothing else to send is heard this often',
+    help: 'interval between the heartbeats of an idle leader',
     fallback: host.tickMs * host.heartbeatTicks,
   },
   'raft.stickiness_ms': {
     schema: integer(5, electionMsMax),
     help:
-      'a follower that heard its leader within this time votes for nobody else; ' +
+      'a follower rejects vote requests for this long after hearing from its leader; ' +
       'at least two heartbeats',
     fallback: host.tickMs * host.stickinessTicks,
   },
   'raft.election_ms_min': {
     schema: integer(5, electionMsMax),
-    help: 'silence of the leader after which a follower campaigns, at least; not below stickiness',
+    help: 'minimum of the randomized election timeout; at least stickiness_ms',
     fallback: host.tickMs * host.electionTicksMin,
   },
   'raft.election_ms_max': {
     schema: integer(5, electionMsMax),
-    help: 'the same at most, a heartbeat or more above the least; each time is drawn between them',
+    help: 'maximum of the randomized election timeout; at least election_ms_min plus a heartbeat',
     fallback: host.tickMs * host.electionTicksMax,
   },
   'raft.election_ms_limit': {
     schema: integer(5, electionMsMax),
     help:
-      'what election_ms_max may grow to while a busy machine or network makes living nodes late; ' +
-      'at or below it: it does not grow',
+      'upper limit of the election timeout, which grows while live nodes respond late; ' +
+      'a value at or below election_ms_max turns adaptation off',
     fallback: host.tickMs * host.electionTicksLimit,
   },
   'raft.slow_sync_ms': {
     schema: integer(100, electionMsMax),
-    help: 'a write that waits this long for its sync makes the node hand leadership over',
+    help: 'a node transfers its leaderships away when a log sync takes this long',
     fallback: host.slowSyncMs,
   },
   'raft.spare_messages_max': {
     schema: integer(1, 1000),
     help:
-      'messages per tick for a follower that no majority needs, the rest go together; with 1000 ' +
-      'no call waits for a follower that stumbles, and all cost more',
+      'messages per tick to a follower that the quorum does not need; the rest are batched. With ' +
+      '1000, a stalling follower never delays a request, but every request costs more CPU',
     fallback: host.spareMessagesMax,
   },
   'raft.proposal_bytes_max': {
     schema: bytes(MIB),
-    help: 'write batches waiting to be proposed; beyond it they are refused as BUSY',
+    help: 'bytes of write batches queued for proposal; further batches are rejected with BUSY',
     fallback: host.proposalBytesMax,
     ...size,
   },
   'raft.tail_bytes_max': {
     schema: bytes(MIB),
     help:
-      'newest log entries kept in memory for followers; at least proposal_bytes_max and one ' +
+      'recent log entries kept in memory for followers; at least proposal_bytes_max plus the ' +
       'largest entry',
     fallback: host.tailBytesMax,
     ...size,
   },
   'raft.snapshot_bytes': {
     schema: bytes(MIB),
-    help: 'log since the last snapshot that triggers the next; the last one’s size if larger',
+    help: 'take a snapshot after this much log, or after the size of the last snapshot if larger',
     fallback: host.snapshotTriggerBytes,
     ...size,
   },
   'raft.follower_log_bytes_max': {
     schema: bytes(0),
     help:
-      'log kept on disk for followers that are behind; beyond it, or half of wal_bytes_max, they ' +
-      'get a snapshot',
+      'log retained on disk for lagging followers, at most half of wal_bytes_max; followers ' +
+      'that lag further get a snapshot',
     fallback: host.followerLogBytesMax,
     ...size,
   },
   'raft.segment_bytes': {
     schema: bytes(32 * MIB, GIB),
-    help: 'size of one file of the log, prepared ahead; a multiple of 4096',
+    help: 'size of each preallocated WAL segment file; a multiple of 4096',
     fallback: 64 * MIB,
     ...size,
   },
   'raft.wal_bytes_max': {
     schema: bytes(64 * MIB),
-    help: 'log on disk; when it is full and nothing may go, writes wait',
+    help: 'maximum WAL size on disk; writes wait while it is full and no segment can be deleted',
     fallback: 4 * GIB,
     ...size,
   },

@@ -1,4 +1,4 @@
-/** The section `tls`: certificates of every port of a node (R40). */
+/** The `tls` section: the certificates used on all of a node's ports. */
 
 import type { ClientAuth } from '../../net/tls-acceptor.js';
 import type { OptionSpecs } from '../option.js';
@@ -12,7 +12,7 @@ export interface TlsValues {
   readonly 'tls.client_auth': ClientAuth;
 }
 
-// Messages and `config print` show file names, so a key must never be accepted as one.
+// Rejects PEM contents, since error messages and `config print` would reveal a private key.
 const pemFile = text('a file').refine((name) => !/-----BEGIN|^LS0tLS1CRUdJTi/.test(name), {
   error: 'must be the name of a PEM file, not its contents',
 });
@@ -42,7 +42,7 @@ export const tlsOptions: OptionSpecs<TlsValues> = {
   'tls.crl': {
     schema: pemFile,
     flag: { name: '--tls-crl', argument: 'FILE' },
-    help: 'PEM revocation lists of the CA: certificates in them are refused on every port',
+    help: 'PEM revocation lists of the CA: certificates in them are rejected on every port',
     defaultText: 'none',
     example: './certs/ca.crl',
   },
@@ -50,8 +50,8 @@ export const tlsOptions: OptionSpecs<TlsValues> = {
     schema: oneOf(['none', 'request', 'require']),
     flag: { name: '--client-auth', argument: 'MODE' },
     help:
-      'client certificates on the client port: none, request (taken when there is one) or ' +
-      'require; peers always show theirs',
+      'client certificates on the client port: none, request (optional) or ' +
+      'require; peers must always present one',
     defaultText: 'require, with TLS',
     example: 'require',
   },

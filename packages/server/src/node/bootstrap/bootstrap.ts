@@ -196,8 +196,8 @@ export class Bootstrap implements FoundHandler {
       } else if (one.answer.joining) {
         return `initial member ${id} to join the recovered cluster that it belonged to`;
       } else if (one.answer.foundersHash !== this.#hash) {
-        const what = `initial member ${id} to be started with the same members, settings and access`;
-        return `${what} policy as this node; its configuration differs`;
+        const what = `initial member ${id} to be started with the same members, settings and`;
+        return `${what} access policy as this node; its configuration differs`;
       }
     }
     return silent.length === 0 ? undefined : silent.join(', ');

@@ -330,7 +330,7 @@ function lossOf(nodeId: string, lost: readonly LostGroup[]): string | undefined 
   if (lost.length === 0) return undefined;
   const named = lost.map(({ group, nodes }) => `group ${group} (${nodes.join(', ')})`).join(', ');
   return (
-    `${nodeId} does not have ${named}. If one of those nodes' data directories survives, pass it or ` +
+    `${nodeId} does not have ${named}. If such a node's data directory survives, pass it or ` +
     'a copy of it with --from=DIR; otherwise --lost-groups=empty recreates those groups without ' +
     'their keys'
   );
