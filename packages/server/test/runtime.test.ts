@@ -3,14 +3,14 @@ import { runtimeForNode } from '../src/runtime.js';
 
 const machine = { nodeVersion: '24.1.0', cores: 3, memoryBytes: 2 ** 32 };
 
-it('leaves a core to the loop, and adds nothing a second time', () => {
+it('leaves a core for the event loop, and adds no flag twice', () => {
   const runtime = runtimeForNode([], {}, machine);
   expect(runtime.execArgv).toContain('--v8-pool-size=2');
   expect(runtime.env['GLIBC_TUNABLES']).toContain('hugetlb');
   expect(runtimeForNode(runtime.execArgv, runtime.env, machine)).toEqual(runtime);
 });
 
-it('contradicts nothing that an operator has stated', () => {
+it('never overrides an option that the operator has set', () => {
   const env = { NODE_OPTIONS: '--max_semi_space_size=32', GLIBC_TUNABLES: '' };
   const stated = ['--flush-bytecode', '--max-old-space-size=100'];
   const runtime = runtimeForNode(stated, env, machine);

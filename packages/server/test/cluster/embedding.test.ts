@@ -1,4 +1,4 @@
-// The embedding API: every node of a founders file in one process, used through the SDK.
+// Tests the embedding API: runs all initial members in one process and uses them via the SDK.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { connect } from '@cashe/client';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { startCluster, startNode } from '../../src/index.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 let directory = '';
 
@@ -32,14 +32,14 @@ async function foundersFile(capacity: number): Promise<string> {
 }
 
 describe('startCluster', () => {
-  it('starts every founder of a file, and the client needs only the same file', async () => {
+  it('starts all initial members of a file that the client also uses', async () => {
     const config = await foundersFile(2);
     const cluster = await startCluster({ config, dataDir: directory });
     const cashe = await connect({ config });
     try {
       expect(cluster.nodes.map((node) => node.id)).toEqual(['e0', 'e1', 'e2']);
       await cashe.setMany({ a: '1', b: '2', c: '3' });
-      // The capacity of the file holds: a is the least recently used.
+      // The file's capacity applies, so the least recently used key, a, is evicted.
       expect(await cashe.getMany(['a', 'b', 'c'])).toEqual([undefined, '2', '3']);
     } finally {
       await cashe.close();
@@ -49,7 +49,7 @@ describe('startCluster', () => {
     expect(reasons.map((reason) => reason.kind)).toEqual(['stopped', 'stopped', 'stopped']);
   });
 
-  it('refuses a file without founders, naming the key and the file', async () => {
+  it('rejects a file without initial members, naming the key and the file', async () => {
     const config = join(directory, 'empty.json');
     await writeFile(config, '{}');
     await expect(startCluster({ config, dataDir: directory })).rejects.toMatchObject({
@@ -60,7 +60,7 @@ describe('startCluster', () => {
 });
 
 describe('startNode', () => {
-  it('founds a cluster of one on free ports and keeps its data', async () => {
+  it('bootstraps a one-node cluster on free ports and keeps its data', async () => {
     const options = { id: 'one', listen: '127.0.0.1:0', raftListen: '127.0.0.1:0' };
     const dataDir = join(directory, 'one');
     const first = await startNode({ ...options, dataDir });

@@ -1,5 +1,5 @@
-// Goal: the log is compacted by snapshots, and a node that was away for longer than the log reaches
-// back gets one and is then as good as any. Method: three nodes in this process with small bounds.
+// Tests log compaction by snapshots, and that a node which falls behind the retained log catches up
+// from a snapshot. Runs three nodes with small limits in this process.
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const tuning = {
   host: { snapshotTriggerBytes: 512 * kib, tailBytesMax: 5 * mib, followerLogBytesMax: 0 },
   storage: { segmentBytes: 12 * mib, walBytesMax: 64 * mib },
 };
-/** One round of writes is 3.2 MiB, two are more than the memory tail holds. */
+/** One round of writes is 3.2 MiB, so two rounds exceed the in-memory log tail. */
 const valueBytes = 8 * kib;
 const keyCount = 400;
 
@@ -45,7 +45,7 @@ async function start(id: string): Promise<void> {
   nodes.set(id, await startNode(optionsOf(id)));
 }
 
-/** Starts all of them; one that ends instead of serving fails the test. */
+/** Starts all nodes. The test fails if a node shuts down instead of serving. */
 async function startAll(): Promise<void> {
   await Promise.all(ids.map(start));
   const ends = [...nodes.values()].map(({ ready, closed }) => Promise.race([ready, closed]));
@@ -78,7 +78,7 @@ async function groupOf(id: string): Promise<GroupStatus> {
   return groups[0];
 }
 
-/** The states of all nodes once they stand at one index. */
+/** Waits until all nodes are at the same index, and returns their statuses. */
 function standing(): Promise<readonly GroupStatus[]> {
   return waitUntil('one applied index', 100_000, async () => {
     const groups = await Promise.all(ids.map(groupOf));
@@ -91,7 +91,7 @@ async function expectEqualDigests(): Promise<void> {
   expect(new Set(groups.map(({ digest }) => digest)).size).toBe(1);
 }
 
-/** Writes every key anew. */
+/** Overwrites every key. */
 async function rewrite(round: string): Promise<void> {
   const value = (i: number): string => `${round}-${i}-`.padEnd(valueBytes, 'x');
   await Promise.all(Array.from({ length: keyCount }, (_, i) => cashe.set(`k${i}`, value(i))));
@@ -103,7 +103,7 @@ async function expectAll(round: string): Promise<void> {
   expect(wrong).toEqual([]);
 }
 
-describe('a log with small bounds', () => {
+describe('a log with small limits', () => {
   it('is compacted by snapshots', async () => {
     for (const round of ['a', 'b', 'c']) await rewrite(round);
     for (const id of ids) {
@@ -115,7 +115,7 @@ describe('a log with small bounds', () => {
     await expectAll('c');
   });
 
-  it('brings a node back by a snapshot that was away for too long', async () => {
+  it('sends a snapshot to a node that was down for too long', async () => {
     const { leader } = await groupOf('s0');
     away = ids.find((id) => id !== leader?.nodeId) ?? '';
     const others = ids.filter((id) => id !== away);
@@ -124,10 +124,10 @@ describe('a log with small bounds', () => {
         .filter((name) => !name.startsWith('.'))
         .sort();
     await nodes.get(away)?.stop();
-    // All but the prepared one: what the node lacks begins in the last of them.
+    // All segments except the preallocated one. The node's missing entries start in the last.
     const needed = new Map(others.map((id) => [id, segmentsOf(id).slice(0, -1)]));
     for (const round of ['d', 'e']) await rewrite(round);
-    // Whoever leads then: the log on disk would serve the node as well as a snapshot.
+    // Wait for every possible leader to truncate its log, or it could send entries instead.
     await waitUntil('logs that are too short', 100_000, async () => {
       await rewrite('f');
       const isGone = (id: string): boolean =>
@@ -141,9 +141,9 @@ describe('a log with small bounds', () => {
     expect(told).toContain('snapshot installed');
   });
 
-  it('lets that node lead and answer for everything', async () => {
+  it('lets that node lead and serve all keys', async () => {
     const { leader } = await groupOf(away);
-    // Right after it caught up the leader may not know it yet, and says so.
+    // The transfer can be rejected until the leader learns that the node has caught up.
     await waitUntil('the node to lead', 100_000, () =>
       transferLeadership(addressOf(leader?.nodeId ?? ''), away, 10_000),
     );
@@ -154,13 +154,13 @@ describe('a log with small bounds', () => {
     await expectEqualDigests();
   });
 
-  it('is read back from snapshot and log after all nodes stopped', async () => {
+  it('is restored from snapshot and log after all nodes stopped', async () => {
     await Promise.all([...nodes.values()].map((node) => node.stop()));
     await startAll();
     await expectAll('g');
     for (const id of ids) {
       const kept = readdirSync(join(directory, id, 'snapshots'));
-      // The one in use, and at most one that a newer one is about to replace.
+      // The current snapshot, and at most one older snapshot that is about to be deleted.
       expect([1, 2]).toContain(kept.length);
     }
   });

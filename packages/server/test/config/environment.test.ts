@@ -1,5 +1,5 @@
-// Goal: a variable states what the same option in a file would, and nothing that is not an option
-// keeps a node from starting.
+// Tests that an environment variable has the same effect as its option in a file, and that
+// unrelated variables never prevent a node from starting.
 import { describe, expect, it } from '@jest/globals';
 import { environmentConfig, variableOf } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load.js';
@@ -19,7 +19,7 @@ describe('a variable', () => {
     expect(new Set([...names, 'CASHE_CONFIG']).size).toBe(names.length + 1);
   });
 
-  it('states an option, below a flag', () => {
+  it('sets an option, with lower precedence than a flag', () => {
     const variables = { CASHE_NODE_ID: 'fromenv', CASHE_CACHE_MAX_BYTES: '1GiB' };
     const { options, origins } = load(variables, { 'node.id': 'fromflag' });
     expect(options).toMatchObject({ id: 'fromflag', settings: { bytesMax: 2 ** 30 } });
@@ -52,7 +52,7 @@ describe('a variable', () => {
       { CASHE_CLUSTER_GENESIS: '- { id: raft0, client: "127.0.0.1:1", raft: "127.0.0.1:2" }' },
       { founders: [{ id: 'raft0' }] },
     ],
-  ] as const)('as in %j is taken', (variables, expected) => {
+  ] as const)('as in %j is accepted', (variables, expected) => {
     expect(load(variables).options).toMatchObject(expected);
   });
 
@@ -72,11 +72,11 @@ describe('a variable', () => {
     [{ CASHE_ACCESS_ROLES: 'admin' }, 'CASHE_ACCESS_ROLES: must be a list of at most'],
     [{ CASHE_TLS_CERT: 'c' }, 'CASHE_TLS_CERT: needs tls.key and tls.ca too'],
     [{ CASHE_LISTEN_RAFT: '0.0.0.0:1' }, 'CASHE_LISTEN_RAFT: 0.0.0.0:1 is not loopback'],
-  ] as const)('as in %j is refused', (variables, message) => {
+  ] as const)('as in %j is rejected', (variables, message) => {
     expect(errorOf(() => load(variables))).toContain(`ConfigError: ${message}`);
   });
 
-  it('is not read when it is too long to be a list', () => {
+  it('is rejected when its list or map is too long', () => {
     const variables = { CASHE_CLUSTER_GENESIS: ' '.repeat(256 * 1024 + 1) };
     expect(errorOf(() => load(variables))).toContain('has more than 262144 characters');
   });
@@ -103,7 +103,7 @@ describe('an unknown variable', () => {
       'c',
       'DCACHE_NODE_IDD in the environment is no option; did you mean DCACHE_NODE_ID?',
     ],
-  ])('%s is told, with the nearest one', (name, value, warning) => {
+  ])('%s causes a warning that suggests the closest name', (name, value, warning) => {
     expect(load({ [name]: value }).warnings).toEqual([warning]);
   });
 
@@ -117,7 +117,7 @@ describe('an unknown variable', () => {
     ['CASHE_PORT_3000_TCP_ADDR', '10.0.0.1'],
     ['CASHEW', 'nut'],
     ['PATH', '/bin'],
-  ])('%s=%s is somebody else’s', (name, value) => {
+  ])('%s=%s is ignored silently', (name, value) => {
     expect(load({ [name]: value }).warnings).toEqual([]);
   });
 });

@@ -1,4 +1,4 @@
-// Goal: whatever is wrong with a file is told in one line with file, line, key and a way out.
+// Tests that each config file error is reported in one line with file, line, key and remedy.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const founders = (third: string): string => `cluster:
 `;
 
 describe("minicacher's file", () => {
-  it('states here what it does there', () => {
+  it('has the same meaning as in minicacher', () => {
     const file = `node:
   id: "node1"
   data_dir: "./data"
@@ -49,13 +49,13 @@ logging:
   });
 });
 
-describe("minicacher's later file, with one host for all ports", () => {
+describe("minicacher's newer file format, with one host for all ports", () => {
   const read = (host: string, more = ''): unknown => {
     const file = `node: { bind_addr: "${host}" }\nhttp: { port: 11000 }\nraft: { port: 12000 }\n`;
     return resolveOptions([parseConfig(file + more, 'x.yaml')], { terminal: false }).options;
   };
 
-  it('is taken', () => {
+  it('is accepted', () => {
     expect(read('localhost')).toMatchObject({
       http: { rest: { host: 'localhost', port: 11000 } },
       raftListen: { host: 'localhost', port: 12000 },
@@ -63,7 +63,7 @@ describe("minicacher's later file, with one host for all ports", () => {
     });
   });
 
-  it("says where Cashe's clients connect only where nothing else does", () => {
+  it('derives the client port only if it is not configured', () => {
     const elsewhere = { listen: { host: 'localhost', port: 3001 } };
     expect(read('localhost', 'listen: { client: "localhost:3001" }\n')).toMatchObject(elsewhere);
     expect(resolve({ 'listen.raft': ':12000' }).options.listen.port).toBe(3000);
@@ -72,14 +72,14 @@ describe("minicacher's later file, with one host for all ports", () => {
     expect([ports('0'), ports('65000'), ports('12000', '13000')]).toEqual([0, 3000, 3000]);
   });
 
-  it('opens nothing beyond this machine unless that is allowed (R40)', () => {
+  it('binds non-loopback addresses only if that is allowed', () => {
     expect(errorOf(() => read('0.0.0.0'))).toContain('x.yaml:1: node.bind_addr: 0.0.0.0');
     expect(read('::', 'listen: { insecure: true }\n')).toMatchObject({ listen: { host: '::' } });
     expect(errorOf(() => read('a b'))).toContain('must be a host name or IP address, not "a b"');
   });
 });
 
-describe('a file with a mistake is refused in one line', () => {
+describe('an invalid file is rejected with a one-line error', () => {
   it.each([
     [
       'cache:\n  capcity: 3\n',
@@ -175,7 +175,7 @@ describe('a file on disk', () => {
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('that is missing, a directory or too large is refused by name', () => {
+  it('that is missing, a directory or too large is rejected by name', () => {
     const missing = join(directory, 'none.yaml');
     expect(errorOf(() => readConfigFile(missing))).toBe(
       `ConfigError: ${missing}: cannot be read (ENOENT): no such file`,
@@ -188,12 +188,12 @@ describe('a file on disk', () => {
     expect(errorOf(() => readConfigFile(large))).toContain(`larger than ${configBytesMax} bytes`);
   });
 
-  it('that is empty is refused: whoever wrote it meant to state something', () => {
+  it('that is empty is rejected', () => {
     const empty = 'ConfigError: x.yaml: is empty; state an option there, or name no file';
     expect(errorOf(() => parseConfig('\n \n', 'x.yaml'))).toBe(empty);
   });
 
-  it('may have lines that end as on old Macs', () => {
+  it('may use CR line endings', () => {
     const yaml = '# Founders\rnode: { id: a }\rcach: 1\r';
     expect(errorOf(() => parseConfig(yaml, 'x.yaml'))).toContain('x.yaml:3: cach: unknown');
   });
@@ -205,7 +205,7 @@ describe('a file on disk', () => {
 });
 
 describe('an option', () => {
-  it('has the names that the systems it replaces have for it', () => {
+  it('accepts its names from the systems that Cashe replaces', () => {
     const other = `
 cluster: { join: "127.0.0.1:1" }
 log: { level: warn, format: pretty }
@@ -224,18 +224,18 @@ raft: { port: 7000 }
     ['log: { level: warn }\nlogging: { level: warn }', 'x.yaml:2: logging.level: is another name'],
     ['cluster:\n  join_addr: "h:1"\n  join: "h:1"', 'x.yaml:3: cluster.join: is another name of'],
     ['http: { rest: ":1", port: 1 }', 'x.yaml:1: http.port: is another name of http.rest'],
-  ])('is refused under two of its names: %j', (yaml, message) => {
+  ])('is rejected when set under two names: %j', (yaml, message) => {
     expect(errorOf(() => parseConfig(yaml, 'x.yaml'))).toContain(message);
   });
 
-  it('under another name is named so in what is wrong with it', () => {
+  it('set under an alias is reported by that alias', () => {
     const bad = 'log:\n  level: loud\n  format: xml\nhttp: { port: x }\n';
     expect(errorOf(() => resolve({}, bad))).toMatch(/x\.yaml:4: http\.port: "x" is not an addr/);
   });
 });
 
 describe('the examples', () => {
-  it('local-3-nodes.yaml gives each founder its own ports', () => {
+  it('local-3-nodes.yaml gives each initial member its own ports', () => {
     const source = readConfigFile(join(configs, 'local-3-nodes.yaml'));
     const ports = ['raft0', 'raft1', 'raft2', 'raft3'].map((id) => {
       const { options } = resolveOptions([flags({ 'node.id': id }), source], { terminal: true });
@@ -249,7 +249,7 @@ describe('the examples', () => {
     ]);
   });
 
-  it('founders.json binds every interface on the port of the own entry', () => {
+  it("founders.json binds all interfaces on the port of the node's entry", () => {
     const source = readConfigFile(join(configs, 'founders.json'));
     const sources = [flags({ 'node.id': 'raft1' }), source];
     expect(resolveOptions(sources, { terminal: true }).options).toMatchObject({

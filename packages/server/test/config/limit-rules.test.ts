@@ -1,5 +1,5 @@
-// Goal: times and sizes that would make a node elect for ever, or stop for want of room, are
-// refused before it starts; the option that was stated is named.
+// Tests that timings and sizes which would cause endless elections or a stalled log are rejected at
+// startup, with an error that names the option that was set.
 import { describe, expect, it } from '@jest/globals';
 import { tailError } from '../../src/config/limit-rules.js';
 import { type OptionKey, optionSpecs } from '../../src/config/schema.js';
@@ -7,7 +7,7 @@ import { errorOf, resolve } from '../support/config.js';
 
 type Values = { readonly [K in OptionKey]?: unknown };
 
-describe('options that do not fit together', () => {
+describe('incompatible options', () => {
   it.each<[Values, string]>([
     [{ 'raft.heartbeat_ms': 45 }, 'raft.heartbeat_ms: 45 is not a multiple of raft.tick_ms'],
     [{ 'raft.tick_ms': 15 }, 'raft.tick_ms: 40 is not a multiple of raft.tick_ms, which is 15'],
@@ -35,11 +35,11 @@ describe('options that do not fit together', () => {
     [{ 'limits.connection_bytes_max': '2GiB' }, 'limits.connection_bytes_max (2147483648) must'],
     [{ 'logging.file': 'a', 'logging.error_file': 'a' }, 'logging.error_file: is logging.file'],
     [{ 'logging.file_bytes_max': 10 }, 'logging.file_bytes_max: must be a number of bytes from'],
-  ])('%j are refused', (values, message) => {
+  ])('%j are rejected', (values, message) => {
     expect(errorOf(() => resolve(values))).toContain(message);
   });
 
-  it('are fine when all of them are moved', () => {
+  it('are accepted when they are changed together', () => {
     const slow = {
       'raft.tick_ms': 50,
       'raft.heartbeat_ms': 200,
@@ -50,7 +50,7 @@ describe('options that do not fit together', () => {
     expect(resolve(slow).options.raft).toMatchObject({ tickMs: 50, electionMsMax: 2000 });
   });
 
-  it('depend on the size of values where the memory tail is concerned', () => {
+  it('include a log tail that is too small for the value size limit', () => {
     const mib = 1024 * 1024;
     const sizes = { proposalBytesMax: 4 * mib, tailBytesMax: 9 * mib };
     expect(tailError(sizes, mib)).toBeUndefined();
@@ -58,8 +58,8 @@ describe('options that do not fit together', () => {
   });
 });
 
-describe('times of a node', () => {
-  // Each of these, at a millisecond, cuts the node off or makes it refuse all that is asked.
+describe('timeouts', () => {
+  // At 1 ms, each of these would disconnect the node or make it fail every request.
   it.each([
     'limits.output_stall_ms',
     'limits.connection_idle_ms',
@@ -68,7 +68,7 @@ describe('times of a node', () => {
     'limits.handshake_ms_max',
     'limits.connection_age_ms',
     'raft.slow_sync_ms',
-  ] as const)('%s cannot be too short to work with', (key) => {
+  ] as const)('%s has a workable minimum', (key) => {
     const { schema, fallback } = optionSpecs[key];
     expect(schema.safeParse('1').success).toBe(false);
     expect(schema.safeParse(String(fallback)).success).toBe(true);

@@ -74,8 +74,8 @@ describe('the local address towards a member', () => {
   });
 });
 
-describe('the warning of --insecure', () => {
-  it('is due exactly when it is given', () => {
+describe('the --insecure warning', () => {
+  it('is logged only when the flag is given', () => {
     expect(insecureWarning(true)).toContain('no TLS');
     expect(insecureWarning(false)).toBeUndefined();
   });

@@ -1,4 +1,4 @@
-// Goal: what a cluster lets in by default fits into the memory of its nodes, whoever sets it.
+// Tests that the default memory limits fit into the memory of the nodes.
 import { totalmem } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
 import { parseConfig } from '../../src/config/file.js';
@@ -8,21 +8,21 @@ import { resolveOptions } from '../../src/config/resolve.js';
 const MIB = 1024 * 1024;
 const tail = 64 * MIB;
 
-describe('the room that memory has for entries (R51)', () => {
-  it('is what the rest of a node leaves, twice and with sparse pages', () => {
+describe('the memory budget', () => {
+  it('allows for overhead, a second copy of the state and fragmentation', () => {
     expect(roomIn(512 * MIB, tail)).toBe(Math.floor(76.8 * MIB));
     expect(roomIn(512 * MIB, 2 * tail)).toBe(Math.floor(51.2 * MIB));
     expect(roomIn(100 * MIB, tail)).toBe(8 * MIB);
   });
 
-  it('is all given by default where the memory is the node\u2019s own, else a quarter', () => {
+  it("defaults to all of a container's memory, or a quarter of a machine's", () => {
     const bytes = 4096 * MIB;
     expect(roomIn(bytes, tail)).toBeGreaterThan(1510 * MIB);
     expect(defaultBytesMax({ bytes, isOwn: true }, tail)).toBe(1510 * MIB);
     expect(defaultBytesMax({ bytes, isOwn: false }, tail)).toBe(281 * MIB);
   });
 
-  it('bounds what clients may make a node hold, unless that is stated (R35)', () => {
+  it('caps client buffers unless their limits are set', () => {
     const around = { terminal: false, memoryBytes: 512 * MIB };
     const { limits } = resolveOptions([], around).options;
     expect(limits.totalBytesMax).toBe(64 * MIB);
@@ -38,7 +38,7 @@ describe('the room that memory has for entries (R51)', () => {
     });
   });
 
-  it('is never reckoned with more than the machine has', () => {
+  it("never exceeds the machine's memory", () => {
     const { bytes, isOwn } = nodeMemory();
     expect(bytes).toBeGreaterThan(0);
     expect(isOwn ? bytes < totalmem() : bytes === totalmem()).toBe(true);

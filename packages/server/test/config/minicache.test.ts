@@ -1,4 +1,4 @@
-// Goal: the node lists that minicache's users have are read as they are, in its own shape.
+// Tests that existing minicache configuration files work unchanged.
 import { describe, expect, it } from '@jest/globals';
 import { parseConfig } from '../../src/config/file.js';
 import { minicacheSource } from '../../src/config/minicache.js';
@@ -27,7 +27,7 @@ const settings = (https: boolean, clientAuth: boolean): string => `
 const file = (nodes: readonly string[], rest: string): string =>
   `{\n    "nodes": {\n${nodes.join(',\n')}\n    },${rest}\n}`;
 
-/** Some of its files begin with empty lines, and name the computed key otherwise. */
+/** Some minicache files start with blank lines and spell the computed key differently. */
 const untidy = (content: string): string => `\n   \n${content.replaceAll('hash_id', 'HashId')}`;
 
 const local = [
@@ -45,7 +45,7 @@ const read = (content: string, given: Parameters<typeof flags>[0] = {}): Resolve
   resolve(given, content, 'nodes.json');
 
 describe('minicache’s file', () => {
-  it('for nodes on one machine makes them founders, each with its ports', () => {
+  it('makes nodes on one machine initial members with their own ports', () => {
     const { options } = read(file(local, settings(false, false)), { 'node.id': 'node1' });
     expect(options).toMatchObject({
       id: 'node1',
@@ -63,7 +63,7 @@ describe('minicache’s file', () => {
     });
   });
 
-  it('with TLS names the files of gen.sh certs, and a flag wins over them', () => {
+  it('with TLS uses the files of gen.sh certs, which flags override', () => {
     const content = untidy(file(docker, settings(true, true)));
     const { options, origins } = read(content, { 'node.id': 'node2', 'tls.ca': 'other.crt' });
     expect(options.tls).toEqual({
@@ -85,12 +85,12 @@ describe('minicache’s file', () => {
     expect([options.tls?.clientAuth, options.http.clientAuth]).toEqual(['none', 'none']);
   });
 
-  it('has TLS and client authentication on unless it says otherwise, as minicache has', () => {
+  it('turns on TLS and client authentication by default, like minicache', () => {
     const content = '{"nodes":{"a":{"id":"a","host":"h","rest_port":1,"grpc_port":2}}}';
     expect(read(content, { 'node.id': 'a' }).options.tls?.clientAuth).toBe('require');
   });
 
-  it('may state a raft port, and leave REST out', () => {
+  it('may set a Raft port and omit REST', () => {
     const content =
       '{"nodes":{"a":{"id":"a","host":"::1","grpc_port":2,"raft_port":9}},"enable_https":false}';
     expect(read(content, { 'node.id': 'a' }).options).toMatchObject({
@@ -106,7 +106,7 @@ describe('minicache’s file', () => {
     expect(own).toMatchObject({ file: 'minicache.log', errorFile: 'minicache.err' });
   });
 
-  it('says which node this is by the name of the machine', () => {
+  it('selects this node by host name', () => {
     const tree = new Tree(file(docker, settings(true, true)), 'nodes.json');
     const on = (host: string): string => {
       const source = minicacheSource(tree, [], host);
@@ -116,14 +116,14 @@ describe('minicache’s file', () => {
     expect(read(file(local, settings(false, false))).options.id).toBe('raft0');
   });
 
-  it('lets a node that it does not name join through those that it names', () => {
+  it('lets an unlisted node join through the listed nodes', () => {
     const { options } = read(file(docker, settings(true, true)), { 'node.id': 'node3' });
     expect(options).toMatchObject({ listen: { port: 3000 }, http: { rest: undefined } });
     expect(options.founders).toHaveLength(3);
   });
 });
 
-describe('a mistake in it is told at its own key and line', () => {
+describe("an error is reported with minicache's key and line", () => {
   const edited = (from: string | RegExp, to: string): string =>
     file(local, settings(false, false)).replace(from, to);
 
@@ -169,7 +169,7 @@ describe('a mistake in it is told at its own key and line', () => {
     expect(errorOf(run)).toContain(`nodes.json:${line}: ${message}`);
   });
 
-  it('also when what is wrong is that nothing protects the node', () => {
+  it('also for a public address without TLS', () => {
     const content = file(docker, settings(false, false));
     expect(errorOf(() => read(content, { 'node.id': 'node1' }))).toMatch(
       /nodes\.json:14: nodes\.node1\.grpc_port: cacheserver1:5005 is not loopback.*--insecure/,
@@ -179,8 +179,8 @@ describe('a mistake in it is told at its own key and line', () => {
   });
 });
 
-describe('a file of ours', () => {
-  it('with `nodes` for `node` is not taken for one', () => {
+describe('a Cashe file', () => {
+  it('with `nodes` instead of `node` is not taken for a minicache file', () => {
     expect(errorOf(() => parseConfig('nodes: { id: a }\n', 'x.yaml'))).toContain(
       'x.yaml:1: nodes: unknown section; did you mean node?',
     );

@@ -1,5 +1,5 @@
-// Goal: `config print` shows what holds, where it comes from and no secret, and a node started
-// with what it printed is the same node. The property draws files of valid options.
+// Tests that `config print` shows each effective value and its source but no secrets, and that its
+// output configures an identical node. A property test generates files of valid options.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { stringify } from 'yaml';
@@ -13,8 +13,8 @@ import { resolve } from '../support/config.js';
 const printed = (resolved: ReturnType<typeof resolve>): string =>
   effectiveYaml(effectiveValues(resolved));
 
-describe('what is printed', () => {
-  it('has every value with its origin behind it', () => {
+describe('the printed configuration', () => {
+  it('shows the source of each value in a comment', () => {
     const yaml = 'cache:\n  capacity: 5\nlog: { level: warn }\n';
     const text = printed(resolve({ 'node.id': 'n', 'listen.raft': ':7' }, yaml));
     const lines = text.split('\n').map((line) => line.replace(/ +/g, ' '));
@@ -32,14 +32,14 @@ describe('what is printed', () => {
     );
   });
 
-  it('keeps a value on its line that would end a document', () => {
+  it('keeps a YAML document marker in a value on one line', () => {
     for (const dir of ['... and so on', '--- a']) {
       const text = printed(resolve({ 'node.data_dir': dir }));
       expect(text).toContain(`  data_dir: ${JSON.stringify(dir)} `);
     }
   });
 
-  it('has the genesis list as the origin of what a founder has from its entry', () => {
+  it('names the genesis list as the source of inherited values', () => {
     const entry = '{ id: n, client: "127.0.0.1:3000", raft: "127.0.0.1:4000" }';
     const yaml = `cache:\n  capacity: 5\ncluster:\n  genesis: [${entry}]\n`;
     const text = printed(resolve({ 'node.id': 'n', 'listen.raft': ':7' }, yaml));
@@ -55,7 +55,7 @@ describe('what is printed', () => {
     expect(lines.find((line) => line.startsWith(' client: '))).toContain(origin);
   });
 
-  it('as JSON says the same to programs', () => {
+  it('has the same content as JSON', () => {
     const yaml = 'log: { level: warn }\n';
     const json = effectiveJson(effectiveValues(resolve({ 'node.id': 'n' }, yaml)));
     expect(JSON.parse(json)).toMatchObject({
@@ -66,7 +66,7 @@ describe('what is printed', () => {
     });
   });
 
-  it('hides what tokens are made of', () => {
+  it('hides token hashes', () => {
     const sha256 = 'c0ffee'.padEnd(64, '0');
     const resolved = resolve({}, `access: { tokens: [{ name: ci, sha256: "${sha256}" }] }`);
     const texts = [printed(resolved), effectiveJson(effectiveValues(resolved))];
@@ -140,7 +140,7 @@ const valid = fc
   .map((parts): Record<string, unknown> => Object.assign({}, ...parts))
   .filter((given) => given['listen.client'] !== given['http.rest']);
 
-/** The options as a file states them: in sections. */
+/** Groups the options into sections, as in a config file. */
 function fileOf(given: Record<string, unknown>): Record<string, Record<string, unknown>> {
   const file: Record<string, Record<string, unknown>> = {};
   for (const [key, value] of Object.entries(given)) {
@@ -151,7 +151,7 @@ function fileOf(given: Record<string, unknown>): Record<string, Record<string, u
 }
 
 describe('any file of valid options', () => {
-  it('in YAML and JSON gives one node, which is printed and read back as it is', () => {
+  it('means the same in YAML and JSON, and round-trips through printing', () => {
     fc.assert(
       fc.property(valid, (given) => {
         const file = fileOf(given);
@@ -171,7 +171,7 @@ describe('any file of valid options', () => {
     );
   });
 
-  it('is overridden option by option, whatever the other source states', () => {
+  it('is overridden option by option by any other source', () => {
     fc.assert(
       fc.property(valid, valid, (low, high) => {
         const both = { ...low, ...high };
@@ -183,7 +183,7 @@ describe('any file of valid options', () => {
           try {
             return resolveOptions(list, { terminal: false }).options;
           } catch (error) {
-            // Rules between options may refuse the mixture: then both refuse it alike.
+            // The combination may violate a cross-option rule. Both must then fail the same way.
             return (error as Error).message.replace(/^[^ ]+ /, '');
           }
         };

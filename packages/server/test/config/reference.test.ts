@@ -1,5 +1,5 @@
-// Goal: the reference page and the example file say what the table of options says. They are
-// written again by `REWRITE=1 npx jest config/reference`.
+// Tests that the reference page and the example file match the option table. Regenerate them with
+// `REWRITE=1 npx jest config/reference`.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
@@ -15,7 +15,7 @@ const example = join(root, 'configs/every-option.yaml');
 const block = /(<!-- options: [^\n]*\n)[\s\S]*?(<!-- end of options -->)/;
 
 describe('the reference page', () => {
-  it('has the options as their table has them', () => {
+  it('matches the option table', () => {
     const written = readFileSync(page, 'utf8');
     const current = written.replace(block, (_, begin, end) => {
       return `${begin}\n${referenceMarkdown()}\n${end}`;
@@ -27,12 +27,12 @@ describe('the reference page', () => {
 });
 
 describe('the example file', () => {
-  it('is what the table of options makes of it', () => {
+  it('matches the option table', () => {
     if (process.env['REWRITE'] === '1') writeFileSync(example, exampleYaml());
     expect(readFileSync(example, 'utf8')).toBe(exampleYaml());
   });
 
-  it('is valid, and a node with it is a node without it', () => {
+  it('is valid and equivalent to the defaults', () => {
     const { source, errors } = examineConfig(exampleYaml(), 'x.yaml');
     expect([...errors, ...configErrors([source])]).toEqual([]);
     const plain = resolveOptions([], { terminal: false }).options;
@@ -41,7 +41,7 @@ describe('the example file', () => {
     expect(settings).toMatchObject({ eviction: 'lru', replicationFactor: 3 });
   });
 
-  it.each(optionKeys)('states %s, with a value that is taken', (key) => {
+  it.each(optionKeys)('includes %s with a valid value', (key) => {
     const name = key.slice(sectionOf(key).length + 1);
     const lines = exampleYaml().split('\n');
     const section = lines.indexOf(`${sectionOf(key)}:`);
@@ -63,14 +63,14 @@ describe('the example file', () => {
 });
 
 describe('the table', () => {
-  it('tells a newcomer what more nodes bring', () => {
+  it('explains that more nodes add capacity', () => {
     for (const key of ['cache.capacity', 'cache.max_bytes'] as const) {
       expect(optionSpecs[key].help).toMatch(/one node.*more nodes than copies hold more/);
     }
     expect(optionSpecs['cluster.groups'].help).toContain('splits its groups by itself');
   });
 
-  it('has a title for every section, and a default in value or words for every option', () => {
+  it('has a title for every section and a default or example for every option', () => {
     expect(new Set(optionKeys.map(sectionOf))).toEqual(new Set(sectionTitles.keys()));
     for (const key of optionKeys) {
       const { fallback, example: shown, schema, format }: OptionSpec<unknown> = optionSpecs[key];

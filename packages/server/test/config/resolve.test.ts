@@ -48,7 +48,7 @@ describe('without any flag', () => {
     });
   });
 
-  it('its tuning is that of the parts', () => {
+  it('its tuning equals the defaults of each component', () => {
     const { raft, limits } = resolve().options;
     expect(hostConfig(hostSettings(raft))).toEqual(hostConfig());
     expect(defaultGrpcLimits).toMatchObject(limits);
@@ -56,7 +56,7 @@ describe('without any flag', () => {
 });
 
 describe('a flag', () => {
-  it('wins over the file, and the file over the default', () => {
+  it('overrides the file, which overrides the default', () => {
     const yaml = 'node: { id: fromfile, drain_ms: 1 }\nlog: { level: debug }\n';
     const { options, origins } = resolve({ 'node.id': 'fromflag' }, yaml);
     expect(options).toMatchObject({ id: 'fromflag', drainMs: 1, log: { level: 'debug' } });
@@ -67,7 +67,7 @@ describe('a flag', () => {
     ]);
   });
 
-  it('may be nothing at all: 0 is not the default', () => {
+  it('may be 0, which does not select the default', () => {
     const none = { 'node.drain_ms': '0', 'raft.follower_log_bytes_max': 0 };
     expect(resolve(none).options).toMatchObject({ drainMs: 0, raft: { followerLogBytesMax: 0 } });
   });
@@ -77,7 +77,7 @@ describe('a flag', () => {
     expect(resolve({ 'listen.insecure': false }, yaml).options.insecure).toBe(false);
   });
 
-  it('says where the node stands, within bounds', () => {
+  it('sets and validates the zone', () => {
     expect(resolve({ 'node.zone': 'Zürich 1' }).options.zone).toBe('Zürich 1');
     const wrong = /^ConfigError: --zone: must be at most 64 printable characters, not /;
     for (const zone of ['z'.repeat(65), 'a\tb', '\ud800']) {
@@ -85,7 +85,7 @@ describe('a flag', () => {
     }
   });
 
-  it('is named in what is wrong with it', () => {
+  it('is named in its validation error', () => {
     expect(errorOf(() => resolve({ 'cache.capacity': 'many' }))).toMatch(
       /^ConfigError: --capacity: must be an integer from 0 to \d+ or none, not "many"$/,
     );
@@ -96,7 +96,7 @@ describe('a flag', () => {
 });
 
 describe('replicated settings', () => {
-  it('are only those that were stated', () => {
+  it('include only those that were set', () => {
     const stated = { 'cache.capacity': 'none', 'cache.max_bytes': '1GiB' };
     expect(resolve(stated).options.settings).toEqual({ entriesMax: 0, bytesMax: 2 ** 30 });
     const others = { 'cache.eviction': 'noeviction', 'cluster.replication_factor': '5' };
@@ -121,7 +121,7 @@ describe('peer routes', () => {
     [['a=x:0'], /--peer-route: port 0 is out of range/],
     [['a=x:1', 'a=x:2'], /--peer-route: node a has two routes/],
     [['a/b=x:1'], /--peer-route: node id "a\/b" must be/],
-  ])('%j are refused', (words, message) => {
+  ])('%j are rejected', (words, message) => {
     expect(errorOf(() => resolve({ 'cluster.peer_routes': words }))).toMatch(message);
   });
 });
@@ -132,8 +132,8 @@ const founders = (host: string): string => `cluster:
     - { id: b, client: "${host}:3200", raft: "${host}:4200" }
 `;
 
-describe('a founder', () => {
-  it('listens where its entry says and advertises its entry', () => {
+describe('an initial member', () => {
+  it('listens on and advertises the addresses of its entry', () => {
     expect(resolve({ 'node.id': 'b' }, founders('127.0.0.2')).options).toMatchObject({
       listen: { host: '127.0.0.2', port: 3200 },
       raftListen: { host: '127.0.0.2', port: 4200 },
@@ -142,7 +142,7 @@ describe('a founder', () => {
     });
   });
 
-  it('listens elsewhere when told so', () => {
+  it('listens on other addresses if they are set', () => {
     const given = { 'node.id': 'b', 'listen.client': ':1', 'listen.advertise_client': 'x:2' };
     expect(resolve(given, founders('127.0.0.1')).options).toMatchObject({
       listen: { host: '', port: 1 },
@@ -159,14 +159,14 @@ describe('a founder', () => {
     expect(open.listen).toEqual({ host: '', port: 3200 });
   });
 
-  it('may be told to join, as after a recovery', () => {
+  it('may be given a join address, as after a recovery', () => {
     const given = { 'node.id': 'b', 'cluster.join_addr': ':3000' };
     expect(resolve(given, founders('127.0.0.1')).options.join).toMatch(/:3000$/);
   });
 });
 
-describe('a node that the founders file does not name', () => {
-  it('knows the founders and listens on the common ports', () => {
+describe('a node that is not in the genesis list', () => {
+  it('knows the initial members and listens on the default ports', () => {
     const { options } = resolve({}, founders('10.0.0.1'));
     expect(options).toMatchObject({ id: 'raft0', listen: { host: '', port: 3000 } });
     expect(options.founders?.map(({ id }) => id)).toEqual(['a', 'b']);
@@ -180,7 +180,7 @@ describe('a host beyond loopback', () => {
     ['listen.raft', '10.0.0.1:4000', '--raftaddr'],
     ['listen.client', '[::]:3000', '--listenaddr'],
     ['listen.client', 'myhost:3000', '--listenaddr'],
-  ])('%s=%s is refused without --insecure', (key, address, flag) => {
+  ])('%s=%s is rejected without --insecure', (key, address, flag) => {
     expect(errorOf(() => resolve({ [key]: address }))).toBe(
       `ConfigError: ${flag}: ${address} is not loopback, and without TLS whoever reaches it may ` +
         'read and write; use 127.0.0.1 or no host, turn TLS on, or allow it with --insecure',
@@ -191,15 +191,15 @@ describe('a host beyond loopback', () => {
   });
 });
 
-describe('a way into the cluster', () => {
+describe('--wait-for-join', () => {
   it.each([
     [{ 'cluster.wait_for_join': true, 'cluster.join_addr': ':1' }, /--wait-for-join: contradicts/],
     [{ 'node.id': 'b', 'cluster.wait_for_join': true }, /--wait-for-join: .* names b as a founder/],
-  ])('%j is refused: there is another one', (given, message) => {
+  ])('conflicts with bootstrapping or joining: %j', (given, message) => {
     expect(errorOf(() => resolve(given, founders('127.0.0.1')))).toMatch(message);
   });
 
-  it('may be to wait, also for a node that the founders do not name', () => {
+  it('is allowed for a node that is not in the genesis list', () => {
     const { options } = resolve({ 'cluster.wait_for_join': true }, founders('127.0.0.1'));
     expect(options).toMatchObject({ waitForJoin: true, id: 'raft0' });
   });
@@ -208,7 +208,7 @@ describe('a way into the cluster', () => {
 const tls = { 'tls.cert': 'c', 'tls.key': 'k', 'tls.ca': 'a' };
 
 describe('TLS', () => {
-  it('takes three files and then asks clients for certificates on every port but metrics', () => {
+  it('takes three files and requires client certificates except for metrics', () => {
     const { options } = resolve({ ...tls, 'http.rest': ':1' });
     expect(options.tls).toEqual({
       certFile: 'c',
@@ -219,7 +219,7 @@ describe('TLS', () => {
     expect(options.http).toMatchObject({ rest: { host: '', port: 1 }, clientAuth: 'require' });
   });
 
-  it('may ask for less, on the REST port too', () => {
+  it('can relax client authentication, also on the REST port', () => {
     const { options } = resolve({ ...tls, 'tls.client_auth': 'none' });
     expect([options.tls?.clientAuth, options.http.clientAuth]).toEqual(['none', 'none']);
     const rest = { ...tls, 'http.client_auth': 'request' };
@@ -246,13 +246,13 @@ describe('TLS', () => {
       { ...tls, 'tls.client_auth': 'maybe' },
       '--client-auth: must be one of none, request, require',
     ],
-  ])('%j is refused', (given, message) => {
+  ])('%j is rejected', (given, message) => {
     expect(errorOf(() => resolve(given))).toContain(message);
   });
 });
 
-describe('the HTTP surfaces', () => {
-  it('are where they are stated, or where the own entry of a founder says', () => {
+describe('the HTTP ports', () => {
+  it("use the configured addresses or those of the node's genesis entry", () => {
     const entry = '{ id: a, client: "127.0.0.1:1", raft: "127.0.0.1:2", rest: "127.0.0.1:3" }';
     const yaml = `cluster: { genesis: [${entry}] }`;
     expect(resolve({ 'node.id': 'a' }, yaml).options.http.rest).toEqual({
@@ -273,7 +273,7 @@ describe('the HTTP surfaces', () => {
     [{ 'http.rest': ':1', 'http.metrics': ':1' }, '--metricsaddr: :1 is the REST port'],
     [{ 'http.rest': ':1', 'listen.raft': ':1' }, '--restaddr: :1 is already listen.raft'],
     [{ 'listen.client': ':1', 'listen.raft': ':1' }, '--raftaddr: :1 is already listen.client'],
-  ])('%j is refused', (given, message) => {
+  ])('%j is rejected', (given, message) => {
     expect(errorOf(() => resolve(given))).toContain(message);
   });
 
@@ -307,13 +307,13 @@ describe('an access policy', () => {
     [policy('nobody', digest), /^ConfigError: x\.yaml:3: access\.roles: .*nobody/],
     [policy('app', digest).replace('verb: read', 'verb: rad'), /must be one of read, write, admin/],
     [policy('app', digest).replace('role: app', 'rol: app'), /unknown key rol; did you mean role/],
-  ])('with a mistake is refused: %j', (yaml, message) => {
+  ])('with an error is rejected: %j', (yaml, message) => {
     expect(errorOf(() => resolve({}, yaml))).toMatch(message);
   });
 });
 
 describe('the effective settings', () => {
-  it('show every option and which were stated', () => {
+  it('show every option and which options were set', () => {
     const fields = effectiveSettings(resolve({ 'node.id': 'n', 'cache.capacity': '7' }));
     expect(fields).toMatchObject({
       'node.id': 'n',

@@ -1,5 +1,5 @@
-// Goal: a node that stops waits for another leader as long as there can be one, and no longer; one
-// that leaves knows that it has left.
+// Tests that a stopping node waits for a leader transfer only while one is possible, and that a
+// leaving node detects its removal.
 import { Code, FORMAT_VERSION, Outcome } from '@cashe/codec';
 import type { AdminCall, AdminResponse, ReplicaAddress } from '@cashe/host';
 import type { ProgressStatus, RaftStatus, ReplicaId, TransferResult } from '@cashe/raft';
@@ -13,15 +13,15 @@ import { HeldPauses } from '../support/held-pauses.js';
 const nothingMoves = { waitsFor: [], splitting: undefined, progress: undefined };
 const noGroups = { replicas: [], slots: [], ...nothingMoves };
 
-/** Leads a group of three until somebody takes over. */
+/** A fake replica that leads a group of three until a transfer succeeds. */
 class Leading {
   readonly group = 0;
   leads = true;
   leaderId: ReplicaId = 1;
   readonly offers: ReplicaId[] = [];
-  /** Who could take over, the best first. */
+  /** The transfer candidates, best first. */
   able: readonly ReplicaId[] = [3, 2];
-  /** What an offer leads to. */
+  /** Called for each transfer request. */
   onOffer: (to: ReplicaId) => void = () => undefined;
   readonly raft = {
     status: () => this.#status(),
@@ -62,7 +62,7 @@ async function ended(
 }
 
 describe('a leader that stops', () => {
-  it('hands over to the voter that is furthest', async () => {
+  it('transfers leadership to the most up-to-date voter', async () => {
     const replica = new Leading();
     replica.onOffer = (to) => setImmediate(() => replica.followedBy(to));
     const lines = await ended(replica, () => true);
@@ -70,7 +70,7 @@ describe('a leader that stops', () => {
     expect(new Set(replica.offers)).toEqual(new Set([3]));
   });
 
-  it('passes over a voter that is not connected', async () => {
+  it('skips a voter that is not connected', async () => {
     const replica = new Leading();
     replica.onOffer = (to) => replica.followedBy(to);
     await ended(replica, (id) => id === 2);
@@ -88,7 +88,7 @@ describe('a leader that stops', () => {
     expect(replica.offers).toEqual([]);
   });
 
-  it('gives up when the last voter goes, and does not call stepping down complete', async () => {
+  it('gives up when the last voter goes, and reports the transfer incomplete', async () => {
     const replica = new Leading();
     let connected = true;
     replica.onOffer = () => {
@@ -99,7 +99,7 @@ describe('a leader that stops', () => {
     expect(lines).toEqual(['info leadership handed over {"complete":false}']);
   });
 
-  it('gives up with the time', async () => {
+  it('gives up at the deadline', async () => {
     const replica = new Leading();
     const lines = await ended(replica, () => true, 30);
     expect(lines).toEqual(['info leadership handed over {"complete":false}']);
@@ -108,7 +108,7 @@ describe('a leader that stops', () => {
 });
 
 describe('a node that leads nothing', () => {
-  it('has nothing to hand over', async () => {
+  it('has no leadership to transfer', async () => {
     const replica = new Leading();
     replica.followedBy(2);
     expect(await ended(replica, () => true)).toEqual([]);
@@ -119,11 +119,11 @@ describe('a node that leaves', () => {
   const leaving = (answer: AdminResponse, end: ExitReason): Promise<void> =>
     leaveCluster({ admin: (_call, _who, _ms, done) => done(answer) }, 'n', Promise.resolve(end));
 
-  it('has left when the answer was lost and it hears that it is gone', async () => {
+  it('has left if the response is lost but a removal notice arrives', async () => {
     await expect(leaving(refusal(Outcome.UNKNOWN), { kind: 'removed' })).resolves.toBeUndefined();
   });
 
-  it('does not wait for an answer once the node has ended', async () => {
+  it('does not wait for a response once the node has shut down', async () => {
     const unanswered = { admin: () => undefined };
     const failed = Promise.resolve({ kind: 'failed', message: 'disk' } as const);
     await expect(leaveCluster(unanswered, 'n', failed)).rejects.toThrow('ended before');
@@ -131,7 +131,7 @@ describe('a node that leaves', () => {
     await expect(leaveCluster(unanswered, 'n', removed)).resolves.toBeUndefined();
   });
 
-  it('has not left when it ended for another reason, or nothing was committed', async () => {
+  it('has not left if it shut down for another reason or nothing committed', async () => {
     const reason = 'not reachable';
     await expect(leaving(refusal(Outcome.UNKNOWN), { kind: 'stopped' })).rejects.toThrow(reason);
     const refused = leaving(refusal(Outcome.NOT_COMMITTED), { kind: 'removed' });
@@ -169,7 +169,7 @@ describe('a node whose addresses or release changed', () => {
     slots: [],
   };
 
-  it('tells its zone once all members know what that is', () => {
+  it('records its zone once all members support zones', () => {
     const current = { ...record, ...own, formatVersionMax: FORMAT_VERSION, zone: 'east' };
     const older = { ...current, nodeUid: 'other', formatVersionMax: 9 };
     const toldAmong = (...members: readonly NodeRecord[]): unknown[] => {
@@ -193,7 +193,7 @@ describe('a node whose addresses or release changed', () => {
   });
 
   it.each([[record], [{ ...record, ...own, formatVersionMax: FORMAT_VERSION - 1 }]])(
-    'tells them again after a pause while nobody takes them, until it stops',
+    'retries a rejected update after a delay until it stops',
     async (recorded) => {
       const log = fakeLogger();
       const pauses = new HeldPauses();

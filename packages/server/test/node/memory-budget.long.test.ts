@@ -1,4 +1,4 @@
-// Goal: a node never dies of the keys it is given: real nodes that are told to have little memory.
+// Tests that cache limits cannot exceed a node's memory, using real nodes with a small budget.
 import { ClusterClient, Eviction, type GetSettingsResponse, Reads } from '@cashe/proto';
 import { credentials, Metadata } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -8,7 +8,7 @@ import { answer } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
 import { until } from '../support/until.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const MIB = 1024 * 1024;
 const place = new Place();
@@ -19,7 +19,7 @@ afterEach(async () => {
   await place.end();
 });
 
-/** A container of so much memory. */
+/** Simulates a container with this much memory. */
 function having(mib: number) {
   return { tuning: { memory: { bytes: mib * MIB, isOwn: true } } };
 }
@@ -42,8 +42,8 @@ function setBytesMax(node: RunningNode, bytesMax: number): Promise<unknown> {
   return answer((done) => clusterOf(node).changeSettings({ changes }, new Metadata(), done));
 }
 
-describe('a cluster of nodes with little memory (R51)', () => {
-  it('starts with what its founder has room for, and takes no member with less', async () => {
+describe('a cluster of nodes with little memory', () => {
+  it('fits its limit to the first node and rejects a smaller member', async () => {
     const first = await place.node({ id: 'raft0', ...having(512) });
     const room = 76 * MIB;
     expect(await bytesMaxOf(first)).toBe(room);
@@ -57,7 +57,7 @@ describe('a cluster of nodes with little memory (R51)', () => {
     });
   });
 
-  it('refuses limits that one of them has no room for, with its name', async () => {
+  it('rejects a limit that a node cannot hold, naming that node', async () => {
     const first = await place.node({ id: 'raft0', maxBytes: 32 * MIB, ...having(4096) });
     const join = first.clientAddress;
     await place.node({ id: 'raft1', join, ...having(512) });
@@ -68,7 +68,7 @@ describe('a cluster of nodes with little memory (R51)', () => {
     expect(await bytesMaxOf(first)).toBe(64 * MIB);
   });
 
-  it('is not founded with more than there is, and starts with less memory later', async () => {
+  it('rejects too large a limit at bootstrap, but restarts with less memory', async () => {
     const stated = { id: 'raft0', maxBytes: 1024 * MIB };
     const refused = await place.start({ ...stated, ...having(512) });
     const message = expect.stringContaining('the memory of node raft0 has room for');

@@ -1,4 +1,4 @@
-// Data directories and addresses from another time or place. Real nodes in this process.
+// Tests moved, copied and foreign data directories, with real nodes in this process.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -76,7 +76,7 @@ const genesis = () => ({
   'cluster.genesis': [0, 1, 2].map((at) => ({ id: `n${at}`, client: client(at), raft: raft(at) })),
 });
 
-/** n0, n1 and n2 as initial members, with one key. */
+/** Starts n0, n1 and n2 as initial members and writes one key. */
 async function three() {
   const nodes = await Promise.all([0, 1, 2].map((at) => start(`n${at}`, at, genesis())));
   await Promise.all(nodes.map(({ ready }) => ready));
@@ -154,7 +154,7 @@ describe('the former members of a recovered cluster', () => {
         `empty data directory with --leaderaddr=${client(3)}`,
       );
 
-      // With one it waits for the others, and joins. So does a node that follows the advice.
+      // With a genesis file it waits and then joins. So does a node started with --leaderaddr.
       await (await start('n0', 0, genesis(), 'empty0')).ready;
       await (await start('n1', 1, { ...genesis(), ...through(3) }, 'empty1')).ready;
       for (const place of [0, 1]) expect(await contactOf(place)).toMatchObject({ clusterId });
@@ -168,7 +168,7 @@ describe('the former members of a recovered cluster', () => {
 
 describe('a data directory of another cluster', () => {
   it(
-    'is named when --leaderaddr disagrees, and when its files are mixed in',
+    'is reported when --leaderaddr disagrees or its files are mixed in',
     async () => {
       const [one, other] = [await start('n0', 0), await start('n0', 1, {}, 'other')];
       await Promise.all([one.ready, other.ready]);

@@ -1,5 +1,4 @@
-// Goal: what a node says and keeps when it starts inside another program. Method: real nodes on
-// loopback in a directory of their own.
+// Tests what an embedded node logs and stores at startup, with real nodes on loopback.
 
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +26,7 @@ describe('a node without access control', () => {
   it.each([
     [true, 1],
     [false, 0],
-  ])('says so once at every start: --insecure %s', async (insecure, warnings) => {
+  ])('warns once per start: --insecure %s', async (insecure, warnings) => {
     const { options } = resolve({
       'node.data_dir': join(home, 'one'),
       'listen.insecure': insecure,
@@ -43,7 +42,7 @@ describe('a node without access control', () => {
   });
 });
 
-describe('a log that was prepared before admission', () => {
+describe('a WAL that was preallocated before admission', () => {
   it.each([
     ['kept', mib],
     ['opened again when the cluster has larger values', 8 * mib],
@@ -80,7 +79,7 @@ describe('a log that was prepared before admission', () => {
     const opened = await Storage.open(join(home, 'three'), storage);
     opened.prepareLog();
     await opened.close();
-    // Closing waited for the segment: nothing writes to the directory any more.
+    // Closing waited for the preallocation, so nothing writes to the directory any more.
     const files = readdirSync(join(home, 'three', 'wal'));
     expect(files).toContainEqual(expect.stringMatching(/\.wal$/));
     await (await Storage.open(join(home, 'three'), storage)).close();

@@ -1,5 +1,4 @@
-// Goal: a start on a Node.js that nobody repairs any more says so once, any other nothing.
-// Method: release by release.
+// Tests that startup warns once on an end-of-life Node.js version, and never on other versions.
 import { expect, it } from '@jest/globals';
 import { warnAtStart } from '../../src/node/start-warnings.js';
 import { fakeLogger } from '../support/fake-logger.js';

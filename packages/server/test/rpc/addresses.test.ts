@@ -1,10 +1,10 @@
-// Goal: of a host with several addresses, only the one a peer was reached at tells that it is dead.
+// Tests that a refused connection marks a peer as dead only at the IP where it was connected.
 import dns from 'node:dns';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { TestNodes, until } from './support/nodes.js';
 
 const nodes = new TestNodes();
-/** Nobody listens at the first one. */
+/** Nothing listens on the first address. */
 const addresses = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }));
 
 function resolveTwo(): void {
@@ -18,15 +18,15 @@ afterEach(async () => {
   await nodes.stopAll();
 });
 
-describe('a peer whose host has several addresses (R7)', () => {
-  it('is dead only when the address refuses where it was reached', async () => {
+describe('a peer whose host has several addresses', () => {
+  it('is dead only when its last connected address refuses connections', async () => {
     const [one, twin, peer] = [await nodes.start(1), await nodes.start(1), await nodes.start(2)];
     resolveTwo();
     const lost = (): number =>
       one.logger.lines.filter((line) => line.startsWith('warn peer lost')).length;
     one.transport.setPeers([{ ...peer.identity, raftAddress: `two.test:${peer.port}` }]);
     await until(() => one.handler.connected.length === 1, 'the connection');
-    // It takes the place of the first connection; the process goes on.
+    // The twin's stream replaces the first connection, while the peer keeps running.
     twin.transport.setPeers([peer.identity]);
     await until(() => lost() > 0, 'the lost connection');
     await twin.transport.stop(0);

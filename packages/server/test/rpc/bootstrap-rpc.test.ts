@@ -25,8 +25,8 @@ const request = { nodeId: 'n1', nodeUid: 'u1', foundersHash: 'h', genesis };
 const told = { joining: true, roomBytes: 2 ** 40, zone: 'west' };
 const answer = { ...request, nodeId: 'n2', blank: true, ...told };
 
-describe('founders', () => {
-  it('answer each other before there is a cluster, records byte for byte', async () => {
+describe('initial members', () => {
+  it('exchange genesis records byte for byte before a cluster exists', async () => {
     const one = await nodes.start(1, { attach: false });
     const two = await nodes.start(2, { attach: false });
     const asked: unknown[] = [];
@@ -48,13 +48,13 @@ describe('founders', () => {
       one.transport.queryInitialMember(address, request, 2000);
     await expect(ask(`127.0.0.1:${two.port}`)).rejects.toThrow(FounderUnreachableError);
     await two.transport.stop(0);
-    // The address is known to whoever asked: the reason does not repeat it.
+    // The error omits the address, which the caller already knows.
     const reason = new FounderUnreachableError('connection refused');
     await expect(ask(`127.0.0.1:${two.port}`)).rejects.toEqual(reason);
     await expect(ask('no address')).rejects.toThrow('the address is not host:port');
   });
 
-  it('write what the generated code writes', () => {
+  it('encode the same bytes as the generated code', () => {
     const record = GenesisRecord.decode(genesis);
     const wireRequest = FoundRequest.encode({ ...request, genesis: record }).finish();
     const wireResponse = FoundResponse.encode({ ...answer, genesis: record }).finish();

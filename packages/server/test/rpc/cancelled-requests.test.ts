@@ -1,5 +1,5 @@
-// A node that forwarded a call tells the leader when the caller left; an older release, which would
-// end the stream over that, is not told (R33).
+// Tests that a forwarding node propagates cancellation to the leader, except to an older release,
+// which would end the stream on the unknown message.
 
 import type { ForwardedCall, ForwardedResponse } from '@cashe/host';
 import {
@@ -33,18 +33,18 @@ function forward(from: TestNode, call: ForwardedCall): (ForwardedResponse | unde
   return answers;
 }
 
-/** What the leader knows of the callers, in the order of their calls. */
+/** Whether each request's signal is aborted on the leader, in request order. */
 function left(leader: TestNode): readonly (boolean | undefined)[] {
   const { forwarded } = leader.handler;
   return forwarded.map(({ call }) => call.kind === 'admin' && call.signal?.aborted);
 }
 
-describe('the caller of a forwarded call', () => {
-  it('leaves there, too', async () => {
+describe('cancellation of a forwarded request', () => {
+  it('reaches the leader', async () => {
     const [one, two] = await nodes.startConnected(2);
     const [early, late] = [new AbortController(), new AbortController()];
     const answers = [forward(one!, leave(early.signal)), forward(one!, leave(late.signal))];
-    // Before the nodes introduced themselves to each other.
+    // Cancel before the hellos have been exchanged.
     early.abort();
     await until(() => left(two!)[0] === true, 'the first to leave');
     expect(left(two!)).toEqual([true, false]);
@@ -55,7 +55,7 @@ describe('the caller of a forwarded call', () => {
     expect(one!.logger.lines.filter((line) => line.includes('lost'))).toEqual([]);
   });
 
-  it('has left when the node that forwarded it is gone', async () => {
+  it('is implied when the forwarding node disconnects', async () => {
     const [one, two] = await nodes.startConnected(2);
     forward(one!, leave());
     await until(() => two!.handler.forwarded.length === 1, 'the call');
@@ -64,7 +64,7 @@ describe('the caller of a forwarded call', () => {
     await until(() => left(two!)[0] === true, 'the end of the stream');
   });
 
-  it('is not spoken of to an older release', async () => {
+  it('is not sent to an older release', async () => {
     const one = await nodes.start(1);
     const received: ForwardRequest[] = [];
     const port = await olderNode(received);
@@ -83,7 +83,7 @@ describe('the caller of a forwarded call', () => {
   });
 });
 
-/** A node of protocol 1, which introduces itself and answers nothing; resolves to its port. */
+/** Starts a fake node of protocol version 1 that sends only its hello. Resolves to its port. */
 function olderNode(received: ForwardRequest[]): Promise<number> {
   const hello = PeerHello.fromPartial({
     protocolVersions: [1],

@@ -12,11 +12,11 @@ describe('addresses', () => {
     ['host:', undefined],
     ['host:70000', undefined],
     [':1', undefined],
-  ])('%s is read as host and port, or not at all', (address, expected) => {
+  ])('%s is parsed as host and port, or rejected', (address, expected) => {
     expect(parseAddress(address)).toEqual(expected);
   });
 
-  it('are resolved to an IP, and why it cannot be is said in plain words', async () => {
+  it('resolve to an IP address or to a readable error', async () => {
     const resolve = (address: string): Promise<DialTarget | string | undefined> =>
       new Promise((done) => resolveAddress(address, 0, (error, target) => done(error ?? target)));
     expect(await resolve('[::1]:9')).toEqual({ ip: '::1', port: 9, host: '::1' });
@@ -27,7 +27,7 @@ describe('addresses', () => {
 });
 
 describe('a probe', () => {
-  it('tells whether anybody listens', async () => {
+  it('detects whether anything is listening', async () => {
     const server = createServer((socket) => socket.destroy());
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const address = server.address();

@@ -1,5 +1,4 @@
-// Calls about access and settings that a node forwards to the leader, and their answers: the same
-// on the other side of the wire (R30).
+// Tests that forwarded access and settings requests, and their responses, survive encoding.
 import {
   CodecError,
   decodeForwardRequest,
@@ -55,7 +54,7 @@ describe('a forwarded call about access or settings', () => {
     { kind: 'getSettings' },
     { kind: 'changeSettings', changes: { entriesMax: 0, eviction: 'noeviction' } },
     { kind: 'changeSettings', changes: { bytesMax: 2 ** 40, sessionIdleMs: 1 } },
-  ])('arrives as it was sent: %j', (call) => {
+  ])('round-trips its request: %j', (call) => {
     expect(forwarded(call)).toEqual(call);
   });
 
@@ -69,11 +68,11 @@ describe('a forwarded call about access or settings', () => {
       revision: 6,
     },
     { kind: 'admin', result: 'refused', code: 17, outcome: Outcome.NOT_COMMITTED, message: 'no' },
-  ])('is answered as the leader answered: %j', (answer) => {
+  ])('round-trips its response: %j', (answer) => {
     expect(answered(answer)).toEqual(answer);
   });
 
-  it('without its body is refused', () => {
+  it('without a body is rejected', () => {
     // ForwardedAdmin { set_access = 9 {} } and { change_settings = 11 {} }
     for (const field of [9, 11]) {
       const bytes = Uint8Array.from([field * 8 + 2, 0]);

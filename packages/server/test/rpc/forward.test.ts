@@ -64,15 +64,15 @@ const closeCall: ForwardedCall = {
   close: { kind: 'close', transmission: 903, group: 1, session: 5 },
 };
 
-/** Sends a call from one to two and collects the answers. */
+/** Forwards a call from node one to node two and collects the responses. */
 function forward(one: TestNode, call: ForwardedCall): (ForwardedResponse | undefined)[] {
   const answers: (ForwardedResponse | undefined)[] = [];
   one.transport.forward({ group: 0, replicaId: 2 }, call, (answer) => answers.push(answer));
   return answers;
 }
 
-describe('a forwarded call (R30)', () => {
-  it('arrives under a number of the stream, and is answered under its own', async () => {
+describe('a forwarded call', () => {
+  it('is renumbered on the stream, and its response has the original number', async () => {
     const [one, two] = await nodes.startConnected(2);
     const answers = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
@@ -88,7 +88,7 @@ describe('a forwarded call (R30)', () => {
     expect(answers).toEqual([{ ...writeResponse, transmission: 900 }]);
   });
 
-  it('may be a read, an open or a close, answered in any order', async () => {
+  it('may be a read, an open or a close, completed in any order', async () => {
     const [one, two] = await nodes.startConnected(2);
     const answers = [readCall, openCall, closeCall].map((call) => forward(one!, call));
     await until(() => two!.handler.forwarded.length === 3, 'the calls');
@@ -106,7 +106,7 @@ describe('a forwarded call (R30)', () => {
     ]);
   });
 
-  it('whose answer was lost is settled as unknown', async () => {
+  it('has an unknown outcome if its response is lost', async () => {
     const [one, two] = await nodes.startConnected(2);
     const answers = forward(one!, writeCall);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
@@ -115,7 +115,7 @@ describe('a forwarded call (R30)', () => {
     expect(answers).toEqual([undefined]);
   });
 
-  it('nobody answered is settled as unknown after its deadline', async () => {
+  it('has an unknown outcome if its deadline passes without a response', async () => {
     const [one, two] = await nodes.startConnected(2, { limits: { forwardGraceMs: 0 } });
     const answers = forward(one!, openCall);
     await until(() => two!.handler.forwarded.length === 1, 'the call');
@@ -123,7 +123,7 @@ describe('a forwarded call (R30)', () => {
     expect(answers).toEqual([undefined]);
   });
 
-  it('is bounded where it is served, whatever time its caller claims to have', async () => {
+  it('has its timeout capped by the serving node', async () => {
     const limits = { forwardMsMax: 500 };
     const [one, two] = await nodes.startConnected(2, { limits });
     const remainingMs = 2 ** 32 - 1;
@@ -154,7 +154,7 @@ describe('a forwarded call (R30)', () => {
     expect(forward(one, closeCall)).toMatchObject([{ transmission: 903, code: Code.UNAVAILABLE }]);
   });
 
-  it('beyond the bound is refused as not committed', async () => {
+  it('above the in-flight limit is rejected as not committed', async () => {
     const [one, two] = await nodes.startConnected(2, { limits: { forwardsInFlightMax: 2 } });
     const [first, second] = [forward(one!, writeCall), forward(one!, writeCall)];
     expect(forward(one!, writeCall)).toMatchObject([
@@ -252,7 +252,7 @@ describe('a forwarded admin call', () => {
       { kind: 'admin', result: 'transferred', ...leader },
     ],
     [{ kind: 'listMembers' }, { kind: 'admin', result: 'refused', ...refused }],
-  ])('%j arrives whole, and so does its answer', async (call, answer) => {
+  ])('%j and its response arrive intact', async (call, answer) => {
     const [one, two] = await nodes.startConnected(2);
     const sent: ForwardedCall = {
       kind: 'admin',
@@ -268,7 +268,7 @@ describe('a forwarded admin call', () => {
     expect(JSON.stringify(answers[0])).toBe(JSON.stringify(plain(answer)));
   });
 
-  /** Bytes come back as a Buffer. */
+  /** Decoded bytes are Buffers, which do not compare equal to Uint8Arrays. */
   function plain(answer: AdminResponse): object {
     if (answer.result !== 'added') return answer;
     return { ...answer, genesisRecord: Buffer.from(answer.genesisRecord) };

@@ -17,13 +17,13 @@ const voteRequest: RequestVoteRequest = {
   leadershipTransfer: true,
 };
 
-/** One replica in each group, from group 0 on. */
+/** One replica per group, starting at group 0. */
 function replicasOf(...replicaIds: readonly number[]): ReplicaAddress[] {
   return replicaIds.map((replicaId, group) => ({ group, replicaId }));
 }
 
 describe('messages between connected nodes', () => {
-  it('arrive whole, in order and with heartbeats before replication (R5, R28)', async () => {
+  it('arrive intact and in order, with heartbeats before entries', async () => {
     const [one, two] = await nodes.startConnected(2, { groups: [0, 3] });
     one!.transport.send(3, append(1, 2, 10, 100_000));
     one!.transport.send(3, append(1, 2, 11, 10));
@@ -37,10 +37,10 @@ describe('messages between connected nodes', () => {
     ]);
   });
 
-  it('reach the replica of their group, whoever has the same id in another (R8)', async () => {
+  it('are routed by group, even if another group has the same replica id', async () => {
     const all = await nodes.startConnected(3);
     const [one, two, three] = all;
-    // Replica 7 of group 0 lives on two, that of group 1 on three.
+    // Replica 7 of group 0 is on node two, and replica 7 of group 1 is on node three.
     one!.transport.setPeers([
       { ...two!.identity, replicas: replicasOf(7, 9) },
       { ...three!.identity, replicas: replicasOf(9, 7) },
@@ -76,10 +76,10 @@ describe('messages between connected nodes', () => {
     expect(Buffer.compare(message.entries[0]!.data, large.entries[0]!.data)).toBe(0);
   });
 
-  it('that answer a request reach a node whose address is not known', async () => {
+  it('that are responses reach a node whose address is unknown', async () => {
     const one = await nodes.start(1);
     const two = await nodes.start(2);
-    one.transport.setPeers([two.identity]); // two does not know one
+    one.transport.setPeers([two.identity]); // Node two does not know node one.
     await until(() => one.handler.connected.length === 1, 'the connection');
     one.transport.send(0, heartbeat(1, 2, 5));
     one.transport.flush();
@@ -92,17 +92,17 @@ describe('messages between connected nodes', () => {
     expect(one.handler.messages).toEqual([{ group: 0, message: answer }]);
   });
 
-  it('to a replica nobody named are dropped and counted', async () => {
+  it('to an unknown replica are dropped and counted', async () => {
     const one = await nodes.start(1);
     one.transport.send(0, heartbeat(1, 9, 5));
     one.transport.flush();
     expect(one.transport.drops().unknownPeer).toBe(1);
   });
 
-  it('in the name of another node are ignored', async () => {
+  it("sent as another node's replica are ignored", async () => {
     const all = await nodes.startConnected(3);
     const [one, two] = all;
-    one!.transport.send(0, heartbeat(3, 2, 5)); // 3 is not node n1
+    one!.transport.send(0, heartbeat(3, 2, 5)); // Replica 3 is not on node n1.
     one!.transport.send(0, heartbeat(1, 2, 6));
     one!.transport.flush();
     await until(() => two!.handler.messages.length === 1, 'the honest message');
@@ -110,7 +110,7 @@ describe('messages between connected nodes', () => {
     expect(two!.transport.drops().foreign).toBe(1);
   });
 
-  it('are believed no more once the peers say otherwise', async () => {
+  it('are ignored once their replica is known to be on another node', async () => {
     const one = await nodes.start(1);
     const two = await nodes.start(2);
     one.transport.setPeers([two.identity]);
@@ -126,11 +126,11 @@ describe('messages between connected nodes', () => {
   });
 });
 
-describe('a full queue (R5)', () => {
+describe('a full queue', () => {
   it('drops replication, keeps heartbeats and reports the peer', async () => {
     const limits = { peerQueueBytesMax: 1_000_000 };
     const [one, two] = await nodes.startConnected(2, { limits });
-    // Without flush nothing leaves, as with a stream that takes nothing.
+    // Without a flush nothing is sent, which simulates a stalled stream.
     for (let index = 0; index < 30; index++) {
       one!.transport.send(0, append(1, 2, index, 100_000));
     }
@@ -144,7 +144,7 @@ describe('a full queue (R5)', () => {
     expect(two!.handler.kinds()[0]).toBe('heartbeatRequest');
   });
 
-  it('lets a heartbeat pass replication that waits', async () => {
+  it('lets a heartbeat overtake queued entries', async () => {
     const limits = { writeAheadBytesMax: 100_000, frameBytesTarget: 100_000 };
     const [one, two] = await nodes.startConnected(2, { limits });
     for (let index = 0; index < 40; index++) {
@@ -159,7 +159,7 @@ describe('a full queue (R5)', () => {
 });
 
 describe('votes', () => {
-  it('travel as a call and come back as the message the core expects', async () => {
+  it('use a unary call and return as a Raft message', async () => {
     const [one, two] = await nodes.startConnected(2, { groups: [4] });
     one!.transport.send(4, voteRequest);
     await until(() => two!.handler.messages.length === 1, 'the request');
@@ -180,7 +180,7 @@ describe('votes', () => {
     expect(one!.handler.messages).toEqual([{ group: 4, message: answer }]);
   });
 
-  it('of a candidate that is no member are answered GONE', async () => {
+  it('requested by a removed candidate get a GONE response', async () => {
     const [one, two] = await nodes.startConnected(2);
     one!.transport.send(0, voteRequest);
     await until(() => two!.handler.messages.length === 1, 'the request');
@@ -190,7 +190,7 @@ describe('votes', () => {
     expect(one!.handler.messages).toEqual([{ group: 0, message: gone }]);
   });
 
-  it('are answered GONE by whichever replica the node has, if it rejoined since', async () => {
+  it('get a GONE response from a node that has rejoined with a new id', async () => {
     const [one, two] = await nodes.startConnected(2);
     one!.transport.send(0, voteRequest);
     await until(() => two!.handler.messages.length === 1, 'the request');
@@ -199,7 +199,7 @@ describe('votes', () => {
     expect(one!.handler.kinds()).toEqual(['goneNotice']);
   });
 
-  it('nobody waits for any more are counted', async () => {
+  it('that are cast after their call ended are counted as dropped', async () => {
     const limits = { voteAnswerTimeoutMs: 1 };
     const [one, two] = await nodes.startConnected(2, { limits });
     one!.transport.send(0, voteRequest);
@@ -220,7 +220,7 @@ describe('votes', () => {
     }, 'the answer to be late');
   });
 
-  it('share the way with TimeoutNow', async () => {
+  it('and TimeoutNow both use unary calls', async () => {
     const [one, two] = await nodes.startConnected(2, { groups: [2] });
     const message = {
       kind: 'timeoutNowRequest',
@@ -237,7 +237,7 @@ describe('votes', () => {
 });
 
 describe('a peer that goes away', () => {
-  it('is reported lost and refused at once, and connected again when it is back', async () => {
+  it('is reported unreachable and dead at once, and reconnected on return', async () => {
     const [one, two] = await nodes.startConnected(2);
     await two!.transport.stop(0);
     await until(() => one!.handler.refused.length === 1, 'the refused connect');
@@ -251,8 +251,8 @@ describe('a peer that goes away', () => {
     expect(one!.handler.refused).toEqual([2]);
   });
 
-  it('or takes connections and ends them, time after time, is dialled with pauses', async () => {
-    // Two processes with one data directory: at the third node each replaces the other.
+  it('or keeps dropping new connections is redialed with backoff', async () => {
+    // Two processes share one identity, so their streams to the third node replace each other.
     const limits = { reconnectDelayMsMin: 3_600_000, reconnectDelayMsMax: 3_600_000 };
     const twins = [await nodes.start(1, { limits }), await nodes.start(1, { limits })] as const;
     const third = await nodes.start(2);
@@ -275,7 +275,7 @@ describe('a peer that goes away', () => {
     for (const count of losses()) expect(count).toBeLessThanOrEqual(lossesMax);
   });
 
-  it('costs dropped messages, not memory', async () => {
+  it('causes dropped messages instead of memory growth', async () => {
     const [one, two] = await nodes.startConnected(2);
     await two!.transport.stop(0);
     await until(() => one!.handler.refused.length === 1, 'the refused connect');
@@ -287,7 +287,7 @@ describe('a peer that goes away', () => {
     expect(one!.transport.peers()[0]!.queuedBytes).toBe(0);
   });
 
-  it('is dialled anew when its address changes, others keep their connection', async () => {
+  it('is redialed when its address changes, without affecting other peers', async () => {
     const all = await nodes.startConnected(3);
     const [one, two, three] = all;
     await two!.transport.stop(0);
@@ -310,18 +310,19 @@ describe('a peer that goes away', () => {
     expect(one!.handler.connected).toEqual(['n2']);
   });
 
-  it('is not dialled any more once it is no peer', async () => {
+  it('is no longer dialed once it is removed from the peers', async () => {
     const [one, two] = await nodes.startConnected(2);
     one!.transport.setPeers([]);
     expect(one!.transport.peers()).toEqual([]);
-    two!.transport.send(0, heartbeat(2, 1, 4)); // Its own stream is another matter.
+    // The stream that it opened to this node is not affected.
+    two!.transport.send(0, heartbeat(2, 1, 4));
     two!.transport.flush();
     await until(() => one!.handler.messages.length === 1, 'the message');
   });
 });
 
-describe('a route given for a node', () => {
-  it('wins over the address it advertises', async () => {
+describe('a peer route', () => {
+  it('overrides the advertised address', async () => {
     const two = await nodes.start(2);
     const peerRoutes = new Map([['n2', `localhost:${two.port}`]]);
     const one = await nodes.start(1, { peerRoutes });

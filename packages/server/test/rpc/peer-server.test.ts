@@ -1,4 +1,4 @@
-// Goal: the peer port's window, and that it closes in time whoever is still connected.
+// Tests the peer port's HTTP/2 window, its connection limit, and that it closes on time.
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestNodes, until } from './support/nodes.js';
@@ -26,24 +26,24 @@ describe('the peer port', () => {
     expect(node.logger.lines.filter((line) => line.startsWith('warn'))).toEqual([]);
   });
 
-  it('closes after the grace although a connection keeps a stream open', async () => {
-    // Otherwise a missed ping would end it after a while.
+  it('closes after the grace period even if a stream stays open', async () => {
+    // Otherwise a missed keepalive ping would close the connection.
     const node = await nodes.start(1, { limits: { keepaliveMs: 3_600_000 } });
     const opened = session(node.port);
     const closed = new Promise<void>((resolve) => opened.once('close', resolve));
     const headers = { 'content-type': 'application/grpc', te: 'trailers' };
-    // A call whose request never ends, so that the server cannot answer it.
+    // The request never ends, so the server cannot respond.
     const path = '/cashe.raft.v1.Raft/Found';
     const stream = opened.request({ ':method': 'POST', ':path': path, ...headers });
     stream.on('error', () => undefined);
     await until(() => opened.remoteSettings?.initialWindowSize !== undefined, 'the connection');
-    // What was sent before the ping is there when it is answered.
+    // The ping's acknowledgement proves that the server has received the request.
     await new Promise<void>((resolve) => opened.ping(() => resolve()));
     await node.transport.stop(20);
     await closed;
   });
 
-  it('refuses connections beyond the bound and logs it once', async () => {
+  it('rejects connections above the limit and logs it once', async () => {
     const node = await nodes.start(1, { limits: { connectionsMax: 1 } });
     const first = session(node.port);
     await until(() => first.remoteSettings?.initialWindowSize !== undefined, 'the first');

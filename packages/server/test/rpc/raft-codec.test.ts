@@ -1,4 +1,6 @@
-/** Goal: frames equal the generated code's bytes, and the decoder lets nothing else pass. */
+/**
+ * Tests that frames match the generated code's bytes and that the decoder rejects invalid input.
+ */
 
 import { CodecError } from '@cashe/codec';
 import { AppendEntriesRequest, AppendEntriesResponse, type GroupMessage } from '@cashe/proto';
@@ -25,7 +27,7 @@ const configuration = { voters: [1, 2], votersOutgoing: [], learners: [3], repli
 const anyContent: fc.Arbitrary<Pick<Entry, 'kind' | 'data'>> = fc.oneof(
   fc.constant({ kind: 'noop' as const, data: new Uint8Array(0) }),
   fc.constant({ kind: 'configuration' as const, data: configurationCodec.encode(configuration) }),
-  // Also around the sizes where a length takes one more byte.
+  // Include sizes around the point where the length varint grows by one byte.
   fc.oneof(fc.nat(40), fc.integer({ min: 16_200, max: 16_400 })).map((valueBytes) => {
     return { kind: 'normal' as const, data: settingEntry(valueBytes) };
   }),
@@ -130,7 +132,7 @@ const anyFrame: fc.Arbitrary<GroupedMessage[]> = fc.array(
 
 const entryKindNumber = { normal: 1, configuration: 2, noop: 3 } as const;
 
-/** The generated type of the same message. */
+/** Converts a message to the generated code's type. */
 function generated({ group, message }: GroupedMessage): GroupMessage {
   const { from, to, term } = message;
   return { group, from, to, term, kind: generatedKind(message) };
@@ -178,7 +180,7 @@ function generatedKind(message: StreamMessage): GroupMessage['kind'] {
   }
 }
 
-/** Data as text: Buffers and views compare unequal to arrays. */
+/** Converts data to text, because Buffers and views do not compare equal to arrays. */
 function plain(messages: readonly GroupedMessage[]): unknown {
   return messages.map(({ group, message }) => {
     if (message.kind !== 'appendEntriesRequest') return { group, message };
@@ -205,7 +207,7 @@ describe('frames', () => {
     );
   });
 
-  it('come back as they were', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(anyFrame, (messages) => {
         const decoded = decodeFrame(encodeFrame(messages));
@@ -242,7 +244,7 @@ describe('frames', () => {
     expect(decodeFrame(bytes).hello).toEqual(hello);
   });
 
-  it('do not copy an entry that fills them, and let go of what is around a small one', () => {
+  it('keep a large entry as a view and copy a small entry', () => {
     const entryOf = (valueBytes: number): Uint8Array => decoded(settingEntry(valueBytes));
     expect(entryOf(100_000).buffer.byteLength).toBeGreaterThan(100_200);
     expect(entryOf(1000).buffer.byteLength).toBe(entryOf(1000).length);
@@ -280,7 +282,7 @@ describe('frames', () => {
   });
 });
 
-describe('entries that no log may hold', () => {
+describe('invalid entries', () => {
   const sound = settingEntry(10);
   const newer = Buffer.from(sound);
   newer[newer.indexOf(1, 3)] = 99;
@@ -303,7 +305,7 @@ describe('entries that no log may hold', () => {
       'configuration',
       configurationCodec.encode({ ...configuration, learners: [2] }),
     ],
-  ])('make the frame one that cannot be read: %s (R12)', (_what, reason, kind, data) => {
+  ])('make the whole frame invalid: %s', (_what, reason, kind, data) => {
     const entries = [{ term: 1, index: 6, kind, data }];
     const frame = encodeFrame([
       {
@@ -326,7 +328,7 @@ describe('entries that no log may hold', () => {
   });
 });
 
-describe('bytes that are no frame', () => {
+describe('malformed frames', () => {
   /** A GroupMessage with these bytes after group, from, to and term. */
   function withBody(...body: number[]): Buffer {
     const head = [0x08, 1, 0x10, 1, 0x18, 2, 0x20, 3];
@@ -368,11 +370,11 @@ describe('bytes that are no frame', () => {
     ['no replica ids', Buffer.from([0x12, 2, 0x4a, 0])],
     ['a length beyond the end', Buffer.from([0x12, 9, 0x4a, 0])],
     ['a hello that is none', Buffer.from([0x0a, 2, 0x0a, 9])],
-  ])('are refused: %s', (_name, bytes) => {
+  ])('are rejected: %s', (_name, bytes) => {
     expect(() => decodeFrame(bytes)).toThrow(CodecError);
   });
 
-  it('never cause anything but a CodecError, whatever is changed or cut off', () => {
+  it('only ever throw CodecError, whatever is changed or truncated', () => {
     const change = fc.record({ at: fc.nat(), value: fc.integer({ min: 0, max: 255 }) });
     fc.assert(
       fc.property(

@@ -10,7 +10,7 @@ import { heartbeat, type TestNode, TestNodes, until } from './support/nodes.js';
 const nodes = new TestNodes();
 afterEach(() => nodes.stopAll());
 
-/** Sends frames on a stream of its own and returns how the stream ended. */
+/** Sends frames on a new stream and returns the stream's final status. */
 async function endOfStream(port: number, frames: readonly Buffer[]): Promise<ServiceError> {
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   const stream = openStream(client, 'appendEntries');
@@ -39,8 +39,8 @@ function helloFrame(to: TestNode, change: object = {}): Buffer {
   return Buffer.from(AppendEntriesRequest.encode({ hello, messages: [] }).finish());
 }
 
-describe('a stream is refused when its hello', () => {
-  it('is of another cluster, and the host hears that it is counted as a member there', async () => {
+describe('a stream is rejected when its hello', () => {
+  it('is from another cluster, and the host is notified of the conflict', async () => {
     const node = await nodes.start(1);
     const error = await endOfStream(node.port, [helloFrame(node, { clusterId: 'c2' })]);
     expect(error.code).toBe(status.FAILED_PRECONDITION);
@@ -77,14 +77,14 @@ describe('a stream is refused when its hello', () => {
     expect(error.code).toBe(status.UNAVAILABLE);
   });
 
-  it('does not come in time', async () => {
+  it('does not arrive in time', async () => {
     const node = await nodes.start(1, { limits: { helloTimeoutMs: 5 } });
     const error = await endOfStream(node.port, []);
     expect(error.code).toBe(status.DEADLINE_EXCEEDED);
   });
 });
 
-describe('bytes that are no frame', () => {
+describe('malformed frames', () => {
   it('end the stream with INVALID_ARGUMENT and nothing else', async () => {
     const node = await nodes.start(1);
     for (const bytes of [Buffer.from([0xff]), Buffer.from([0x12, 0x02, 0x08, 0x01])]) {
@@ -95,7 +95,7 @@ describe('bytes that are no frame', () => {
     expect(node.handler.messages).toEqual([]);
   });
 
-  it('on the bare port leave the node as it was', async () => {
+  it('sent as raw TCP do not affect the node', async () => {
     const [one, two] = await nodes.startConnected(2);
     const texts = [
       'GET / HTTP/1.1\r\n\r\n',
@@ -120,16 +120,16 @@ describe('bytes that are no frame', () => {
   });
 });
 
-describe('who speaks for a known node (R8)', () => {
+describe('a process that impersonates a known node', () => {
   const replicas = [{ group: 0, replicaId: 2 }];
   const known = { nodeId: 'n2', nodeUid: 'uid-2', raftAddress: 'no:1', replicas };
 
-  it('from another data directory is not heard', async () => {
+  it('from another data directory is ignored', async () => {
     const one = await nodes.start(1);
     one.transport.setPeers([known]);
     const client = new Client(`127.0.0.1:${one.port}`, credentials.createInsecure());
     const stream = openStream(client, 'appendEntries');
-    stream.on('error', () => undefined); // It is cut off at the end.
+    stream.on('error', () => undefined); // The stream is destroyed when the test ends.
     stream.on('data', () => undefined);
     stream.write(helloFrame(one, { nodeId: 'n2', nodeUid: 'uid-7' }));
     stream.write(encodeFrame([{ group: 0, message: heartbeat(2, 1, 1) }]));
@@ -138,10 +138,10 @@ describe('who speaks for a known node (R8)', () => {
     client.close();
   });
 
-  it('with its uid and another id is refused, and does not say where it listens', async () => {
+  it('with its uid but another id is rejected, and its address is ignored', async () => {
     const one = await nodes.start(1);
     one.transport.setPeers([known]);
-    // With TLS a certificate names the id in the hello: the uid alone is no secret.
+    // The uid is not secret. With TLS, only the id in the hello is authenticated.
     const hello = helloFrame(one, { nodeId: 'n7', nodeUid: 'uid-2', raftAddress: 'mine:1' });
     const error = await endOfStream(one.port, [hello]);
     expect(error.code).toBe(status.FAILED_PRECONDITION);
@@ -150,8 +150,8 @@ describe('who speaks for a known node (R8)', () => {
   });
 });
 
-describe('a link to the wrong node (R8)', () => {
-  it('does not open when the data directory is another one', async () => {
+describe('a link to the wrong node', () => {
+  it('does not open if the node has a different data directory', async () => {
     const one = await nodes.start(1);
     const two = await nodes.start(2);
     one.transport.setPeers([{ ...two.identity, nodeUid: 'uid-other' }]);
@@ -173,7 +173,7 @@ describe('a link to the wrong node (R8)', () => {
 });
 
 describe('a link to a node that belongs to no cluster yet', () => {
-  it('opens as soon as that node says hello, however long the pause was to be', async () => {
+  it('skips its backoff as soon as that node sends a hello', async () => {
     const pauses = { reconnectDelayMsMin: 3_600_000, reconnectDelayMsMax: 3_600_000 };
     const one = await nodes.start(1, { limits: pauses });
     const two = await nodes.start(2, { attach: false });
@@ -185,8 +185,8 @@ describe('a link to a node that belongs to no cluster yet', () => {
   });
 });
 
-describe('a link to nobody', () => {
-  it('tells why in plain words, without the address a second time', async () => {
+describe('a link to a closed port', () => {
+  it('logs a readable reason that does not repeat the address', async () => {
     const one = await nodes.start(1);
     const two = await nodes.start(2);
     await two.transport.stop(0);

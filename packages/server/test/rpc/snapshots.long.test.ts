@@ -12,7 +12,7 @@ afterEach(() => nodes.stopAll());
 
 const CHUNK = 256 * 1024;
 const MIB = 1024 * 1024;
-/** What a stop grants its peers; longer than any test may take. */
+/** The shutdown grace period, longer than any test's timeout. */
 const GRACE_MS = 600_000;
 
 const message: InstallSnapshotRequest = {
@@ -40,7 +40,7 @@ class MemorySource implements SnapshotSource {
   readonly hash = createHash('sha256');
   reads = 0;
   closed = 0;
-  /** What the read with this number fails with. */
+  /** The number of the read that fails. */
   failAt = -1;
   #left: number;
 
@@ -64,14 +64,14 @@ class MemorySource implements SnapshotSource {
   }
 }
 
-/** Takes one chunk at a time and checks that it is asked for no more. */
+/** A sink that checks that only one write is in flight at a time. */
 class MemorySink implements SnapshotSink {
   readonly hash = createHash('sha256');
   bytes = 0;
   busy = false;
   finished = 0;
   aborted = 0;
-  /** Holds writes back until it is called. */
+  /** When set, calling it completes the write that is being held back. */
   release: (() => void) | undefined;
   hold = false;
   failFinish = false;
@@ -117,7 +117,7 @@ function sendTo(one: TestNode, source: SnapshotSource): boolean[] {
 }
 
 describe('a snapshot', () => {
-  it('of 20 MiB arrives whole, and the answer of the replica comes back', async () => {
+  it("of 20 MiB arrives intact, and the replica's response is returned", async () => {
     const sink = new MemorySink();
     const [one, two] = await pair(sink);
     let begun: unknown;
@@ -138,7 +138,7 @@ describe('a snapshot', () => {
     expect([source.closed, sink.aborted]).toEqual([1, 0]);
   });
 
-  it('of no bytes arrives too', async () => {
+  it('that is empty also arrives', async () => {
     const sink = new MemorySink();
     const [one, two] = await pair(sink);
     const results = sendTo(one, new MemorySource(0));
@@ -161,7 +161,7 @@ describe('a snapshot', () => {
       reads = source.reads;
       return settled;
     }, 'the sender to stall');
-    // Windows of 1 MiB, both streams' buffers of 16 chunks, 4 chunks ahead, socket buffers.
+    // Allow for 1 MiB windows, two 16-chunk stream buffers, 4 chunks of read-ahead and sockets.
     expect(source.reads).toBeLessThan(120);
     sink.hold = false;
     sink.release?.();
@@ -170,7 +170,7 @@ describe('a snapshot', () => {
     await until(() => results.length === 1, 'the answer');
   });
 
-  it('whose sender disappears is aborted, after the write under way', async () => {
+  it('whose sender disappears is aborted after the write in flight', async () => {
     const sink = new MemorySink();
     sink.hold = true;
     const [one] = await pair(sink);
@@ -187,7 +187,7 @@ describe('a snapshot', () => {
     }, 'the abort');
   });
 
-  it('that the host does not want is refused', async () => {
+  it('that the host declines is rejected', async () => {
     const [one] = await pair(undefined);
     const source = new MemorySource(MIB);
     const results = sendTo(one, source);
@@ -211,11 +211,11 @@ describe('a snapshot', () => {
     const again = sendTo(three, new MemorySource(MIB));
     await until(() => again.length === 1, 'the failure');
     expect(again).toEqual([false]);
-    expect(other.aborted).toBe(0); // finish ended it
+    expect(other.aborted).toBe(0); // `finish` already closed the sink.
     expect(four.handler.messages).toEqual([]);
   });
 
-  it('without progress is given up on both sides', async () => {
+  it('without progress is aborted on both sides', async () => {
     const sink = new MemorySink();
     sink.hold = true;
     const [one] = await pair(sink, { limits: { snapshotIdleMsMax: 40 } });
@@ -228,23 +228,20 @@ describe('a snapshot', () => {
     }, 'the receiver to give up');
   });
 
-  it.each(['sender', 'receiver'])(
-    'that stalls does not keep its node from stopping, the %s (B32)',
-    async (who) => {
-      const sink = new MemorySink();
-      sink.hold = true;
-      // Neither the stall nor a connection that ends by itself is what ends it.
-      const limits = { snapshotIdleMsMax: GRACE_MS, keepaliveMs: GRACE_MS };
-      const [one, two] = await pair(sink, { limits });
-      const results = sendTo(one, new MemorySource(20 * MIB));
-      await until(() => sink.release !== undefined, 'the first write');
-      await (who === 'sender' ? one : two).transport.stop(GRACE_MS);
-      await until(() => results.length === 1, 'the sender to give up');
-      expect(results).toEqual([false]);
-    },
-  );
+  it.each(['sender', 'receiver'])('that stalls does not block shutdown of the %s', async (who) => {
+    const sink = new MemorySink();
+    sink.hold = true;
+    // Disable the idle and keepalive timeouts, so that only the shutdown can end the transfer.
+    const limits = { snapshotIdleMsMax: GRACE_MS, keepaliveMs: GRACE_MS };
+    const [one, two] = await pair(sink, { limits });
+    const results = sendTo(one, new MemorySource(20 * MIB));
+    await until(() => sink.release !== undefined, 'the first write');
+    await (who === 'sender' ? one : two).transport.stop(GRACE_MS);
+    await until(() => results.length === 1, 'the sender to give up');
+    expect(results).toEqual([false]);
+  });
 
-  it('beyond the number the node takes at once is refused', async () => {
+  it('above the limit of concurrent transfers is rejected', async () => {
     const sink = new MemorySink();
     sink.hold = true;
     const [one] = await pair(sink, { limits: { snapshotsIncomingMax: 1 } });
@@ -256,8 +253,8 @@ describe('a snapshot', () => {
   });
 });
 
-describe('chunks that are wrong', () => {
-  /** Sends these chunks and returns how it ends. */
+describe('invalid chunks', () => {
+  /** Uploads these chunks and returns the call's error, if any. */
   async function upload(node: TestNode, chunks: readonly Buffer[]): Promise<ServiceError | null> {
     const client = new Client(`127.0.0.1:${node.port}`, credentials.createInsecure());
     const error = await new Promise<ServiceError | null>((resolve) => {

@@ -1,4 +1,4 @@
-/** The log and the snapshot store of files pass the suite of the ports, in memory and on a disk. */
+/** Runs the conformance suite against the file WAL and snapshot store, in memory and on disk. */
 import { openWal } from '../../src/wal/open-wal.js';
 import { openSnapshotStore } from '../../src/wal/snapshot-store.js';
 import { randomBytes, randomNumbers, testEnvironment } from '../support/wal.js';
@@ -24,7 +24,7 @@ const openFileSnapshots: SnapshotStoreImplementation['open'] = (parent, seed) =>
   openSnapshotStore(parent, randomBytes(randomNumbers(seed)));
 
 const MEMORY = { medium: memoryMedium, bits: [0, 1, 2, 3, 4, 5, 6, 7] };
-/** Two bits of each byte: the format is the same, only the reading differs. */
+/** Flip only two bits per byte on real files, since the in-memory run covers the format. */
 const FILES = { medium: fileMedium, bits: [0, 7] };
 
 describeWal('FileWal in memory', { open: openFileWal, ...MEMORY });

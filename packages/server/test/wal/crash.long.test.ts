@@ -1,9 +1,9 @@
 /**
- * Goal: whatever was acknowledged before a crash is there after it, and nothing half done is.
- * Method: a seeded workload of appends, truncations, rollovers, snapshots, releases and tombstones
- * runs on a disk that stops before step n, for every n; unsynced pages and names survive at random.
- * After reboot the log must equal the model as of the last acknowledged append, or as of the one
- * in flight, and must go on working.
+ * Tests that every acknowledged append survives a crash and that no partial append does. A seeded
+ * workload of appends, truncations, rollovers, snapshots, releases and tombstones runs on a disk
+ * that crashes before step n, for every n. Unsynced pages and file names survive at random. After
+ * the restart, the WAL must match the model as of the last acknowledged append or the append in
+ * flight, and must keep working.
  */
 
 import type { GroupRecords, SnapshotStore, Wal } from '@cashe/host';
@@ -121,7 +121,7 @@ class Workload {
     return this.#append(records(group, founded));
   }
 
-  /** Appends, sometimes in place of the last uncommitted entries, in a higher term. */
+  /** Appends entries, sometimes overwriting the last uncommitted entries with a higher term. */
   #grow(group: number, model: GroupModel): GroupRecords {
     const back = this.#below(4) === 0 ? this.#below(3) : 0;
     const firstIndex = Math.max(model.snapshotIndex + 1, lastIndex(model) + 1 - back);
@@ -135,7 +135,7 @@ class Workload {
     });
   }
 
-  /** R38: file, then marker, then the segments may go. */
+  /** Writes the snapshot file, then its marker, and only then releases the segments. */
   async #snapshot(group: number, model: GroupModel): Promise<void> {
     const index = lastIndex(model);
     const file = await this.#write(group, index);
@@ -177,7 +177,7 @@ async function open(disk: MemoryDisk, seed: number): Promise<[Wal, SnapshotStore
   return [wal, await openSnapshotStore(disk.root, random)];
 }
 
-/** What the log holds, in the model's terms; checks that what the marker names can be read. */
+/** Converts the WAL's contents to a model, and checks that each current snapshot is readable. */
 async function observe(wal: Wal, snapshots: SnapshotStore): Promise<Model> {
   const observed: GroupModel[] = [];
   for (let group = 0; group < GROUPS; group += 1) {
@@ -208,7 +208,7 @@ function describeModel(model: Model): unknown {
   return model.map((group) => ({ ...group, log: texts(group.log) }));
 }
 
-/** One run up to the crash before step `stopAtStep`; false when the workload ended earlier. */
+/** Runs the workload and crashes before `stopAtStep`. Returns false if it finishes first. */
 async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
   const disk = new MemoryDisk();
   disk.stopAtStep = stopAtStep;
@@ -235,7 +235,7 @@ async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
   });
   if (!matches) expect(found).toEqual(describeModel(acknowledged));
 
-  // It goes on, and a clean restart sees the same.
+  // The WAL keeps working, and a clean restart sees the same contents.
   const more = new Workload(wal, snapshots, observed, seed + 200);
   await more.run(3);
   await completed((done) => wal.close(done));
@@ -256,7 +256,7 @@ async function segmentsOf(seed: number): Promise<{ used: number; deleted: number
   return { used: Math.max(...sequences), deleted: Math.min(...sequences) - 1 };
 }
 
-describe('crash at every write and sync boundary (R37, R38)', () => {
+describe('crash at every write and sync boundary', () => {
   it('runs through rollovers and deletions of segments', async () => {
     for (const seed of SEEDS) {
       const { used, deleted } = await segmentsOf(seed);

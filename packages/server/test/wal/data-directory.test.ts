@@ -1,4 +1,6 @@
-/** Goal: who a directory belongs to survives crashes, and a directory of others is left alone. */
+/**
+ * Tests that a directory's identity survives crashes and that foreign directories are untouched.
+ */
 
 import type { DataDirectory } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
@@ -21,7 +23,7 @@ function text(data: DataDirectory): string | undefined {
 }
 
 describe('a data directory', () => {
-  it('has a node uid from its first opening on', async () => {
+  it('gets a node uid when it is first opened', async () => {
     const disk = new MemoryDisk();
     const first = await open(disk, 1);
     expect(first.nodeUid).toMatch(/^[0-9a-f]{32}$/);
@@ -33,7 +35,7 @@ describe('a data directory', () => {
     expect((await open(new MemoryDisk(), 2)).nodeUid).not.toBe(first.nodeUid);
   });
 
-  it('keeps its records apart and gives back what was written last', async () => {
+  it('stores each record separately and returns the last value written', async () => {
     const disk = new MemoryDisk();
     const data = await open(disk);
     expect(data.read('genesis')).toBeUndefined();
@@ -64,7 +66,7 @@ describe('a data directory', () => {
     }
   });
 
-  it('is blank or complete after a crash during its first opening', async () => {
+  it('is empty or complete after a crash during its first opening', async () => {
     for (let step = 0; ; step += 1) {
       const disk = new MemoryDisk();
       disk.stopAtStep = step;
@@ -76,7 +78,7 @@ describe('a data directory', () => {
     }
   });
 
-  it('with a damaged file is refused, whatever byte changed', async () => {
+  it('with a corrupt file is rejected, whichever byte changed', async () => {
     const disk = new MemoryDisk();
     await write(await open(disk), 'me');
     for (const name of ['node-uid', 'identity']) {
@@ -91,7 +93,7 @@ describe('a data directory', () => {
     expect(text(await open(disk))).toBe('me');
   });
 
-  it('of somebody else is refused and not touched', async () => {
+  it('with foreign files is rejected and not modified', async () => {
     const disk = new MemoryDisk();
     disk.put('taxes.pdf', new Uint8Array(3));
     disk.put('draft.tmp', new Uint8Array(3));

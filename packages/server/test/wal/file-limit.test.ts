@@ -1,8 +1,8 @@
 /**
- * Goal: a real disk that takes no more in the middle of a block (R39): the log fails for good, and
- * what it acknowledged is there at the next start. Method: `ulimit -f` lets a child's files grow
- * to a limit inside the prepared segment: the write that crosses it is cut short, the next one
- * gets EFBIG. The child runs what was built, with its sync thread.
+ * Tests a real disk that fills up in the middle of a block: the WAL fails permanently, and every
+ * acknowledged append is present after a restart. `ulimit -f` sets a child process's file size
+ * limit inside the preallocated segment. The write that crosses it is short, and the next write
+ * gets EFBIG. The child runs the built code with its sync thread.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,15 +28,15 @@ import {
 const PAGE_BYTES = 4096;
 const SIZES = { segmentBytes: 16 * PAGE_BYTES, blockBytesMax: 16 * 1024, walBytesMax: 1 << 30 };
 const ENTRY_BYTES = 9000;
-/** Checkpoint and founding take a page each, every entry three. */
+/** The checkpoint and the group's first record take one page each, and every entry takes three. */
 const ENTRY_PAGES = 3;
-/** What POSIX lets `ulimit -f` count in. */
+/** The unit of `ulimit -f` in POSIX. */
 const ULIMIT_UNIT_BYTES = 512;
 
 const BUILT = new URL('../../dist/wal/index.js', pathToFileURL(__filename));
 const WORKER = new URL('../../dist/wal/sync-worker.js', pathToFileURL(__filename));
 
-/** Appends until an error; says how many were acknowledged and what the later ones were told. */
+/** Appends until an error, then prints the acknowledged count and the errors of later appends. */
 const CHILD = `
   const [built, path, sizes] = process.argv.slice(2);
   const { openStorage, syncWorkerUrl } = await import(built);
@@ -77,7 +77,7 @@ const CHILD = `
 
 let directory = '';
 
-/** Beside the child's script. */
+/** The data directory, next to the child's script. */
 function dataPath(): string {
   return join(directory, 'data');
 }
@@ -111,8 +111,8 @@ async function runLimited(limitBytes: number): Promise<unknown> {
   return JSON.parse(said.join(''));
 }
 
-describe('a file that may not grow any more', () => {
-  // At a block's start (nothing is written), within its first, second and last page.
+describe('a file that reaches its size limit', () => {
+  // Cut at the start of a block (nothing is written), and within its first, second and last page.
   for (const [entriesThatFit, cutBytes] of [
     [0, 512],
     [1, 0],
@@ -121,12 +121,12 @@ describe('a file that may not grow any more', () => {
     [3, 3584],
   ] as const) {
     const place = `${cutBytes} bytes into block ${entriesThatFit + 1}`;
-    it(`${place} fails the log, not what it has`, async () => {
+    it(`${place} fails the log but keeps its entries`, async () => {
       const options = { path: dataPath(), environment: testEnvironment(), syncWorker: undefined };
       const first = await openStorage(options);
       const wal = await first.openLog({ ...SIZES, mustExist: false });
       await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
-      // The next segment is prepared beside the appends, and must be there before the limit is.
+      // The next segment is preallocated in the background and must exist before the limit is set.
       while (wal.status().diskBytes < 2 * SIZES.segmentBytes) await nextTurn();
       await first.close();
 
@@ -153,12 +153,12 @@ describe('a file that may not grow any more', () => {
 });
 
 describe('a durable write', () => {
-  // /dev/null takes any write and refuses any sync: an acknowledgement would mean there was none.
+  // /dev/null accepts writes but fails syncs, so success would mean that no sync was attempted.
   for (const [kind, syncWorker] of [
     ['of the sync thread', WORKER],
     ["of libuv's pool", undefined],
   ] as const) {
-    it(`${kind} is acknowledged only by the sync behind it`, async () => {
+    it(`${kind} is acknowledged only after its sync`, async () => {
       const disk = await openNodeDisk('/dev', { syncWorker });
       const file = await result<DiskFile>((done) => disk.root.open('null', done));
       await completed((done) => file.write(new Uint8Array(8), 0, done));

@@ -1,4 +1,4 @@
-/** Goal: the promises of the Wal port beside durability: bounds, order, failure, release, reads. */
+/** Tests the `Wal` contract apart from durability: limits, ordering, failure, release and reads. */
 
 import type { StorageDone } from '@cashe/host';
 import { describe, expect, it, jest } from '@jest/globals';
@@ -24,7 +24,7 @@ import {
 
 const NOTHING: StorageDone = () => undefined;
 
-/** Lets everything that is under way on the memory disk finish. */
+/** Waits for all operations in flight on the in-memory disk. */
 function settled(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve);
@@ -39,7 +39,7 @@ async function founded(disk: MemoryDisk, groups = 1): Promise<FileWal> {
   return wal;
 }
 
-/** One entry per block, so one page each. */
+/** Appends one entry per block, so each entry takes one page. */
 async function grow(wal: FileWal, group: number, from: number, to: number): Promise<void> {
   for (let index = from; index <= to; index += 1) {
     await append(wal, records(group, { entries: entries(index, 1) }));
@@ -47,13 +47,13 @@ async function grow(wal: FileWal, group: number, from: number, to: number): Prom
 }
 
 describe('append', () => {
-  it('refuses a second one while one is outstanding', async () => {
+  it('rejects a second append while one is in flight', async () => {
     const wal = await founded(new MemoryDisk());
     wal.append([records(0, { entries: entries(1, 1) })], NOTHING);
     expect(() => wal.append([], NOTHING)).toThrow(AssertionFailure);
   });
 
-  it('refuses what would make the log unreadable', async () => {
+  it('rejects records that would make the log unreadable', async () => {
     const wal = await founded(new MemoryDisk());
     await append(wal, records(0, { entries: entries(1, 5) }));
     await append(wal, records(0, { snapshot: marker(3, 'file') }));
@@ -107,7 +107,7 @@ describe('append', () => {
 });
 
 describe('segments', () => {
-  it('follow each other, and a checkpoint carries what older ones said', async () => {
+  it('roll over, and a checkpoint carries the state of older segments', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk, 2);
     await append(wal, records(1, { hardState: hardState(7, 3), entries: entries(1, 2) }));
@@ -149,7 +149,7 @@ describe('segments', () => {
     expect(disk.names('wal').length).toBe(2);
   });
 
-  it('go once the last replica in them is buried (R8)', async () => {
+  it('are deleted once their last replica has a tombstone', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 40);
@@ -173,7 +173,7 @@ describe('segments', () => {
     await expect(readAll(wal, 0, 1)).resolves.toHaveLength(40);
   });
 
-  it('whose entries were replaced do not pin', async () => {
+  it('whose entries were overwritten are not pinned', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 14);
@@ -184,7 +184,7 @@ describe('segments', () => {
     expect(wal.status().segmentCount).toBe(1);
   });
 
-  it('go when what is written replaces the last entries that kept them', async () => {
+  it('are deleted when an append overwrites their last pinning entries', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 14);
@@ -197,7 +197,7 @@ describe('segments', () => {
     expect(wal.status().segmentCount).toBe(1);
   });
 
-  it('of a log at its bound are reported, while markers are still taken', async () => {
+  it('above the size limit are reported, and markers are still accepted', async () => {
     const disk = new MemoryDisk();
     const wal = await openTestWal(disk.root, { walBytesMax: 2 * SEGMENT_BYTES });
     await append(wal, records(0, { snapshot: marker(0, '') }));
@@ -212,7 +212,7 @@ describe('segments', () => {
 });
 
 describe('a full disk while a segment is prepared', () => {
-  it('is reported at once, waited out each second, and delays only what does not fit', async () => {
+  it('is reported at once, retried each second, and blocks only a rollover', async () => {
     const disk = new MemoryDisk();
     const environment = testEnvironment();
     const full = (step: string, path: string): string | undefined => {
@@ -262,7 +262,7 @@ describe('a full disk while a segment is prepared', () => {
     await closeWal(wal);
   });
 
-  it('differs from a failure to prepare, which is final', async () => {
+  it('differs from other preallocation errors, which are fatal', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await settled();
@@ -276,7 +276,7 @@ describe('a full disk while a segment is prepared', () => {
 });
 
 describe('reading entries', () => {
-  it('gives at least one entry, then up to the wanted bytes', async () => {
+  it('returns at least one entry, and more up to the byte limit', async () => {
     const wal = await founded(new MemoryDisk());
     await append(wal, records(0, { entries: entries(1, 10, 1, 1000) }));
     const indexes = async (from: number, bytesMax: number): Promise<number[]> => {
@@ -287,7 +287,7 @@ describe('reading entries', () => {
     expect(await indexes(9, 1 << 20)).toEqual([9, 10]);
   });
 
-  it('gives nothing outside of the log', async () => {
+  it('returns nothing outside the log', async () => {
     const wal = await founded(new MemoryDisk());
     await append(wal, records(0, { snapshot: marker(10, 'ten', true) }));
     await append(wal, records(0, { entries: entries(11, 2) }));
@@ -297,7 +297,7 @@ describe('reading entries', () => {
     expect(await readOnce(wal, 0, 11)).toHaveLength(2);
   });
 
-  it('passes blocks of other groups and crosses segments', async () => {
+  it('skips blocks of other groups and crosses segments', async () => {
     const wal = await founded(new MemoryDisk(), 2);
     for (let index = 1; index <= 30; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
@@ -307,18 +307,18 @@ describe('reading entries', () => {
     expect(texts(await readAll(wal, 1, 5))).toEqual(texts(entries(5, 26, 2, 3000)));
   });
 
-  it('reports damage since the entry was written', async () => {
+  it('reports corruption that occurred after the write', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { entries: entries(1, 1) }));
     const [name = ''] = disk.names('wal');
-    // Only the entry's data: nothing but the CRC can notice.
+    // Corrupt only the entry's data, which only the CRC can detect.
     disk.bytesOf(`wal/${name}`).fill(1, 2 * 4096 + 85, 2 * 4096 + 87);
     const place = { kind: 'corrupt', offset: 2 * 4096 };
     await expect(readOnce(wal, 0, 1)).rejects.toMatchObject(place);
   });
 
-  it('takes nothing for damage that was appended after its bytes were read', async () => {
+  it('does not mistake a concurrent append for corruption', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { entries: entries(1, 2) }));
@@ -347,7 +347,7 @@ describe('reading entries', () => {
     await append(wal, records(0, { snapshot: marker(20, 'twenty') }));
     const reading = readOnce(wal, 0, 1);
     wal.release(0, 20);
-    // Released entries are gone from the index: an empty answer, and no failure.
+    // Released entries are no longer indexed, so the result is empty and not an error.
     await expect(reading).resolves.toEqual([]);
     expect(wal.status().state).toBe('ready');
   });
@@ -400,7 +400,7 @@ describe('the snapshot trigger', () => {
 });
 
 describe('replicas', () => {
-  it('of a group follow each other only over a tombstone, with a higher id', async () => {
+  it('of a group can be replaced only after a tombstone, by a higher id', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { entries: entries(1, 3) }));

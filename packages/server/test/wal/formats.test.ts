@@ -1,4 +1,4 @@
-/** Goal: what is encoded is decoded, and no changed bit goes unnoticed. */
+/** Tests that the on-disk formats round-trip and that every flipped bit is detected. */
 
 import type { GroupRecords } from '@cashe/host';
 import type { Entry, EntryKind } from '@cashe/raft';
@@ -91,7 +91,7 @@ function decode(bytes: Uint8Array): WalRecord[] {
   return all;
 }
 
-/** Puts decoded records of one group together again. */
+/** Reassembles the decoded records of one group. */
 function rebuild(original: GroupRecords, all: readonly WalRecord[]): GroupRecords {
   const { group: of, replicaId } = original;
   let rebuilt: GroupRecords = {
@@ -134,7 +134,7 @@ function isValid(bytes: Uint8Array): boolean {
 }
 
 describe('records', () => {
-  it('come back as they were written', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(groupRecords, (some) => {
         expect(rebuild(some, decode(encode(some)))).toEqual(some);
@@ -142,7 +142,7 @@ describe('records', () => {
     );
   });
 
-  it('that end early or are unknown are malformed', () => {
+  it('that are truncated or unknown are malformed', () => {
     const hardState = { currentTerm: 1, votedFor: 2, commitIndex: 3 };
     const bytes = encode({
       group: 1,
@@ -181,7 +181,7 @@ describe('records', () => {
 });
 
 describe('a block', () => {
-  it('comes back as it was written, padded with zeros to a page', () => {
+  it('round-trips, padded with zeros to a page', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 9000 }), number, (payload, blockNumber) => {
         const bytes = block(payload, blockNumber);
@@ -209,7 +209,7 @@ describe('a block', () => {
     }
   });
 
-  it('of another segment, or longer than there is room, is not valid', () => {
+  it('from another segment, or too long to fit, is not valid', () => {
     const bytes = block(new Uint8Array(100));
     expect(
       peekBlock(
@@ -224,7 +224,7 @@ describe('a block', () => {
 });
 
 describe('a record file', () => {
-  it('comes back as it was written, and no flipped bit goes unnoticed', () => {
+  it('round-trips, and any flipped bit is detected', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 50 }), fc.nat(), (bytes, where) => {
         const file = encodeRecordFile(bytes);
@@ -239,7 +239,7 @@ describe('a record file', () => {
 });
 
 describe('snapshot parts', () => {
-  it('come back as they were written', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(group, snapshotMeta, number, number, (of, meta, streamBytes, frameCount) => {
         expect(decodeHead(encodeHead({ group: of, meta }))).toEqual({ group: of, meta });
@@ -249,7 +249,7 @@ describe('snapshot parts', () => {
     );
   });
 
-  it('refuse a frame in another place', () => {
+  it('reject a frame at the wrong position', () => {
     const chunk = Uint8Array.of(1, 2, 3);
     const frame = encodeFrame(new Uint8Array(100), chunk, 4);
     expect(decodeFrame(frame, 4)).toEqual(chunk);

@@ -1,6 +1,6 @@
 /**
- * Goal: one process per data directory, told apart by what runs now, not by what is left behind.
- * Method: real directories, and real processes that run the built lock.
+ * Tests that only one live process can lock a data directory, whatever files dead processes left
+ * behind. Uses real directories and child processes that run the built code.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -42,7 +42,7 @@ async function kill(child: ChildProcess): Promise<void> {
   await exited;
 }
 
-/** Starts a process that locks `path` and stays; resolves with the first thing it says. */
+/** Starts a process that locks `path` and keeps running. Resolves with its first output. */
 async function hold(
   path: string,
   temporary: string = tmpdir(),
@@ -65,7 +65,7 @@ describe('a lock', () => {
     expect(second.said).toBe(`locked ${directory} is in use by process ${first.child.pid}`);
   });
 
-  it('ends with its process, however that ended', async () => {
+  it('is released when its process exits for any reason', async () => {
     const first = await hold(directory);
     await kill(first.child);
     expect(await readdir(directory)).toHaveLength(1);
@@ -76,7 +76,7 @@ describe('a lock', () => {
     expect(await readdir(directory)).toEqual([]);
   });
 
-  it('is kept by a process that was stopped', async () => {
+  it('is kept by a suspended process', async () => {
     const first = await hold(directory);
     first.child.kill('SIGSTOP');
     await expect(lockDirectory(directory)).rejects.toMatchObject({ kind: 'locked' });

@@ -1,6 +1,6 @@
 /**
- * Goal: the real disk keeps the promises the doubled one is tested with, with the sync thread and
- * without. Method: real files; the thread runs what was built.
+ * Tests that the real disk meets the same contract as the in-memory disk, with and without the sync
+ * thread. Uses real files, and the thread runs the built code.
  */
 import { chmod, mkdtemp, open, readdir, rm, stat, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ import {
   texts,
 } from '../support/wal.js';
 
-/** Far above what a process can have open: never somebody else's file. */
+/** Far above any real file descriptor, so it cannot refer to an open file. */
 const NO_SUCH_FD = 2 ** 30;
 
 const BUILT_WORKER = pathToFileURL(join(__dirname, '../../dist/wal/sync-worker.js'));
@@ -61,7 +61,7 @@ for (const [kind, syncWorker] of [
   ['without a sync thread', undefined],
 ] as const) {
   describe(`storage ${kind}`, () => {
-    it('writes durably where it is told to', async () => {
+    it('writes durably at the given offset', async () => {
       const disk = await openNodeDisk(join(directory, 'a', 'b'), { syncWorker });
       const file = await create(disk, 'log');
       const data = disk.root.allocate(6);
@@ -95,7 +95,7 @@ for (const [kind, syncWorker] of [
 }
 
 describe('storage', () => {
-  it('is closed to other users, also a directory that was there before', async () => {
+  it('is private to its user, even if the directory already existed', async () => {
     await chmod(directory, 0o755);
     const environment = testEnvironment();
     const storage = await openStorage({ path: directory, environment, syncWorker: undefined });
@@ -132,7 +132,7 @@ describe('storage', () => {
     await (await openStorage(options)).close();
   });
 
-  it('refuses a truncated segment and gives the lock back', async () => {
+  it('rejects a truncated segment and releases the lock', async () => {
     const options = { path: directory, environment: testEnvironment(), syncWorker: undefined };
     const first = await openStorage(options);
     await first.openLog({ ...SIZES, mustExist: false });
@@ -148,7 +148,7 @@ describe('storage', () => {
 });
 
 describe('the sync thread', () => {
-  it('reports why a write failed, and goes on', async () => {
+  it('reports why a write failed, and keeps running', async () => {
     const thread = new SyncThread(BUILT_WORKER);
     const data = new Uint8Array(new SharedArrayBuffer(8));
     const write = (fd: number): Promise<object | undefined> =>
@@ -158,7 +158,7 @@ describe('the sync thread', () => {
     thread.close();
   });
 
-  it('writes what lies in different memory, two jobs at a time', async () => {
+  it('writes from different shared buffers, two jobs at a time', async () => {
     const thread = new SyncThread(BUILT_WORKER);
     const file = await open(join(directory, 'log'), 'w+');
     const shared = (text: string): Uint8Array => {

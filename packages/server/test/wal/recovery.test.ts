@@ -1,7 +1,7 @@
 /**
- * Goal: at boot a torn tail is dropped and everything else that is wrong is refused, naming file
- * and offset (R37). Method: a log on a memory disk, damaged between two opens. Torn tails and
- * flipped bits, all of them: `suite/describe-wal.ts`; here, what is particular to segments.
+ * Tests that recovery drops a torn tail and rejects any other damage with its file and offset. Each
+ * test damages a WAL on an in-memory disk and reopens it. These cases are specific to segments;
+ * `suite/describe-wal.ts` covers torn tails and flipped bits exhaustively.
  */
 
 import type { WalErrorKind } from '@cashe/host';
@@ -24,14 +24,14 @@ import {
   texts,
 } from '../support/wal.js';
 
-/** A log with one founded group. */
+/** A WAL with one bootstrapped group. */
 async function founded(disk: MemoryDisk): Promise<FileWal> {
   const wal = await openTestWal(disk.root);
   await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
   return wal;
 }
 
-/** Opens again with other random numbers. */
+/** Reopens the WAL with a different random seed. */
 function reopen(disk: MemoryDisk): Promise<FileWal> {
   return openTestWal(disk.root, { environment: testEnvironment(2) });
 }
@@ -130,7 +130,7 @@ describe('reopening a log', () => {
     expect(segment(disk, 2).bytes.length).toBe(2 * SEGMENT_BYTES);
   });
 
-  it('deletes what was half prepared', async () => {
+  it('deletes a partially preallocated segment', async () => {
     const disk = await threeBlocks();
     disk.put('wal/0000000003-0000000000000000-65536.wal.tmp', new Uint8Array(10));
     await closeWal(await reopen(disk));
@@ -138,8 +138,8 @@ describe('reopening a log', () => {
   });
 });
 
-describe('a torn tail (R37)', () => {
-  it('leaves zeros, whichever page of the block is missing, and its room is used', async () => {
+describe('a torn tail', () => {
+  it('is zeroed and overwritten, whichever page of the block is missing', async () => {
     for (const missing of [0, 1, 2]) {
       const disk = new MemoryDisk();
       const wal = await founded(disk);
@@ -173,42 +173,42 @@ describe('a torn tail (R37)', () => {
   });
 });
 
-describe('damage (R37)', () => {
-  it('by a lost page before a valid block is refused', async () => {
+describe('damage', () => {
+  it('by a lost page before a valid block is rejected', async () => {
     const disk = await threeBlocks();
     const { path, bytes } = segment(disk, 1);
     bytes.fill(0, 3 * PAGE_BYTES, 4 * PAGE_BYTES);
     await expectRejection(disk, 'corrupt', { file: path, offset: 3 * PAGE_BYTES });
   });
 
-  it('of the first block of a segment in use is refused', async () => {
+  it('of the first block of a segment in use is rejected', async () => {
     const disk = await threeBlocks();
     const { path, bytes } = segment(disk, 1);
     bytes.fill(0, 0, PAGE_BYTES);
     await expectRejection(disk, 'corrupt', { file: path, offset: 0 });
   });
 
-  it('of the last block before a later segment is refused', async () => {
+  it('of the last block before a later segment is rejected', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     for (let index = 1; index <= 20; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
     }
     await closeWal(wal);
-    // Page 0: checkpoint, page 1: founding, pages 2 to 15: entries.
+    // Page 0 is the checkpoint, page 1 creates the group, and pages 2 to 15 hold entries.
     const { bytes } = segment(disk, 1);
     bytes.fill(0, 15 * PAGE_BYTES, 16 * PAGE_BYTES);
     await expectRejection(disk, 'corrupt', { file: segment(disk, 2).path, offset: 0 });
   });
 
-  it('by a shorter segment file is refused', async () => {
+  it('by a shorter segment file is rejected', async () => {
     const disk = await threeBlocks();
     const { path, bytes } = segment(disk, 1);
     disk.put(path, bytes.slice(0, SEGMENT_BYTES - PAGE_BYTES));
     await expectRejection(disk, 'corrupt', { file: path, offset: SEGMENT_BYTES - PAGE_BYTES });
   });
 
-  it('by a missing segment is refused', async () => {
+  it('by a missing segment is rejected', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     for (let index = 1; index <= 40; index += 1) {
@@ -219,7 +219,7 @@ describe('damage (R37)', () => {
     await expectRejection(disk, 'corrupt', { file: '/data/wal', offset: 0 });
   });
 
-  it('by missing old segments that no snapshot covers is refused', async () => {
+  it('by missing old segments that no snapshot covers is rejected', async () => {
     const disk = new MemoryDisk();
     const wal = await founded(disk);
     for (let index = 1; index <= 40; index += 1) {
@@ -231,7 +231,7 @@ describe('damage (R37)', () => {
     expect(error.message).toContain('group 0 lacks entries after 0');
   });
 
-  it('by a checkpoint that contradicts the log before it is refused', async () => {
+  it('by a checkpoint that contradicts the preceding log is rejected', async () => {
     const [one, other] = [new MemoryDisk(), new MemoryDisk()];
     for (const [disk, term] of [
       [one, 1],
@@ -249,12 +249,12 @@ describe('damage (R37)', () => {
     await expectRejection(one, 'corrupt', { file: path, offset: 0 });
   });
 
-  it('by an empty log of a node with an identity is refused', async () => {
+  it('by an empty log of a node with an identity is rejected', async () => {
     const opened = openTestWal(new MemoryDisk().root, { mustExist: true });
     await expect(opened).rejects.toMatchObject({ kind: 'corrupt', file: '/data/wal' });
   });
 
-  it('by a strange file or a newer format is foreign', async () => {
+  it('by an unknown file or a newer format is reported as foreign', async () => {
     const disk = await threeBlocks();
     disk.put('wal/notes.txt', new Uint8Array(1));
     await expectRejection(disk, 'foreign', { file: 'wal/notes.txt', offset: 0 });

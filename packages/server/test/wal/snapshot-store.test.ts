@@ -1,4 +1,6 @@
-/** Goal: a snapshot is whole or refused, and nothing unfinished is ever taken for one (R38). */
+/**
+ * Tests that a snapshot is either complete or rejected, and that partial files are never listed.
+ */
 
 import type { SnapshotStore, SnapshotWriter } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
@@ -30,7 +32,7 @@ function list(store: SnapshotStore, group: number): Promise<readonly string[]> {
   return result<readonly string[]>((done) => store.list(group, done));
 }
 
-describe('a snapshot (R38)', () => {
+describe('a snapshot', () => {
   it('is read back chunk by chunk, with its meta', async () => {
     const store = await openStore(new MemoryDisk());
     const chunks = [
@@ -49,7 +51,7 @@ describe('a snapshot (R38)', () => {
     await completed((done) => reader.close(done));
   });
 
-  it('is whole once it is there, whatever else a crash loses', async () => {
+  it('is complete if it is listed after a crash', async () => {
     const disk = new MemoryDisk();
     const bytes = Buffer.alloc(9_000, 1);
     const file = await writeSnapshot(await openStore(disk), 0, meta(1), [bytes]);
@@ -94,7 +96,7 @@ describe('a snapshot (R38)', () => {
     expect(await readSnapshot(store, file)).toHaveLength(0);
   });
 
-  it('takes one call at a time, within its bound, and none after its end', async () => {
+  it('allows one call at a time, limits chunks, and rejects calls after commit', async () => {
     const store = await openStore(new MemoryDisk());
     const writer = await begin(store, 0, 1);
     const ignore = (): void => undefined;
@@ -135,7 +137,7 @@ describe('a snapshot (R38)', () => {
 });
 
 describe('the store', () => {
-  it('lists a group oldest first and keeps only what it is told to', async () => {
+  it('lists a group oldest first and keeps only the retained files', async () => {
     const disk = new MemoryDisk();
     const store = await openStore(disk);
     const chunk = [Buffer.from('x')];

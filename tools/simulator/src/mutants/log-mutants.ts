@@ -14,7 +14,7 @@ export const logMutants: readonly Mutant[] = [
     name: 'torn-end-left',
     breaks: 'what a crash left behind the last block is not zeroed',
     standsFor: 'R37',
-    test: 'leaves zeros, whichever page of the block is missing',
+    test: 'is zeroed and overwritten, whichever page of the block is missing',
     find: 'for (const end of log.tornEnds) await zero(end);',
     put: '',
   },
@@ -30,7 +30,7 @@ export const logMutants: readonly Mutant[] = [
     name: 'snapshot-unsynced',
     breaks: 'a snapshot file gets its name before its bytes are on the disk',
     standsFor: 'B26, R38',
-    test: 'is whole once it is there, whatever else a crash loses',
+    test: 'is complete if it is listed after a crash',
     find:
       'file.datasync((syncError) => { if (syncError !== undefined) ' +
       'return this.#discard(syncError, done); file.close(',
@@ -76,7 +76,7 @@ export const logMutants: readonly Mutant[] = [
     name: 'tombstone-forgotten',
     breaks: 'a removed replica leaves no tombstone in its log',
     standsFor: 'B36, R8',
-    test: 'of a group follow each other only over a tombstone, with a higher id',
+    test: 'of a group can be replaced only after a tombstone, by a higher id',
     find: 'this.#tombstonedReplicaId = this.#replicaId; this.#forgetReplica();',
     put: 'this.#forgetReplica();',
   },

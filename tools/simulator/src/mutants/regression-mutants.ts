@@ -53,7 +53,7 @@ export const curedMutants: readonly Mutant[] = [
     name: 'append-during-read',
     breaks: 'a block that is appended while its segment is read is taken for damage',
     standsFor: 'R6',
-    test: 'takes nothing for damage that was appended after its bytes were read',
+    test: 'does not mistake a concurrent append for corruption',
     find: 'if (offset > lastOffset) break;',
     put: '',
   },

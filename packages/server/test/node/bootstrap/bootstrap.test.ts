@@ -1,5 +1,5 @@
-// Goal: founders lose no time: what can be known by being told is not waited for. Method: one
-// founder of three, with the other two as a double; time stands still unless a test moves it.
+// Tests that bootstrap reacts to events instead of waiting for the next polling round. Runs one of
+// three initial members against fakes of the other two, on a manual clock.
 import { randomBytes } from 'node:crypto';
 import { openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
@@ -31,7 +31,7 @@ afterEach(() => {
   jest.useRealTimers();
 });
 
-/** A founder whose questions a test answers: with an answer, a reason, or not at all. */
+/** An initial member whose polls the test completes with a response, an error, or never. */
 class Lone {
   readonly asked: string[] = [];
   readonly handedOver: string[] = [];
@@ -39,7 +39,7 @@ class Lone {
   readonly persisted: string[] = [];
   readonly stop: AbortController = new AbortController();
   answers = new Map<string, BootstrapResponse | string>();
-  /** How long answers take. */
+  /** The delay of each response. */
   slowMs = 0;
   readonly founding: Bootstrap;
 
@@ -96,8 +96,8 @@ function question(id: string, genesis?: Uint8Array): FoundRequest {
   return { nodeId: id, nodeUid: `uid-${id}`, foundersHash: foundersOf, genesis };
 }
 
-describe('a founder (R25)', () => {
-  it('says in one line whom it waits for, and why', async () => {
+describe('an initial member', () => {
+  it('reports in one line which nodes it waits for, and why', async () => {
     const one = new Lone('n1');
     one.answers = new Map([
       ['n2', 'connection refused'],
@@ -115,7 +115,7 @@ describe('a founder (R25)', () => {
     expect(await end).toEqual({ kind: 'stopped' });
   });
 
-  it('hears others that need seconds to answer', async () => {
+  it('accepts responses that take seconds', async () => {
     const one = new Lone('n1');
     for (const id of ['n2', 'n3']) one.answers.set(id, blank(id));
     one.slowMs = 4_000;
@@ -125,7 +125,7 @@ describe('a founder (R25)', () => {
     expect(await run).toMatchObject({ kind: 'founded' });
   });
 
-  it('that is asked by one it could not reach asks back at once', async () => {
+  it('polls again at once when an unreachable node contacts it', async () => {
     const one = new Lone('n1');
     one.answers = new Map<string, BootstrapResponse | string>([
       ['n2', blank('n2')],
@@ -141,7 +141,7 @@ describe('a founder (R25)', () => {
     expect(one.handedOver).toEqual(['n2', 'n3']);
   });
 
-  it('lets in what every founder has room for, and names the one that has less', async () => {
+  it('fits the memory limit to all members, or names the smallest', async () => {
     const found = async (given: object) => {
       const own = genesisTerms({ settings: given, access: openPolicy, keyGroups: 1 }, 2 ** 30);
       const hash = foundersHash(founders, own);
@@ -160,7 +160,7 @@ describe('a founder (R25)', () => {
     );
   });
 
-  it('is not driven faster by those it can reach', async () => {
+  it('does not poll faster because of requests from reachable nodes', async () => {
     const two = new Lone('n2');
     two.answers = new Map([
       ['n1', blank('n1')],
@@ -177,7 +177,7 @@ describe('a founder (R25)', () => {
     await end;
   });
 
-  it('is driven a little faster, not more, by whoever else asks', async () => {
+  it('rate-limits the extra rounds that other requests trigger', async () => {
     const two = new Lone('n2');
     two.answers = new Map([
       ['n1', 'connection refused'],
@@ -188,13 +188,13 @@ describe('a founder (R25)', () => {
       two.founding.onFound(question('n3'));
       await jest.advanceTimersByTimeAsync(1);
     }
-    // Two questions a round, 15 ms between rounds at the least.
+    // Two requests per round, and at least 15 ms between rounds.
     expect(two.asked.length).toBeLessThanOrEqual(2 * 15);
     two.stop.abort();
     await end;
   });
 
-  it('adopts the record that is handed to it while its own questions are unanswered', async () => {
+  it('adopts an offered genesis record while its own polls are pending', async () => {
     const two = new Lone('n2');
     const end = two.founding.run();
     await jest.advanceTimersByTimeAsync(1);
@@ -204,7 +204,7 @@ describe('a founder (R25)', () => {
     expect(two.persisted).toHaveLength(1);
   });
 
-  it('adopts it at once between two rounds', async () => {
+  it('adopts an offered genesis record at once between rounds', async () => {
     const two = new Lone('n2');
     two.answers = new Map<string, BootstrapResponse | string>([
       ['n1', blank('n1')],

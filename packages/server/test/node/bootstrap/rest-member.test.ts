@@ -1,5 +1,5 @@
-// Goal: a node gets in at a member's REST address, where minicacher's files send it, and whoever is
-// sent where no member listens is told so. Method: real nodes on loopback.
+// Tests joining through a member's REST address, as minicacher's files do, and the error for an
+// address where no member listens. Uses real nodes on loopback.
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -9,8 +9,8 @@ const nodes = new RestNodes();
 
 afterEach(() => nodes.stopAll());
 
-describe('a node that is to join at an address for HTTP', () => {
-  it("gets in where a member's REST is", async () => {
+describe('a node that joins through an HTTP address', () => {
+  it("joins through a member's REST port", async () => {
     const first = await nodes.one({ id: 'a' });
     const joiner = await nodes.start({ id: 'b', join: first.restAddress ?? '' });
     await joiner.ready;
@@ -18,7 +18,7 @@ describe('a node that is to join at an address for HTTP', () => {
     expect(json).toMatchObject({ members: [{ node_id: 'a' }, { node_id: 'b' }] });
   });
 
-  it('says what is wrong with any other, and goes on asking', async () => {
+  it('reports any other HTTP server and keeps retrying', async () => {
     const stranger = createServer((_, response) => response.end('{"client_address":"x y"}'));
     await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));
     try {

@@ -1,5 +1,5 @@
-// Goal: a node that starts with stated settings compares them with the leader's, however long that
-// takes, and neither spins nor goes on when it is stopped.
+// Tests that a node compares its configured settings with the leader's, retries without spinning,
+// and gives up when it is stopped.
 import { Code, initialSettings, Outcome } from '@cashe/codec';
 import type { AdminResponse } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
@@ -21,12 +21,12 @@ const refused: AdminResponse = {
   message: 'node n2 is not reachable',
 };
 
-/** What is told of capacity 7. */
+/** The warning expected for a capacity of 7. */
 const different = expect.stringMatching(/^--capacity .* is 7, but the cluster has 500/);
 
 class Check {
   readonly told: string[] = [];
-  /** What the leader is asked gets these answers, one after the other, at once. */
+  /** Responses that the fake leader returns immediately, in order. */
   answers: AdminResponse[] = [];
   asked = 0;
   readonly pauses: HeldPauses = new HeldPauses();
@@ -59,8 +59,8 @@ class Check {
   }
 }
 
-describe('the stated settings (R25)', () => {
-  it('are not asked for when none are stated', async () => {
+describe('the settings check', () => {
+  it('is skipped when no settings are configured', async () => {
     const check = new Check({});
     await check.serving(true);
     expect(check).toMatchObject({ told: [], asked: 0 });
@@ -77,7 +77,7 @@ describe('the stated settings (R25)', () => {
         expect.stringMatching(/^--eviction .* is noeviction, but the cluster has lru/),
       ],
     ],
-  ])('%j: are compared with the leader, and each difference is told', async (given, told) => {
+  ])("%j: reports each difference from the leader's settings", async (given, told) => {
     const check = new Check(given);
     check.answers = [settings];
     expect(check.asked).toBe(0);
@@ -86,7 +86,7 @@ describe('the stated settings (R25)', () => {
     expect(check).toMatchObject({ told, asked: 1 });
   });
 
-  it('are asked for again after a pause while the leader is heard but not reached', async () => {
+  it('retries after a delay while the leader is known but unreachable', async () => {
     const check = new Check({ entriesMax: 7 });
     await check.serving(true);
     expect(check).toMatchObject({ told: [], asked: 1 });
@@ -98,7 +98,7 @@ describe('the stated settings (R25)', () => {
     expect(check.pauses.waiting).toEqual([]);
   });
 
-  it('are asked for anew when the node serves again', async () => {
+  it('runs again when the node resumes serving', async () => {
     const check = new Check({ entriesMax: 7 });
     await check.serving(true);
     await check.serving(false);
@@ -110,7 +110,7 @@ describe('the stated settings (R25)', () => {
     expect(check).toMatchObject({ told: [different], asked: 2 });
   });
 
-  it('are asked for once at a time, however often serving changes', async () => {
+  it('has one query in flight, however often serving changes', async () => {
     const check = new Check({ entriesMax: 7 });
     await check.serving(true);
     await check.serving(false);
@@ -121,7 +121,7 @@ describe('the stated settings (R25)', () => {
     expect(check).toMatchObject({ told: [], asked: 2 });
   });
 
-  it('are not asked for any more once the node is stopped', async () => {
+  it('stops when the node stops', async () => {
     const check = new Check({ entriesMax: 7 });
     await check.serving(true);
     check.pauses.stopping.abort();

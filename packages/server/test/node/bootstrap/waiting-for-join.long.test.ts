@@ -1,6 +1,6 @@
-// Goal: a node that waits is added by its raft address, once, whatever breaks on the way, and who
-// must not be added leaves no trace in the cluster.
-// Method: real nodes in this process; for what breaks in between, the steps with doors of the test.
+// Tests that a waiting node is added by its Raft address exactly once despite failures, and that a
+// rejected node leaves no trace in the cluster. Uses real nodes in this process, and fake ports to
+// inject failures between steps.
 
 import { Code, initialSettings, Outcome, openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
@@ -31,7 +31,7 @@ describe('a node that waits to be added', () => {
   });
   afterEach(() => nodes.stopAll());
 
-  it('may be stopped and started again before, and is the same node', async () => {
+  it('keeps its identity across a restart while it waits', async () => {
     const before = await nodes.start({ id: 'w1', waitForJoin: true });
     const uidOf = async (node: RunningNode): Promise<unknown> =>
       ((await ask(node, 'GET', '/v1/cluster')).json as { node_uid: string }).node_uid;
@@ -42,13 +42,13 @@ describe('a node that waits to be added', () => {
     expect(await uidOf(after)).toBe(uid);
     expect((await add('w1', after.raftAddress)).status).toBe(200);
     await after.ready;
-    // Its directory is not blank any more: the flag means nothing at the next start.
+    // The directory now has an identity, so the flag is ignored at the next start.
     await after.stop();
     const again = await nodes.one({ id: 'w1', waitForJoin: true });
     expect((await ask(again, 'GET', '/v1/cluster')).json).toMatchObject({ waiting_for: '' });
   });
 
-  it('is added once when it is asked for many times at once', async () => {
+  it('is added once despite many concurrent requests', async () => {
     const joiner = await nodes.start({ id: 'w1', waitForJoin: true });
     const answers = await Promise.all(
       Array.from({ length: 8 }, () => add('w1', joiner.raftAddress)),
@@ -71,13 +71,13 @@ describe('a node that waits to be added', () => {
     expect(await memberIds()).toEqual(['w0']);
   });
 
-  it('with other settings than the cluster has is added all the same (R25)', async () => {
+  it("is added even if its settings differ from the cluster's", async () => {
     const joiner = await nodes.start({ id: 'w1', waitForJoin: true, capacity: 7 });
     expect(await add('w1', joiner.raftAddress)).toMatchObject({ status: 200 });
     await joiner.ready;
   });
 
-  it('is told apart from one that does not wait, and from one of another cluster', async () => {
+  it('is distinguished from a node that is not waiting or has a cluster', async () => {
     const joining = await nodes.start({ id: 'w1', join: '127.0.0.1:1' });
     const refused = await add('w1', joining.raftAddress);
     expect(refused.json).toMatchObject({
@@ -148,7 +148,7 @@ describe('adding a node by its address', () => {
       { origin: anonymous, remainingMs, signal },
     );
 
-  it('tells the node again until it answers', async () => {
+  it('resends the admission until the node responds', async () => {
     let failures = 2;
     admit = () => {
       failures -= 1;
@@ -158,7 +158,7 @@ describe('adding a node by its address', () => {
     expect(failures).toBe(-1);
   });
 
-  it('has an open outcome when the node could not be told, and may be repeated', async () => {
+  it('has an unknown outcome if the node is not notified, and can be retried', async () => {
     admit = () => Promise.reject(new IntroductionError('connection refused'));
     expect(await run(0)).toMatchObject({
       result: 'refused',
@@ -174,7 +174,7 @@ describe('adding a node by its address', () => {
     ]);
   });
 
-  it('is given up when the caller leaves', async () => {
+  it('stops when the client cancels', async () => {
     const caller = new AbortController();
     admit = () => {
       caller.abort();
@@ -183,7 +183,7 @@ describe('adding a node by its address', () => {
     expect(await run(60_000, caller.signal)).toMatchObject({ outcome: Outcome.UNKNOWN });
   });
 
-  it('of a member only asks the leader again', async () => {
+  it('only repeats the request to the leader for an existing member', async () => {
     found = { ...waits, clusterId, waiting: false };
     admit = () => Promise.reject(new Error('not to be told'));
     expect(await run(1_000)).toMatchObject({ result: 'added' });
@@ -193,7 +193,7 @@ describe('adding a node by its address', () => {
     [{ nodeUid: 'x' }, 'has no nodeUid'],
     [{ clientAddress: 'nowhere' }, 'the address that node w1 tells'],
     [{ problem: 'settings differ' }, 'node w1: settings differ'],
-  ])('does not believe everything: %j', async (told, message) => {
+  ])("validates the node's response: %j", async (told, message) => {
     found = { ...waits, ...told };
     expect(await run(1_000)).toMatchObject({
       result: 'refused',
@@ -204,7 +204,7 @@ describe('adding a node by its address', () => {
   });
 });
 
-describe('a node that is handed an admission', () => {
+describe('a node that receives an admission', () => {
   const own = {
     nodeId: 'w1',
     nodeUid: uid,
@@ -239,7 +239,7 @@ describe('a node that is handed an admission', () => {
     persisted += 1;
   };
 
-  it('keeps it before it answers, once, and says then which cluster it belongs to', async () => {
+  it('persists it once before responding, then reports its cluster', async () => {
     persisted = 0;
     const { introductions, done } = waitingNode(counting);
     expect(introductions.onIntroduce({ nodeId: 'w1', genesisRecord, cache: undefined })).toEqual(
@@ -259,14 +259,14 @@ describe('a node that is handed an admission', () => {
     [{ members: [] }, 'the members do not name this node'],
     [{ replicaId: 3 }, 'the members do not name this node'],
     [{ genesisRecord: new Uint8Array(0) }, 'the genesis record is incomplete'],
-  ])('refuses what is not for it: %j', async (change, message) => {
+  ])('rejects an admission that is not for it: %j', async (change, message) => {
     persisted = 0;
     const { introductions } = waitingNode(counting);
     await expect(introductions.onAdmit({ ...admission, ...change })).rejects.toThrow(message);
     expect(persisted).toBe(0);
   });
 
-  it('refuses a second cluster', async () => {
+  it('rejects a second cluster', async () => {
     const { introductions } = waitingNode(counting);
     await introductions.onAdmit(admission);
     const addresses = { clientAddress: 'c:1', raftAddress: 'r:1' };
@@ -276,7 +276,7 @@ describe('a node that is handed an admission', () => {
     await expect(introductions.onAdmit(other)).rejects.toThrow('just admitted to cluster');
   });
 
-  it('does not answer that it has what it could not keep', async () => {
+  it('does not acknowledge an admission that it could not persist', async () => {
     const waiting = waitingNode(() => Promise.reject(new Error('disk full')));
     const { introductions } = waiting;
     await Promise.all([

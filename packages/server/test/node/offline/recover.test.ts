@@ -1,6 +1,5 @@
-// Goal: `cashe recover` takes only a directory that a group can go on from, as it was shown, and
-// changes nothing before (R47). Method: one node's directory on a real disk, in one state after the
-// other.
+// Tests that `cashe recover` accepts only a recoverable directory that is unchanged since its
+// report, and modifies nothing before then. Uses one node's real directory in successive states.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -60,14 +59,14 @@ async function withStorage(run: (storage: Storage) => Promise<void>, name = 'n1'
   await storage.close();
 }
 
-describe('the directory of a node (R47)', () => {
+describe('the data directory of a node', () => {
   it('without a cluster has nothing to recover', async () => {
     await expect(open()).rejects.toThrow(/ENOENT/);
     await withStorage(async () => undefined);
     await expect(open()).rejects.toThrow(/n1 belongs to no cluster: there is nothing to recover/);
   });
 
-  it('shows each group, and who answers of the others', async () => {
+  it('reports each group and which other members respond', async () => {
     await withStorage((storage) => storage.admit({ genesis, identity }));
     const { report } = await open();
     expect(report).toMatchObject({ nodeId: 'n1', isAlone: false, refusal: undefined });
@@ -81,7 +80,7 @@ describe('the directory of a node (R47)', () => {
     await expect(open([1])).rejects.toThrow(/n1 has no group 1, only 0/);
   });
 
-  it('is not changed when the node has run since it was shown', async () => {
+  it('is not changed if the node has run since the report', async () => {
     const recovery = await open();
     await withStorage(async (storage) => {
       const { wal } = await storage.log({ genesis, identity });
@@ -93,7 +92,7 @@ describe('the directory of a node (R47)', () => {
     expect((await open()).report).toMatchObject({ isAlone: true, groups: [{ voters: ['n1'] }] });
   });
 
-  it('of a node that was removed is none to go on from', async () => {
+  it('of a removed node cannot be recovered', async () => {
     await withStorage(async (storage) => {
       await storage.log({ genesis, identity });
       await storage.bury(identity);
@@ -102,7 +101,7 @@ describe('the directory of a node (R47)', () => {
   });
 });
 
-/** A member that answers, has only group 0, and knows these replicas of group 1. */
+/** A fake member that hosts only group 0 and reports these replicas of group 1. */
 async function playMember(
   nodeUid: string,
   replicaIds: readonly number[],

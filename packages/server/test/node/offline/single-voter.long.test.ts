@@ -1,7 +1,7 @@
 /**
- * Goal: a group that lost its majority goes on from one replica with everything that this one has,
- * and with numbers that no lost replica ever gave out (R47). Method: the real log and snapshots on
- * a disk in memory, which also stops for ever before each of its steps.
+ * Tests that a group which lost its quorum continues from one replica with all of that replica's
+ * data, and with indexes, terms and ids that no lost replica can have used. Runs the real WAL and
+ * snapshots on an in-memory disk that can crash before any step.
  */
 import { type EntryCommand, encodeEntry, FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import type { Configuration, Entry } from '@cashe/raft';
@@ -75,7 +75,7 @@ const founders = ['n1', 'n2', 'n3'].map((nodeId) => ({
   zone: '',
 }));
 
-/** While the third voter was being replaced by the fourth node. */
+/** The joint configuration in which the fourth node is replacing the third voter. */
 const JOINT: Configuration = {
   voters: [1, 2, FOURTH],
   votersOutgoing: [1, 2, 3],
@@ -92,7 +92,7 @@ function entryAt(group: number, index: number): Entry {
   const added = { nodeId: 'n4', nodeUid: 'n4'.repeat(16), ...addresses };
   const ofCluster: Record<number, EntryCommand> = {
     [FOURTH]: { kind: 'addNode', ...added, formatVersionMax: FORMAT_VERSION },
-    // As many as a node has of the two.
+    // The number of shards that each node hosts.
     [FOURTH + 1]: { kind: 'changeSettings', changes: { groupsPerNode: 1 }, revision: 0 },
   };
   const command: EntryCommand = (group === 0 ? ofCluster[index] : undefined) ?? {
@@ -143,7 +143,7 @@ async function read(disk: MemoryDisk): Promise<Survivor> {
   return survivor;
 }
 
-/** All files of a node that was killed, with two voters of three lost. */
+/** The files of a killed node whose two fellow voters are lost. */
 let killed: ReadonlyMap<string, Uint8Array>;
 
 beforeAll(async () => {
@@ -162,7 +162,7 @@ beforeAll(async () => {
   await storage.close();
 });
 
-describe('the only replica that is left (R47)', () => {
+describe('the last surviving replica', () => {
   it('keeps its whole log, also what was not known to be committed', async () => {
     const disk = MemoryDisk.of(killed);
     await recover(disk);
@@ -171,7 +171,7 @@ describe('the only replica that is left (R47)', () => {
     for (const { store } of groups) checkInvariants(store);
   });
 
-  it('alone votes, whatever change of members was under way', async () => {
+  it('becomes the only voter, even during a membership change', async () => {
     const disk = MemoryDisk.of(killed);
     expect((await read(disk)).groups[0]?.configuration).toEqual(JOINT);
     await recover(disk);
@@ -182,7 +182,7 @@ describe('the only replica that is left (R47)', () => {
     expect(nodesOf(survivor)).toEqual([expect.objectContaining({ nodeId: 'n1', leaving: false })]);
   });
 
-  it('goes on far above every term, index, revision and id that the lost ones had', async () => {
+  it('continues far above any term, index, revision or id of the lost replicas', async () => {
     const disk = MemoryDisk.of(killed);
     await recover(disk);
     const { groups } = await read(disk);
@@ -193,12 +193,12 @@ describe('the only replica that is left (R47)', () => {
       expect(lastIndex).toBeGreaterThan(1e12);
       expect(store.appliedIndex).toBe(lastIndex);
       expect(store.stats().revision).toBeGreaterThanOrEqual(1e12);
-      // Who comes back under an id that only the lost ones gave out is told that it is gone.
+      // Ids that only the lost replicas assigned must count as removed.
       expect(configuration.replicaIdMax).toBe(meta?.lastIndex);
     }
   });
 
-  it('leaves groups alone that were not chosen, and ids that others may still have', async () => {
+  it('does not touch other groups, or ids that other nodes may still use', async () => {
     const disk = MemoryDisk.of(killed);
     await recover(disk, [2]);
     const { groups } = await read(disk);
@@ -206,7 +206,7 @@ describe('the only replica that is left (R47)', () => {
     expect(groups[2]?.configuration.replicaIdMax).toBe(3);
   });
 
-  it('says in group 0 where all groups are: here, under the ids that they have (R44)', async () => {
+  it('places all groups on this node under their replica ids', async () => {
     const disk = MemoryDisk.of(killed);
     await recover(disk);
     const [meta, ...others] = (await read(disk)).groups;
@@ -215,18 +215,18 @@ describe('the only replica that is left (R47)', () => {
       { group: 1, nodeUid, replicaId: 1, leaving: false },
       { group: 2, nodeUid, replicaId: 1, leaving: false },
     ]);
-    // Whatever a group was told last, it takes what group 0 has now.
+    // Each shard's revisions must be lower, so that it adopts the meta group's values.
     const revisions = others.map(({ store }) => [store.accessRevision(), store.settingsRevision()]);
     expect(revisions).toEqual([
       [1, 1],
       [1, 1],
     ]);
     expect([meta?.store.accessRevision(), meta?.store.settingsRevision()]).toEqual([2, 3]);
-    // They share what the node offers (R48).
+    // The shards share the node's capacity.
     expect(meta?.store.settings().groupsPerNode).toBe(0);
   });
 
-  it('lets a group that is nowhere begin anew, under an id that nobody had', async () => {
+  it('recreates a lost group under an unused replica id', async () => {
     const disk = MemoryDisk.of(killed);
     const node = await open(disk);
     await survivorOf(node);
@@ -244,11 +244,11 @@ describe('the only replica that is left (R47)', () => {
     expect(meta?.store.placement()).toContainEqual(
       expect.objectContaining({ group: 2, replicaId: begun?.log.replicaId }),
     );
-    // The lost one may have been recovered alone before.
+    // The lost group may have been recovered separately before.
     expect(begun?.lastIndex).toBeGreaterThan(2e12);
   });
 
-  it('is refused before numbers run out', async () => {
+  it('is rejected before revisions overflow', async () => {
     const disk = MemoryDisk.of(killed);
     const node = await open(disk);
     const survivor = await survivorOf(node);
@@ -261,7 +261,7 @@ describe('the only replica that is left (R47)', () => {
   });
 });
 
-it('a crash at any moment changes every group or none, and it can be repeated (R47)', async () => {
+it('recovery is atomic across groups at any crash point, and can be retried', async () => {
   const whole = MemoryDisk.of(killed);
   await recover(whole);
   const seen = new Set<string>();

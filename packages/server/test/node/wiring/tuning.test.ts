@@ -1,4 +1,4 @@
-// Goal: what the sections raft and limits state reaches the parts of a real node.
+// Tests that the `raft` and `limits` options reach the components of a real node.
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -35,13 +35,13 @@ function connected(): Promise<Socket> {
 }
 
 describe('a node', () => {
-  it('has log files of the stated size', () => {
+  it('uses the configured WAL segment size', () => {
     const wal = join(directory, 'data/wal');
     const sizes = readdirSync(wal).map((name) => statSync(join(wal, name)).size);
     expect(Math.max(...sizes)).toBe(32 * 1024 * 1024);
   });
 
-  it('takes as many connections as stated', async () => {
+  it('enforces the configured connection limit', async () => {
     const first = await connected();
     const second = await connected();
     await new Promise((resolve) => second.resume().once('close', resolve));
@@ -49,7 +49,7 @@ describe('a node', () => {
     first.destroy();
   });
 
-  it('counts the times of Raft in ticks', () => {
+  it('converts Raft times to ticks', () => {
     const { raft } = resolve({
       'raft.tick_ms': 20,
       'raft.heartbeat_ms': 100,

@@ -1,4 +1,4 @@
-/** Real transports on loopback ports, with a host that only writes down what it is told. */
+/** Real transports on loopback ports, each with a fake host that records its callbacks. */
 
 import {
   type ForwardedCall,
@@ -67,7 +67,7 @@ export class MemoryLogger implements Logger {
   }
 }
 
-/** Writes down everything; answers nothing unless told how. */
+/** Records every callback. It responds only if the test configures a response. */
 export class RecordingHandler implements PeerHandler {
   readonly messages: { readonly group: number; readonly message: PeerMessage }[] = [];
   readonly unreachable: ReplicaId[] = [];
@@ -119,7 +119,7 @@ export class RecordingHandler implements PeerHandler {
 }
 
 export interface NodeOptions {
-  /** That have a replica there; group 0 unless stated. */
+  /** The groups in which the node has a replica. The default is group 0. */
   readonly groups?: readonly number[];
   readonly clusterId?: string;
   readonly nodeUid?: string;
@@ -127,7 +127,7 @@ export interface NodeOptions {
   readonly limits?: Partial<TransportLimits>;
   readonly attach?: boolean;
   readonly peerRoutes?: ReadonlyMap<string, string>;
-  /** By node id. */
+  /** Returns the TLS material for a node id. */
   readonly tls?: (nodeId: string) => PeerMaterial;
 }
 
@@ -139,7 +139,7 @@ export interface TestNode {
   readonly port: number;
 }
 
-/** All nodes of a test; closed together. */
+/** The nodes of one test, which are closed together. */
 export class TestNodes {
   readonly #nodes: TestNode[] = [];
 
@@ -170,7 +170,7 @@ export class TestNodes {
     return node;
   }
 
-  /** Nodes 1 to count that know each other, all connected. */
+  /** Starts nodes 1 to `count` and waits until they are all connected to each other. */
   async startConnected(count: number, options: NodeOptions = {}): Promise<TestNode[]> {
     const nodes: TestNode[] = [];
     for (let id = 1; id <= count; id++) nodes.push(await this.start(id, options));

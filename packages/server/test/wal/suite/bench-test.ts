@@ -1,6 +1,6 @@
 /**
- * Tests that each have a bench, and so a medium, of their own: one that ran out of time still goes
- * on for a while, and must not change the files under the next.
+ * Gives each test its own fixture and storage medium. A test that has timed out keeps running for a
+ * while, and must not change the next test's files.
  */
 import { it } from '@jest/globals';
 

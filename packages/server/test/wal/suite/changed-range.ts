@@ -1,13 +1,13 @@
 import type { DiskImage } from './medium.js';
 
-/** Where one append put its bytes; `to` is behind the last one that is not zero. */
+/** The byte range that one append wrote. `to` is just past its last non-zero byte. */
 export interface ChangedRange {
   readonly path: string;
   readonly from: number;
   readonly to: number;
 }
 
-/** Found by comparing the files: no knowledge of the format. Only one file may differ. */
+/** Finds the range by comparing images, without knowing the format. Only one file may differ. */
 export function changedRange(before: DiskImage, after: DiskImage): ChangedRange {
   const changed: ChangedRange[] = [];
   for (const [path, bytes] of after) {

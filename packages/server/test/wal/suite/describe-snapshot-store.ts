@@ -1,7 +1,7 @@
 /**
- * What every implementation of the `SnapshotStore` port must do when the power goes, bytes change
- * or the disk fails (R38): a name that is listed is a whole snapshot, one that was committed stays
- * until it is let go, and a damaged one is refused before its last chunk was given.
+ * The conformance suite for `SnapshotStore` under power loss, corruption and disk errors. Every
+ * listed snapshot is complete, a committed snapshot stays until it is deleted, and a corrupt
+ * snapshot is rejected before its last chunk is returned.
  */
 
 import type { SnapshotStore, SnapshotWriter } from '@cashe/host';
@@ -22,16 +22,16 @@ import {
 import { digest, powerLosses, stoppedEverywhere } from './power-loss.js';
 
 export interface SnapshotStoreImplementation {
-  /** `seed` feeds whatever is random in it. */
+  /** `seed` seeds the implementation's randomness. */
   readonly open: (root: Directory, seed: number) => Promise<SnapshotStore>;
   readonly medium: MediumFactory;
   /** The bits flipped in every byte of a small snapshot. */
   readonly bits: readonly number[];
 }
 
-/** What a run of `replaceSnapshots` is sure of. */
+/** The files that a run of `replaceSnapshots` has made durable so far. */
 interface Kept {
-  /** Files committed and not let go; the last may be the one being let go or committed. */
+  /** Files that were committed and not deleted, apart from any commit or deletion in flight. */
   sure: readonly string[];
 }
 
@@ -51,12 +51,12 @@ function list(store: SnapshotStore, group = GROUP): Promise<readonly string[]> {
   return result<readonly string[]>((done) => store.list(group, done));
 }
 
-/** Compared natively: `toEqual` looks at every byte. */
+/** Uses a native comparison, because `toEqual` is slow on large byte arrays. */
 async function expectWhole(store: SnapshotStore, file: string): Promise<void> {
   expect((await readSnapshot(store, file)).equals(WHOLE)).toBe(true);
 }
 
-/** Two snapshots, the second in place of the first, and one of another group. */
+/** Writes a snapshot, replaces it with a second, and writes a snapshot of another group. */
 async function replaceSnapshots(store: SnapshotStore, kept: Kept): Promise<void> {
   await writeSnapshot(store, GROUP + 1, meta(1), []);
   for (const index of [4, 9]) {
@@ -86,7 +86,7 @@ class StoreBench {
     this.medium.dispose();
   }
 
-  /** What is listed is whole, what is `sure` is listed, and the store goes on. */
+  /** Checks that listed files are complete, that `sure` files are listed, and that writes work. */
   async expectSound(image: DiskImage, sure: readonly string[]): Promise<void> {
     await this.medium.load(image);
     const store = await this.open(this.medium.root, 2);
@@ -96,7 +96,7 @@ class StoreBench {
     await expectNext(store);
   }
 
-  /** A small snapshot, alone on the medium. */
+  /** Writes one small snapshot to an empty medium. */
   async written(): Promise<{
     readonly file: string;
     readonly path: string;
@@ -124,7 +124,7 @@ class StoreBench {
   }
 }
 
-/** The next snapshot can be written, and takes the place of all others. */
+/** Checks that a new snapshot can be written and can replace all others. */
 async function expectNext(store: SnapshotStore): Promise<void> {
   const next = await writeSnapshot(store, GROUP, meta(20), CHUNKS);
   await completed((done) => store.retain(GROUP, [next], done));
@@ -147,7 +147,7 @@ export function describeSnapshotStore(
 function describePowerLoss(it: BenchTest<StoreBench>): void {
   describe('a power loss', () => {
     it(
-      'at every write and sync leaves what was committed whole, and nothing half written listed',
+      'at every write and sync keeps committed snapshots and lists no partial ones',
       async (bench) => {
         const run = async (disk: MemoryDisk, kept: Kept): Promise<void> => {
           await replaceSnapshots(await bench.open(disk.root, 1), kept);
@@ -171,7 +171,7 @@ function describePowerLoss(it: BenchTest<StoreBench>): void {
 function describeDamage(it: BenchTest<StoreBench>): void {
   describe('damage', () => {
     it(
-      'of any bit is refused, naming the file',
+      'of any bit is rejected, naming the file',
       async (bench) => {
         const { file, path, image, bytes } = await bench.written();
         expect(bytes.length).toBeGreaterThan(100);
@@ -187,7 +187,7 @@ function describeDamage(it: BenchTest<StoreBench>): void {
       TIMEOUT_MS,
     );
 
-    it('by a cut at any byte, or a byte more, or no file, is refused', async (bench) => {
+    it('by truncation, an extra byte or a missing file is rejected', async (bench) => {
       const { file, path, image, bytes } = await bench.written();
       for (let at = 0; at < bytes.length; at += 1) {
         const cut = withFile(image, path, bytes.slice(0, at));
@@ -206,7 +206,7 @@ function describeDamage(it: BenchTest<StoreBench>): void {
 function describeFailures(it: BenchTest<StoreBench>): void {
   describe('a disk error', () => {
     for (const [step, code] of COMMIT_FAILURES) {
-      it(`${code} of a ${step} of a commit is told, and leaves nothing behind`, async (bench) => {
+      it(`${code} of a ${step} of a commit is reported and leaves no file`, async (bench) => {
         await bench.medium.load(EMPTY_IMAGE);
         const faults = new Faults();
         const store = await bench.open(new FaultyDirectory(bench.medium.root, faults), 1);
@@ -220,7 +220,7 @@ function describeFailures(it: BenchTest<StoreBench>): void {
         const kind = code === 'ENOSPC' ? 'noSpace' : 'io';
         await expect(committed).rejects.toMatchObject({ kind });
         expect(faults.tried.filter((one) => one.startsWith(`${step} `))).toHaveLength(1);
-        // A snapshot is tried again each second: what failed must not fill the disk, or stay open.
+        // Snapshots are retried every second, so a failure must not leak disk space or files.
         if (step !== 'sync') expect([...bench.medium.image().keys()]).toEqual(before);
         expect(faults.open).toBe(0);
         faults.fault = () => undefined;

@@ -1,4 +1,4 @@
-/** Bytes under a `Wal` that are not what was written: every bit of a small log, every cut. */
+/** Tests a `Wal` against corruption: every flipped bit and every truncation of a small log. */
 import { describe, expect } from '@jest/globals';
 import { StorageError } from '../../../src/wal/errors.js';
 import type { BenchTest } from './bench-test.js';
@@ -12,7 +12,7 @@ const TIMEOUT_MS = 60_000;
 export function describeWalDamage(it: BenchTest<WalBench>): void {
   describe('damage', () => {
     it(
-      'of any bit of any field is refused, or is the end of the log',
+      'of any bit of any field is rejected, or ends the log',
       async (bench) => {
         const stages = await bench.stagesOf(SHORT_HISTORY);
         const last = stages.at(-1)?.image ?? EMPTY_IMAGE;
@@ -34,7 +34,7 @@ export function describeWalDamage(it: BenchTest<WalBench>): void {
     );
 
     it(
-      'by a file cut, or zero, from any byte of the last block on',
+      'by truncating or zeroing a file from any byte of the last block',
       async (bench) => {
         const stages = await bench.stagesOf(SHORT_HISTORY);
         const [before, after] = await bench.lastStages(SHORT_HISTORY);
@@ -54,7 +54,7 @@ export function describeWalDamage(it: BenchTest<WalBench>): void {
   });
 }
 
-/** `image` with one bit of one byte of the range flipped, for every byte and each of `bits`. */
+/** Yields `image` with one bit flipped, for each byte in the range and each of `bits`. */
 function* flips(
   image: DiskImage,
   range: { readonly path: string; readonly from: number; readonly to: number },
@@ -69,7 +69,7 @@ function* flips(
   }
 }
 
-/** No crash makes a file shorter than it was synced: entries may be missing (R37). */
+/** A crash cannot shorten a synced file, so truncation must be treated as data loss. */
 async function expectCutRejected(
   bench: WalBench,
   image: DiskImage,

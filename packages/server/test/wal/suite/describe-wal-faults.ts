@@ -1,4 +1,4 @@
-/** Errors of the disk under a `Wal`: final, told to everyone, and never followed by another try. */
+/** Tests that a disk error fails a `Wal` permanently, reaches every caller and is never retried. */
 
 import type { Wal, WalError } from '@cashe/host';
 import { describe, expect } from '@jest/globals';
@@ -12,7 +12,7 @@ import { observe, SHORT_HISTORY } from './wal-history.js';
 interface Failing {
   readonly wal: Wal;
   readonly faults: Faults;
-  /** What the log said before the append that is to fail. */
+  /** The WAL's contents before the failing append. */
   readonly said: string;
 }
 
@@ -28,7 +28,7 @@ const LATER = records(0, { entries: entries(4, 1, 9) });
 export function describeWalFaults(it: BenchTest<WalBench>): void {
   describe('a disk error', () => {
     for (const [step, code, kind] of FAILURES) {
-      it(`${code} of a ${step} fails the log for good and is never tried again`, async (bench) => {
+      it(`${code} of a ${step} fails the log permanently without a retry`, async (bench) => {
         const { wal, faults, said } = await founded(bench);
         const isTried = failOnce(faults, step, code);
         faults.tried.length = 0;
@@ -50,7 +50,7 @@ export function describeWalFaults(it: BenchTest<WalBench>): void {
       });
     }
 
-    it('of any one sync, of whatever file, fails the log, which loses nothing', async (bench) => {
+    it('in any sync of any file fails the log without losing data', async (bench) => {
       const stages = await bench.stagesOf(SHORT_HISTORY);
       for (let nth = 1; ; nth += 1) {
         await bench.medium.load(EMPTY_IMAGE);
@@ -73,7 +73,7 @@ export function describeWalFaults(it: BenchTest<WalBench>): void {
   });
 }
 
-/** A log with a few steps, quiet: nothing runs beside it. */
+/** Opens a WAL, writes a few steps, and waits for its background work to finish. */
 async function founded(bench: WalBench): Promise<Failing> {
   await bench.medium.load(EMPTY_IMAGE);
   const faults = new Faults();
@@ -83,7 +83,7 @@ async function founded(bench: WalBench): Promise<Failing> {
   return { wal, faults, said: await observe(wal) };
 }
 
-/** Only the first attempt fails: a second would seem to succeed, without the pages it is for. */
+/** Fails only the first attempt. As on Linux, a retry would succeed although the pages are lost. */
 function failOnce(faults: Faults, step: FaultyStep, code: string): () => boolean {
   let failed = false;
   faults.fault = (tried) => {
@@ -115,14 +115,14 @@ async function appendUntilFailed(
     if (error !== undefined) break;
     done += 1;
   }
-  // A sync of what runs beside appends may fail after the last of them.
+  // A background sync may fail after the last append.
   await quiet(faults);
   const { state } = wal.status();
   await closeWal(wal);
   return { state, done };
 }
 
-/** Until what runs beside appends (the next segment) tries nothing any more. */
+/** Waits until the background preallocation of the next segment is idle. */
 async function quiet(faults: Faults): Promise<void> {
   for (let idleTurns = 0; idleTurns < 5; idleTurns += 1) {
     await nextTurn();

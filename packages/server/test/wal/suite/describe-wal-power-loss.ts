@@ -1,4 +1,4 @@
-/** A power loss under a `Wal`: every place it can happen, every disk it can leave. */
+/** Tests a `Wal` against a power loss at every step, with every disk state that it can leave. */
 import { describe, expect } from '@jest/globals';
 import { MemoryDisk } from '../../support/memory-disk.js';
 import { closeWal, entries, records } from '../../support/wal.js';
@@ -10,14 +10,14 @@ import type { WalBench } from './wal-bench.js';
 import { LONG_HISTORY, SHORT_HISTORY } from './wal-history.js';
 
 const PAGE_BYTES = 4096;
-/** A block of four pages, as large as one may be. */
+/** A block of four pages, the maximum size in this suite. */
 const LARGE_STEP = { records: [records(0, { entries: entries(4, 1, 5, 12_240) })] };
 const TIMEOUT_MS = 60_000;
 
 export function describeWalPowerLoss(it: BenchTest<WalBench>): void {
   describe('a power loss', () => {
     it(
-      'at every write and sync leaves what was acknowledged, and goes on',
+      'at every write and sync keeps acknowledged data and a usable log',
       async (bench) => {
         expect(await bench.losePower(LONG_HISTORY)).toBeGreaterThan(75);
       },
@@ -39,7 +39,7 @@ export function describeWalPowerLoss(it: BenchTest<WalBench>): void {
       TIMEOUT_MS,
     );
 
-    it('during the recovery from another one leaves the same log', async (bench) => {
+    it('during recovery from an earlier power loss leaves the same log', async (bench) => {
       const [before, after] = await bench.lastStages(SHORT_HISTORY);
       const { path, from, to } = changedRange(before.image, after.image);
       const torn = (after.image.get(path) ?? new Uint8Array()).slice();
@@ -65,7 +65,7 @@ export function describeWalPowerLoss(it: BenchTest<WalBench>): void {
   });
 }
 
-/** `before` with every subset of the 4-KiB pages that differ in `after`. */
+/** Returns `before` combined with every subset of the 4 KiB pages that differ in `after`. */
 function pageSubsets(before: DiskImage, after: DiskImage): DiskImage[] {
   const { path, from, to } = changedRange(before, after);
   const [old, written] = [before.get(path), after.get(path)];

@@ -1,8 +1,8 @@
 /**
- * What every implementation of the `Wal` port must do when the power goes, bytes change, the disk
- * is full or a sync fails (R37, R39): after a power loss it holds everything acknowledged and at
- * most the append in flight, whole; damage it drops only at the very end (where it cannot be told
- * from a torn write) and refuses everywhere else, naming file and offset; a failure is final.
+ * The conformance suite for `Wal` under power loss, corruption, a full disk and failed syncs. After
+ * a power loss the log holds every acknowledged append, and the append in flight either completely
+ * or not at all. Damage at the very end is dropped, because it looks like a torn write. Damage
+ * elsewhere is rejected with its file and offset. A disk error is permanent.
  */
 import { describe } from '@jest/globals';
 import { testsWith } from './bench-test.js';

@@ -1,4 +1,4 @@
-/** A `Directory` over another one that counts every step and can fail any of them. */
+/** A `Directory` wrapper that records every operation and can fail any of them. */
 import type { StorageDone, WalError } from '@cashe/host';
 import type { Directory, DiskFile, FileDone } from '../../../src/wal/disk.js';
 import { systemError } from '../../../src/wal/errors.js';
@@ -7,16 +7,16 @@ export type FaultyStep = 'create' | 'write' | 'datasync' | 'rename' | 'unlink' |
 
 /** Shared by all files and folders of one disk. */
 export class Faults {
-  /** What was tried, in order, as step and path. */
+  /** The operations attempted so far, in order, as step and path. */
   readonly tried: string[] = [];
-  /** Files that are open. */
+  /** The number of open files. */
   open = 0;
-  /** Steps under way. */
+  /** The number of operations in flight. */
   busy = 0;
-  /** The code of the error this step is to fail with. */
+  /** Returns the error code with which an operation should fail, or undefined. */
   fault: (step: FaultyStep, path: string) => string | undefined = () => undefined;
 
-  /** Fails `step`, or goes on with `effect`; a failed step has none. */
+  /** Fails `step` without side effects, or runs `effect`. */
   run(
     step: FaultyStep,
     path: string,

@@ -1,4 +1,4 @@
-/** What an implementation keeps its files on: loaded from an image, and read back into one. */
+/** The storage that an implementation under test runs on. It can load and export a disk image. */
 import {
   mkdirSync,
   mkdtempSync,
@@ -18,9 +18,9 @@ import { MemoryDisk } from '../../support/memory-disk.js';
 export type DiskImage = ReadonlyMap<string, Uint8Array>;
 
 export interface Medium {
-  /** Of what was loaded last. */
+  /** The root directory of the last loaded image. */
   readonly root: Directory;
-  /** Replaces every file. Nothing is open. */
+  /** Replaces all files. No file may be open. */
   load(image: DiskImage): Promise<void>;
   image(): DiskImage;
   dispose(): void;
@@ -72,7 +72,8 @@ class FileMedium implements Medium {
     }
     for (const folder of foldersOf(image)) mkdirSync(join(this.#path, folder), { recursive: true });
     for (const [path, bytes] of image) {
-      // In place where possible: ext4 flushes a file that is truncated and written again.
+      // Overwrite in place if possible, because ext4 flushes a file that is truncated and
+      // rewritten.
       const flag = sizes.get(path) === bytes.length ? 'r+' : 'w';
       writeFileSync(join(this.#path, path), bytes, { flag });
     }
@@ -100,7 +101,7 @@ function foldersOf(image: DiskImage): ReadonlySet<string> {
 
 export const memoryMedium: MediumFactory = async () => new MemoryMedium();
 
-/** Real files, written by libuv's pool: thousands of reopenings need no thread each. */
+/** Real files, written through libuv's pool to avoid starting a thread for each reopen. */
 export const fileMedium: MediumFactory = async () => {
   const path = mkdtempSync(join(tmpdir(), 'cashe-conformance-'));
   const { root } = await openNodeDisk(path, { syncWorker: undefined });

@@ -1,16 +1,16 @@
 /**
- * Every disk a power loss may leave behind: a run is stopped before each of its steps, and of what
- * was not synced then (4-KiB pages, names, file lengths) every subset survives. A subset is what
- * any order of writing back leaves half way, so all orders are covered.
+ * Enumerates the disk states that a power loss can leave. A run is stopped before each of its
+ * steps, and every subset of the unsynced changes (4 KiB pages, names, file lengths) survives. This
+ * covers every order in which the kernel could write them back.
  */
 import { createHash } from 'node:crypto';
 import { MemoryDisk } from '../../support/memory-disk.js';
 import type { DiskImage } from './medium.js';
 
-/** Up to this many unsynced things every subset is tried: 2^6 disks. */
+/** With up to this many unsynced changes, all subsets are tried (2^6 disk states). */
 const EVERY_SUBSET_CHOICES_MAX = 6;
 
-/** Every disk a reboot may find, each once. */
+/** The distinct disk states that a restart may find. */
 export function powerLosses(disk: MemoryDisk): DiskImage[] {
   const found = new Map<string, DiskImage>();
   const take = (choices: readonly boolean[], otherwise: boolean): number => {
@@ -34,7 +34,7 @@ export function powerLosses(disk: MemoryDisk): DiskImage[] {
     }
     return [...found.values()];
   }
-  // More: each alone, all but each, the first few, all but the first few.
+  // With more changes, try each one alone, all but each one, every prefix and every suffix.
   for (let one = 0; one < count; one += 1) {
     for (const survives of [true, false]) {
       take([...Array.from({ length: one }, () => !survives), survives], !survives);
@@ -49,13 +49,13 @@ export function powerLosses(disk: MemoryDisk): DiskImage[] {
 
 export interface Stopped<T> {
   readonly disk: MemoryDisk;
-  /** Where the run was when the disk stopped. */
+  /** The run's progress when the disk stopped. */
   readonly progress: T;
 }
 
 /**
- * Runs `run` on a disk that stops before step n, for every n up to the run's end. `run` notes in
- * `progress` how far it got. The last one given stopped after the whole run.
+ * Repeats `run` on a disk that stops before step n, for every n. `run` records how far it got in
+ * `progress`. The last result is from a disk that stopped after the whole run.
  */
 export async function* stoppedEverywhere<T>(
   blank: () => T,

@@ -1,4 +1,4 @@
-/** One implementation of the `Wal` port on one medium, and the questions the suite asks it. */
+/** The test fixture for one `Wal` implementation on one medium, with the suite's shared checks. */
 import { expect } from '@jest/globals';
 import { StorageError } from '../../../src/wal/errors.js';
 import { MemoryDisk } from '../../support/memory-disk.js';
@@ -22,13 +22,13 @@ export interface WalImplementation {
   readonly bits: readonly number[];
 }
 
-/** A log after one of its steps: what it says, and its files. */
+/** A WAL's contents and files after one step of a history. */
 export interface Stage {
   readonly said: string;
   readonly image: DiskImage;
 }
 
-/** A damaged byte of what one append wrote. */
+/** One corrupted byte within the range that an append wrote. */
 interface DamagedByte extends ChangedRange {
   readonly at: number;
   readonly isLast: boolean;
@@ -58,7 +58,7 @@ export class WalBench {
     const stages: Stage[] = [];
     const disk = new MemoryDisk();
     await writeHistory(this.open, disk.root, history, { acknowledged: 0 }, async (wal) => {
-      // What runs beside appends (the next segment) ends first.
+      // Let the background preallocation of the next segment finish first.
       await new Promise((resolve) => setImmediate(resolve));
       stages.push({ said: await observe(wal), image: disk.image() });
     });
@@ -72,7 +72,7 @@ export class WalBench {
     return [before, after];
   }
 
-  /** What the log on `image` says, or why it does not open. */
+  /** Opens the WAL on `image` and returns its contents, or the error. */
   async reopened(image: DiskImage): Promise<string | StorageError> {
     await this.medium.load(image);
     try {
@@ -86,7 +86,7 @@ export class WalBench {
     }
   }
 
-  /** Opens what a power loss left, goes on, and opens again. */
+  /** Opens the image left by a power loss, appends to it, and reopens it. */
   async expectRecovery(image: DiskImage, allowed: readonly string[]): Promise<void> {
     await this.medium.load(image);
     const wal = await this.open(this.medium.root, 2);
@@ -101,7 +101,9 @@ export class WalBench {
     await closeWal(again);
   }
 
-  /** Recovers from every disk a power loss during `history` leaves; returns how many differ. */
+  /**
+   * Recovers from every state that a power loss during `history` can leave. Returns their count.
+   */
   async losePower(history: readonly HistoryStep[]): Promise<number> {
     const blank: Stage = { said: '[]', image: EMPTY_IMAGE };
     const stages = await this.stagesOf(history);
@@ -121,14 +123,14 @@ export class WalBench {
     return seen.size;
   }
 
-  /** Harmless, refused with the place, or (at the end of the log only) the last step is gone. */
+  /** Damage must be harmless, be rejected with its location, or drop only the log's last step. */
   async expectSound(
     image: DiskImage,
     stages: readonly Stage[],
     place: DamagedByte,
   ): Promise<'harmless' | 'refused' | 'dropped'> {
     const found = await this.reopened(image);
-    // Thousands of times: `expect` only says what is wrong.
+    // This runs thousands of times, so call the slow `expect` only on a mismatch.
     if (found instanceof StorageError) {
       const { kind, file, offset, message } = found;
       const isNamed = file.endsWith(place.path) && message.includes(file);

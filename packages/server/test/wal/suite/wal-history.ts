@@ -1,6 +1,6 @@
 /**
- * A small log, written step by step, and what it must say after each step. The suite compares what
- * a reopened log says with these: it knows nothing of the format.
+ * Small WAL histories, and a text dump of a WAL's contents. The suite compares dumps before and
+ * after reopening, so it does not depend on the on-disk format.
  */
 import type { GroupRecords, Wal } from '@cashe/host';
 import type { Directory } from '../../../src/wal/disk.js';
@@ -15,12 +15,12 @@ import {
   texts,
 } from '../../support/wal.js';
 
-/** Blocks of the suite: up to four pages. */
+/** The suite's blocks take up to four pages. */
 export const SUITE_BLOCK_BYTES_MAX = 12 * 1024;
-/** Small, so that the history needs several. */
+/** Small enough that a history spans several segments. */
 export const SUITE_SEGMENT_BYTES = 8 * 4096;
 
-/** How the implementation is opened; `seed` feeds whatever is random in it. */
+/** Opens the implementation under test. `seed` seeds its randomness. */
 export type OpenWal = (root: Directory, seed: number) => Promise<Wal>;
 
 export interface HistoryStep {
@@ -66,27 +66,27 @@ export const LONG_HISTORY: readonly HistoryStep[] = [
   step(records(0, { entries: entries(10, 2, 3) })),
 ];
 
-/** What a log says, as text; how far its start was deleted is its own business. */
+/** Dumps a WAL's contents as text, omitting compacted entries, which it may or may not retain. */
 export async function observe(wal: Wal): Promise<string> {
   const said: unknown[] = [];
   for (const log of [...wal.groupLogs()].sort((a, b) => a.group - b.group)) {
     const { firstIndex, snapshot, ...rest } = log;
     const from = (snapshot?.meta.lastIncludedIndex ?? 0) + 1;
     if (firstIndex > from) throw new Error(`group ${log.group} lacks entries from ${from} on`);
-    // `replacesLog` told what to do with the log then; it is no state.
+    // `replacesLog` is an instruction for the append and not part of the state.
     const { meta, file } = snapshot ?? {};
     said.push({ ...rest, meta, file, entries: texts(await readAll(wal, log.group, from)) });
   }
   return JSON.stringify(said, undefined, 1);
 }
 
-/** What an append-in-progress may have reached: everything acknowledged, perhaps the next step. */
+/** The progress of a history. After a crash, the step after the acknowledged ones may exist too. */
 export interface Progress {
   /** Steps acknowledged. */
   acknowledged: number;
 }
 
-/** Opens a log and writes the history; closes it unless the disk stops before. */
+/** Opens a WAL, writes the history, and closes the WAL unless the disk stops first. */
 export async function writeHistory(
   open: OpenWal,
   root: Directory,
@@ -105,5 +105,5 @@ export async function writeHistory(
   await closeWal(wal);
 }
 
-/** A step any log can take: a group that no history has. */
+/** A step that is valid after any history, because it uses a new group. */
 export const ONE_MORE: GroupRecords = records(9, { hardState: hardState(7), ...FOUNDED });
