@@ -1,4 +1,4 @@
-/** Nodes inside another program: for tests, and for programs that bring their own cluster. */
+/** The embedding API, which runs nodes inside another program, such as a test or an application. */
 
 import { join as joinPath } from 'node:path';
 import type { AccessPolicy } from '@cashe/codec';
@@ -23,8 +23,8 @@ type Camel<Name extends string> = Name extends `${infer Head}_${infer Rest}`
 type Replicated = CacheValues & SettingOptions<'cluster'>;
 
 /**
- * What a cluster is founded with: `capacity`, `maxBytes` and all else that is replicated, by the
- * ends of the keys that files have.
+ * The cluster-wide settings used at bootstrap, such as `capacity` and `maxBytes`. Each name is the
+ * config key without its section, in camel case.
  */
 export type EmbeddedSettings = {
   readonly [Key in keyof Replicated as Key extends `${string}.${infer Name}`
@@ -32,51 +32,51 @@ export type EmbeddedSettings = {
     : never]?: Replicated[Key];
 };
 
-/** Options of an embedded node; what is left out is as on the command line. */
+/** Options of an embedded node. Omitted options have the same defaults as on the command line. */
 export interface EmbeddedNodeOptions extends EmbeddedSettings {
-  /** Default raft0. */
+  /** The node id. Default: raft0. */
   readonly id?: string;
-  /** Client port, HOST:PORT; port 0 takes a free one. Default :3000, on loopback. */
+  /** The client address, HOST:PORT. Port 0 picks a free port. Default: :3000 on loopback. */
   readonly listen?: string;
-  /** Peer port, HOST:PORT. Default :4000, on loopback. */
+  /** The Raft address, HOST:PORT. Default: :4000 on loopback. */
   readonly raftListen?: string;
   readonly advertise?: string;
   readonly advertiseRaft?: string;
-  /** Client address of any member to join through. */
+  /** The client address of any member to join through. */
   readonly join?: string;
-  /** The founders, or `config`: their file. */
+  /** The cluster's initial members. They can also be listed in the `config` file. */
   readonly founders?: readonly Founder[];
   readonly config?: string;
-  /** Default ./data/<id>. */
+  /** Default: ./data/<id>. */
   readonly dataDir?: string;
-  /** `ID=HOST:PORT`: how this node dials a peer. */
+  /** Overrides of the addresses that this node dials for peers, each as `ID=HOST:PORT`. */
   readonly peerRoutes?: readonly string[];
   readonly rejoin?: boolean;
   readonly leaveOnExit?: boolean;
-  /** Bound of a graceful stop, ms. Default 10,000. */
+  /** The time limit for a graceful shutdown. Default: 10,000 ms. */
   readonly drainMs?: number;
   /** PEM files. Default: no TLS. */
   readonly tls?: EmbeddedTls;
-  /** REST, HOST:PORT. Default: none. */
+  /** The REST address, HOST:PORT. Default: no REST. */
   readonly rest?: string;
-  /** Health and metrics, HOST:PORT. Default: on the REST port. */
+  /** The address for health checks and metrics, HOST:PORT. Default: the REST port. */
   readonly metrics?: string;
   readonly restClientAuth?: ClientAuth;
   /** Further names accepted in the Host header of HTTP requests. */
   readonly allowedHosts?: readonly string[];
   /** Web origins whose pages may send HTTP requests. Default: none. */
   readonly trustedOrigins?: readonly string[];
-  /** Serve the routes of the systems that Cashe replaces, too. */
+  /** Also serve the REST routes of raft-cache, minicache and minicacher. */
   readonly compat?: boolean;
-  /** What a cluster that this node founds starts with. */
+  /** The initial access policy, used if this node bootstraps a cluster. */
   readonly access?: Partial<AccessPolicy>;
-  /** What the log has with `audit: true`. Default: denials. */
+  /** Which events are written to the log as audit records (`audit: true`). Default: denials. */
   readonly audit?: AuditLevel;
-  /** Start blank and wait until a member adds this node. */
+  /** Instead of bootstrapping or joining, wait until a member adds this node. */
   readonly waitForJoin?: boolean;
-  /** Serve without TLS beyond this machine. */
+  /** Allow non-loopback addresses without TLS. */
   readonly insecure?: boolean;
-  /** Where log lines go. Default: nowhere. */
+  /** The logger. Default: no logging. */
   readonly log?: Logger;
   readonly tuning?: NodeTuning;
 }
@@ -124,7 +124,7 @@ const replicatedKeys: readonly OptionKey[] = optionKeys.filter(
   (key) => optionSpecs[key].replicated === true,
 );
 
-/** `cache.max_bytes` is `maxBytes`. */
+/** Converts a config key to its embedding name: `cache.max_bytes` becomes `maxBytes`. */
 function settingName(key: OptionKey): string {
   return key.slice(sectionOf(key).length + 1).replace(/_[a-z]/g, (at) => at[1]!.toUpperCase());
 }
@@ -137,9 +137,10 @@ function checkNames(options: EmbeddedNodeOptions): void {
 }
 
 /**
- * Starts a node in this process; several may run in one, each with its own data directory.
- * Resolves once its ports are bound, rejects when it cannot start (ConfigError, StorageError,
- * AddressInUseError, AdmissionError). `ready` of the result settles when it first serves.
+ * Starts a node in this process. Each node in a process needs its own data directory. Resolves once
+ * the ports are bound, and rejects if the node cannot start (ConfigError, StorageError,
+ * AddressInUseError or AdmissionError). The result's `ready` promise resolves when the node first
+ * serves requests.
  */
 export function startNode(options: EmbeddedNodeOptions): Promise<RunningNode> {
   checkNames(options);
@@ -187,10 +188,10 @@ const SILENT: Logger = { error: ignore, warn: ignore, info: ignore, debug: ignor
 
 /** Options of a cluster in one process. */
 export interface EmbeddedClusterOptions extends EmbeddedSettings {
-  /** Every one of them is started here; or `config`: their file. */
+  /** The initial members, which are all started. They can also be listed in the `config` file. */
   readonly founders?: readonly Founder[];
   readonly config?: string;
-  /** Data go to `dataDir`/<id>. */
+  /** Each node stores its data in `dataDir`/<id>. */
   readonly dataDir: string;
   readonly log?: Logger;
   readonly tuning?: NodeTuning;
@@ -204,7 +205,7 @@ export interface RunningCluster {
   stop(): Promise<void>;
 }
 
-/** Starts every founder in this process; resolves when all of them serve. */
+/** Starts all initial members in this process, and resolves when all of them are serving. */
 export async function startCluster(options: EmbeddedClusterOptions): Promise<RunningCluster> {
   checkNames(options);
   const { dataDir, ...common } = options;
@@ -225,7 +226,9 @@ export async function startCluster(options: EmbeddedClusterOptions): Promise<Run
   return { nodes, endpoints: nodes.map((node) => node.clientAddress), stop };
 }
 
-/** Throws ConfigError for a file that names no founders, or none of whose rules hold. */
+/**
+ * Reads the initial members from a config file. Throws ConfigError if it is invalid or has none.
+ */
 function foundersOf(config: string | undefined): readonly Founder[] {
   const file = config === undefined ? [] : [readConfigFile(config)];
   const { founders } = resolveOptions(file, { terminal: false }).options;
@@ -233,7 +236,7 @@ function foundersOf(config: string | undefined): readonly Founder[] {
   const place = config === undefined ? {} : { file: config };
   throw new ConfigError(
     { key: 'cluster.genesis', ...place },
-    'names the nodes to start, and is missing',
+    'is missing: it must list the nodes to start',
   );
 }
 
@@ -241,5 +244,5 @@ async function served(node: RunningNode): Promise<void> {
   const reason = await Promise.race([node.ready.then(() => undefined), node.closed]);
   if (reason === undefined) return;
   const detail = reason.kind === 'failed' ? `: ${reason.message}` : '';
-  throw new Error(`node ${node.id} ended before it served (${reason.kind})${detail}`);
+  throw new Error(`node ${node.id} stopped before it was ready (${reason.kind})${detail}`);
 }

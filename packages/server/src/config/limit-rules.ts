@@ -1,4 +1,4 @@
-/** The rules between the times of Raft (R7), the bounds of its log (R6) and those of clients. */
+/** Consistency rules between the Raft timeouts, the log size limits and the client limits. */
 import { deriveLimits, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import { withFallback } from './fallback.js';
 import type { OptionKey } from './schema.js';
@@ -23,7 +23,7 @@ const timeKeys = [
   'raft.election_ms_max',
 ] as const;
 
-/** What keeps elections rare while a leader lives, and quick when it does not (R7). */
+/** Rules that avoid needless elections under a live leader, and split votes after a failure. */
 function* timingErrors(options: Stated): Generator<Broken> {
   const tick = withFallback(options, 'raft.tick_ms');
   for (const key of timeKeys) {
@@ -38,19 +38,19 @@ function* timingErrors(options: Stated): Generator<Broken> {
   if (stickiness < 2 * heartbeat) {
     const text =
       `raft.stickiness_ms (${stickiness}) must be two heartbeats or more ` +
-      `(raft.heartbeat_ms is ${heartbeat}): one late heartbeat would let others campaign`;
+      `(raft.heartbeat_ms is ${heartbeat}): one late heartbeat could start an election`;
     yield { key: blamed(options, 'raft.stickiness_ms', 'raft.heartbeat_ms'), text };
   }
   if (min < stickiness) {
     const text =
       `raft.election_ms_min (${min}) must not be below raft.stickiness_ms (${stickiness}): ` +
-      'whoever campaigned earlier would get no votes';
+      'an earlier election would get no votes';
     yield { key: blamed(options, 'raft.election_ms_min', 'raft.stickiness_ms'), text };
   }
   if (max < min + heartbeat) {
     const text =
-      `raft.election_ms_max (${max}) must be at least raft.election_ms_min (${min}) and a ` +
-      `heartbeat (${heartbeat}): candidates that draw like times split the votes`;
+      `raft.election_ms_max (${max}) must be at least raft.election_ms_min (${min}) plus a ` +
+      `heartbeat (${heartbeat}): similar election timeouts cause split votes`;
     yield { key: blamed(options, 'raft.election_ms_max', 'raft.election_ms_min'), text };
   }
 }
@@ -83,8 +83,8 @@ function* logErrors(options: Stated): Generator<Broken> {
 const pageBytes = 4096;
 
 /**
- * R6: what waits to be proposed fits into the memory tail beside the largest entry, or it would
- * wait although the log is idle. Undefined: it does.
+ * The in-memory log tail must hold the proposal queue plus the largest entry. Otherwise proposals
+ * could block while the log is idle. Returns an error message, or undefined.
  */
 export function tailError(
   sizes: { readonly tailBytesMax: number; readonly proposalBytesMax: number },
@@ -99,7 +99,7 @@ export function tailError(
   );
 }
 
-/** A bound on one thing must not be above the bound on all of them. */
+/** Pairs of limits in which the first must not exceed the second. */
 const ordered = [
   ['limits.stream_bytes_max', 'limits.total_bytes_max'],
   ['limits.connection_bytes_max', 'limits.held_bytes_max'],
@@ -114,7 +114,7 @@ function* clientErrors(options: Stated): Generator<Broken> {
   }
 }
 
-/** Of two options that do not fit, the one that was stated; where both were, the first. */
+/** Picks which of two conflicting options to report: the one that was set, or else the first. */
 function blamed(options: Stated, first: OptionKey, second: OptionKey): OptionKey {
   return options[first] === undefined && options[second] !== undefined ? second : first;
 }

@@ -1,4 +1,4 @@
-/** From sources of values to the options of a node: precedence, then the rules between options. */
+/** Resolves option sources into a node's options: applies precedence, validation and defaults. */
 import { changeableSettings, settingRules } from '@cashe/codec';
 import { hostConfig } from '@cashe/host';
 import type { z } from 'zod';
@@ -22,18 +22,18 @@ import { type OptionKey, type OptionValues, optionKeys, optionSpecs } from './sc
 import type { Given, Source, Stated } from './source.js';
 
 interface Surroundings {
-  /** The log goes to a terminal. */
+  /** True if the log goes to a terminal. */
   readonly terminal: boolean;
-  /** Of the node; undefined: more than enough. */
+  /** The node's memory. Undefined means unlimited. */
   readonly memoryBytes?: number;
 }
 
-/** Where a stated value came from. */
+/** The source and location of a configured value. */
 export interface Origin extends ConfigPlace {
   readonly from: Given['from'];
 }
 
-/** The options, what of them was stated, and where. */
+/** The resolved options, the values that were set explicitly, and their sources. */
 export interface Resolved {
   readonly options: NodeOptions;
   readonly stated: Stated;
@@ -41,8 +41,8 @@ export interface Resolved {
 }
 
 /**
- * Earlier sources win; what none states is the default. Every stated value is checked, also one
- * that another source overrides. Throws the first ConfigError.
+ * Earlier sources take precedence, and unset options get their defaults. Every value is validated,
+ * even if another source overrides it. Throws the first ConfigError.
  */
 export function resolveOptions(sources: readonly Source[], around: Surroundings): Resolved {
   const read = readSources(sources);
@@ -51,12 +51,12 @@ export function resolveOptions(sources: readonly Source[], around: Surroundings)
   return { ...read, options: nodeOptions(read.stated, around) };
 }
 
-/** All that is wrong with the values, and when each of them is right, with them together. */
+/** Returns all errors in individual values or, if there are none, all cross-option errors. */
 export function configErrors(sources: readonly Source[]): ConfigError[] {
   const read = readSources(sources);
   if (read.errors.length > 0) return read.errors;
   const { 'node.id': id, 'cluster.genesis': founders = [] } = read.stated;
-  // One file serves all founders: without an id it is checked for each of them.
+  // All initial members share one file, so without a node id check it for each of them.
   const ids = id === undefined ? founders.map((one) => one.id) : [id];
   const nodes = ids.length === 0 ? [read.stated] : ids.map(withId(read.stated));
   const errors = nodes.flatMap((stated) => brokenRules({ ...read, stated }));
@@ -97,7 +97,7 @@ function readSources(sources: readonly Source[]): Read {
   return { stated, origins, winners, errors };
 }
 
-/** `listen.host` is the host of what states only a port. */
+/** Applies `listen.host` to the listen addresses that have only a port. */
 function stateHost(stated: Stated): void {
   const { 'listen.host': host } = stated;
   if (host === undefined) return;
@@ -108,8 +108,8 @@ function stateHost(stated: Stated): void {
 }
 
 /**
- * minicacher has no port for Cashe's clients, and its files are for several nodes on one machine:
- * that port follows from the one for nodes.
+ * Derives the client port from the Raft port for minicacher configurations. They have no client
+ * port, and a fixed default would collide when several nodes share a machine.
  */
 function stateClientPort(stated: Stated, winners: Map<OptionKey, Given>): void {
   const { 'listen.client': client, 'listen.raft': raft, 'http.rest': rest } = stated;
@@ -132,7 +132,7 @@ function assign<K extends OptionKey>(stated: Stated, key: K, given: Given): Conf
     stated[key] = parsed.data;
     return [];
   }
-  // A misspelt key is also a missing one: what was written comes first.
+  // A misspelled key also causes a missing-key error. Report the misspelling first.
   const issues = parsed.error.issues.toSorted((a, b) => rank(a) - rank(b));
   return issues.map(({ path, message, ...issue }) => {
     const inside = issue.code === 'unrecognized_keys' ? issue.keys.slice(0, 1) : [];
@@ -201,8 +201,8 @@ function nodeOptions(stated: Stated, around: Surroundings): NodeOptions {
 }
 
 /**
- * Client certificates are required unless something else is stated: until an access policy is set
- * every principal reads and writes, so encryption alone keeps nobody out.
+ * Client certificates are required by default. Until an access policy is set, every principal can
+ * read and write, so encryption alone would keep no one out.
  */
 function tlsOptions(stated: Stated): TlsOptions | undefined {
   const id = withFallback(stated, 'node.id');
@@ -224,7 +224,7 @@ function httpOptions(stated: Stated, tls: TlsOptions | undefined): HttpOptions {
       allowedHosts: withFallback(stated, 'http.allowed_hosts'),
       trustedOrigins: withFallback(stated, 'http.trusted_origins'),
     },
-    // As on the client port: REST must not open a door that is shut there.
+    // Default to the gRPC port's mode, so that REST cannot bypass client authentication.
     clientAuth: stated['http.client_auth'] ?? tls?.clientAuth ?? 'none',
   };
 }

@@ -61,11 +61,11 @@ describe('a variable', () => {
     [{ CASHE_LOG_LEVEL: 'loud' }, 'CASHE_LOG_LEVEL: must be one of error, warn, info, debug'],
     [
       { CASHE_NODE_ID: 'a', DCACHE_NODE_ID: 'b' },
-      'DCACHE_NODE_ID: CASHE_NODE_ID states the same option differently',
+      'DCACHE_NODE_ID: CASHE_NODE_ID sets the same option to a different value',
     ],
     [
       { CASHE_LOG_LEVEL: 'info', CASHE_LOGGING_LEVEL: 'warn' },
-      'CASHE_LOGGING_LEVEL: CASHE_LOG_LEVEL states the same option differently',
+      'CASHE_LOGGING_LEVEL: CASHE_LOG_LEVEL sets the same option to a different value',
     ],
     [{ CASHE_CLUSTER_GENESIS: '[' }, 'CASHE_CLUSTER_GENESIS: is not YAML or JSON'],
     [{ CASHE_CLUSTER_GENESIS: '[{"id":"a"}]' }, 'CASHE_CLUSTER_GENESIS[0].client: is missing'],
@@ -95,13 +95,13 @@ describe('an unknown variable', () => {
     [
       'CASHE_TLS_CRT',
       'c',
-      'CASHE_TLS_CRT in the environment is no option; did you mean CASHE_TLS_CERT?',
+      'CASHE_TLS_CRT in the environment is not an option; did you mean CASHE_TLS_CERT?',
     ],
-    ['CASHE_SOMETHING_ELSE', 'c', 'CASHE_SOMETHING_ELSE in the environment is no option'],
+    ['CASHE_SOMETHING_ELSE', 'c', 'CASHE_SOMETHING_ELSE in the environment is not an option'],
     [
       'DCACHE_NODE_IDD',
       'c',
-      'DCACHE_NODE_IDD in the environment is no option; did you mean DCACHE_NODE_ID?',
+      'DCACHE_NODE_IDD in the environment is not an option; did you mean DCACHE_NODE_ID?',
     ],
   ])('%s causes a warning that suggests the closest name', (name, value, warning) => {
     expect(load({ [name]: value }).warnings).toEqual([warning]);

@@ -90,7 +90,7 @@ describe('an invalid file is rejected with a one-line error', () => {
     ['log:\n  qqq: 3\n', 'x.yaml:2: log.qqq: unknown key (keys here: level, format)'],
     ['log: 3\n', 'x.yaml:1: log: must be a map of keys to values'],
     ['- log\n', 'x.yaml:1: must be a map of keys to values'],
-    ['log:\n  3: x\n', 'x.yaml:2: log: has a key that is not a word: 3'],
+    ['log:\n  3: x\n', 'x.yaml:2: log: has a key that is not a string: 3'],
     ['a: 1\nb: [', 'x.yaml:2: '],
     ['log:\n  level: *q\n', 'x.yaml:2: log.level: Unresolved alias'],
     ['node: *q\n', 'x.yaml:1: node: must be a map of keys to values'],
@@ -125,7 +125,7 @@ describe('an invalid file is rejected with a one-line error', () => {
     ],
     [
       founders('a'),
-      /x\.yaml:5: cluster\.genesis\[2\]: must be a founder: \{ id, client, raft, rest \}/,
+      /x\.yaml:5: cluster\.genesis\[2\]: must be an initial member: \{ id, client, raft, rest \}/,
     ],
     [founders('id: c'), /x\.yaml:5: cluster\.genesis\[2\]\.client: is missing: must be HOST:PORT/],
     [
@@ -189,7 +189,7 @@ describe('a file on disk', () => {
   });
 
   it('that is empty is rejected', () => {
-    const empty = 'ConfigError: x.yaml: is empty; state an option there, or name no file';
+    const empty = 'ConfigError: x.yaml: is empty; add an option or start without a config file';
     expect(errorOf(() => parseConfig('\n \n', 'x.yaml'))).toBe(empty);
   });
 
@@ -221,9 +221,9 @@ raft: { port: 7000 }
   });
 
   it.each([
-    ['log: { level: warn }\nlogging: { level: warn }', 'x.yaml:2: logging.level: is another name'],
-    ['cluster:\n  join_addr: "h:1"\n  join: "h:1"', 'x.yaml:3: cluster.join: is another name of'],
-    ['http: { rest: ":1", port: 1 }', 'x.yaml:1: http.port: is another name of http.rest'],
+    ['log: { level: warn }\nlogging: { level: warn }', 'x.yaml:2: logging.level: is an alias'],
+    ['cluster:\n  join_addr: "h:1"\n  join: "h:1"', 'x.yaml:3: cluster.join: is an alias of'],
+    ['http: { rest: ":1", port: 1 }', 'x.yaml:1: http.port: is an alias of http.rest'],
   ])('is rejected when set under two names: %j', (yaml, message) => {
     expect(errorOf(() => parseConfig(yaml, 'x.yaml'))).toContain(message);
   });

@@ -25,8 +25,8 @@ describe('the printed configuration', () => {
         ' data_dir: ./data/n # default',
         ' raft: :7 # flag --raftaddr',
         ' capacity: 5 # x.yaml:2',
-        ' # max_bytes: (default: what the memory of every founder has room for when founding)',
-        ' # join_addr: (default: none: without founders, found a one-node cluster)',
+        ' # max_bytes: (default: sized to the memory of the initial members at bootstrap)',
+        ' # join_addr: (default: none: without cluster.genesis, bootstrap a one-node cluster)',
         ' level: warn # x.yaml:3 log.level',
       ]),
     );

@@ -52,7 +52,7 @@ describe('the example file', () => {
     const end = following.findIndex((line) => !line.startsWith('  #   '));
     const block = [lines[at], ...following.slice(0, end)].map((line) => line?.replace('# ', ''));
     const text = `${sectionOf(key)}:\n${block.join('\n')}\n`.replace(
-      '<64 of 0-9 a-f>',
+      '<64 hex digits>',
       'a'.repeat(64),
     );
     const { source, errors } = examineConfig(text, 'x.yaml');
@@ -65,9 +65,11 @@ describe('the example file', () => {
 describe('the table', () => {
   it('explains that more nodes add capacity', () => {
     for (const key of ['cache.capacity', 'cache.max_bytes'] as const) {
-      expect(optionSpecs[key].help).toMatch(/one node.*more nodes than copies hold more/);
+      expect(optionSpecs[key].help).toMatch(
+        /one node.*nodes beyond the replication factor add capacity/,
+      );
     }
-    expect(optionSpecs['cluster.groups'].help).toContain('splits its groups by itself');
+    expect(optionSpecs['cluster.groups'].help).toContain('splits its shards automatically');
   });
 
   it('has a title for every section and a default or example for every option', () => {

@@ -182,8 +182,8 @@ describe('a host beyond loopback', () => {
     ['listen.client', 'myhost:3000', '--listenaddr'],
   ])('%s=%s is rejected without --insecure', (key, address, flag) => {
     expect(errorOf(() => resolve({ [key]: address }))).toBe(
-      `ConfigError: ${flag}: ${address} is not loopback, and without TLS whoever reaches it may ` +
-        'read and write; use 127.0.0.1 or no host, turn TLS on, or allow it with --insecure',
+      `ConfigError: ${flag}: ${address} is not loopback, and without TLS anyone who can reach it ` +
+        'can read and write; use 127.0.0.1 or no host, turn TLS on, or allow it with --insecure',
     );
     expect(errorOf(() => resolve({ [key]: address, 'listen.insecure': true }))).toBe(
       'nothing was thrown',
@@ -194,7 +194,10 @@ describe('a host beyond loopback', () => {
 describe('--wait-for-join', () => {
   it.each([
     [{ 'cluster.wait_for_join': true, 'cluster.join_addr': ':1' }, /--wait-for-join: contradicts/],
-    [{ 'node.id': 'b', 'cluster.wait_for_join': true }, /--wait-for-join: .* names b as a founder/],
+    [
+      { 'node.id': 'b', 'cluster.wait_for_join': true },
+      /--wait-for-join: .* names b as an initial member/,
+    ],
   ])('conflicts with bootstrapping or joining: %j', (given, message) => {
     expect(errorOf(() => resolve(given, founders('127.0.0.1')))).toMatch(message);
   });

@@ -298,10 +298,10 @@ describe('invalid entries', () => {
     ['a read among writes', /op 0/, 'normal', read],
     ['a no-op that holds something', /no-op/, 'noop', sound],
     ['a configuration of other bytes', /configuration/, 'configuration', sound],
-    ['nobody who votes', /without voters/, 'configuration', configurationCodec.encode(nobody)],
+    ['no voters', /has no voters/, 'configuration', configurationCodec.encode(nobody)],
     [
       'a member that votes and learns',
-      /replica 2 votes and learns/,
+      /replica 2 is both a voter and a learner/,
       'configuration',
       configurationCodec.encode({ ...configuration, learners: [2] }),
     ],

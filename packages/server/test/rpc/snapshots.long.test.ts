@@ -194,7 +194,7 @@ describe('a snapshot', () => {
     await until(() => results.length === 1, 'the refusal');
     expect(results).toEqual([false]);
     await until(() => source.closed === 1, 'the source to be closed');
-    expect(one.logger.lines.some((line) => line.includes('takes no snapshot'))).toBe(true);
+    expect(one.logger.lines.some((line) => line.includes('cannot accept a snapshot'))).toBe(true);
   });
 
   it('that cannot be read or stored is not delivered', async () => {

@@ -1,7 +1,7 @@
 /**
- * Goal: `cashe verify` says of every directory whether a node could start from it with everything
- * it acknowledged, names what is wrong, and changes nothing (R39). Method: a node's real directory,
- * copied while the node holds it, as kill -9 leaves it; then damaged.
+ * Tests that `cashe verify` detects whether a node could start from a directory without losing
+ * acknowledged data, names each error, and modifies nothing. Copies a running node's real
+ * directory, which simulates kill -9, and then damages the copy.
  */
 import { createHash } from 'node:crypto';
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
@@ -18,7 +18,7 @@ import { PAGE_BYTES } from '../../src/wal/block.js';
 import { append, hardState, records, writeSnapshot } from '../support/wal.js';
 
 const KIB = 1024;
-/** A block takes a page at least: sixteen appends fill a segment. */
+/** A block takes at least one page, so sixteen appends fill a segment. */
 const SIZES = { segmentBytes: 64 * KIB, walBytesMax: 4096 * KIB, blockBytesMax: 16 * KIB };
 const ENTRY_COUNT = 40;
 const SNAPSHOT_INDEX = 10;
@@ -26,7 +26,7 @@ const COMMIT_INDEX = 38;
 const DIGEST_INDEX = 30;
 
 let home = '';
-/** As it was when the node was killed. */
+/** The directory as it was when the node was killed. */
 let template = '';
 let directory = '';
 let made = 0;
@@ -144,7 +144,7 @@ async function errorsOf(path: string): Promise<string> {
 }
 
 describe('the directory of a node that was killed', () => {
-  it('is sound, and the report says what is in it', async () => {
+  it('is intact, and the report describes its contents', async () => {
     const found = await verifyDirectory(directory);
     expect(found.problems).toEqual([]);
     expect(found.identity?.nodeId).toBe('n1');
@@ -185,7 +185,7 @@ describe('the directory of a node that was killed', () => {
     expect((await check()).problems).toHaveLength(1);
   });
 
-  it('is sound with a torn end, which is counted', async () => {
+  it('is intact with a torn tail, which is reported', async () => {
     const { file, offset } = await tear(2);
     const found = await verifyDirectory(directory);
     expect(found.problems).toEqual([]);
@@ -193,7 +193,7 @@ describe('the directory of a node that was killed', () => {
   });
 });
 
-/** Fills the first free page of a segment as a write does that was not synced. */
+/** Fills a segment's first free page, like a write that was not synced. */
 async function tear(position: number): Promise<{ readonly file: string; readonly offset: number }> {
   const file = await segmentPath(position);
   const bytes = await readFile(file);
@@ -229,12 +229,12 @@ describe('damage', () => {
         await rm(join(directory, 'wal'), { recursive: true });
         await mkdir(join(directory, 'wal'));
       },
-      /wal is damaged at byte 0: the log of a node with an identity is empty/,
+      /wal is damaged at byte 0: the node has an identity but its WAL is missing or empty/,
     ],
     [
       'no log at all',
       () => rm(join(directory, 'wal'), { recursive: true }),
-      /wal is damaged at byte 0: the log of a node with an identity is empty/,
+      /wal is damaged at byte 0: the node has an identity but its WAL is missing or empty/,
     ],
     [
       'a segment that was cut',
@@ -247,7 +247,7 @@ describe('damage', () => {
     [
       'a flipped bit in the snapshot',
       async () => flipBit(await snapshotPath(), 200),
-      /snapshots\/0-0{14}10-\w+\.snapshot is damaged at byte \d+: the CRC does not hold/,
+      /snapshots\/0-0{14}10-\w+\.snapshot is damaged at byte \d+: CRC mismatch/,
     ],
     [
       'a snapshot that is missing',
@@ -259,7 +259,7 @@ describe('damage', () => {
         [
           `a flipped bit in ${name}`,
           () => flipBit(join(directory, name), 14),
-          new RegExp(`/${name} is damaged at byte 0: the CRC does not hold`),
+          new RegExp(`/${name} is damaged at byte 0: CRC mismatch`),
         ] as const,
     ),
     ...['node-uid', 'genesis'].map(
@@ -284,7 +284,7 @@ describe('damage', () => {
   });
 });
 
-describe('entries whose checksums hold', () => {
+describe('invalid entries with valid checksums', () => {
   const places: readonly (readonly [string, (entry: Entry) => Entry, RegExp])[] = [
     [
       'do not decode',
@@ -326,8 +326,8 @@ describe('entries whose checksums hold', () => {
   });
 });
 
-describe('a directory that cannot be judged', () => {
-  it('in use is refused, naming the process, and its lock stays', async () => {
+describe('a directory that cannot be verified', () => {
+  it('in use is rejected, naming the process, and its lock stays', async () => {
     const storage = await Storage.open(directory, SIZES);
     const before = await readdir(directory);
     const message = expect.stringContaining(`is in use by process ${process.pid}`);
@@ -337,7 +337,7 @@ describe('a directory that cannot be judged', () => {
     expect(await errorsOf(directory)).toBe('');
   });
 
-  it('is one that no node made, one that is missing, or a file', async () => {
+  it('includes a foreign directory, a missing path and a file', async () => {
     const other = newPath();
     await mkdir(other);
     await expect(verifyDirectory(other)).rejects.toMatchObject({ kind: 'foreign' });
@@ -348,7 +348,7 @@ describe('a directory that cannot be judged', () => {
   });
 });
 
-it('a node that is no member yet has a sound directory', async () => {
+it('the directory of a node that is not a member yet is intact', async () => {
   const path = newPath();
   await (await Storage.open(path, SIZES)).close();
   const found = await verifyDirectory(path);

@@ -1,10 +1,10 @@
-/** The section `cache`: what the cluster keeps; replicated, stated when it is founded. */
+/** The `cache` section: cluster-wide capacity, eviction, TTL and read settings. */
 import type { OptionSpecs } from '../option.js';
 import { type SettingOptions, settingOption } from '../setting-option.js';
 
 export type CacheValues = SettingOptions<'cache'> & { readonly 'cache.max_value_bytes': number };
 
-/** Its default follows from the machine. */
+/** Drop the constant default: this default depends on the nodes' memory. */
 const { fallback: _, ...maxBytes } = settingOption('bytesMax');
 
 export const cacheOptions: OptionSpecs<CacheValues> = {
@@ -12,16 +12,16 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
     ...settingOption('entriesMax'),
     flag: { name: '--capacity', argument: 'ENTRIES' },
     help:
-      'entries that one node keeps at most, so more nodes than copies hold more; ' +
-      '0 or none: no limit but that of bytes',
+      'maximum number of entries on one node, so nodes beyond the replication factor add ' +
+      'capacity; 0 or none: only max_bytes applies',
   },
   'cache.max_bytes': {
     ...maxBytes,
     flag: { name: '--max-bytes', argument: 'BYTES' },
     help:
-      'memory that one node gives to entries, such as 268435456 or 256MiB, ' +
-      'so more nodes than copies hold more',
-    defaultText: 'what the memory of every founder has room for',
+      'memory limit for the entries on one node, such as 268435456 or 256MiB, ' +
+      'so nodes beyond the replication factor add capacity',
+    defaultText: 'sized to the memory of the initial members',
     example: '256MiB',
   },
   'cache.max_value_bytes': {
@@ -32,7 +32,7 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
   'cache.eviction': {
     ...settingOption('eviction'),
     flag: { name: '--eviction', argument: 'POLICY' },
-    help: 'when full: lru (least recently used keys go) or noeviction (writes are refused)',
+    help: 'when full: lru (evict the least recently used keys) or noeviction (reject writes)',
   },
   'cache.default_ttl_ms': {
     ...settingOption('defaultTtlMs'),
@@ -44,11 +44,11 @@ export const cacheOptions: OptionSpecs<CacheValues> = {
     flag: { name: '--ttl-after-restart', argument: 'MODE' },
     help:
       'after a restart of all nodes: continue (TTLs count the downtime, by the wall clock) or ' +
-      'reset (they start again at full length, as those of locks always do)',
+      'reset (TTLs restart at full length, as lock TTLs always do)',
   },
   'cache.entry_bytes': {
     ...settingOption('entryBytes'),
-    help: 'what an entry counts beside key and value; 28 more with a time to live',
+    help: 'bytes charged per entry in addition to its key and value; 28 more with a TTL',
   },
   'cache.reads': {
     ...settingOption('reads'),

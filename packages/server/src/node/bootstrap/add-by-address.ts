@@ -66,7 +66,7 @@ export async function addByAddress(
   const timeoutMs = Math.min(ASK_MS, remainingMs);
   const found = await answered(ports.introduce(raftAddress, request, timeoutMs));
   if (typeof found === 'string') {
-    return refused(Code.UNAVAILABLE, `no node responds at ${raftAddress} (${found})`);
+    return refused(Code.UNAVAILABLE, `no node answers at ${raftAddress} (${found})`);
   }
   const problem = rejectionOf(found, added, hello.clusterId);
   if (problem !== undefined) return problem;

@@ -1,4 +1,4 @@
-/** The genesis record and a node's identity, as bytes on disk and as what the host needs (R25). */
+/** The genesis record, which holds a cluster's initial state, and a node's identity record. */
 
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
@@ -21,7 +21,7 @@ import { optionNames, optionSpecs } from '../../config/schema.js';
 import { policyMessage, policyOf } from '../../wire/access-policy.js';
 import { settingsMessage, settingsOf } from '../../wire/cluster-settings.js';
 
-/** What a cluster founded by a node that was started so starts with. */
+/** The initial configuration of a cluster that is bootstrapped with these options. */
 export function genesisTerms(
   options: Pick<NodeOptions, 'settings' | 'access' | 'keyGroups'>,
   defaultBytesMax: number,
@@ -33,7 +33,7 @@ export function genesisTerms(
   return { settings, access, groupCount, ...(isStated ? {} : { defaultBytesMax }) };
 }
 
-/** Where nobody stated `bytesMax`, it is what every founder has room for. */
+/** If `bytesMax` is not configured, sets it to a value that fits every initial member's memory. */
 export function fittingTerms(terms: GenesisTerms, rooms: readonly Room[]): GenesisTerms {
   const { defaultBytesMax, settings } = terms;
   if (defaultBytesMax === undefined) return terms;
@@ -41,7 +41,7 @@ export function fittingTerms(terms: GenesisTerms, rooms: readonly Room[]): Genes
   return { ...terms, settings: { ...settings, bytesMax: Math.min(defaultBytesMax, ...told) } };
 }
 
-/** A founder as it was found: replica ids follow from the order. */
+/** An initial member, as discovered during bootstrap. Replica ids are assigned in list order. */
 export interface FoundNode {
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -50,17 +50,17 @@ export interface FoundNode {
   readonly zone: string;
 }
 
-/** What a cluster starts with, beside its founders; they must agree on it. */
+/** A new cluster's initial configuration, on which all initial members must agree. */
 export interface GenesisTerms {
   readonly settings: Settings;
   readonly access: AccessPolicy;
-  /** Group 0 included. */
+  /** The number of groups, including the meta group. */
   readonly groupCount: number;
-  /** Where none was stated: from the memory of the founding node, so nothing to agree on. */
+  /** The default for an unset `bytesMax`. It depends on local memory, so members may differ. */
   readonly defaultBytesMax?: number;
 }
 
-/** The record a new cluster starts from; random where it must be, seeded only in the simulator. */
+/** Encodes a new cluster's genesis record, with a random cluster id and hash seed. */
 export function newGenesisRecord(
   founders: readonly FoundNode[],
   { settings, access, groupCount }: GenesisTerms,
@@ -90,24 +90,24 @@ export interface Genesis {
   readonly groupCount: number;
   readonly settings: Settings;
   readonly bytes: Uint8Array;
-  /** What every replica of a group starts from. */
+  /** The initial state of every replica of `group`. */
   group(group: number): StoreGenesis;
 }
 
-/** Throws when the bytes are no genesis record or one of a newer format. */
+/** Decodes a genesis record. Throws if it is invalid or has an unsupported format version. */
 export function readGenesis(bytes: Uint8Array): Genesis {
   const record = GenesisRecord.decode(bytes);
   if (record.groupCount < 1) throw new Error('the genesis record is incomplete');
   if (record.formatVersion > FORMAT_VERSION) {
     throw new Error(
       `the cluster's log format is ${record.formatVersion}, this release knows ` +
-        `${FORMAT_VERSION}: use a newer one`,
+        `${FORMAT_VERSION}: upgrade this node`,
     );
   }
   if (record.formatVersion < formatOfGroups(record.groupCount)) {
     throw new Error(
-      'the cluster was founded with several groups by an early release that kept all of them on ' +
-        'every node: back it up with that one, and restore it into a new cluster',
+      'the cluster was created with several groups by an early release that kept all of them on ' +
+        'every node: back it up with that release and restore it into a new cluster',
     );
   }
   const settings = settingsOf(record.settings);
@@ -131,7 +131,7 @@ export function readGenesis(bytes: Uint8Array): Genesis {
 export interface Identity {
   readonly nodeId: string;
   readonly replicaId: number;
-  /** Members when the node was admitted; the log says who they are later. */
+  /** The members when this node was admitted. The meta group's log has the current list. */
   readonly members: readonly NodeRecord[];
 }
 
@@ -144,7 +144,7 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
   return NodeIdentity.decode(bytes);
 }
 
-/** Members as AddMember answers them. */
+/** Converts the members in an AddMember response to node records. */
 export function recordsOf(members: readonly Omit<NodeRecord, 'formatVersionMax'>[]): NodeRecord[] {
   return members.map((member) => ({
     nodeId: member.nodeId,
@@ -159,7 +159,7 @@ export function recordsOf(members: readonly Omit<NodeRecord, 'formatVersionMax'>
   }));
 }
 
-/** One sentence for each stated setting that differs from what the cluster has (R25). */
+/** Returns one message for each configured setting that differs from the cluster's value. */
 export function settingDifferences(given: GivenSettings, stored: Settings): readonly string[] {
   const differences = changeableSettings.flatMap((name) => {
     const stated = given[name];
@@ -167,7 +167,7 @@ export function settingDifferences(given: GivenSettings, stored: Settings): read
     const { key } = settingRules[name];
     const change = `change the cluster's with 'cashe config set ${key} ${stated}'`;
     const found = `${flagOf(key)} is ${stated}, but the cluster has ${stored[name]}`;
-    return [`${found}, which counts: leave it out or state the same value here, or ${change}`];
+    return [`${found}, which takes precedence: omit it or set the same value here, or ${change}`];
   });
   const { valueBytesMax = stored.valueBytesMax } = given;
   if (valueBytesMax === stored.valueBytesMax) return differences;

@@ -107,8 +107,8 @@ describe('an initial member', () => {
     await jest.advanceTimersByTimeAsync(1000);
     expect(new Set(one.waits)).toEqual(
       new Set([
-        'founder n2 at 127.0.0.1:4001 (connection refused), ' +
-          'founder n3 at 127.0.0.1:4002 (timed out)',
+        'initial member n2 at 127.0.0.1:4001 (connection refused), ' +
+          'initial member n3 at 127.0.0.1:4002 (timed out)',
       ]),
     );
     one.stop.abort();

@@ -25,7 +25,7 @@ describe('a node that joins through an HTTP address', () => {
       const { port } = stranger.address() as AddressInfo;
       const joiner = await nodes.start({ id: 'b', join: `127.0.0.1:${port}` });
       let reason = '';
-      while (!reason.endsWith('(no client port of a member: it does not speak gRPC)')) {
+      while (!reason.endsWith("(not a member's client port: it does not speak gRPC)")) {
         const { json } = await ask(joiner, 'GET', '/v1/cluster');
         reason = (json as { waiting_for: string }).waiting_for;
       }

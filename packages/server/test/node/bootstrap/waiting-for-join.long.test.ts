@@ -82,7 +82,7 @@ describe('a node that waits to be added', () => {
     const refused = await add('w1', joining.raftAddress);
     expect(refused.json).toMatchObject({
       code: 'INVALID_ARGUMENT',
-      message: 'node w1 does not wait to be added: start it with --wait-for-join',
+      message: 'node w1 is not waiting to be added: start it with --wait-for-join',
     });
     const other = await nodes.one({ id: 'w2' });
     const foreign = await add('w2', other.raftAddress);
@@ -164,7 +164,7 @@ describe('adding a node by its address', () => {
       result: 'refused',
       code: Code.UNAVAILABLE,
       outcome: Outcome.UNKNOWN,
-      message: expect.stringContaining('could not be told (connection refused): ask again'),
+      message: expect.stringContaining('could not notify it (connection refused): try again'),
     });
     admit = () => Promise.resolve();
     expect(await run(1_000)).toMatchObject({ result: 'added' });
@@ -191,7 +191,7 @@ describe('adding a node by its address', () => {
 
   it.each([
     [{ nodeUid: 'x' }, 'has no nodeUid'],
-    [{ clientAddress: 'nowhere' }, 'the address that node w1 tells'],
+    [{ clientAddress: 'nowhere' }, 'node w1 advertises an invalid address'],
     [{ problem: 'settings differ' }, 'node w1: settings differ'],
   ])("validates the node's response: %j", async (told, message) => {
     found = { ...waits, ...told };
@@ -256,8 +256,8 @@ describe('a node that receives an admission', () => {
   it.each([
     [{ nodeId: 'w2' }, 'this is node w1'],
     [{ nodeUid: 'cd'.repeat(16) }, 'this is node w1'],
-    [{ members: [] }, 'the members do not name this node'],
-    [{ replicaId: 3 }, 'the members do not name this node'],
+    [{ members: [] }, 'the member list lacks this node'],
+    [{ replicaId: 3 }, 'the member list lacks this node'],
     [{ genesisRecord: new Uint8Array(0) }, 'the genesis record is incomplete'],
   ])('rejects an admission that is not for it: %j', async (change, message) => {
     persisted = 0;

@@ -86,7 +86,7 @@ describe('the data directory of a node', () => {
       const { wal } = await storage.log({ genesis, identity });
       await append(wal, records(0, { hardState: hardState(7) }));
     });
-    await expect(recovery.run()).rejects.toThrow(/n1 has run meanwhile/);
+    await expect(recovery.run()).rejects.toThrow(/n1 has run since the report was made/);
     expect((await open()).report.isAlone).toBe(false);
     await (await open()).run();
     expect((await open()).report).toMatchObject({ isAlone: true, groups: [{ voters: ['n1'] }] });
