@@ -43,7 +43,7 @@ export function runtimeForNode(
 ): Runtime {
   // Other Node.js versions may not know one of these flags and would fail to start.
   if (!nodeVersion.startsWith('24.')) return { execArgv, env };
-  const stated = `${execArgv.join(' ')} ${env['NODE_OPTIONS'] ?? ''}`.replaceAll('_', '-');
+  const given = `${execArgv.join(' ')} ${env['NODE_OPTIONS'] ?? ''}`.replaceAll('_', '-');
   const isAmple = memoryBytes >= AMPLE_BYTES;
   const options = [
     // Keep V8's compiler and GC threads from taking the event loop's core.
@@ -54,14 +54,12 @@ export function runtimeForNode(
     // Everything they refer to then survives minor GCs, including each op that a follower receives.
     '--no-allocation-site-pretenuring',
     // Buffers count toward the heap limit. A low initial limit causes several major GCs a second.
-    ...(isAmple && !/old-space|heap-size/.test(stated) ? ['--initial-old-space-size=128'] : []),
+    ...(isAmple && !/old-space|heap-size/.test(given) ? ['--initial-old-space-size=128'] : []),
     // Keep the bytecode of rarely run code, so that an election does not wait for recompilation.
     '--no-flush-bytecode',
     '--max-inlined-bytecode-size-cumulative=2400',
   ];
-  const missing = options.filter(
-    (option) => !stated.includes(option.replace(/^--(no-)?|=.*/g, '')),
-  );
+  const missing = options.filter((option) => !given.includes(option.replace(/^--(no-)?|=.*/g, '')));
   return {
     execArgv: [...missing, ...execArgv],
     env: isAmple ? { GLIBC_TUNABLES: MALLOC_TUNABLES, ...env } : env,

@@ -4,7 +4,7 @@ import type { NodeOptions } from './options.js';
 import type { Origin, Resolved } from './resolve.js';
 import { ownEntry } from './rules.js';
 import { type OptionKey, optionKeys, optionSpecs, sectionOf } from './schema.js';
-import type { FounderEntry } from './sections/cluster.js';
+import type { GenesisEntry } from './sections/cluster.js';
 
 /** The effective value of one option. */
 export interface Effective {
@@ -23,7 +23,7 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
     // Show no default for a replicated setting: it applies only when bootstrapping a cluster.
     const fallback = spec.replicated === true ? undefined : spec.fallback;
     const raw: unknown = resolved.stated[key] ?? derived.get(key) ?? fallback;
-    const entryKey = founderValues.get(key);
+    const entryKey = inheritedKeys.get(key);
     const isEntry = entryKey !== undefined && founder?.[entryKey] !== undefined;
     const inherited = isEntry ? resolved.origins.get('cluster.genesis') : undefined;
     const origin = resolved.origins.get(key) ?? inherited;
@@ -32,7 +32,7 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
 }
 
 /** Options that an initial member inherits from its `cluster.genesis` entry unless they are set. */
-const founderValues: ReadonlyMap<OptionKey, keyof FounderEntry> = new Map([
+const inheritedKeys: ReadonlyMap<OptionKey, keyof GenesisEntry> = new Map([
   ['listen.client', 'client'],
   ['listen.raft', 'raft'],
   ['listen.advertise_client', 'client'],

@@ -7,7 +7,7 @@ import { isLoopback, parseAddress } from '../net/address.js';
 import { ConfigError, show } from './errors.js';
 import { isMinicacheSource, minicacheCertificates, RAFT_PORT_OFFSET } from './minicache.js';
 import type { OptionKey } from './schema.js';
-import type { FounderEntry } from './sections/cluster.js';
+import type { GenesisEntry } from './sections/cluster.js';
 import { anyHost } from './sections/listen.js';
 import type { Given, Source } from './source.js';
 
@@ -206,7 +206,7 @@ function minicacherVariables(options: Translation): void {
 
 function minicache(options: Translation, thisHost: string): void {
   const hasNodeList = isMinicacheSource(options.file);
-  const nodes = hasNodeList ? (options.given('cluster.genesis')?.value as FounderEntry[]) : [];
+  const nodes = hasNodeList ? (options.given('cluster.genesis')?.value as GenesisEntry[]) : [];
   const port = addressOf(options.given('listen.client')?.value)?.port ?? 5005;
   // minicache finds its own entry by host name. The port distinguishes nodes on one machine.
   const local = nodes.find(({ client }) => {

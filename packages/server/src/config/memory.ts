@@ -6,14 +6,14 @@ import { totalmem } from 'node:os';
 
 const MIB = 1024 * 1024;
 /** The memory that a busy node needs apart from its data and log tail, including GC lag. */
-const BESIDE_BYTES = 256 * MIB;
+const OVERHEAD_BYTES = 256 * MIB;
 /**
  * Memory needed per byte of `cache.max_bytes`. An incoming snapshot is restored next to the live
  * state (2×), and pages waste up to a quarter through fragmentation (1.25×).
  */
 const BYTES_PER_COUNTED = 2.5;
 /** The minimum budget, so that a node with very little memory still starts. */
-const ROOM_BYTES_MIN = 8 * MIB;
+const BUDGET_BYTES_MIN = 8 * MIB;
 /** Without a container limit, assume a quarter of the machine: three nodes and other programs. */
 const DEFAULT_PART = 4;
 /** Each kind of client buffer may use an eighth of the node's memory. */
@@ -36,9 +36,9 @@ export function nodeMemory(): NodeMemory {
 }
 
 /** The largest `cache.max_bytes` that fits in `memoryBytes`. */
-export function roomIn(memoryBytes: number, tailBytesMax: number): number {
-  const left = memoryBytes - BESIDE_BYTES - tailBytesMax;
-  return Math.max(ROOM_BYTES_MIN, Math.floor(left / BYTES_PER_COUNTED));
+export function memoryBudgetIn(memoryBytes: number, tailBytesMax: number): number {
+  const left = memoryBytes - OVERHEAD_BYTES - tailBytesMax;
+  return Math.max(BUDGET_BYTES_MIN, Math.floor(left / BYTES_PER_COUNTED));
 }
 
 /** The cap on the default value of each limit on buffered requests and responses. */
@@ -48,7 +48,7 @@ export function clientBytesIn(memoryBytes: number): number {
 
 /** The default `cache.max_bytes` for a cluster that this node bootstraps. */
 export function defaultBytesMax({ bytes, isOwn }: NodeMemory, tailBytesMax: number): number {
-  const room = roomIn(isOwn ? bytes : bytes / DEFAULT_PART, tailBytesMax);
+  const budget = memoryBudgetIn(isOwn ? bytes : bytes / DEFAULT_PART, tailBytesMax);
   // Round down to whole MiB for readability.
-  return room - (room % MIB);
+  return budget - (budget % MIB);
 }

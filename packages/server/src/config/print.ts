@@ -16,7 +16,7 @@ export function effectiveYaml(values: readonly Effective[]): string {
     }
     const name = key.slice(section.length + 1);
     const where = origin === undefined ? 'default' : originText(origin, key);
-    if (value === undefined) lines.push(`  # ${name}: (default: ${unstated(optionSpecs[key])})`);
+    if (value === undefined) lines.push(`  # ${name}: (default: ${unsetText(optionSpecs[key])})`);
     else lines.push(`${`  ${name}: ${yamlText(value)}`.padEnd(valueColumns)} # ${where}`);
   }
   return `${lines.join('\n')}\n`;
@@ -30,7 +30,7 @@ export function yamlText(value: unknown): string {
   return printableYaml(value, oneLine).trimEnd();
 }
 
-function unstated(spec: OptionSpec<unknown>): string {
+function unsetText(spec: OptionSpec<unknown>): string {
   return spec.replicated === true ? `${defaultText(spec)} at bootstrap` : defaultText(spec);
 }
 

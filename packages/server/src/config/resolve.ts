@@ -86,8 +86,8 @@ function readSources(sources: readonly Source[]): Read {
       winners.set(key, given);
     }
   }
-  stateHost(stated);
-  stateClientPort(stated, winners);
+  applyDefaultHost(stated);
+  deriveClientPort(stated, winners);
   const origins = new Map(
     [...winners].map(([key, given]): [OptionKey, Origin] => [
       key,
@@ -98,7 +98,7 @@ function readSources(sources: readonly Source[]): Read {
 }
 
 /** Applies `listen.host` to the listen addresses that have only a port. */
-function stateHost(stated: Stated): void {
+function applyDefaultHost(stated: Stated): void {
   const { 'listen.host': host } = stated;
   if (host === undefined) return;
   for (const key of addressKeys) {
@@ -111,7 +111,7 @@ function stateHost(stated: Stated): void {
  * Derives the client port from the Raft port for minicacher configurations. They have no client
  * port, and a fixed default would collide when several nodes share a machine.
  */
-function stateClientPort(stated: Stated, winners: Map<OptionKey, Given>): void {
+function deriveClientPort(stated: Stated, winners: Map<OptionKey, Given>): void {
   const { 'listen.client': client, 'listen.raft': raft, 'http.rest': rest } = stated;
   const given = winners.get('listen.raft');
   if (given?.isAlias !== true || raft === undefined) return;

@@ -5,7 +5,7 @@ import { withFallback } from './fallback.js';
 import { limitErrors } from './limit-rules.js';
 import { exposure } from './listen.js';
 import type { OptionKey } from './schema.js';
-import type { FounderEntry } from './sections/cluster.js';
+import type { GenesisEntry } from './sections/cluster.js';
 import type { Stated } from './source.js';
 
 /** A violated rule. `key`, and `path` within its value, locate the option to change. */
@@ -39,7 +39,7 @@ export function hasTls(options: Stated): boolean {
 }
 
 /** This node's entry in `cluster.genesis`, if it is an initial member. */
-export function ownEntry(options: Stated): FounderEntry | undefined {
+export function ownEntry(options: Stated): GenesisEntry | undefined {
   const id = withFallback(options, 'node.id');
   return options['cluster.genesis']?.find((one) => one.id === id);
 }

@@ -14,12 +14,12 @@ import { bytes, bytesText, integer, oneOf } from './values.js';
 
 /** The value types of the replicated settings in one config section, by option key. */
 export type SettingOptions<Section extends string> = {
-  readonly [Name in AskedSetting as SettingRules[Name]['key'] &
+  readonly [Name in UserSetting as SettingRules[Name]['key'] &
     `${Section}.${string}`]: Settings[Name];
 };
 
 /** The settings that users can set, as opposed to those that the cluster manages itself. */
-type AskedSetting = {
+type UserSetting = {
   readonly [Name in ChangeableSetting]: SettingRules[Name] extends { readonly isOwn: true }
     ? never
     : Name;

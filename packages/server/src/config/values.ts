@@ -158,16 +158,16 @@ function peerRoutesSchema(): z.ZodType<ReadonlyMap<string, string>> {
   });
   return pairs.transform((list, context) => {
     const routes = new Map<string, string>();
-    const refuse = (message: string): void =>
+    const reject = (message: string): void =>
       context.addIssue({ code: 'custom', message, input: list });
     for (const [id, route] of list) {
       const parsed = addresses.dialled.safeParse(route);
-      if (!isNodeId(id)) refuse(`node id ${show(id)} must be ${nodeIdAllowed}`);
-      else if (routes.has(id)) refuse(`node ${id} has two routes; only one is allowed`);
-      else if (!parsed.success) refuse(parsed.error.issues[0]?.message ?? 'is not an address');
+      if (!isNodeId(id)) reject(`node id ${show(id)} must be ${nodeIdAllowed}`);
+      else if (routes.has(id)) reject(`node ${id} has two routes; only one is allowed`);
+      else if (!parsed.success) reject(parsed.error.issues[0]?.message ?? 'is not an address');
       else routes.set(id, parsed.data);
     }
-    if (routes.size > peerRoutesMax) refuse(`must have at most ${peerRoutesMax} routes`);
+    if (routes.size > peerRoutesMax) reject(`must have at most ${peerRoutesMax} routes`);
     return routes;
   });
 }

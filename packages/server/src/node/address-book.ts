@@ -2,7 +2,7 @@
 import { FORMAT_VERSION } from '@cashe/codec';
 import { advertisedAddress, type BindPlan, bindPlan, thisMachine } from '../config/listen.js';
 import { localAddressTowards } from '../config/local-address.js';
-import { roomIn } from '../config/memory.js';
+import { memoryBudgetIn } from '../config/memory.js';
 import type { NodeOptions } from '../config/options.js';
 import type { LocalIdentity } from '../rpc/index.js';
 
@@ -22,7 +22,7 @@ export class AddressBook implements LocalIdentity {
     this.nodeId = options.id;
     this.zone = options.zone;
     this.nodeUid = nodeUid;
-    this.roomBytes = roomIn(memoryBytes, options.raft.tailBytesMax);
+    this.roomBytes = memoryBudgetIn(memoryBytes, options.raft.tailBytesMax);
     this.#options = options;
   }
 

@@ -55,13 +55,13 @@ export function keepRecordCurrent(
       { ...call, rejoin: false, roomBytes: own.roomBytes },
       byNode(nodeId),
       UPDATE_MS,
-      (answer) => {
-        if (answer.result !== 'refused') {
+      (response) => {
+        if (response.result !== 'refused') {
           busy = false;
           log.info('own record updated', { clientAddress, raftAddress, zone });
           return;
         }
-        log.warn('own record not updated', { reason: answer.message });
+        log.warn('own record not updated', { reason: response.message });
         void pause(pausing, UPDATE_AGAIN_MS, pausing.signal).then(() => {
           busy = false;
           check();
@@ -83,21 +83,21 @@ export async function leaveCluster(
   nodeId: string,
   closed: Promise<ExitReason>,
 ): Promise<void> {
-  const asked = new Promise<AdminResponse>((resolve) => {
+  const removal = new Promise<AdminResponse>((resolve) => {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     calls.admin(call, byNode(nodeId), LEAVE_MS, resolve);
   });
   // The node can shut down before the response arrives, for example after a disk failure.
-  const answer = await Promise.race([asked, closed]);
-  if (answer.kind !== 'admin') {
-    if (answer.kind === 'removed') return;
+  const response = await Promise.race([removal, closed]);
+  if (response.kind !== 'admin') {
+    if (response.kind === 'removed') return;
     throw new Error('the node stopped before it was removed');
   }
-  if (answer.result === 'removed') return;
-  if (answer.result !== 'refused') throw new Error('not removed');
-  const isUnknown = answer.outcome === Outcome.UNKNOWN;
+  if (response.result === 'removed') return;
+  if (response.result !== 'refused') throw new Error('not removed');
+  const isUnknown = response.outcome === Outcome.UNKNOWN;
   if (isUnknown && (await endOf(closed, GONE_NOTICE_MS))?.kind === 'removed') return;
-  throw new Error(answer.message);
+  throw new Error(response.message);
 }
 
 /** Resolves with the node's exit reason, or with undefined after `withinMs`. */
@@ -143,7 +143,9 @@ export async function handOver(host: LeadingHost, options: LeaderTransferOptions
   const untilMs = Math.min(realClock.nowMs() + LEADER_TRANSFER_MS, options.deadlineMs);
   await new Promise<void>((resolve) => {
     const step = (): void => {
-      const open = led.filter((replica) => !isTaken(replica) && offer(replica, options));
+      const open = led.filter(
+        (replica) => !isTransferred(replica) && startTransfer(replica, options),
+      );
       host.wake();
       if (open.length > 0 && realClock.nowMs() < untilMs) return;
       timer.cancel();
@@ -152,23 +154,25 @@ export async function handOver(host: LeadingHost, options: LeaderTransferOptions
     const timer = realScheduler.every(LEADER_TRANSFER_STEP_MS, step);
     step();
   });
-  options.log.info('leadership handed over', { complete: led.every(isTaken) });
-  if (!led.some(isTaken)) return;
+  options.log.info('leadership handed over', { complete: led.every(isTransferred) });
+  if (!led.some(isTransferred)) return;
   const restMs = Math.min(SUCCESSOR_MS, options.deadlineMs - realClock.nowMs());
   if (restMs > 0) await new Promise<void>((resolve) => realScheduler.after(restMs, resolve));
 }
 
 /** Whether another replica is now the leader. */
-function isTaken(replica: LeadingReplica): boolean {
+function isTransferred(replica: LeadingReplica): boolean {
   return !replica.leads && replica.leaderId !== 0;
 }
 
 /** Starts a leader transfer to the best connected voter. Returns false if there is none. */
-function offer(replica: LeadingReplica, { isConnected }: LeaderTransferOptions): boolean {
+function startTransfer(replica: LeadingReplica, { isConnected }: LeaderTransferOptions): boolean {
   const { group } = replica;
-  const answers = (replicaId: ReplicaId): boolean => isConnected({ group, replicaId });
-  if (!replica.leads) return otherVoters(replica).some(answers);
-  const best = replica.raft.ablePeers().find((peer) => !peer.learner && answers(peer.replicaId));
+  const isReachable = (replicaId: ReplicaId): boolean => isConnected({ group, replicaId });
+  if (!replica.leads) return otherVoters(replica).some(isReachable);
+  const best = replica.raft
+    .ablePeers()
+    .find((peer) => !peer.learner && isReachable(peer.replicaId));
   if (best === undefined) return false;
   // Has no effect while an earlier transfer is still pending.
   replica.raft.transferLeadership(best.replicaId);

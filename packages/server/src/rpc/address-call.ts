@@ -45,8 +45,8 @@ export function callAddress(
 }
 
 /** Returns an error if the responder's certificate does not match the node id that it claims. */
-export function answererError(answer: AddressResponse, nodeId: string): string | undefined {
-  const { certifiedId } = answer;
+export function responderIdentityError(reply: AddressResponse, nodeId: string): string | undefined {
+  const { certifiedId } = reply;
   if (certifiedId === undefined || certifiedId === nodeId) return undefined;
   return `IDENTITY_MISMATCH: node ${nodeId} responded with the certificate of ${certifiedId}`;
 }

@@ -6,7 +6,7 @@
 import { CodecError, createReader, createWriter } from '@cashe/codec';
 import { RecoveryNotice as NoticeMessage } from '@cashe/proto';
 import { type handleUnaryCall, status } from '@grpc/grpc-js';
-import { answererError, callAddress } from './address-call.js';
+import { callAddress, responderIdentityError } from './address-call.js';
 import { tryDecode } from './errors.js';
 import type { TransportOptions } from './options.js';
 import { callerError, type PeerMaterial } from './peer-tls.js';
@@ -48,8 +48,8 @@ export interface FoundHandler {
 }
 
 /** An initial member did not return a valid response. The caller should retry later. */
-export class FounderUnreachableError extends Error {
-  override readonly name = 'FounderUnreachableError';
+export class InitialMemberUnreachableError extends Error {
+  override readonly name = 'InitialMemberUnreachableError';
 }
 
 export async function queryInitialMember(
@@ -61,21 +61,21 @@ export async function queryInitialMember(
   const bytes = encodeFoundRequest(request);
   const call = { address, method: 'found', request: bytes, timeoutMs } as const;
   const response = await callAddress(options, call);
-  if (typeof response === 'string') throw new FounderUnreachableError(response);
-  const answer = tryDecode(() => decodeBootstrapResponse(response.bytes));
-  if (answer instanceof CodecError) throw new FounderUnreachableError(answer.message);
-  const problem = answererError(response, answer.nodeId);
-  if (problem !== undefined) throw new FounderUnreachableError(problem);
-  return answer;
+  if (typeof response === 'string') throw new InitialMemberUnreachableError(response);
+  const reply = tryDecode(() => decodeBootstrapResponse(response.bytes));
+  if (reply instanceof CodecError) throw new InitialMemberUnreachableError(reply.message);
+  const problem = responderIdentityError(response, reply.nodeId);
+  if (problem !== undefined) throw new InitialMemberUnreachableError(problem);
+  return reply;
 }
 
 /** Serves the `Found` RPC. `handler` is looked up on each call, because it is set after binding. */
-export function serveFound(
+export function serveBootstrap(
   handler: () => FoundHandler | undefined,
   material: PeerMaterial,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, callback) => {
-    const request = tryDecode(() => decodeFoundRequest(call.request));
+    const request = tryDecode(() => decodeBootstrapRequest(call.request));
     if (request instanceof CodecError) {
       callback(malformed(request));
       return;
@@ -105,7 +105,7 @@ export function encodeFoundRequest(request: FoundRequest): Buffer {
   return asBuffer(writer.finish());
 }
 
-export function decodeFoundRequest(bytes: Uint8Array): FoundRequest {
+export function decodeBootstrapRequest(bytes: Uint8Array): FoundRequest {
   const reader = createReader(bytes);
   let nodeId = '';
   let nodeUid = '';
@@ -132,16 +132,16 @@ function decodeNotice(bytes: Uint8Array): RecoveryNotice {
   throw new CodecError('malformed recovery notice');
 }
 
-export function encodeBootstrapResponse(answer: BootstrapResponse): Buffer {
+export function encodeBootstrapResponse(reply: BootstrapResponse): Buffer {
   const writer = createWriter();
-  writer.string(1, answer.nodeId);
-  writer.string(2, answer.nodeUid);
-  writer.bool(3, answer.blank);
-  writer.string(4, answer.foundersHash);
-  if (answer.genesis !== undefined) writer.bytesAlways(5, answer.genesis);
-  writer.bool(6, answer.joining);
-  writer.uint(7, answer.roomBytes);
-  writer.string(8, answer.zone);
+  writer.string(1, reply.nodeId);
+  writer.string(2, reply.nodeUid);
+  writer.bool(3, reply.blank);
+  writer.string(4, reply.foundersHash);
+  if (reply.genesis !== undefined) writer.bytesAlways(5, reply.genesis);
+  writer.bool(6, reply.joining);
+  writer.uint(7, reply.roomBytes);
+  writer.string(8, reply.zone);
   return asBuffer(writer.finish());
 }
 

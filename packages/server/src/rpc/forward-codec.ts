@@ -52,7 +52,7 @@ export function encodeForwardedCall(call: ForwardedCall, transmission: number): 
 }
 
 /** Encodes a cancellation of the admin request with this transmission number. */
-export function encodeCallerLeft(transmission: number): Buffer {
+export function encodeCancellation(transmission: number): Buffer {
   const nothing = { principal: '', address: '', remainingMs: 0, kind: undefined };
   return encodeAdmin({ transmission, ...nothing, callerLeft: true });
 }
@@ -93,25 +93,25 @@ export function decodeAdminCall(bytes: Uint8Array): {
 }
 
 /** Encodes a response with the transmission number that its request had on the stream. */
-export function encodeForwardedResponse(answer: ForwardedResponse, transmission: number): Buffer {
-  if (answer.kind !== 'admin') {
-    return asBuffer(encodeForwardResponse({ ...answer, transmission }));
+export function encodeForwardedResponse(reply: ForwardedResponse, transmission: number): Buffer {
+  if (reply.kind !== 'admin') {
+    return asBuffer(encodeForwardResponse({ ...reply, transmission }));
   }
-  const wire = ForwardedAdminAnswer.encode(adminResponse(answer, transmission)).finish();
+  const wire = ForwardedAdminAnswer.encode(adminResponse(reply, transmission)).finish();
   return asBuffer(encodeForwardResponse({ kind: 'admin', admin: wire }));
 }
 
 /** Throws a CodecError if an admin response is malformed. */
 export function decodeForwardedResponse(response: Exclude<ForwardResponse, { kind: 'hello' }>): {
   readonly transmission: number;
-  readonly answer: ForwardedResponse;
+  readonly reply: ForwardedResponse;
 } {
   if (response.kind !== 'admin') {
-    return { transmission: response.transmission, answer: response };
+    return { transmission: response.transmission, reply: response };
   }
   const wire = tryDecode(() => ForwardedAdminAnswer.decode(response.admin));
   if (wire instanceof CodecError) throw wire;
-  return { transmission: wire.transmission, answer: adminResponseOf(wire) };
+  return { transmission: wire.transmission, reply: adminResponseOf(wire) };
 }
 
 function adminKind(call: AdminCall): AdminKind {
@@ -197,34 +197,34 @@ function present<T>(part: T | undefined): T {
   return part;
 }
 
-function adminResponse(answer: AdminResponse, transmission: number): ForwardedAdminAnswer {
-  const kind = adminResponseKind(answer);
-  if (answer.result === 'refused') {
-    const { code, message, outcome } = answer;
+function adminResponse(reply: AdminResponse, transmission: number): ForwardedAdminAnswer {
+  const kind = adminResponseKind(reply);
+  if (reply.result === 'refused') {
+    const { code, message, outcome } = reply;
     return { transmission, code, message, outcome, kind };
   }
   return { transmission, code: Code.OK, message: '', outcome: Outcome.COMMITTED, kind };
 }
 
-function adminResponseKind(answer: AdminResponse): AdminResponseKind | undefined {
-  switch (answer.result) {
+function adminResponseKind(reply: AdminResponse): AdminResponseKind | undefined {
+  switch (reply.result) {
     case 'access': {
-      const { policy, revision } = answer;
+      const { policy, revision } = reply;
       return { $case: 'getAccess', value: { revision, policy: policyMessage(policy) } };
     }
     case 'accessSet':
-      return { $case: 'setAccess', value: { revision: answer.revision } };
+      return { $case: 'setAccess', value: { revision: reply.revision } };
     case 'settings': {
-      const { revision, settings } = answer;
+      const { revision, settings } = reply;
       return { $case: 'getSettings', value: { revision, settings: settingsMessage(settings) } };
     }
     case 'refused':
       return undefined;
     case 'members':
-      return { $case: 'listMembers', value: membersMessage(answer) };
+      return { $case: 'listMembers', value: membersMessage(reply) };
     case 'added': {
-      const { clusterId, replicaId, genesisRecord } = answer;
-      const members = answer.members.map(memberMessage);
+      const { clusterId, replicaId, genesisRecord } = reply;
+      const members = reply.members.map(memberMessage);
       return { $case: 'addMember', value: { clusterId, replicaId, genesisRecord, members } };
     }
     case 'removed':
@@ -236,9 +236,9 @@ function adminResponseKind(answer: AdminResponse): AdminResponseKind | undefined
     case 'replicaMoving':
       return { $case: 'moveReplica', value: {} };
     case 'splitting':
-      return { $case: 'splitGroup', value: { groups: [...answer.groups] } };
+      return { $case: 'splitGroup', value: { groups: [...reply.groups] } };
     case 'transferred': {
-      const { group, term, nodeId, clientAddress } = answer;
+      const { group, term, nodeId, clientAddress } = reply;
       const leader: GroupLeader = { group, term, nodeId, clientAddress };
       return { $case: 'transferLeadership', value: { leader } };
     }

@@ -21,18 +21,18 @@ import { createPeerClient, type DialTarget } from './dial.js';
 import { tryDecode } from './errors.js';
 import {
   decodeForwardedResponse,
-  encodeCallerLeft,
+  encodeCancellation,
   encodeForwardedCall,
   remainingMsOf,
 } from './forward-codec.js';
-import { checkResponse, knowsCallersLeave } from './hello.js';
+import { checkResponse, supportsCancellation } from './hello.js';
 import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { type LinkPeer, PEER_AGE_FACTOR_MIN } from './peer-link.js';
 import { asBuffer } from './raft-codec.js';
 import { type OutgoingStream, openStream } from './service.js';
 
-export type ForwardDone = (answer: ForwardedResponse | undefined) => void;
+export type ForwardDone = (reply: ForwardedResponse | undefined) => void;
 
 /** A forwarded request that awaits its response, keyed by its sequence number on the stream. */
 interface InFlight {
@@ -69,7 +69,7 @@ export class ForwardConnection {
   #lastNumber = 0;
   /** True once the peer's hello has been received and verified. */
   #isIntroduced = false;
-  #knowsCallersLeave = false;
+  #supportsCancellation = false;
   #isOld = false;
   #isRetired = false;
   #isClosed = false;
@@ -118,7 +118,7 @@ export class ForwardConnection {
     }
     this.#lastNumber = number;
     const signal = call.kind === 'admin' ? call.signal : undefined;
-    const onLeft = (): void => this.#tellLeft(number);
+    const onLeft = (): void => this.#sendCancellation(number);
     signal?.addEventListener('abort', onLeft);
     const waitMs = (remainingMsOf(call) ?? REMAINING_MS_DEFAULT) + forwardGraceMs;
     this.#inFlight.set(number, {
@@ -127,17 +127,17 @@ export class ForwardConnection {
       bytes: frame.length,
       sweepsLeft: Math.ceil(waitMs / SWEEP_MS),
       signal,
-      done: (answer) => {
+      done: (reply) => {
         signal?.removeEventListener('abort', onLeft);
-        done(answer);
+        done(reply);
       },
     });
     this.#stream.write(frame);
   }
 
   /** Cancels a request on the peer. Older peers lack this message and wait until the deadline. */
-  #tellLeft(number: number): void {
-    if (this.#knowsCallersLeave) this.#stream.write(encodeCallerLeft(number));
+  #sendCancellation(number: number): void {
+    if (this.#supportsCancellation) this.#stream.write(encodeCancellation(number));
   }
 
   #take(origin: Origin, bytes: number): boolean {
@@ -189,27 +189,27 @@ export class ForwardConnection {
     } else if (!this.#isIntroduced) {
       this.#onEnd('the first response carries no hello');
     } else {
-      this.#settle(decoded.transmission, decoded.answer);
+      this.#settle(decoded.transmission, decoded.reply);
     }
   }
 
   #onIntroduced(hello: PeerHello): void {
     this.#isIntroduced = true;
-    this.#knowsCallersLeave = knowsCallersLeave(hello);
+    this.#supportsCancellation = supportsCancellation(hello);
     for (const [number, { signal }] of this.#inFlight) {
-      if (signal?.aborted === true) this.#tellLeft(number);
+      if (signal?.aborted === true) this.#sendCancellation(number);
     }
   }
 
-  #settle(number: number, answer: ForwardedResponse | undefined): void {
+  #settle(number: number, reply: ForwardedResponse | undefined): void {
     const call = this.#inFlight.get(number);
     if (call === undefined) return; // The request has already timed out.
     this.#inFlight.delete(number);
     this.#calls.give(call.origin, 1);
     this.#bytes.give(call.origin, call.bytes);
     const { transmission } = call;
-    if (answer === undefined || answer.kind === 'admin') call.done(answer);
-    else call.done({ ...answer, transmission });
+    if (reply === undefined || reply.kind === 'admin') call.done(reply);
+    else call.done({ ...reply, transmission });
     if ((this.#isRetired || this.#isOld) && this.#inFlight.size === 0) this.close();
   }
 
@@ -234,7 +234,7 @@ export class ForwardConnection {
 
 type Decoded =
   | { readonly hello: PeerHello }
-  | { readonly transmission: number; readonly answer: ForwardedResponse };
+  | { readonly transmission: number; readonly reply: ForwardedResponse };
 
 function decodeResponse(bytes: Buffer): Decoded {
   const response = decodeForwardResponse(bytes);

@@ -40,11 +40,11 @@ export class ForwardServer {
 
   close(): void {
     const stopping = { code: status.UNAVAILABLE, details: 'the node is stopping' };
-    for (const stream of [...this.#streams]) stream.refuse(stopping);
+    for (const stream of [...this.#streams]) stream.reject(stopping);
   }
 }
 
-interface Greeted {
+interface AcceptedPeer {
   readonly handler: PeerHandler;
   readonly from: ForwardingNode;
 }
@@ -57,7 +57,7 @@ class ForwardStream {
   readonly #onEnded: () => void;
   readonly #helloTimer: TimerHandle;
   /** The peer's identity and the request handler, set once its hello is accepted. */
-  #greeted: Greeted | undefined;
+  #peer: AcceptedPeer | undefined;
   /** Abort controllers of the admin requests in flight, by transmission number. */
   readonly #callers = new Map<number, AbortController>();
   #inFlight = 0;
@@ -75,7 +75,7 @@ class ForwardStream {
     this.#call = call;
     this.#onEnded = onEnded;
     this.#helloTimer = options.scheduler.after(options.limits.helloTimeoutMs, () =>
-      this.refuse({ code: status.DEADLINE_EXCEEDED, details: 'timed out waiting for hello' }),
+      this.reject({ code: status.DEADLINE_EXCEEDED, details: 'timed out waiting for hello' }),
     );
     call.on('data', (bytes: Buffer) => this.#onRequest(bytes));
     call.on('error', () => undefined); // The 'cancelled' handler cleans up.
@@ -86,10 +86,10 @@ class ForwardStream {
     });
   }
 
-  refuse(refusal: Refusal): void {
+  reject(rejection: Refusal): void {
     if (this.#ended) return;
     this.#end();
-    rejectStream(this.#call, refusal);
+    rejectStream(this.#call, rejection);
   }
 
   #end(): void {
@@ -105,63 +105,63 @@ class ForwardStream {
     if (this.#ended) return;
     const request = tryDecode(() => decodeRequest(bytes));
     if (request instanceof CodecError) {
-      this.refuse(malformed(request));
+      this.reject(malformed(request));
     } else if ('hello' in request) {
       this.#onHello(request.hello);
-    } else if (this.#greeted === undefined) {
+    } else if (this.#peer === undefined) {
       const details = 'the first message carries no hello';
-      this.refuse({ code: status.INVALID_ARGUMENT, details });
+      this.reject({ code: status.INVALID_ARGUMENT, details });
     } else if (request.call === undefined) {
       this.#callers.get(request.transmission)?.abort();
     } else {
-      this.#onCall(this.#greeted, request.transmission, request.call);
+      this.#onCall(this.#peer, request.transmission, request.call);
     }
   }
 
   #onHello(hello: PeerHello): void {
     this.#helloTimer.cancel();
-    const verdict = this.#hellos.check(hello, this.#call);
-    if (isRejection(verdict)) {
-      this.refuse(verdict);
+    const checked = this.#hellos.check(hello, this.#call);
+    if (isRejection(checked)) {
+      this.reject(checked);
       return;
     }
     const { nodeId, nodeUid } = hello;
-    this.#greeted = { handler: verdict.handler, from: { nodeId, nodeUid } };
-    const answer = PeerHello.encode(this.#hellos.hello(hello.nodeId)).finish();
-    this.#call.write(asBuffer(encodeForwardResponse({ kind: 'hello', hello: answer })));
+    this.#peer = { handler: checked.handler, from: { nodeId, nodeUid } };
+    const response = PeerHello.encode(this.#hellos.hello(hello.nodeId)).finish();
+    this.#call.write(asBuffer(encodeForwardResponse({ kind: 'hello', hello: response })));
   }
 
-  #onCall({ handler, from }: Greeted, transmission: number, call: ForwardedCall): void {
+  #onCall({ handler, from }: AcceptedPeer, transmission: number, call: ForwardedCall): void {
     const { forwardsInFlightMax, forwardMsMax } = this.#options.limits;
     this.#inFlight++;
     if (this.#inFlight >= forwardsInFlightMax) this.#call.pause();
-    let answered = false;
-    const asked = this.#leaving(withinDeadline(call, forwardMsMax), transmission);
-    handler.onForwarded(asked, from, (answer) => {
-      if (answered) return;
-      answered = true;
+    let responded = false;
+    const bounded = this.#withAbortSignal(withinDeadline(call, forwardMsMax), transmission);
+    handler.onForwarded(bounded, from, (response) => {
+      if (responded) return;
+      responded = true;
       if (call.kind === 'admin') this.#callers.delete(transmission);
       this.#inFlight--;
       if (this.#inFlight < forwardsInFlightMax && this.#call.isPaused()) this.#call.resume();
-      this.#answer(transmission, answer);
+      this.#respond(transmission, response);
     });
   }
 
   /** Adds an abort signal to an admin request, so that the forwarding node can cancel it. */
-  #leaving(call: ForwardedCall, transmission: number): ForwardedCall {
+  #withAbortSignal(call: ForwardedCall, transmission: number): ForwardedCall {
     if (call.kind !== 'admin') return call;
     const caller = new AbortController();
     this.#callers.set(transmission, caller);
     return { ...call, signal: caller.signal };
   }
 
-  #answer(transmission: number, answer: ForwardedResponse): void {
+  #respond(transmission: number, response: ForwardedResponse): void {
     if (this.#ended) return;
-    const frame = encodeForwardedResponse(answer, transmission);
+    const frame = encodeForwardedResponse(response, transmission);
     this.#responseBytes += frame.length;
     if (this.#responseBytes > this.#options.limits.forwardAnswerBytesMax) {
       const details = 'the peer is not reading its responses';
-      this.refuse({ code: status.RESOURCE_EXHAUSTED, details });
+      this.reject({ code: status.RESOURCE_EXHAUSTED, details });
       return;
     }
     this.#call.write(frame, () => {

@@ -23,9 +23,9 @@ export interface Attachment {
   readonly handler: PeerHandler;
 }
 
-/** `logOnce` logs at most this many distinct messages per REMEMBERED_MS. */
-const REMEMBERED_MAX = 64;
-const REMEMBERED_MS = 600_000;
+/** `logOnce` logs at most this many distinct messages per LOG_WINDOW_MS. */
+const LOGGED_MESSAGES_MAX = 64;
+const LOG_WINDOW_MS = 600_000;
 
 /** The peer handshake: builds this node's hello, and accepts or rejects the hellos of peers. */
 export class HelloExchange {
@@ -37,7 +37,7 @@ export class HelloExchange {
   readonly #ownerOf: (nodeUid: string) => string | undefined;
   readonly #checkDuplicate: (hello: PeerHello) => Refusal | undefined;
   readonly #logged = new Set<string>();
-  #rememberedSinceMs = performance.now();
+  #windowStartMs = performance.now();
   #attachment: Attachment | undefined;
 
   constructor(
@@ -86,19 +86,19 @@ export class HelloExchange {
     }
     const { nodeId, nodeUid } = this.#identity;
     const expected = { clusterId: attached.clusterId, nodeId, nodeUid };
-    const refusal =
+    const rejection =
       checkHello(hello, expected) ??
       this.#checkOwner(hello) ??
       (hello && this.#checkDuplicate(hello));
-    if (refusal === undefined) return attached;
-    if (refusal.code === status.UNAVAILABLE) return refusal;
-    this.logOnce(`peer refused: ${refusal.details}`);
+    if (rejection === undefined) return attached;
+    if (rejection.code === status.UNAVAILABLE) return rejection;
+    this.logOnce(`peer refused: ${rejection.details}`);
     if (hello !== undefined && hello.clusterId !== '' && hello.toNodeId === nodeId) {
       if (hello.clusterId !== attached.clusterId) {
         attached.handler.onForeignCluster?.(hello.clusterId, introduction(hello));
       }
     }
-    return refusal;
+    return rejection;
   }
 
   /** Rejects a hello that uses another member's node uid, which could hijack its address. */
@@ -112,17 +112,17 @@ export class HelloExchange {
   /** Logs a warning once, for errors that recur each time a peer reconnects. */
   logOnce(message: string): void {
     if (this.#logged.has(message)) return;
-    if (this.#logged.size >= REMEMBERED_MAX) {
+    if (this.#logged.size >= LOGGED_MESSAGES_MAX) {
       // Messages quote peer input, so a peer could otherwise flood the log by varying that input.
-      if (performance.now() - this.#rememberedSinceMs < REMEMBERED_MS) return;
+      if (performance.now() - this.#windowStartMs < LOG_WINDOW_MS) return;
       this.#logged.clear();
     }
-    if (this.#logged.size === 0) this.#rememberedSinceMs = performance.now();
+    if (this.#logged.size === 0) this.#windowStartMs = performance.now();
     this.#logged.add(message);
     this.#logger.warn(message);
   }
 }
 
-export function isRejection(verdict: Refusal | Attachment): verdict is Refusal {
-  return 'code' in verdict;
+export function isRejection(checked: Refusal | Attachment): checked is Refusal {
+  return 'code' in checked;
 }

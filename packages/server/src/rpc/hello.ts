@@ -13,7 +13,7 @@ const VERSIONS_SHOWN_MAX = 8;
 /** The peer protocol versions that this release supports. */
 const protocolVersions: readonly number[] = [1, 2];
 /** The first version that can cancel forwarded requests (`ForwardedAdmin.caller_left`). */
-const CALLERS_LEAVE_VERSION = 2;
+const CANCELLATION_VERSION = 2;
 
 /** The identity that this node presents to its peers. */
 export interface LocalIdentity {
@@ -48,8 +48,8 @@ export function buildHello(
   };
 }
 
-export function knowsCallersLeave({ protocolVersions: theirs }: PeerHello): boolean {
-  return theirs.includes(CALLERS_LEAVE_VERSION);
+export function supportsCancellation({ protocolVersions: theirs }: PeerHello): boolean {
+  return theirs.includes(CANCELLATION_VERSION);
 }
 
 export function introduction(hello: PeerHello): PeerIntroduction {
@@ -80,10 +80,10 @@ export function checkHello(
   }
   if (!hello.protocolVersions.some((version) => protocolVersions.includes(version))) {
     const theirs = hello.protocolVersions.slice(0, VERSIONS_SHOWN_MAX).join(', ') || 'none';
-    return refused(`VERSION_MISMATCH: peer protocol ${theirs}, here ${protocolVersions}`);
+    return rejection(`VERSION_MISMATCH: peer protocol ${theirs}, here ${protocolVersions}`);
   }
   if (hello.clusterId !== expected.clusterId) {
-    return refused(
+    return rejection(
       `CLUSTER_MISMATCH: node ${shownName(hello.nodeId)} belongs to cluster ` +
         `${shownName(hello.clusterId)}, ` +
         `node ${expected.nodeId} to cluster ${expected.clusterId}`,
@@ -91,12 +91,12 @@ export function checkHello(
   }
   if (hello.toNodeId !== '' && hello.toNodeId !== expected.nodeId) {
     const asked = `asked for node ${shownName(hello.toNodeId)}`;
-    return refused(
+    return rejection(
       `NODE_MISMATCH: node ${shownName(hello.nodeId)} ${asked}, this is node ${expected.nodeId}`,
     );
   }
   if (hello.nodeUid === expected.nodeUid) {
-    return refused(`NODE_MISMATCH: node ${expected.nodeId} reached itself`);
+    return rejection(`NODE_MISMATCH: node ${expected.nodeId} reached itself`);
   }
   return undefined;
 }
@@ -127,6 +127,6 @@ export function shownName(name: string): string {
   return `${name.slice(0, NODE_ID_BYTES_MAX)}...`.replace(/\p{Surrogate}/gu, '\ufffd');
 }
 
-function refused(details: string): Refusal {
+function rejection(details: string): Refusal {
   return { code: status.FAILED_PRECONDITION, details };
 }

@@ -66,7 +66,7 @@ export class IncomingStreams {
     }
     this.#calls.add(call);
     const timer = scheduler.after(limits.helloTimeoutMs, () =>
-      this.#refuse(call, {
+      this.#reject(call, {
         code: status.DEADLINE_EXCEEDED,
         details: 'timed out waiting for hello',
       }),
@@ -106,7 +106,7 @@ export class IncomingStreams {
   /** Ends all open streams. The caller must stop accepting new streams. */
   close(): void {
     for (const call of [...this.#calls]) {
-      this.#refuse(call, { code: status.UNAVAILABLE, details: 'the node is stopping' });
+      this.#reject(call, { code: status.UNAVAILABLE, details: 'the node is stopping' });
     }
   }
 
@@ -114,20 +114,20 @@ export class IncomingStreams {
     timer.cancel();
     const frame = this.#decode(call, bytes);
     if (frame === undefined) return;
-    const verdict = this.#hellos.check(frame.hello, call);
-    if (isRejection(verdict)) {
-      this.#refuse(call, verdict);
+    const checked = this.#hellos.check(frame.hello, call);
+    if (isRejection(checked)) {
+      this.#reject(call, checked);
       return;
     }
     const hello = frame.hello!; // `check` rejects a missing hello.
-    const outbox = new Outbox(this.#options.limits, (answer, written) => {
-      call.write(answer, written);
+    const outbox = new Outbox(this.#options.limits, (bytesOut, written) => {
+      call.write(bytesOut, written);
     });
     const { nodeId, nodeUid } = hello;
     const accepted = { call, node: { nodeId, nodeUid }, outbox, replicas: new ReplicaMap<true>() };
     const older = this.#byUid.get(hello.nodeUid);
     if (older !== undefined) {
-      this.#refuse(older.call, { code: status.ABORTED, details: 'replaced by a newer stream' });
+      this.#reject(older.call, { code: status.ABORTED, details: 'replaced by a newer stream' });
     }
     this.#byUid.set(hello.nodeUid, accepted);
     call.write(encodeHelloFrame(this.#hellos.hello(hello.nodeId)));
@@ -143,9 +143,9 @@ export class IncomingStreams {
     try {
       return decodeFrame(ownBytes(bytes));
     } catch (error) {
-      const refusal = malformed(error);
-      this.#hellos.logOnce(`peer refused: ${refusal.details}`);
-      this.#refuse(call, refusal);
+      const rejection = malformed(error);
+      this.#hellos.logOnce(`peer refused: ${rejection.details}`);
+      this.#reject(call, rejection);
       return undefined;
     }
   }
@@ -173,9 +173,9 @@ export class IncomingStreams {
     return true;
   }
 
-  #refuse(call: IncomingStream, refusal: Refusal): void {
+  #reject(call: IncomingStream, rejection: Refusal): void {
     this.#forget(call);
-    rejectStream(call, refusal);
+    rejectStream(call, rejection);
   }
 
   #forget(call: IncomingStream): void {

@@ -1,8 +1,8 @@
 export {
   type BootstrapResponse,
-  FounderUnreachableError,
   type FoundHandler,
   type FoundRequest,
+  InitialMemberUnreachableError,
   type RecoveryNotice,
 } from './bootstrap-rpc.js';
 export { configurationCodec } from './configuration-codec.js';

@@ -7,7 +7,7 @@ import { CodecError } from '@cashe/codec';
 import { AdmitRequest, AdmitResponse, IntroduceRequest, IntroduceResponse } from '@cashe/proto';
 import { type handleUnaryCall, status } from '@grpc/grpc-js';
 import { errorText } from '../net/errors.js';
-import { type AddressResponse, answererError, callAddress } from './address-call.js';
+import { type AddressResponse, callAddress, responderIdentityError } from './address-call.js';
 import { tryDecode } from './errors.js';
 import type { TransportOptions } from './options.js';
 import { asBuffer } from './raft-codec.js';
@@ -35,9 +35,9 @@ export async function introduce(
   timeoutMs: number,
 ): Promise<Introduced> {
   const bytes = asBuffer(IntroduceRequest.encode({ ...request }).finish());
-  const response = await ask(options, address, 'introduce', bytes, timeoutMs);
+  const response = await callOrThrow(options, address, 'introduce', bytes, timeoutMs);
   const introduced = decoded(() => IntroduceResponse.decode(response.bytes));
-  const problem = answererError(response, introduced.nodeId);
+  const problem = responderIdentityError(response, introduced.nodeId);
   if (problem !== undefined) throw new IntroductionError(problem);
   return introduced;
 }
@@ -49,10 +49,10 @@ export async function admitAt(
   timeoutMs: number,
 ): Promise<void> {
   const bytes = asBuffer(AdmitRequest.encode({ ...request }).finish());
-  await ask(options, address, 'admit', bytes, timeoutMs);
+  await callOrThrow(options, address, 'admit', bytes, timeoutMs);
 }
 
-async function ask(
+async function callOrThrow(
   options: TransportOptions,
   address: string,
   method: UnaryMethod,

@@ -469,18 +469,18 @@ function readGoneNotice(reader: WireReader, head: Head): StreamMessage {
   return { kind: 'goneNotice', from: head.from, to: head.to, term: head.term };
 }
 
-function readDigestMessage(reader: WireReader, head: Head, verdict: boolean): StreamMessage {
+function readDigestMessage(reader: WireReader, head: Head, checked: boolean): StreamMessage {
   const outer = reader.enter();
   let digest: Digest | undefined;
   let agreed = false;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 10) digest = readDigest(reader);
-    else if (tag === 16 && verdict) agreed = reader.bool();
+    else if (tag === 16 && checked) agreed = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
   if (digest === undefined) throw new CodecError('the digest message has no digest');
   const { from, to, term } = head;
-  if (!verdict) return { kind: 'digestReport', from, to, term, digest };
+  if (!checked) return { kind: 'digestReport', from, to, term, digest };
   return { kind: 'digestVerdict', from, to, term, digest, agreed };
 }

@@ -42,9 +42,9 @@ export class PeerRelay {
       return;
     }
     const { hello, call, principal, address } = request;
-    const verdict = this.#hellos.check(hello, stream);
-    if (isRejection(verdict)) {
-      sink.end(verdict);
+    const checked = this.#hellos.check(hello, stream);
+    if (isRejection(checked)) {
+      sink.end(checked);
     } else if (call === undefined || this.handler === undefined) {
       sink.end({ code: status.UNIMPLEMENTED, details: 'this node cannot serve the relayed call' });
     } else {

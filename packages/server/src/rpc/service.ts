@@ -96,10 +96,10 @@ export function callUnary(
 }
 
 /** Ends a peer's stream with an error status and discards any further input. */
-export function rejectStream(call: IncomingStream, refusal: Refusal): void {
+export function rejectStream(call: IncomingStream, rejection: Refusal): void {
   call.removeAllListeners('data');
   call.resume();
-  call.emit('error', refusal);
+  call.emit('error', rejection);
 }
 
 /** The gRPC status for a message that cannot be decoded. */

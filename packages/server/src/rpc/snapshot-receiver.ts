@@ -45,9 +45,9 @@ export class SnapshotReceiver {
   };
 
   /** Sends the replica's response to the snapshot's sender. Returns false if no transfer waits. */
-  answer(group: number, message: InstallSnapshotResponse): boolean {
+  respond(group: number, message: InstallSnapshotResponse): boolean {
     for (const upload of this.#uploads) {
-      if (upload.isFrom(group, message.to, message.from)) return upload.answer(message);
+      if (upload.isFrom(group, message.to, message.from)) return upload.respond(message);
     }
     return false;
   }
@@ -58,8 +58,8 @@ export class SnapshotReceiver {
   }
 
   #begin(upload: Upload, head: InstallSnapshotHead, call: object): SnapshotSink | Refusal {
-    const verdict = this.#hellos.check(head.hello, call);
-    if (isRejection(verdict)) return verdict;
+    const checked = this.#hellos.check(head.hello, call);
+    if (isRejection(checked)) return checked;
     const message = messageOfHead(head);
     if (message instanceof CodecError) return malformed(message);
     const hello = head.hello!; // `check` rejects a missing hello.
@@ -71,7 +71,7 @@ export class SnapshotReceiver {
       if (other === upload || !other.isFrom(head.group, message.from, message.to)) continue;
       other.fail({ code: status.ABORTED, details: 'replaced by a newer transfer' });
     }
-    const sink = verdict.handler.onSnapshot(head.group, message, head.sizeBytes);
+    const sink = checked.handler.onSnapshot(head.group, message, head.sizeBytes);
     if (sink !== undefined) return sink;
     return {
       code: status.FAILED_PRECONDITION,
@@ -127,7 +127,7 @@ class Upload {
   }
 
   /** Completes the call. Returns false unless the whole snapshot arrived and the call is open. */
-  answer(message: InstallSnapshotResponse): boolean {
+  respond(message: InstallSnapshotResponse): boolean {
     if (!this.#finishing || this.#ended) return false;
     this.#end();
     const { term, matchIndex } = message;
@@ -135,12 +135,12 @@ class Upload {
     return true;
   }
 
-  fail(refusal: Refusal): void {
+  fail(rejection: Refusal): void {
     if (this.#ended) return;
     this.#end();
     this.#call.removeAllListeners('data');
     this.#call.resume();
-    this.#callback(refusal);
+    this.#callback(rejection);
     if (!this.#sinkBusy) this.#abortSink();
   }
 

@@ -20,7 +20,7 @@ interface SnapshotTransfer {
   readonly message: InstallSnapshotRequest;
   readonly source: SnapshotSource;
   /** Called once, with the follower's response, or with undefined if the transfer failed. */
-  readonly done: (answer: InstallSnapshotResponse | undefined) => void;
+  readonly done: (response: InstallSnapshotResponse | undefined) => void;
 }
 
 /** The number of progress checks per idle timeout. */
@@ -117,22 +117,22 @@ export class SnapshotSender {
       this.#end(undefined, error === null ? 'no response' : plainReason(error.details));
       return;
     }
-    const answer = tryDecode(() => Reply.decode(bytes));
-    if (answer instanceof CodecError) {
-      this.#end(undefined, answer.message);
+    const response = tryDecode(() => Reply.decode(bytes));
+    if (response instanceof CodecError) {
+      this.#end(undefined, response.message);
       return;
     }
     const { from, to } = this.#transfer.message;
-    const { term, matchIndex } = answer;
+    const { term, matchIndex } = response;
     this.#end({ kind: 'installSnapshotResponse', from: to, to: from, term, matchIndex }, '');
   }
 
-  #end(answer: InstallSnapshotResponse | undefined, reason: string): void {
+  #end(response: InstallSnapshotResponse | undefined, reason: string): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#checks.cancel();
     this.#finishTimer?.cancel();
-    if (answer === undefined) {
+    if (response === undefined) {
       const { nodeId, group } = this.#transfer;
       this.#options.logger.warn('snapshot not delivered', { nodeId, group, reason });
       this.#stream.cancel();
@@ -140,6 +140,6 @@ export class SnapshotSender {
     this.#client.close();
     // If a read is in flight, its callback closes the source.
     if (!this.#reading) this.#transfer.source.close();
-    this.#transfer.done(answer);
+    this.#transfer.done(response);
   }
 }

@@ -17,7 +17,7 @@ import {
   type FoundHandler,
   type FoundRequest,
   queryInitialMember,
-  serveFound,
+  serveBootstrap,
 } from './bootstrap-rpc.js';
 import { DUPLICATE_NODE, DuplicateGuard } from './duplicate-guard.js';
 import { ForwardClient } from './forward-client.js';
@@ -118,7 +118,7 @@ export class PeerTransport implements Transport {
       timeoutNow: this.#votes.onTimeoutNow,
       installSnapshot: this.#receiver.onInstallSnapshot,
       forward: (call) => this.#forwards.accept(call),
-      found: serveFound(() => this.#foundHandler, options.tls),
+      found: serveBootstrap(() => this.#foundHandler, options.tls),
       introduce: serveIntroduce(() => this.#introductionHandler, hellos.processId),
       admit: serveAdmit(() => this.#introductionHandler),
     });
@@ -143,7 +143,7 @@ export class PeerTransport implements Transport {
     this.#foundHandler = handler;
   }
 
-  /** Rejects with a FounderUnreachableError if there is no valid response. */
+  /** Rejects with a InitialMemberUnreachableError if there is no valid response. */
   queryInitialMember(
     address: string,
     request: FoundRequest,
@@ -211,20 +211,20 @@ export class PeerTransport implements Transport {
       case 'appendEntriesResponse':
       case 'heartbeatResponse':
       case 'digestReport':
-        this.#answer(group, message);
+        this.#respond(group, message);
         return;
       case 'goneNotice':
-        if (!this.#votes.answerGone(group, message)) this.#answer(group, message);
+        if (!this.#votes.respondGone(group, message)) this.#respond(group, message);
         return;
       case 'requestVoteRequest':
       case 'timeoutNowRequest':
         this.#call(group, message);
         return;
       case 'requestVoteResponse':
-        if (!this.#votes.answer(group, message)) this.#drops.late++;
+        if (!this.#votes.respond(group, message)) this.#drops.late++;
         return;
       case 'installSnapshotResponse':
-        if (!this.#receiver.answer(group, message)) this.#drops.late++;
+        if (!this.#receiver.respond(group, message)) this.#drops.late++;
         return;
       case 'installSnapshotRequest':
         throw new Error('use sendSnapshot to send snapshots');
@@ -263,10 +263,10 @@ export class PeerTransport implements Transport {
       group,
       message,
       source,
-      done: (answer) => {
+      done: (reply) => {
         this.#senders.delete(sender);
-        if (answer !== undefined) this.#handler()?.onMessage(group, answer);
-        done(answer !== undefined);
+        if (reply !== undefined) this.#handler()?.onMessage(group, reply);
+        done(reply !== undefined);
       },
     });
     this.#senders.set(sender, node.identity.nodeUid);
@@ -276,7 +276,7 @@ export class PeerTransport implements Transport {
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
-    done: (answer: ForwardedResponse | undefined) => void,
+    done: (reply: ForwardedResponse | undefined) => void,
   ): void {
     const node = this.#registry.node(to);
     if (node === undefined) {
@@ -365,12 +365,12 @@ export class PeerTransport implements Transport {
 
   #forReplicas(
     { nodeUid }: LinkPeer,
-    tell: (handler: PeerHandler, replica: ReplicaAddress) => void,
+    notify: (handler: PeerHandler, replica: ReplicaAddress) => void,
   ): void {
     const handler = this.#handler();
     const node = this.#registry.nodeByUid(nodeUid);
     if (handler === undefined || node === undefined) return;
-    for (const replica of node.identity.replicas) tell(handler, replica);
+    for (const replica of node.identity.replicas) notify(handler, replica);
   }
 
   #deliverFrom(peer: LinkPeer, messages: readonly GroupedMessage[]): void {
@@ -391,7 +391,7 @@ export class PeerTransport implements Transport {
   }
 
   /** Sends a response on the peer's incoming stream, or else on the outgoing link. */
-  #answer(group: number, message: StreamMessage): void {
+  #respond(group: number, message: StreamMessage): void {
     const result = this.#incoming.send(group, message);
     if (result === 'noStream') this.#request(group, message);
     else if (result === 'full') this.#drops.queueFull++;
@@ -431,8 +431,8 @@ export class PeerTransport implements Transport {
       timeoutNow(client, hello, group, message, voteTimeoutMs);
       return;
     }
-    requestVote(client, hello, group, message, voteTimeoutMs, (asked, answer) => {
-      this.#handler()?.onMessage(asked, answer);
+    requestVote(client, hello, group, message, voteTimeoutMs, (groupId, reply) => {
+      this.#handler()?.onMessage(groupId, reply);
     });
   }
 

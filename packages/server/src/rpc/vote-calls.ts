@@ -40,9 +40,9 @@ export function requestVote(
   const head = { hello, group, from, to, term, heldIndex: request.heldIndex };
   const wire = { ...head, preVote, lastLogIndex, lastLogTerm, leadershipTransfer };
   const bytes = asBuffer(VoteRequest.encode(wire).finish());
-  callUnary(client, 'requestVote', bytes, timeoutMs, (error, answer) => {
-    if (error !== null || answer === undefined) return; // Raft retries lost vote requests.
-    const message = readVoteResponse(request, answer);
+  callUnary(client, 'requestVote', bytes, timeoutMs, (error, reply) => {
+    if (error !== null || reply === undefined) return; // Raft retries lost vote requests.
+    const message = readVoteResponse(request, reply);
     if (message !== undefined) onMessage(group, message);
   });
 }
@@ -52,9 +52,9 @@ function readVoteResponse(
   request: RequestVoteRequest,
   bytes: Buffer,
 ): RequestVoteResponse | GoneNotice | undefined {
-  const answer = tryDecode(() => VoteResponse.decode(bytes));
-  if (answer instanceof CodecError) return undefined;
-  const { term, voteGranted, clusterTimeMs, clusterTimeTerm, gone } = answer;
+  const reply = tryDecode(() => VoteResponse.decode(bytes));
+  if (reply instanceof CodecError) return undefined;
+  const { term, voteGranted, clusterTimeMs, clusterTimeTerm, gone } = reply;
   const from = request.to;
   const to = request.from;
   if (gone) return { kind: 'goneNotice', from, to, term };
@@ -65,7 +65,7 @@ function readVoteResponse(
     term,
     preVote: request.preVote,
     voteGranted,
-    grantedAfterRollback: answer.grantedAfterRollback,
+    grantedAfterRollback: reply.grantedAfterRollback,
     requestTerm: request.term,
     clusterTime: clusterTimeMs,
     clusterTimeTerm,
@@ -151,7 +151,7 @@ export class VoteServer {
   };
 
   /** Sends the replica's vote to the candidate. Returns false if the call has already ended. */
-  answer(group: number, message: RequestVoteResponse): boolean {
+  respond(group: number, message: RequestVoteResponse): boolean {
     const { from, to, requestTerm, preVote, term, voteGranted, clusterTimeTerm } = message;
     const key = keyOf(group, to, from, requestTerm, preVote);
     const clusterTimeMs = message.clusterTime;
@@ -167,7 +167,7 @@ export class VoteServer {
   }
 
   /** Notifies a candidate that it was removed. Returns false if it has no open vote call. */
-  answerGone(group: number, message: GoneNotice): boolean {
+  respondGone(group: number, message: GoneNotice): boolean {
     const { to, term } = message;
     let found = false;
     for (const [key, vote] of this.#pending) {
@@ -192,9 +192,9 @@ export class VoteServer {
     call: object,
     callback: sendUnaryData<Buffer>,
   ): OnMessage | undefined {
-    const verdict = this.#hellos.check(request.hello, call);
-    if (isRejection(verdict)) {
-      callback(verdict);
+    const checked = this.#hellos.check(request.hello, call);
+    if (isRejection(checked)) {
+      callback(checked);
       return undefined;
     }
     const { group, from, to } = request;
@@ -204,7 +204,7 @@ export class VoteServer {
       callback({ code: status.FAILED_PRECONDITION, details });
       return undefined;
     }
-    return (asked, message) => verdict.handler.onMessage(asked, message);
+    return (groupId, message) => checked.handler.onMessage(groupId, message);
   }
 
   #complete(key: string, response: VoteResponse): boolean {
@@ -216,12 +216,12 @@ export class VoteServer {
     return true;
   }
 
-  #settle(key: string, refusal: { readonly code: status; readonly details: string }): void {
+  #settle(key: string, rejection: { readonly code: status; readonly details: string }): void {
     const vote = this.#pending.get(key);
     if (vote === undefined) return;
     this.#pending.delete(key);
     vote.timer.cancel();
-    vote.callback(refusal);
+    vote.callback(rejection);
   }
 }
 

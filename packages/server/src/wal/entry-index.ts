@@ -50,7 +50,7 @@ export class EntryIndex {
   /** Records that entries from `firstIndex` on are at `location`, replacing earlier locations. */
   push(firstIndex: LogIndex, location: EntryLocation, bytesBefore: number): void {
     while (this.length > 0 && this.firstIndex(this.length - 1) >= firstIndex) this.#end -= 1;
-    if (this.#end === this.#firstIndexes.length) this.#makeRoom();
+    if (this.#end === this.#firstIndexes.length) this.#growOrCompact();
     this.#firstIndexes[this.#end] = firstIndex;
     this.#bytesBefore[this.#end] = bytesBefore;
     this.#segments[this.#end] = location.segment;
@@ -96,7 +96,7 @@ export class EntryIndex {
   }
 
   /** Doubles the arrays, or only compacts them if at least half of their capacity is unused. */
-  #makeRoom(): void {
+  #growOrCompact(): void {
     const size = this.#firstIndexes.length;
     const to = this.length * 2 > size ? size * 2 : size;
     const from = [this.#start, this.#end] as const;

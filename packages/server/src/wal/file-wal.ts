@@ -114,8 +114,8 @@ export class FileWal implements Wal {
       return;
     }
     let payloadBytes = 0;
-    const refusal = this.#groups.refusal(records);
-    assert(refusal === undefined, refusal ?? '');
+    const appendError = this.#groups.appendError(records);
+    assert(appendError === undefined, appendError ?? '');
     for (const one of records) payloadBytes += recordBytes(one);
     assert(payloadBytes <= this.blockBytesMax, 'the records fit a block');
     this.#outstanding = done;

@@ -29,7 +29,7 @@ export class Groups {
   }
 
   /** Returns why appending `records` would make the log invalid, or undefined if they are valid. */
-  refusal(records: readonly GroupRecords[]): string | undefined {
+  appendError(records: readonly GroupRecords[]): string | undefined {
     const frontiers = new Map<number, Frontier>();
     for (const one of records) {
       const { group } = one;

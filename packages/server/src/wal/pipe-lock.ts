@@ -28,7 +28,7 @@ export async function lockByPipe(
     await once(server.listen(name), 'listening');
   } catch (error) {
     if (errorCode(error) !== 'EADDRINUSE') throw systemError('lock', path, error);
-    const pid = (await askHolder(name)) ?? UNKNOWN_PID;
+    const pid = (await queryHolder(name)) ?? UNKNOWN_PID;
     const holder = pid === UNKNOWN_PID ? 'another process' : `process ${pid}`;
     throw new StorageError('locked', `${path} is in use by ${holder}`, { file: path });
   }
@@ -41,7 +41,7 @@ export async function pipeHolder(
   path: string,
   namespace: string = WINDOWS_PIPES,
 ): Promise<number | undefined> {
-  return askHolder(await pipeName(path, namespace));
+  return queryHolder(await pipeName(path, namespace));
 }
 
 /** Every spelling of a directory maps to one name: links are resolved and case is ignored. */
@@ -54,7 +54,7 @@ async function pipeName(path: string, namespace: string): Promise<string> {
   }
 }
 
-function askHolder(name: string): Promise<number | undefined> {
+function queryHolder(name: string): Promise<number | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ path: name, timeout: REPLY_MS_MAX });
     const settle = (pid: number | undefined): void => {

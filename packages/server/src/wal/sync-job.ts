@@ -42,7 +42,7 @@ export class SyncJobs {
   }
 
   post({ fd, offset, start, length, isMoved }: SyncJob): void {
-    const at = this.#nextPlace();
+    const at = this.#nextSlotOffset();
     this.#numbers[at] = fd;
     this.#numbers[at + 1] = offset;
     this.#numbers[at + 2] = start;
@@ -59,7 +59,7 @@ export class SyncJobs {
       Atomics.wait(this.#posted, 0, this.#count);
     }
     const numbers = this.#numbers;
-    const at = this.#nextPlace();
+    const at = this.#nextSlotOffset();
     return {
       fd: numbers[at] as number,
       offset: numbers[at + 1] as number,
@@ -69,7 +69,7 @@ export class SyncJobs {
     };
   }
 
-  #nextPlace(): number {
+  #nextSlotOffset(): number {
     const place = (this.#count >>> 0) % JOBS_MAX;
     this.#count = (this.#count + 1) | 0;
     return place * JOB_NUMBERS;

@@ -2,7 +2,7 @@
 import { totalmem } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
 import { parseConfig } from '../../src/config/file.js';
-import { defaultBytesMax, nodeMemory, roomIn } from '../../src/config/memory.js';
+import { defaultBytesMax, memoryBudgetIn, nodeMemory } from '../../src/config/memory.js';
 import { resolveOptions } from '../../src/config/resolve.js';
 
 const MIB = 1024 * 1024;
@@ -10,14 +10,14 @@ const tail = 64 * MIB;
 
 describe('the memory budget', () => {
   it('allows for overhead, a second copy of the state and fragmentation', () => {
-    expect(roomIn(512 * MIB, tail)).toBe(Math.floor(76.8 * MIB));
-    expect(roomIn(512 * MIB, 2 * tail)).toBe(Math.floor(51.2 * MIB));
-    expect(roomIn(100 * MIB, tail)).toBe(8 * MIB);
+    expect(memoryBudgetIn(512 * MIB, tail)).toBe(Math.floor(76.8 * MIB));
+    expect(memoryBudgetIn(512 * MIB, 2 * tail)).toBe(Math.floor(51.2 * MIB));
+    expect(memoryBudgetIn(100 * MIB, tail)).toBe(8 * MIB);
   });
 
   it("defaults to all of a container's memory, or a quarter of a machine's", () => {
     const bytes = 4096 * MIB;
-    expect(roomIn(bytes, tail)).toBeGreaterThan(1510 * MIB);
+    expect(memoryBudgetIn(bytes, tail)).toBeGreaterThan(1510 * MIB);
     expect(defaultBytesMax({ bytes, isOwn: true }, tail)).toBe(1510 * MIB);
     expect(defaultBytesMax({ bytes, isOwn: false }, tail)).toBe(281 * MIB);
   });

@@ -1,12 +1,12 @@
 import { FoundRequest, FoundResponse, GenesisRecord } from '@cashe/proto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import {
+  decodeBootstrapRequest,
   decodeBootstrapResponse,
-  decodeFoundRequest,
   encodeBootstrapResponse,
   encodeFoundRequest,
 } from '../../src/rpc/bootstrap-rpc.js';
-import { FounderUnreachableError } from '../../src/rpc/index.js';
+import { InitialMemberUnreachableError } from '../../src/rpc/index.js';
 import { TestNodes } from './support/nodes.js';
 
 const nodes = new TestNodes();
@@ -46,10 +46,10 @@ describe('initial members', () => {
     const two = await nodes.start(2, { attach: false });
     const ask = (address: string): Promise<unknown> =>
       one.transport.queryInitialMember(address, request, 2000);
-    await expect(ask(`127.0.0.1:${two.port}`)).rejects.toThrow(FounderUnreachableError);
+    await expect(ask(`127.0.0.1:${two.port}`)).rejects.toThrow(InitialMemberUnreachableError);
     await two.transport.stop(0);
     // The error omits the address, which the caller already knows.
-    const reason = new FounderUnreachableError('connection refused');
+    const reason = new InitialMemberUnreachableError('connection refused');
     await expect(ask(`127.0.0.1:${two.port}`)).rejects.toEqual(reason);
     await expect(ask('no address')).rejects.toThrow('the address is not host:port');
   });
@@ -62,7 +62,7 @@ describe('initial members', () => {
     expect(encodeBootstrapResponse(answer).equals(wireResponse)).toBe(true);
     const bare = { ...request, genesis: undefined };
     expect(encodeFoundRequest(bare).equals(FoundRequest.encode(bare).finish())).toBe(true);
-    expect(decodeFoundRequest(wireRequest)).toEqual(request);
+    expect(decodeBootstrapRequest(wireRequest)).toEqual(request);
     expect(decodeBootstrapResponse(wireResponse)).toEqual(answer);
   });
 });

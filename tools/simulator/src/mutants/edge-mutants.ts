@@ -63,8 +63,8 @@ export const edgeMutants: readonly Mutant[] = [
     breaks: 'a new cluster lets in what only the founder that writes its record has room for',
     standsFor: 'I12',
     test: 'fits the memory limit to all members, or names the smallest',
-    find: 'bytesMax: Math.min(defaultBytesMax, ...told)',
-    put: 'bytesMax: Math.max(defaultBytesMax, ...told)',
+    find: 'bytesMax: Math.min(defaultBytesMax, ...reported)',
+    put: 'bytesMax: Math.max(defaultBytesMax, ...reported)',
   },
   {
     name: 'changed-beyond-memory',

@@ -6,20 +6,20 @@ import { type SettingOptions, settingOption } from '../setting-option.js';
 import { addresses, integer, listOf, nodeId, peerRoutes, record, toggle } from '../values.js';
 
 /** An entry of `cluster.genesis`. */
-export interface FounderEntry extends Founder {
+export interface GenesisEntry extends Founder {
   /** The node's REST address as HOST:PORT. Only the node itself uses it. */
   readonly rest?: string | undefined;
 }
 
 export interface ClusterValues extends SettingOptions<'cluster'> {
-  readonly 'cluster.genesis': readonly FounderEntry[];
+  readonly 'cluster.genesis': readonly GenesisEntry[];
   readonly 'cluster.join_addr': string;
   readonly 'cluster.groups': number;
   readonly 'cluster.wait_for_join': boolean;
   readonly 'cluster.peer_routes': ReadonlyMap<string, string>;
 }
 
-const foundersMax = 64;
+const initialMembersMax = 64;
 export const groupsMax = 12;
 
 const founder = record('an initial member', {
@@ -29,11 +29,11 @@ const founder = record('an initial member', {
   rest: addresses.advertised.optional(),
 });
 
-const genesis: z.ZodType<readonly FounderEntry[]> = listOf(
+const genesis: z.ZodType<readonly GenesisEntry[]> = listOf(
   'initial members',
   founder,
   1,
-  foundersMax,
+  initialMembersMax,
 ).check(
   z.superRefine((founders, context) => {
     const seen = new Map<string, string>();

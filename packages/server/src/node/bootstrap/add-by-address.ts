@@ -18,7 +18,7 @@ import { type AdmissionContext, pause } from './admission.js';
 import { recordsOf } from './records.js';
 
 /** The timeout of each RPC to the new node. */
-const ASK_MS = 5_000;
+const CALL_TIMEOUT_MS = 5_000;
 /** The delay between attempts to deliver the admission. */
 const RETRY_MS = 200;
 
@@ -36,7 +36,7 @@ interface Added {
   readonly raftAddress: string;
 }
 
-interface TellUntil {
+interface DeliveryLimits {
   readonly deadlineMs: number;
   readonly signal: LeaveSignal | undefined;
 }
@@ -54,33 +54,36 @@ export async function addByAddress(
   const genesisRecord = ports.genesisRecord();
   const { settings } = calls.status();
   if (hello === undefined || genesisRecord === undefined) {
-    return refused(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
+    return rejected(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
   }
   // Check permissions first, so that an unauthorized client cannot make this node dial out.
   const denied = calls.checkNodeAdmin(origin, 'addMember');
-  if (denied !== undefined) return refused(denied.code, denied.message);
+  if (denied !== undefined) return rejected(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
   // Nodes of the previous release join only if these settings match their own.
   const cache = settings && cacheSettings(settings);
   const request = { nodeId, genesisRecord, cache };
-  const timeoutMs = Math.min(ASK_MS, remainingMs);
-  const found = await answered(ports.introduce(raftAddress, request, timeoutMs));
+  const timeoutMs = Math.min(CALL_TIMEOUT_MS, remainingMs);
+  const found = await resultOrMessage(ports.introduce(raftAddress, request, timeoutMs));
   if (typeof found === 'string') {
-    return refused(Code.UNAVAILABLE, `no node answers at ${raftAddress} (${found})`);
+    return rejected(Code.UNAVAILABLE, `no node answers at ${raftAddress} (${found})`);
   }
   const problem = rejectionOf(found, added, hello.clusterId);
   if (problem !== undefined) return problem;
   const leftMs = Math.max(0, deadlineMs - ports.nowMs());
   const call = addMemberCall(found, hello.clusterId);
-  const answer = await new Promise<AdminResponse>((resolve) => {
+  const response = await new Promise<AdminResponse>((resolve) => {
     calls.admin(call, origin, leftMs, resolve, signal);
   });
-  if (answer.result !== 'added' || found.clusterId === hello.clusterId) return answer;
-  const members = recordsOf(answer.members);
+  if (response.result !== 'added' || found.clusterId === hello.clusterId) return response;
+  const members = recordsOf(response.members);
   const { nodeUid } = found;
-  const admission = { nodeId, nodeUid, replicaId: answer.replicaId, genesisRecord, members };
-  const untold = await tell(ports, raftAddress, admission, { deadlineMs, signal });
-  return untold === undefined ? answer : notTold(nodeId, untold);
+  const admission = { nodeId, nodeUid, replicaId: response.replicaId, genesisRecord, members };
+  const deliveryError = await deliverAdmission(ports, raftAddress, admission, {
+    deadlineMs,
+    signal,
+  });
+  return deliveryError === undefined ? response : deliveryFailed(nodeId, deliveryError);
 }
 
 function addMemberCall(found: Introduced, clusterId: string): AddMember {
@@ -96,7 +99,7 @@ function rejectionOf(
   clusterId: string,
 ): AdminResponse | undefined {
   const { nodeId, raftAddress } = added;
-  const bad = (message: string): AdminResponse => refused(Code.INVALID_ARGUMENT, message);
+  const bad = (message: string): AdminResponse => rejected(Code.INVALID_ARGUMENT, message);
   if (found.nodeId !== nodeId) return bad(`${raftAddress} is node ${found.nodeId}, not ${nodeId}`);
   if (!isUid(found.nodeUid)) return bad(`${raftAddress} has no nodeUid`);
   for (const address of [found.clientAddress, found.raftAddress]) {
@@ -107,7 +110,7 @@ function rejectionOf(
   if (found.clusterId === clusterId) return undefined;
   if (found.clusterId !== '') {
     const message = `node ${nodeId} belongs to cluster ${found.clusterId}, this is ${clusterId}`;
-    return refused(Code.CLUSTER_MISMATCH, message);
+    return rejected(Code.CLUSTER_MISMATCH, message);
   }
   if (!found.waiting) {
     return bad(`node ${nodeId} is not waiting to be added: start it with --wait-for-join`);
@@ -119,17 +122,17 @@ function rejectionOf(
  * Delivers the admission, retrying until it succeeds, times out or is cancelled. Returns the last
  * error message, or undefined on success.
  */
-async function tell(
+async function deliverAdmission(
   ports: AddingPorts,
   address: string,
   admission: Admitting,
-  { deadlineMs, signal = ports.signal }: TellUntil,
+  { deadlineMs, signal = ports.signal }: DeliveryLimits,
 ): Promise<string | undefined> {
   for (;;) {
     const leftMs = deadlineMs - ports.nowMs();
-    const timeoutMs = Math.max(1, Math.min(ASK_MS, leftMs));
-    const told = ports.admit(address, admission, timeoutMs).then(() => undefined);
-    const reason = await answered(told);
+    const timeoutMs = Math.max(1, Math.min(CALL_TIMEOUT_MS, leftMs));
+    const delivery = ports.admit(address, admission, timeoutMs).then(() => undefined);
+    const reason = await resultOrMessage(delivery);
     const isOver = leftMs <= RETRY_MS || ports.signal.aborted || signal.aborted;
     if (reason === undefined || isOver) return reason;
     await pause(ports, RETRY_MS, ports.signal, signal);
@@ -137,7 +140,7 @@ async function tell(
 }
 
 /** Returns the call's result, or the error message if it fails with an IntroductionError. */
-async function answered<T>(call: Promise<T>): Promise<T | string> {
+async function resultOrMessage<T>(call: Promise<T>): Promise<T | string> {
   try {
     return await call;
   } catch (error) {
@@ -146,11 +149,11 @@ async function answered<T>(call: Promise<T>): Promise<T | string> {
   }
 }
 
-function refused(code: Code, message: string): AdminResponse {
+function rejected(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 
-function notTold(nodeId: string, reason: string): AdminResponse {
+function deliveryFailed(nodeId: string, reason: string): AdminResponse {
   const message = `the cluster admitted node ${nodeId} but could not notify it (${reason})`;
   const code = Code.UNAVAILABLE;
   const outcome = Outcome.UNKNOWN;

@@ -88,15 +88,15 @@ export async function admit(
     client: context.clientAddress,
     raft: context.raftAddress,
   };
-  const founding = new Bootstrap(context, {
+  const bootstrap = new Bootstrap(context, {
     founders: options.founders ?? [own],
     terms: ports.terms,
     randomBytes: ports.randomBytes,
     persist: (admission) => storage.admit(admission),
     ask: (address, request, timeoutMs) => ports.queryInitialMember(address, request, timeoutMs),
   });
-  ports.serveFounders(founding);
-  const result = await founding.run();
+  ports.serveFounders(bootstrap);
+  const result = await bootstrap.run();
   if (result.kind === 'founded') return result.admission;
   if (result.kind === 'stopped') return undefined;
   return through(result.addresses);

@@ -16,7 +16,7 @@ import type {
 } from '../../rpc/index.js';
 import { type Admission, type AdmissionContext, AdmissionError, pause } from './admission.js';
 import {
-  type FoundNode,
+  type DiscoveredMember,
   fittingTerms,
   type Genesis,
   type GenesisTerms,
@@ -25,7 +25,7 @@ import {
 } from './records.js';
 
 /** The RPC timeout. Each RPC opens a connection, which can take seconds on a CPU-starved node. */
-const ASK_MS = 5000;
+const CALL_TIMEOUT_MS = 5000;
 const ROUND_MS = 200;
 /** The minimum delay between polling rounds, so that a flood of requests is not amplified. */
 const ROUND_MS_MIN = 20;
@@ -56,11 +56,11 @@ export function foundersHash(founders: readonly Founder[], terms: GenesisTerms):
 }
 
 /** The fields of an initial member that come from its response, not from the configuration. */
-type OpPayload = Pick<BootstrapResponse, 'nodeUid' | 'zone'>;
+type ReportedFields = Pick<BootstrapResponse, 'nodeUid' | 'zone'>;
 
 /** The result of polling one initial member: its response or an error message. */
-type Asked =
-  | { readonly founder: Founder; readonly answer: BootstrapResponse }
+type PollResult =
+  | { readonly founder: Founder; readonly response: BootstrapResponse }
   | { readonly founder: Founder; readonly problem: string };
 
 /** Runs this node's side of the bootstrap and responds to the other initial members. */
@@ -75,9 +75,9 @@ export class Bootstrap implements FoundHandler {
   /** Aborted when `#offered` is set, which cuts the current round short. */
   readonly #offer: AbortController = new AbortController();
   /** Aborted to start the next polling round early. */
-  #news: AbortController = new AbortController();
+  #wakeUp: AbortController = new AbortController();
   /** The uids of the nodes that responded in the last round. */
-  #heard: ReadonlySet<string> = new Set();
+  #respondedUids: ReadonlySet<string> = new Set();
   /** The client address of a recovered node whose cluster this node belonged to. */
   #recoveredAt: string | undefined;
 
@@ -106,11 +106,11 @@ export class Bootstrap implements FoundHandler {
   async run(): Promise<BootstrapResult> {
     const { signal } = this.#context;
     while (!signal.aborted) {
-      this.#news = new AbortController();
+      this.#wakeUp = new AbortController();
       const result = await this.#round();
       if (result !== undefined) return result;
       await pause(this.#context, ROUND_MS_MIN, signal);
-      await pause(this.#context, ROUND_MS - ROUND_MS_MIN, signal, this.#news.signal);
+      await pause(this.#context, ROUND_MS - ROUND_MS_MIN, signal, this.#wakeUp.signal);
     }
     return { kind: 'stopped' };
   }
@@ -119,83 +119,85 @@ export class Bootstrap implements FoundHandler {
   #learn({ genesis, nodeUid, recovery }: FoundRequest): void {
     if (this.#genesis !== undefined || this.#offered !== undefined) return;
     if (recovery?.toNodeId === this.#context.nodeId) this.#recoveredAt = recovery.clientAddress;
-    this.#offered = genesis && this.#naming(genesis);
+    this.#offered = genesis && this.#ifIncluded(genesis);
     if (this.#offered !== undefined) this.#offer.abort();
-    if (this.#offered !== undefined || !this.#heard.has(nodeUid)) this.#news.abort();
+    if (this.#offered !== undefined || !this.#respondedUids.has(nodeUid)) this.#wakeUp.abort();
   }
 
   async #round(): Promise<BootstrapResult | undefined> {
-    const asked = await this.#askAll();
+    const polls = await this.#pollAll();
     if (this.#recoveredAt !== undefined) return { kind: 'join', addresses: [this.#recoveredAt] };
     if (this.#offered !== undefined) return this.#adopt(this.#offered);
-    for (const one of asked) {
-      if (!('answer' in one) || one.answer.genesis === undefined) continue;
-      const genesis = this.#naming(one.answer.genesis);
+    for (const one of polls) {
+      if (!('response' in one) || one.response.genesis === undefined) continue;
+      const genesis = this.#ifIncluded(one.response.genesis);
       if (genesis !== undefined) return this.#adopt(genesis);
       return { kind: 'join', addresses: this.#others.map((founder) => founder.client) };
     }
-    const found = this.#foundNodes(asked);
+    const found = this.#discoveredMembers(polls);
     if (found === undefined) return undefined;
     const first = this.#options.founders[0];
     if (first?.id !== this.#context.nodeId) {
       this.#context.waitFor(`initial member ${first?.id} to bootstrap the cluster`);
       return undefined;
     }
-    return this.#found(found, this.#rooms(asked));
+    return this.#createCluster(found, this.#memoryBudgets(polls));
   }
 
   /** Polls all other initial members. Returns nothing if a genesis record arrives meanwhile. */
-  async #askAll(): Promise<readonly Asked[]> {
+  async #pollAll(): Promise<readonly PollResult[]> {
     const { signal } = this.#offer;
     if (signal.aborted) return [];
-    const answers = Promise.all(this.#others.map((founder) => this.#ask(founder)));
-    const asked = await new Promise<readonly Asked[]>((resolve, reject) => {
+    const responses = Promise.all(this.#others.map((founder) => this.#poll(founder)));
+    const polls = await new Promise<readonly PollResult[]>((resolve, reject) => {
       const cut = (): void => resolve([]);
       signal.addEventListener('abort', cut);
-      answers.then(resolve, reject).finally(() => signal.removeEventListener('abort', cut));
+      responses.then(resolve, reject).finally(() => signal.removeEventListener('abort', cut));
     });
-    this.#heard = new Set(asked.flatMap((one) => ('answer' in one ? one.answer.nodeUid : [])));
-    return asked;
+    this.#respondedUids = new Set(
+      polls.flatMap((one) => ('response' in one ? one.response.nodeUid : [])),
+    );
+    return polls;
   }
 
-  async #ask(founder: Founder): Promise<Asked> {
+  async #poll(founder: Founder): Promise<PollResult> {
     const { nodeId, nodeUid } = this.#context;
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: undefined };
     try {
-      return { founder, answer: await this.#options.ask(founder.raft, request, ASK_MS) };
+      return { founder, response: await this.#options.ask(founder.raft, request, CALL_TIMEOUT_MS) };
     } catch (error) {
       return { founder, problem: (error as Error).message };
     }
   }
 
   /** Lists the initial members in configured order, or undefined until all are ready. */
-  #foundNodes(asked: readonly Asked[]): FoundNode[] | undefined {
-    const problem = this.#errorOf(asked);
+  #discoveredMembers(polls: readonly PollResult[]): DiscoveredMember[] | undefined {
+    const problem = this.#errorOf(polls);
     if (problem !== undefined) {
       this.#context.waitFor(problem);
       return undefined;
     }
-    const told = new Map<string, OpPayload>([[this.#context.nodeId, this.#context]]);
-    for (const one of asked) if ('answer' in one) told.set(one.founder.id, one.answer);
+    const reported = new Map<string, ReportedFields>([[this.#context.nodeId, this.#context]]);
+    for (const one of polls) if ('response' in one) reported.set(one.founder.id, one.response);
     return this.#options.founders.map(({ id, client, raft }) => {
-      const { nodeUid, zone } = told.get(id) ?? { nodeUid: '', zone: '' };
+      const { nodeUid, zone } = reported.get(id) ?? { nodeUid: '', zone: '' };
       return { nodeId: id, nodeUid, clientAddress: client, raftAddress: raft, zone };
     });
   }
 
   /** Describes what blocks the bootstrap, or returns undefined if nothing does. */
-  #errorOf(asked: readonly Asked[]): string | undefined {
+  #errorOf(polls: readonly PollResult[]): string | undefined {
     const silent: string[] = [];
-    for (const one of asked) {
+    for (const one of polls) {
       const { id, raft } = one.founder;
       if ('problem' in one) {
         silent.push(`initial member ${id} at ${raft} (${one.problem})`);
-      } else if (one.answer.nodeId !== id) {
-        const what = `initial member ${id}: the node at ${raft} is ${one.answer.nodeId}`;
+      } else if (one.response.nodeId !== id) {
+        const what = `initial member ${id}: the node at ${raft} is ${one.response.nodeId}`;
         return `${what}; check for duplicate node ids and wrong addresses in cluster.genesis`;
-      } else if (one.answer.joining) {
+      } else if (one.response.joining) {
         return `initial member ${id} to join the recovered cluster that it belonged to`;
-      } else if (one.answer.foundersHash !== this.#hash) {
+      } else if (one.response.foundersHash !== this.#hash) {
         const what = `initial member ${id} to be started with the same members, settings and`;
         return `${what} access policy as this node; its configuration differs`;
       }
@@ -203,17 +205,20 @@ export class Bootstrap implements FoundHandler {
     return silent.length === 0 ? undefined : silent.join(', ');
   }
 
-  #rooms(asked: readonly Asked[]): readonly Room[] {
-    const others = asked.flatMap((one) => {
-      return 'answer' in one ? { nodeId: one.founder.id, roomBytes: one.answer.roomBytes } : [];
+  #memoryBudgets(polls: readonly PollResult[]): readonly Room[] {
+    const others = polls.flatMap((one) => {
+      return 'response' in one ? { nodeId: one.founder.id, roomBytes: one.response.roomBytes } : [];
     });
     return [this.#context, ...others];
   }
 
-  async #found(nodes: readonly FoundNode[], rooms: readonly Room[]): Promise<BootstrapResult> {
+  async #createCluster(
+    nodes: readonly DiscoveredMember[],
+    budgets: readonly Room[],
+  ): Promise<BootstrapResult> {
     const { terms, randomBytes } = this.#options;
-    const fitting = fittingTerms(terms, rooms);
-    const problem = memoryBudgetError(fitting.settings, rooms);
+    const fitting = fittingTerms(terms, budgets);
+    const problem = memoryBudgetError(fitting.settings, budgets);
     if (problem !== undefined) throw new AdmissionError(problem);
     const genesis = readGenesis(newGenesisRecord(nodes, fitting, randomBytes));
     const result = await this.#adopt(genesis);
@@ -221,7 +226,7 @@ export class Bootstrap implements FoundHandler {
     const request = { nodeId, nodeUid, foundersHash: this.#hash, genesis: genesis.bytes };
     // Best effort: a node that misses this message gets the record when it next polls.
     void Promise.allSettled(
-      this.#others.map((founder) => this.#options.ask(founder.raft, request, ASK_MS)),
+      this.#others.map((founder) => this.#options.ask(founder.raft, request, CALL_TIMEOUT_MS)),
     );
     return result;
   }
@@ -241,7 +246,7 @@ export class Bootstrap implements FoundHandler {
   }
 
   /** Decodes a genesis record and returns it only if it includes this node's uid. */
-  #naming(bytes: Uint8Array): Genesis | undefined {
+  #ifIncluded(bytes: Uint8Array): Genesis | undefined {
     try {
       const genesis = readGenesis(bytes);
       return this.#ownRecord(genesis) === undefined ? undefined : genesis;
@@ -254,7 +259,7 @@ export class Bootstrap implements FoundHandler {
 
 /** Responds to late or restarted initial members after this node has entered a cluster. */
 export class BootstrapResponder implements FoundHandler {
-  readonly #answer: BootstrapResponse;
+  readonly #response: BootstrapResponse;
   readonly #onRecovery: ((notice: RecoveryNotice) => void) | undefined;
 
   constructor(
@@ -265,11 +270,11 @@ export class BootstrapResponder implements FoundHandler {
   ) {
     this.#onRecovery = onRecovery;
     const record = { blank: false, foundersHash: hash, genesis: genesis.bytes, joining: false };
-    this.#answer = { nodeId, nodeUid, ...record, roomBytes, zone };
+    this.#response = { nodeId, nodeUid, ...record, roomBytes, zone };
   }
 
   onFound({ recovery }: FoundRequest): BootstrapResponse {
-    if (recovery?.toNodeId === this.#answer.nodeId) this.#onRecovery?.(recovery);
-    return this.#answer;
+    if (recovery?.toNodeId === this.#response.nodeId) this.#onRecovery?.(recovery);
+    return this.#response;
   }
 }

@@ -48,8 +48,8 @@ export function notifyFormerMembers(admission: Admission, ports: FormerMemberPor
     let reported: string | undefined;
     for (let round = 0; round < ROUNDS_MAX && isMissing(member); round += 1) {
       if (pausing.signal.aborted) return;
-      const answer = await ports.notify(member).catch(() => undefined);
-      const problem = answer && errorOf(member, answer, genesis.clusterId);
+      const response = await ports.notify(member).catch(() => undefined);
+      const problem = response && errorOf(member, response, genesis.clusterId);
       if (problem !== undefined && problem !== reported && isMissing(member)) {
         log.error(problem, { nodeId: member.nodeId, address: member.raftAddress });
         reported = problem;
@@ -62,16 +62,16 @@ export function notifyFormerMembers(admission: Admission, ports: FormerMemberPor
 
 function errorOf(
   member: NodeRecord,
-  answer: BootstrapResponse,
+  response: BootstrapResponse,
   clusterId: string,
 ): string | undefined {
-  if (answer.nodeId !== member.nodeId || answer.genesis === undefined) return undefined;
+  if (response.nodeId !== member.nodeId || response.genesis === undefined) return undefined;
   const remedy = 'restart it on an empty data directory with --leaderaddr set to this node';
-  if (answer.nodeUid === member.nodeUid) {
+  if (response.nodeUid === member.nodeUid) {
     return `a former member runs on its data directory from before the recovery: ${remedy}`;
   }
   try {
-    if (readGenesis(answer.genesis).clusterId === clusterId) return undefined;
+    if (readGenesis(response.genesis).clusterId === clusterId) return undefined;
   } catch {
     // A record that this release cannot read is not this cluster's.
   }

@@ -9,7 +9,7 @@ import { recordsOf } from './records.js';
 import { clientAddressBehind } from './rest-member.js';
 
 const CALL_MS = 10_000;
-const PLACES_MS = 3_000;
+const TOPOLOGY_TIMEOUT_MS = 3_000;
 
 /** Status codes that are not retried. Permission errors are, since an admin may grant access. */
 const FINAL: ReadonlySet<status> = new Set([
@@ -19,9 +19,9 @@ const FINAL: ReadonlySet<status> = new Set([
   status.UNIMPLEMENTED,
 ]);
 
-interface AskedMember extends MemberClient {
+interface MemberConnection extends MemberClient {
   view(): Promise<MemberView>;
-  places(): Promise<PlacesView>;
+  places(): Promise<ReplicasView>;
   contact(): Promise<Contact>;
 }
 
@@ -41,7 +41,7 @@ export async function contactAt(
   material: PeerMaterial,
   signal: AbortSignal,
 ): Promise<Contact | undefined> {
-  let client: AskedMember | undefined;
+  let client: MemberConnection | undefined;
   const close = (): void => client?.close();
   signal.addEventListener('abort', close);
   try {
@@ -64,14 +64,14 @@ export interface MemberView {
   readonly members: readonly NodeRecord[];
 }
 
-export interface PlacesView {
+export interface ReplicasView {
   /** The replicas of all groups, as of `appliedIndex` in the meta group's log. */
   readonly replicas: readonly { readonly group: number; readonly replicaId: number }[];
   readonly appliedIndex: number;
 }
 
 /** Connects to a member by its client address or, without TLS, by its REST address. */
-export function memberAt(address: string, material: PeerMaterial): AskedMember {
+export function memberAt(address: string, material: PeerMaterial): MemberConnection {
   const closed = new AbortController();
   let client = memberClient(address, material);
   return {
@@ -102,7 +102,7 @@ export function memberAt(address: string, material: PeerMaterial): AskedMember {
 class NoGrpc extends MemberRefusal {}
 
 /** With TLS, presents this node's certificate and accepts any node's certificate. */
-function memberClient(address: string, material: PeerMaterial): AskedMember {
+function memberClient(address: string, material: PeerMaterial): MemberConnection {
   const client = new ClusterClient(address, dialCredentials(material, undefined), {
     ...dialOptions(material),
     'grpc.enable_channelz': 0,
@@ -111,7 +111,7 @@ function memberClient(address: string, material: PeerMaterial): AskedMember {
     'grpc.service_config_disable_resolution': 1,
   });
   const status = (): Promise<StatusResponse> => {
-    return asked((options, done) => client.status({}, new Metadata(), options, done));
+    return unaryCall((options, done) => client.status({}, new Metadata(), options, done));
   };
   return {
     nodeUid: async () => (await status()).nodeUid,
@@ -125,10 +125,10 @@ function memberClient(address: string, material: PeerMaterial): AskedMember {
       return { clusterId: self.clusterId, self, members: self.members };
     },
     addMember: async (call) => {
-      const answer = await asked<Parameters<AddMemberDone>[1]>((options, done) => {
+      const reply = await unaryCall<Parameters<AddMemberDone>[1]>((options, done) => {
         client.addMember(call, new Metadata(), options, done);
       });
-      const { replicaId, genesisRecord, members } = answer;
+      const { replicaId, genesisRecord, members } = reply;
       return { replicaId, genesisRecord, members: recordsOf(members) };
     },
     close: () => client.close(),
@@ -143,7 +143,9 @@ type AddMemberDone = Extract<
 /** Returns the first message of a topology watch. Rejects with a MemberRefusal. */
 function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
   return new Promise((resolve, reject) => {
-    const stream = client.watchTopology({}, new Metadata(), { deadline: Date.now() + PLACES_MS });
+    const stream = client.watchTopology({}, new Metadata(), {
+      deadline: Date.now() + TOPOLOGY_TIMEOUT_MS,
+    });
     stream.on('error', (error: ServiceError) => reject(rejectionOf(error)));
     stream.once('data', (first: WatchTopologyResponse) => {
       resolve(first);
@@ -153,15 +155,15 @@ function topologyOf(client: ClusterClient): Promise<WatchTopologyResponse> {
 }
 
 /** Promisifies a unary call. Rejects with a MemberRefusal. */
-function asked<Reply>(
+function unaryCall<Reply>(
   call: (
     options: Partial<CallOptions>,
-    done: (error: ServiceError | null, answer: Reply) => void,
+    done: (error: ServiceError | null, reply: Reply) => void,
   ) => void,
 ): Promise<Reply> {
   return new Promise((resolve, reject) => {
-    call({ deadline: Date.now() + CALL_MS }, (error, answer) => {
-      if (error === null) resolve(answer);
+    call({ deadline: Date.now() + CALL_MS }, (error, reply) => {
+      if (error === null) resolve(reply);
       else reject(rejectionOf(error));
     });
   });

@@ -27,22 +27,22 @@ export function genesisTerms(
   defaultBytesMax: number,
 ): GenesisTerms {
   const settings: Settings = { ...initialSettings, ...options.settings };
-  const isStated = options.settings.bytesMax !== undefined;
+  const isConfigured = options.settings.bytesMax !== undefined;
   const { access, keyGroups } = options;
   const groupCount = keyGroups === 1 ? 1 : keyGroups + 1;
-  return { settings, access, groupCount, ...(isStated ? {} : { defaultBytesMax }) };
+  return { settings, access, groupCount, ...(isConfigured ? {} : { defaultBytesMax }) };
 }
 
 /** If `bytesMax` is not configured, sets it to a value that fits every initial member's memory. */
-export function fittingTerms(terms: GenesisTerms, rooms: readonly Room[]): GenesisTerms {
+export function fittingTerms(terms: GenesisTerms, budgets: readonly Room[]): GenesisTerms {
   const { defaultBytesMax, settings } = terms;
   if (defaultBytesMax === undefined) return terms;
-  const told = rooms.flatMap(({ roomBytes }) => (roomBytes > 0 ? [roomBytes] : []));
-  return { ...terms, settings: { ...settings, bytesMax: Math.min(defaultBytesMax, ...told) } };
+  const reported = budgets.flatMap(({ roomBytes }) => (roomBytes > 0 ? [roomBytes] : []));
+  return { ...terms, settings: { ...settings, bytesMax: Math.min(defaultBytesMax, ...reported) } };
 }
 
 /** An initial member, as discovered during bootstrap. Replica ids are assigned in list order. */
-export interface FoundNode {
+export interface DiscoveredMember {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly clientAddress: string;
@@ -62,7 +62,7 @@ export interface GenesisTerms {
 
 /** Encodes a new cluster's genesis record, with a random cluster id and hash seed. */
 export function newGenesisRecord(
-  founders: readonly FoundNode[],
+  founders: readonly DiscoveredMember[],
   { settings, access, groupCount }: GenesisTerms,
   random: (bytes: number) => Uint8Array = randomBytes,
 ): Uint8Array {
@@ -162,11 +162,11 @@ export function recordsOf(members: readonly Omit<NodeRecord, 'formatVersionMax'>
 /** Returns one message for each configured setting that differs from the cluster's value. */
 export function settingDifferences(given: GivenSettings, stored: Settings): readonly string[] {
   const differences = changeableSettings.flatMap((name) => {
-    const stated = given[name];
-    if (stated === undefined || stated === stored[name]) return [];
+    const configured = given[name];
+    if (configured === undefined || configured === stored[name]) return [];
     const { key } = settingRules[name];
-    const change = `change the cluster's with 'cashe config set ${key} ${stated}'`;
-    const found = `${flagOf(key)} is ${stated}, but the cluster has ${stored[name]}`;
+    const change = `change the cluster's with 'cashe config set ${key} ${configured}'`;
+    const found = `${flagOf(key)} is ${configured}, but the cluster has ${stored[name]}`;
     return [`${found}, which takes precedence: omit it or set the same value here, or ${change}`];
   });
   const { valueBytesMax = stored.valueBytesMax } = given;

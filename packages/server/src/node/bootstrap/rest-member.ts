@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { parseAddress } from '../../net/address.js';
 
-const ASK_MS = 5_000;
+const CALL_TIMEOUT_MS = 5_000;
 /** Far larger than any real cluster status response. */
 const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -17,11 +17,11 @@ export async function clientAddressBehind(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   try {
-    const answer = await fetch(`http://${restAddress}/v1/cluster`, {
+    const response = await fetch(`http://${restAddress}/v1/cluster`, {
       redirect: 'error',
-      signal: AbortSignal.any([signal, AbortSignal.timeout(ASK_MS)]),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(CALL_TIMEOUT_MS)]),
     });
-    const { client_address: address } = status.parse(JSON.parse(await textOf(answer)));
+    const { client_address: address } = status.parse(JSON.parse(await textOf(response)));
     return parseAddress(address, 'advertise').ok ? address : undefined;
   } catch {
     return undefined; // The caller reports the original gRPC error instead.

@@ -8,7 +8,7 @@ import type { GivenSettings } from '../../config/options.js';
 import { type Pausing, pause } from './admission.js';
 import { settingDifferences } from './records.js';
 
-const ASK_MS = 10_000;
+const CALL_TIMEOUT_MS = 10_000;
 const AGAIN_MS = 100;
 
 /**
@@ -22,15 +22,15 @@ export function checkSettings(
   log: Pick<Logger, 'warn'>,
 ): void {
   if (Object.values(settings).every((value) => value === undefined)) return;
-  let isAsking = false;
-  const ask = async (): Promise<void> => {
-    if (isAsking) return;
-    isAsking = true;
+  let isQuerying = false;
+  const query = async (): Promise<void> => {
+    if (isQuerying) return;
+    isQuerying = true;
     while (calls.serving() && !pausing.signal.aborted) {
-      const answer = await leadersResponse(calls, id);
-      if (answer.result === 'settings') {
+      const response = await leadersResponse(calls, id);
+      if (response.result === 'settings') {
         stop();
-        for (const difference of settingDifferences(settings, answer.settings)) {
+        for (const difference of settingDifferences(settings, response.settings)) {
           log.warn('a stated setting is not in force', { difference });
         }
         return;
@@ -38,15 +38,15 @@ export function checkSettings(
       // The query fails immediately if the leader is known but not yet connected.
       await pause(pausing, AGAIN_MS, pausing.signal);
     }
-    isAsking = false;
+    isQuerying = false;
   };
   const stop = calls.onServing((serving) => {
-    if (serving) void ask();
+    if (serving) void query();
   });
 }
 
 function leadersResponse(calls: Pick<Calls, 'admin'>, id: string): Promise<AdminResponse> {
   return new Promise((resolve) => {
-    calls.admin({ kind: 'getSettings' }, byNode(id), ASK_MS, resolve);
+    calls.admin({ kind: 'getSettings' }, byNode(id), CALL_TIMEOUT_MS, resolve);
   });
 }

@@ -2,12 +2,12 @@
 import type { NodeRecord } from '@cashe/store';
 import { realScheduler } from '../../real-time.js';
 import type { PeerMaterial } from '../../rpc/index.js';
-import { type MemberView, memberAt, type PlacesView } from '../bootstrap/member-client.js';
+import { type MemberView, memberAt, type ReplicasView } from '../bootstrap/member-client.js';
 
 /** Long enough that a busy node is not mistaken for a dead machine, which never responds. */
 const RESPONSE_MS = 10_000;
 
-export interface AskedMember {
+export interface ProbedMember {
   readonly nodeId: string;
   readonly clientAddress: string;
   /** True if the member responded with the node uid that it is registered with. */
@@ -23,7 +23,7 @@ export interface AskedMember {
 interface Requester {
   readonly self: NodeRecord;
   /** The recovering node's shard replicas. */
-  readonly replicas: PlacesView['replicas'];
+  readonly replicas: ReplicasView['replicas'];
   readonly material: PeerMaterial;
 }
 
@@ -31,33 +31,33 @@ interface Requester {
  * Probes `members`, and then any further members that they report, which joined while this node was
  * down.
  */
-export async function askMembers(
+export async function probeMembers(
   requester: Requester,
   members: readonly NodeRecord[],
-): Promise<AskedMember[]> {
+): Promise<ProbedMember[]> {
   const { self } = requester;
-  const known = await Promise.all(members.map((member) => ask(member, requester)));
+  const known = await Promise.all(members.map((member) => probe(member, requester)));
   const newer = new Map<string, NodeRecord>();
   for (const member of known.flatMap(({ knows }) => knows)) newer.set(member.nodeUid, member);
   for (const { nodeUid } of [self, ...members]) newer.delete(nodeUid);
-  const others = await Promise.all([...newer.values()].map((member) => ask(member, requester)));
+  const others = await Promise.all([...newer.values()].map((member) => probe(member, requester)));
   return [...known, ...others].map(({ knows: _, ...member }) => member);
 }
 
-interface Reply extends AskedMember {
+interface Reply extends ProbedMember {
   readonly knows: readonly NodeRecord[];
 }
 
-async function ask(member: NodeRecord, { replicas, material }: Requester): Promise<Reply> {
+async function probe(member: NodeRecord, { replicas, material }: Requester): Promise<Reply> {
   const { nodeId, clientAddress } = member;
   const who = { nodeId, clientAddress };
   const dead = { ...who, isAlive: false, groups: [], movedAway: [], knows: [] };
   try {
-    const { nodeUid, groups, members, places } = await whatRunsAt(clientAddress, material);
+    const { nodeUid, groups, members, places } = await queryNode(clientAddress, material);
     if (nodeUid !== member.nodeUid) {
       return { ...dead, answer: 'a node with another data directory runs there' };
     }
-    const gone = replicas.filter((replica) => places && isLetGo(replica, places));
+    const gone = replicas.filter((replica) => places && isRemoved(replica, places));
     const movedAway = gone.map(({ group }) => group);
     return { ...who, isAlive: true, groups, movedAway, knows: members, answer: 'runs' };
   } catch (error) {
@@ -66,30 +66,30 @@ async function ask(member: NodeRecord, { replicas, material }: Requester): Promi
 }
 
 /** Whether the cluster has removed this replica. Older releases report no replicas. */
-function isLetGo(
-  { group, replicaId }: PlacesView['replicas'][number],
-  { replicas, appliedIndex }: PlacesView,
+function isRemoved(
+  { group, replicaId }: ReplicasView['replicas'][number],
+  { replicas, appliedIndex }: ReplicasView,
 ): boolean {
   const ids = replicas.filter((one) => one.group === group).map((one) => one.replicaId);
   return ids.length > 0 && !ids.includes(replicaId) && appliedIndex >= replicaId;
 }
 
-interface Answering extends MemberView {
+interface MemberStatus extends MemberView {
   readonly nodeUid: string;
 }
 
-interface Running extends Answering {
+interface Running extends MemberStatus {
   /** Undefined if the topology query failed. The member still counts as alive. */
-  readonly places: PlacesView | undefined;
+  readonly places: ReplicasView | undefined;
 }
 
-async function whatRunsAt(address: string, material: PeerMaterial): Promise<Running> {
+async function queryNode(address: string, material: PeerMaterial): Promise<Running> {
   const client = memberAt(address, material);
-  const asked = new Promise<Answering>((resolve, reject) => {
+  const queried = new Promise<MemberStatus>((resolve, reject) => {
     const timer = realScheduler.after(RESPONSE_MS, () =>
       reject(new Error(`timed out after ${RESPONSE_MS / 1000} s`)),
     );
-    const both = async (): Promise<Answering> => {
+    const both = async (): Promise<MemberStatus> => {
       const nodeUid = await client.nodeUid();
       return { nodeUid, ...(await client.view()) };
     };
@@ -98,7 +98,7 @@ async function whatRunsAt(address: string, material: PeerMaterial): Promise<Runn
       .finally(() => timer.cancel());
   });
   try {
-    const running = await asked;
+    const running = await queried;
     return { ...running, places: await client.places().catch(() => undefined) };
   } finally {
     client.close();

@@ -13,7 +13,7 @@ import { createLogger } from '../../telemetry/log.js';
 import { Storage } from '../wiring/storage.js';
 import { loadMaterial } from '../wiring/tls.js';
 import { storageSizes } from '../wiring/tuning.js';
-import { type AskedMember, askMembers } from './live-members.js';
+import { type ProbedMember, probeMembers } from './live-members.js';
 import { emptyGroup, makeOnlyVoter } from './single-voter.js';
 import {
   groupCountOf,
@@ -61,7 +61,7 @@ export interface RecoveryReport {
   /** True if the recovery covers all groups of the cluster. */
   readonly isWhole: boolean;
   /** The other members, which the recovery removes from the recovered groups. */
-  readonly members: readonly AskedMember[];
+  readonly members: readonly ProbedMember[];
   /** True if this node is already the only voter of all these groups. */
   readonly isAlone: boolean;
   /** Why the recovery cannot run, or undefined if it can. */
@@ -197,7 +197,7 @@ async function reportOf(
   const { genesis, identity, path } = survivor;
   const { nodeId } = identity;
   const { found, lost, isWhole } = plan;
-  const members = await asked(survivor, { id: nodeId, tls: options.tls });
+  const members = await probeOthers(survivor, { id: nodeId, tls: options.tls });
   const isAlone = found.every(({ from, group: { log, configuration } }) => {
     return from === survivor && votersOf(configuration).every((id) => id === log.replicaId);
   });
@@ -221,10 +221,10 @@ async function reportOf(
 }
 
 /** Probes the other members. If the TLS files cannot be loaded, reports that for each member. */
-async function asked(
+async function probeOthers(
   survivor: Survivor,
   options: Parameters<typeof loadMaterial>[0],
-): Promise<readonly AskedMember[]> {
+): Promise<readonly ProbedMember[]> {
   const self = ownNode(survivor);
   const members = nodesOf(survivor).filter((node) => node !== self);
   let material: Awaited<ReturnType<typeof loadMaterial>>;
@@ -238,7 +238,7 @@ async function asked(
   }
   try {
     const replicas = survivor.groups.map(({ log }) => log).filter(({ group }) => group > 0);
-    return await askMembers({ self, replicas, material }, members);
+    return await probeMembers({ self, replicas, material }, members);
   } finally {
     material?.close();
   }
@@ -291,7 +291,7 @@ function groupReport(
  */
 function rejectionOf(
   nodeId: string,
-  members: readonly AskedMember[],
+  members: readonly ProbedMember[],
   groups: readonly number[] | undefined,
 ): string | undefined {
   const alive = members.filter((one) => {
@@ -311,7 +311,7 @@ function rejectionOf(
 /** Also blocks recovery of a removed replica, which the node would delete at its next start. */
 function partRejectionOf(
   nodeId: string,
-  members: readonly AskedMember[],
+  members: readonly ProbedMember[],
   found: readonly Found[],
 ): string | undefined {
   const groups = found.map(({ group }) => group.log.group);

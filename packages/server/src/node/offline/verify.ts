@@ -147,8 +147,9 @@ class Verifier {
       return await run();
     } catch (error) {
       const { file, offset } = place();
-      const told = error instanceof StorageError ? error : corrupt(file, offset, errorText(error));
-      this.#problems.push(told.message);
+      const reported =
+        error instanceof StorageError ? error : corrupt(file, offset, errorText(error));
+      this.#problems.push(reported.message);
       return undefined;
     }
   }
@@ -204,9 +205,9 @@ class Verifier {
     const { group, meta, bytes } = reader;
     if (log?.snapshot !== undefined) {
       const { lastIncludedIndex, lastIncludedTerm } = log.snapshot.meta;
-      const told = `group ${log.group}, index ${lastIncludedIndex}, term ${lastIncludedTerm}`;
+      const reported = `group ${log.group}, index ${lastIncludedIndex}, term ${lastIncludedTerm}`;
       const own = `group ${group}, index ${meta.lastIncludedIndex}, term ${meta.lastIncludedTerm}`;
-      if (told !== own) throw new Error(`it has ${own}, but the log says ${told}`);
+      if (reported !== own) throw new Error(`it has ${own}, but the log says ${reported}`);
       this.#restored.set(file, store);
     }
     const digest = digestText(store);

@@ -180,7 +180,7 @@ export class Storage {
     );
     // Replicas from an earlier membership whose tombstones were lost in a crash.
     const open = openReplicas(wal).filter(({ replicaId }) => replicaId !== identity.replicaId);
-    const buried = open.map(tombstoneOf);
+    const tombstones = open.map(tombstoneOf);
     const records = missing.map((group) => ({
       group,
       replicaId: identity.replicaId,
@@ -190,7 +190,7 @@ export class Storage {
       tombstone: false,
     }));
     if (missing.length === 0) return Promise.resolve();
-    return append(wal, [...buried, ...records]);
+    return append(wal, [...tombstones, ...records]);
   }
 
   /** No WAL append may be in flight. */
