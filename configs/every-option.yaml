@@ -1,112 +1,113 @@
-# Every option of a node, printed by `cashe config example`. What has a default states it here;
-# the rest is commented out. Flags win over the environment, and that over this file. Unknown
-# keys are refused.
+# Every node option, printed by `cashe config example`. Options with a default show that value;
+# the rest are commented out. Flags override the environment, which overrides this file.
+# Unknown keys are rejected.
 
 node:
   # --id, CASHE_NODE_ID: name of this node in the cluster, 1 to 64 of A-Z a-z 0-9 . _ -.
   id: raft0
   # --data-dir, CASHE_NODE_DATA_DIR: where the node keeps its log and snapshots, relative to the
-  # working directory; one directory for one node. Default: ./data/<id>.
+  # working directory; each node needs its own. Default: ./data/<id>.
   # data_dir: ./data/raft0
-  # --zone, CASHE_NODE_ZONE: where the node stands, such as a data centre or a rack: replicas and
-  # votes of a group go to different zones while they can; at most 64 printable characters.
+  # --zone, CASHE_NODE_ZONE: the node's failure domain, such as a data center or rack; a group's
+  # replicas and voters are spread across zones where possible; at most 64 printable characters.
   # Default: none.
   # zone: eu-west-1a
   # --leave-on-exit, CASHE_NODE_LEAVE_ON_EXIT: leave the cluster when stopped by a signal;
   # otherwise a stopped node stays a member and catches up when it is started again.
   leave_on_exit: false
-  # --rejoin, CASHE_NODE_REJOIN: start although this node was removed from its cluster: ask to be
-  # admitted again.
+  # --rejoin, CASHE_NODE_REJOIN: let a node that was removed from its cluster start and ask to
+  # join again.
   rejoin: false
-  # --drain-ms, CASHE_NODE_DRAIN_MS: a graceful stop takes this long at most, 0 to 600000.
+  # --drain-ms, CASHE_NODE_DRAIN_MS: time limit for a graceful shutdown, 0 to 600000.
   drain_ms: 10000
 
 listen:
-  # CASHE_LISTEN_HOST: the host of every address below, and of REST and metrics, that states only
-  # a port. Default: loopback, or every interface with TLS or --insecure.
+  # CASHE_LISTEN_HOST: default host for the client, Raft, REST and metrics addresses that give
+  # only a port. Default: loopback, or every interface with TLS or --insecure.
   # host: 127.0.0.1
   # --listenaddr, CASHE_LISTEN_CLIENT: where clients connect; without a host: loopback, or every
-  # interface with TLS or --insecure; port 0 takes any free port. Default: :3000, or the port of
-  # its own entry for a founder.
+  # interface with TLS or --insecure; port 0 takes any free port. Default: :3000, or the port in
+  # this node's cluster.genesis entry.
   # client: ":3000"
-  # --raftaddr, CASHE_LISTEN_RAFT: where the other nodes connect; the host as for --listenaddr.
-  # Default: :4000, or the port of its own entry for a founder.
+  # --raftaddr, CASHE_LISTEN_RAFT: where the other nodes connect; the host defaults as for
+  # --listenaddr. Default: :4000, or the port in this node's cluster.genesis entry.
   # raft: ":4000"
-  # --advertise-addr, CASHE_LISTEN_ADVERTISE_CLIENT: the client address that others are told.
-  # Default: the listen host; without one 127.0.0.1 on loopback, else the local address of the
-  # connection to the join address or a founder, else the host name.
+  # --advertise-addr, CASHE_LISTEN_ADVERTISE_CLIENT: the client address advertised to clients and
+  # other nodes. Default: the listen host; without one 127.0.0.1 on loopback, else the local
+  # address of the connection to the join address or an initial member, else the host name.
   # advertise_client: "127.0.0.1:3000"
-  # --advertise-raft-addr, CASHE_LISTEN_ADVERTISE_RAFT: the peer address that others are told.
-  # Default: as --advertise-addr.
+  # --advertise-raft-addr, CASHE_LISTEN_ADVERTISE_RAFT: the Raft address advertised to other
+  # nodes. Default: as --advertise-addr.
   # advertise_raft: "127.0.0.1:4000"
-  # --insecure, CASHE_LISTEN_INSECURE: serve without TLS beyond this machine: whoever reaches the
-  # ports may read and write; every start says so in the log.
+  # --insecure, CASHE_LISTEN_INSECURE: allow non-loopback addresses without TLS, so anyone who can
+  # reach the ports can read and write; logs a warning at every start.
   insecure: false
 
 cluster:
-  # CASHE_CLUSTER_GENESIS: the founding nodes, the same list on each, { id, client, raft } and
-  # where REST is served rest; --id says which one a process is. They form one cluster whatever
-  # the order of their starts; a node that is not named joins through any founder that answers.
-  # Read at the first start only. Default: none.
+  # CASHE_CLUSTER_GENESIS: the initial members, each { id, client, raft } and optionally rest. Use
+  # the same list on every node; --id selects the entry. The nodes can start in any order and
+  # bootstrap one cluster. A node that is not listed joins through any of them. The list defines
+  # the membership only at the first start. Default: none.
   # genesis:
   #   - { id: raft0, client: "127.0.0.1:3000", raft: "127.0.0.1:4000" }
   #   - { id: raft1, client: "127.0.0.1:3001", raft: "127.0.0.1:4001" }
   #   - { id: raft2, client: "127.0.0.1:3002", raft: "127.0.0.1:4002" }
-  # --leaderaddr, CASHE_CLUSTER_JOIN_ADDR: join the cluster of this node (client address of any
-  # member); retried until admitted. Later it is asked for peers that have moved. A founder that
-  # has it joins and never bootstraps. Default: none: without founders, found a one-node cluster.
+  # --leaderaddr, CASHE_CLUSTER_JOIN_ADDR: client address of any member to join through; retried
+  # until the node is admitted. Later used to find peers that have moved. An initial member with
+  # this option joins and never bootstraps. Default: none: without cluster.genesis, bootstrap a
+  # one-node cluster.
   # join_addr: "127.0.0.1:3001"
-  # --groups, CASHE_CLUSTER_GROUPS: groups that a new cluster deals its keys to, each with a
-  # leader of its own; more than one pays when one node is too little for all writes or all keys.
-  # Read when the cluster is founded only; every founder states the same. A cluster that grows
-  # splits its groups by itself.
+  # --groups, CASHE_CLUSTER_GROUPS: initial number of shards, each a Raft group with its own
+  # leader; use more than one when one node cannot handle all writes or hold all keys. Read only
+  # at bootstrap, and must be the same on all initial members. A growing cluster splits its shards
+  # automatically.
   groups: 1
-  # --wait-for-join, CASHE_CLUSTER_WAIT_FOR_JOIN: start blank and wait until a member adds this
-  # node, instead of founding or joining.
+  # --wait-for-join, CASHE_CLUSTER_WAIT_FOR_JOIN: wait until a member adds this node, instead of
+  # bootstrapping or joining.
   wait_for_join: false
-  # --peer-route, CASHE_CLUSTER_PEER_ROUTES: dial that node here instead of at its peer address
-  # (NAT, proxies). Default: none.
+  # --peer-route, CASHE_CLUSTER_PEER_ROUTES: reach a node at this address instead of its
+  # advertised Raft address (NAT, proxies). Default: none.
   # peer_routes: { raft1: "127.0.0.1:4001" }
-  # --replication-factor, CASHE_CLUSTER_REPLICATION_FACTOR: voters aimed for, 1 to 9; the largest
-  # odd number that the members allow is used, further members are spares; replicated: stated when
-  # the cluster is founded.
+  # --replication-factor, CASHE_CLUSTER_REPLICATION_FACTOR: target number of voters per group, 1
+  # to 9; rounded down to an odd number that the members can provide. Further members are spares;
+  # cluster-wide, read only at bootstrap.
   replication_factor: 3
   # --auto-split, CASHE_CLUSTER_AUTO_SPLIT: whether shards split when there are more nodes than
   # the replication factor: on, off, or auto, which holds the first split once an SDK too old to
-  # follow it has connected; replicated: stated when the cluster is founded.
+  # follow it has connected; cluster-wide, read only at bootstrap.
   auto_split: auto
-  # CASHE_CLUSTER_REPAIR_AFTER_MS: a node that answers nothing for so long leaves for good, as by
-  # cashe leave, and others take over what it had; only while most nodes answer and enough are
-  # left. From 60000; replicated: stated when the cluster is founded.
+  # CASHE_CLUSTER_REPAIR_AFTER_MS: permanently remove a node that is unreachable for this long, as
+  # cashe leave does, and move its replicas; only while most nodes are reachable and enough
+  # remain. At least 60000; cluster-wide, read only at bootstrap.
   repair_after_ms: none
 
 cache:
-  # --capacity, CASHE_CACHE_CAPACITY: entries that one node keeps at most, so more nodes than
-  # copies hold more; 0 or none: no limit but that of bytes; replicated: stated when the cluster
-  # is founded.
+  # --capacity, CASHE_CACHE_CAPACITY: maximum number of entries on one node, so nodes beyond the
+  # replication factor add capacity; 0 or none: only max_bytes applies; cluster-wide, read only at
+  # bootstrap.
   capacity: none
-  # --max-bytes, CASHE_CACHE_MAX_BYTES: memory that one node gives to entries, such as 268435456
-  # or 256MiB, so more nodes than copies hold more; replicated: stated when the cluster is
-  # founded. Default: what the memory of every founder has room for.
+  # --max-bytes, CASHE_CACHE_MAX_BYTES: memory limit for the entries on one node, such as
+  # 268435456 or 256MiB, so nodes beyond the replication factor add capacity; cluster-wide, read
+  # only at bootstrap. Default: sized to the memory of the initial members.
   # max_bytes: 256MiB
   # --max-value-bytes, CASHE_CACHE_MAX_VALUE_BYTES: size limit of one value, from 1KiB to 8MiB;
-  # cannot be changed after bootstrap; replicated: stated when the cluster is founded.
+  # cannot be changed after bootstrap; cluster-wide, read only at bootstrap.
   max_value_bytes: 1MiB
-  # --eviction, CASHE_CACHE_EVICTION: when full: lru (least recently used keys go) or noeviction
-  # (writes are refused); replicated: stated when the cluster is founded.
+  # --eviction, CASHE_CACHE_EVICTION: when full: lru (evict the least recently used keys) or
+  # noeviction (reject writes); cluster-wide, read only at bootstrap.
   eviction: lru
   # --default-ttl, CASHE_CACHE_DEFAULT_TTL_MS: time to live of entries that are set without one; 0
-  # or none: they do not expire; replicated: stated when the cluster is founded.
+  # or none: they do not expire; cluster-wide, read only at bootstrap.
   default_ttl_ms: none
   # --ttl-after-restart, CASHE_CACHE_TTL_AFTER_RESTART: after a restart of all nodes: continue
-  # (TTLs count the downtime, by the wall clock) or reset (they start again at full length, as
-  # those of locks always do); replicated: stated when the cluster is founded.
+  # (TTLs count the downtime, by the wall clock) or reset (TTLs restart at full length, as lock
+  # TTLs always do); cluster-wide, read only at bootstrap.
   ttl_after_restart: continue
-  # CASHE_CACHE_ENTRY_BYTES: what an entry counts beside key and value; 28 more with a time to
-  # live; replicated: stated when the cluster is founded.
+  # CASHE_CACHE_ENTRY_BYTES: bytes charged per entry in addition to its key and value; 28 more
+  # with a TTL; cluster-wide, read only at bootstrap.
   entry_bytes: 72
   # --reads, CASHE_CACHE_READS: quorum (a majority confirms each read) or lease (faster; it relies
-  # on clocks); replicated: stated when the cluster is founded.
+  # on clocks); cluster-wide, read only at bootstrap.
   reads: quorum
 
 tls:
@@ -119,36 +120,36 @@ tls:
   # --tls-ca, CASHE_TLS_CA: PEM certificates of the CA that signs nodes, clients and admins,
   # including its root. Default: none.
   # ca: ./certs/ca.crt
-  # --tls-crl, CASHE_TLS_CRL: PEM revocation lists of the CA: certificates in them are refused on
+  # --tls-crl, CASHE_TLS_CRL: PEM revocation lists of the CA: certificates in them are rejected on
   # every port. Default: none.
   # crl: ./certs/ca.crl
   # --client-auth, CASHE_TLS_CLIENT_AUTH: client certificates on the client port: none, request
-  # (taken when there is one) or require; peers always show theirs. Default: require, with TLS.
+  # (optional) or require; peers must always present one. Default: require, with TLS.
   # client_auth: require
 
 access:
-  # CASHE_ACCESS_ROLES: rights by name, each { name, grants: [{ verb, prefix }] }; verbs: read,
-  # write, admin; replicated: stated when the cluster is founded.
+  # CASHE_ACCESS_ROLES: named roles, each { name, grants: [{ verb, prefix }] }; verbs: read,
+  # write, admin; cluster-wide, read only at bootstrap.
   # roles: [{ name: app, grants: [{ verb: read, prefix: "" }, { verb: write, prefix: "app:" }] }]
-  # CASHE_ACCESS_BINDINGS: who has which role, each { principal, role }: client/app, token/ci,
-  # client/*, anonymous; replicated: stated when the cluster is founded.
+  # CASHE_ACCESS_BINDINGS: role bindings, each { principal, role }; e.g. client/app, token/ci,
+  # client/*, anonymous; cluster-wide, read only at bootstrap.
   # bindings: [{ principal: client/app, role: app }]
   # CASHE_ACCESS_TOKENS: bearer tokens, each { name, sha256 }: the SHA-256 of the token in hex,
-  # never the token; replicated: stated when the cluster is founded.
-  # tokens: [{ name: ci, sha256: "<64 of 0-9 a-f>" }]
-  # CASHE_ACCESS_AUDIT: what the audit log of this node (not replicated) has; denials: those and
-  # changes of the cluster; all: reads and writes, too; none: nothing.
+  # never the token; cluster-wide, read only at bootstrap.
+  # tokens: [{ name: ci, sha256: "<64 hex digits>" }]
+  # CASHE_ACCESS_AUDIT: what this node's audit log records (not replicated): denials (denied
+  # requests and cluster changes), all (also reads and writes) or none.
   audit: denials
-  # --audit-file, CASHE_ACCESS_AUDIT_FILE: the audit log stands in this file alone; `<id>` in its
-  # name is the id of the node. Default: where the log is.
+  # --audit-file, CASHE_ACCESS_AUDIT_FILE: write the audit log to this separate file; `<id>`
+  # stands for the node id. Default: the main log.
   # audit_file: ./logs/raft0.audit
 
 http:
-  # --restaddr, CASHE_HTTP_REST: serve REST here; the host as for --listenaddr. Default: none: no
-  # REST; for a founder the port of `rest` in its own entry.
+  # --restaddr, CASHE_HTTP_REST: address to serve REST on; the host defaults as for --listenaddr.
+  # Default: no REST, unless the cluster.genesis entry of this node has `rest`.
   # rest: ":8080"
-  # --metricsaddr, CASHE_HTTP_METRICS: serve health and metrics here, without asking for
-  # certificates. Default: the REST port.
+  # --metricsaddr, CASHE_HTTP_METRICS: separate address for health checks and metrics; never
+  # requires client certificates. Default: the REST port.
   # metrics: ":9090"
   # --http-client-auth, CASHE_HTTP_CLIENT_AUTH: client certificates on the REST port: none,
   # request or require. Default: as --client-auth.
@@ -165,115 +166,116 @@ http:
   trusted_origins: []
 
 raft:
-  # CASHE_RAFT_TICK_MS: the unit of Raft time; the other times are multiples of it, the same on
-  # every node.
+  # CASHE_RAFT_TICK_MS: Raft tick length; the other Raft times must be multiples of it and equal
+  # on all nodes.
   tick_ms: 10
-  # CASHE_RAFT_HEARTBEAT_MS: a leader that has nothing else to send is heard this often.
+  # CASHE_RAFT_HEARTBEAT_MS: interval between the heartbeats of an idle leader.
   heartbeat_ms: 40
-  # CASHE_RAFT_STICKINESS_MS: a follower that heard its leader within this time votes for nobody
-  # else; at least two heartbeats.
+  # CASHE_RAFT_STICKINESS_MS: a follower rejects vote requests for this long after hearing from
+  # its leader; at least two heartbeats.
   stickiness_ms: 160
-  # CASHE_RAFT_ELECTION_MS_MIN: silence of the leader after which a follower campaigns, at least;
-  # not below stickiness.
+  # CASHE_RAFT_ELECTION_MS_MIN: minimum of the randomized election timeout; at least
+  # stickiness_ms.
   election_ms_min: 200
-  # CASHE_RAFT_ELECTION_MS_MAX: the same at most, a heartbeat or more above the least; each time
-  # is drawn between them.
+  # CASHE_RAFT_ELECTION_MS_MAX: maximum of the randomized election timeout; at least
+  # election_ms_min plus a heartbeat.
   election_ms_max: 320
-  # CASHE_RAFT_ELECTION_MS_LIMIT: what election_ms_max may grow to while a busy machine or network
-  # makes living nodes late; at or below it: it does not grow.
+  # CASHE_RAFT_ELECTION_MS_LIMIT: upper limit of the election timeout, which grows while live
+  # nodes respond late; a value at or below election_ms_max turns adaptation off.
   election_ms_limit: 2000
-  # CASHE_RAFT_SLOW_SYNC_MS: a write that waits this long for its sync makes the node hand
-  # leadership over.
+  # CASHE_RAFT_SLOW_SYNC_MS: a node transfers its leaderships away when a log sync takes this
+  # long.
   slow_sync_ms: 1000
-  # CASHE_RAFT_SPARE_MESSAGES_MAX: messages per tick for a follower that no majority needs, the
-  # rest go together; with 1000 no call waits for a follower that stumbles, and all cost more.
+  # CASHE_RAFT_SPARE_MESSAGES_MAX: messages per tick to a follower that the quorum does not need;
+  # the rest are batched. With 1000, a stalling follower never delays a request, but every request
+  # costs more CPU.
   spare_messages_max: 2
-  # CASHE_RAFT_PROPOSAL_BYTES_MAX: write batches waiting to be proposed; beyond it they are
-  # refused as BUSY.
+  # CASHE_RAFT_PROPOSAL_BYTES_MAX: bytes of write batches queued for proposal; further batches are
+  # rejected with BUSY.
   proposal_bytes_max: 32MiB
-  # CASHE_RAFT_TAIL_BYTES_MAX: newest log entries kept in memory for followers; at least
-  # proposal_bytes_max and one largest entry.
+  # CASHE_RAFT_TAIL_BYTES_MAX: recent log entries kept in memory for followers; at least
+  # proposal_bytes_max plus the largest entry.
   tail_bytes_max: 64MiB
-  # CASHE_RAFT_SNAPSHOT_BYTES: log since the last snapshot that triggers the next; the last one’s
-  # size if larger.
+  # CASHE_RAFT_SNAPSHOT_BYTES: take a snapshot after this much log, or after the size of the last
+  # snapshot if larger.
   snapshot_bytes: 256MiB
-  # CASHE_RAFT_FOLLOWER_LOG_BYTES_MAX: log kept on disk for followers that are behind; beyond it,
-  # or half of wal_bytes_max, they get a snapshot.
+  # CASHE_RAFT_FOLLOWER_LOG_BYTES_MAX: log retained on disk for lagging followers, at most half of
+  # wal_bytes_max; followers that lag further get a snapshot.
   follower_log_bytes_max: 2GiB
-  # CASHE_RAFT_SEGMENT_BYTES: size of one file of the log, prepared ahead; a multiple of 4096.
+  # CASHE_RAFT_SEGMENT_BYTES: size of each preallocated WAL segment file; a multiple of 4096.
   segment_bytes: 64MiB
-  # CASHE_RAFT_WAL_BYTES_MAX: log on disk; when it is full and nothing may go, writes wait.
+  # CASHE_RAFT_WAL_BYTES_MAX: maximum WAL size on disk; writes wait while it is full and no
+  # segment can be deleted.
   wal_bytes_max: 4GiB
 
 limits:
-  # CASHE_LIMITS_CONNECTIONS_MAX: client connections per listen address; more are refused.
+  # CASHE_LIMITS_CONNECTIONS_MAX: client connections per listen address; more are rejected.
   connections_max: 10000
   # CASHE_LIMITS_CALLS_PER_CONNECTION_MAX: calls in flight on one connection; more wait at the
   # client.
   calls_per_connection_max: 1024
-  # CASHE_LIMITS_UNARY_CALLS_MAX: calls in flight on this node that are no stream; more are
-  # RESOURCE_EXHAUSTED.
+  # CASHE_LIMITS_UNARY_CALLS_MAX: unary calls in flight on this node; more get RESOURCE_EXHAUSTED.
   unary_calls_max: 10000
-  # CASHE_LIMITS_SESSION_STREAMS_MAX: Session streams, one per SDK client and connection; more are
+  # CASHE_LIMITS_SESSION_STREAMS_MAX: Session streams, one per SDK client and connection; more get
   # RESOURCE_EXHAUSTED.
   session_streams_max: 4096
-  # CASHE_LIMITS_WATCH_STREAMS_MAX: streams of Watch, of topology, health and reflection, each;
-  # more are RESOURCE_EXHAUSTED.
+  # CASHE_LIMITS_WATCH_STREAMS_MAX: Watch, topology, health and reflection streams, per kind; more
+  # get RESOURCE_EXHAUSTED.
   watch_streams_max: 1024
-  # CASHE_LIMITS_PRINCIPALS_MAX: principals whose calls without a session run here at a time; more
-  # are RESOURCE_EXHAUSTED.
+  # CASHE_LIMITS_PRINCIPALS_MAX: principals with concurrent unary or REST calls on this node; more
+  # get RESOURCE_EXHAUSTED.
   principals_max: 1024
-  # CASHE_LIMITS_STREAM_BATCHES_MAX: batches in flight granted to each Session stream; more end
-  # the stream.
+  # CASHE_LIMITS_STREAM_BATCHES_MAX: batches in flight per Session stream; a stream that exceeds
+  # this is closed.
   stream_batches_max: 256
-  # CASHE_LIMITS_STREAM_BYTES_MAX: bytes of ops in flight granted to each Session stream; more end
-  # the stream.
+  # CASHE_LIMITS_STREAM_BYTES_MAX: bytes of ops in flight per Session stream; a stream that
+  # exceeds this is closed.
   stream_bytes_max: 16MiB
-  # CASHE_LIMITS_TOTAL_BYTES_MAX: bytes of ops in flight over all streams; beyond it batches are
-  # refused as BUSY.
+  # CASHE_LIMITS_TOTAL_BYTES_MAX: bytes of ops in flight across all streams; further batches are
+  # rejected with BUSY.
   total_bytes_max: 512MiB
-  # CASHE_LIMITS_OUTPUT_STALL_MS: a client that takes none of its answers for this long loses its
-  # stream.
+  # CASHE_LIMITS_OUTPUT_STALL_MS: close a stream whose client reads no responses for this long.
   output_stall_ms: 30000
   # CASHE_LIMITS_CONNECTION_IDLE_MS: a connection without calls is closed after this time.
   connection_idle_ms: 300000
-  # CASHE_LIMITS_CALL_DEADLINE_MS: deadline of a call that states none.
+  # CASHE_LIMITS_CALL_DEADLINE_MS: default deadline of a call.
   call_deadline_ms: 5000
-  # CASHE_LIMITS_CALL_DEADLINE_MS_MAX: a longer deadline of a call is cut to this.
+  # CASHE_LIMITS_CALL_DEADLINE_MS_MAX: maximum deadline of a call; longer deadlines are shortened
+  # to this.
   call_deadline_ms_max: 60000
-  # CASHE_LIMITS_HANDSHAKES_IN_FLIGHT_MAX: TLS handshakes under way per port; more connections are
-  # closed.
+  # CASHE_LIMITS_HANDSHAKES_IN_FLIGHT_MAX: concurrent TLS handshakes per port; more connections
+  # are closed.
   handshakes_in_flight_max: 512
-  # CASHE_LIMITS_HANDSHAKES_PER_SECOND_MAX: TLS handshakes begun per second in the long run; each
-  # takes about a millisecond of the loop.
+  # CASHE_LIMITS_HANDSHAKES_PER_SECOND_MAX: sustained rate of TLS handshakes per second; each
+  # blocks the event loop for about 1 ms.
   handshakes_per_second_max: 200
   # CASHE_LIMITS_HANDSHAKE_MS_MAX: a connection whose TLS handshake takes longer is closed.
   handshake_ms_max: 5000
-  # CASHE_LIMITS_CONNECTION_AGE_MS: with TLS: a connection ends at this age, so that none outlives
-  # its certificate for long.
+  # CASHE_LIMITS_CONNECTION_AGE_MS: maximum age of a TLS connection, so that it cannot outlive its
+  # certificate for long.
   connection_age_ms: 3600000
-  # CASHE_LIMITS_STREAMS_MAX: calls and streams on the client port over all connections; more are
+  # CASHE_LIMITS_STREAMS_MAX: total calls and streams on the client port; more get
   # RESOURCE_EXHAUSTED.
   streams_max: 20000
-  # CASHE_LIMITS_CONNECTION_BYTES_MAX: bytes held for one connection in both directions; beyond it
-  # its streams end.
+  # CASHE_LIMITS_CONNECTION_BYTES_MAX: request and response bytes buffered per connection; above
+  # this its streams are closed.
   connection_bytes_max: 256MiB
-  # CASHE_LIMITS_HELD_BYTES_MAX: the same over all connections.
+  # CASHE_LIMITS_HELD_BYTES_MAX: request and response bytes buffered across all connections.
   held_bytes_max: 1GiB
 
 logging:
   # --log-level, CASHE_LOGGING_LEVEL: least severe level logged: error, warn, info or debug.
   level: info
   # --log-format, CASHE_LOGGING_JSON: true or json: one JSON object per line; false or pretty:
-  # text for people. Default: false on a terminal, else true.
+  # human-readable text. Default: false on a terminal, else true.
   # json: true
-  # --log-file, CASHE_LOGGING_FILE: log into this file instead of standard error; `<id>` in its
-  # name is the id of the node. Default: standard error.
+  # --log-file, CASHE_LOGGING_FILE: log to this file instead of standard error; `<id>` stands for
+  # the node id. Default: standard error.
   # file: ./logs/raft0.log
-  # CASHE_LOGGING_ERROR_FILE: errors stand in this file too. Default: none.
+  # CASHE_LOGGING_ERROR_FILE: also write errors to this file. Default: none.
   # error_file: ./logs/raft0.err
-  # CASHE_LOGGING_FILE_BYTES_MAX: a log file that has become this large is put aside and a new one
-  # begun.
+  # CASHE_LOGGING_FILE_BYTES_MAX: rotate a log file when it reaches this size.
   file_bytes_max: 64MiB
-  # CASHE_LOGGING_FILES_MAX: files kept per log, the current one included; the oldest goes.
+  # CASHE_LOGGING_FILES_MAX: files kept per log, including the current file; the oldest is
+  # deleted.
   files_max: 5

@@ -143,7 +143,7 @@ export class PeerTransport implements Transport {
     this.#foundHandler = handler;
   }
 
-  /** Rejects with a InitialMemberUnreachableError if there is no valid response. */
+  /** Rejects with an InitialMemberUnreachableError if there is no valid response. */
   queryInitialMember(
     address: string,
     request: FoundRequest,

@@ -121,7 +121,7 @@ describe('an invalid file is rejected with a one-line error', () => {
     ['cluster:\n  peer_routes: { "a b": "x:1" }\n', /node id "a b" must be 1 to 64/],
     [
       'cluster:\n  genesis: []\n',
-      /x\.yaml:2: cluster\.genesis: must be a list of 1 to 64 founders/,
+      /x\.yaml:2: cluster\.genesis: must be a list of 1 to 64 initial members/,
     ],
     [
       founders('a'),

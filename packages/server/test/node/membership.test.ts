@@ -126,7 +126,7 @@ describe('a node that leaves', () => {
   it('does not wait for a response once the node has shut down', async () => {
     const unanswered = { admin: () => undefined };
     const failed = Promise.resolve({ kind: 'failed', message: 'disk' } as const);
-    await expect(leaveCluster(unanswered, 'n', failed)).rejects.toThrow('ended before');
+    await expect(leaveCluster(unanswered, 'n', failed)).rejects.toThrow('stopped before');
     const removed = Promise.resolve({ kind: 'removed' } as const);
     await expect(leaveCluster(unanswered, 'n', removed)).resolves.toBeUndefined();
   });

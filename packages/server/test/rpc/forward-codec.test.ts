@@ -44,7 +44,7 @@ function answered(answer: AdminResponse): unknown {
   if (response.kind === 'hello') throw new Error('a hello arrived');
   const decoded = decodeForwardedResponse(response);
   expect(decoded.transmission).toBe(9);
-  return decoded.answer;
+  return decoded.reply;
 }
 
 describe('a forwarded call about access or settings', () => {

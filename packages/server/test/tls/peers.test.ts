@@ -128,7 +128,8 @@ describe('the peer port with TLS (R40)', () => {
     const node = await nodes.start(1, withTls);
     const client = await endOf(name, dial(node, ca.client('app')));
     expect(client).toBe(
-      'PERMISSION_DENIED this port is for nodes, and the certificate is of client/app',
+      'PERMISSION_DENIED this port requires a node certificate, ' +
+        'but the certificate identifies client/app',
     );
     const other = await endOf(name, dial(node, ca.node('n9')));
     expect(other).toBe(
@@ -142,8 +143,8 @@ describe('the peer port with TLS (R40)', () => {
   });
 
   it.each<[string, () => TestPair | 'none' | 'plain', RegExp]>([
-    ['an admin', () => ca.admin('root'), /^PERMISSION_DENIED .* of admin\/root/],
-    ['nobody', () => ca.issue(['urn:x']), /^PERMISSION_DENIED .* of nobody/],
+    ['an admin', () => ca.admin('root'), /^PERMISSION_DENIED .* identifies admin\/root/],
+    ['nobody', () => ca.issue(['urn:x']), /^PERMISSION_DENIED .* identifies nobody/],
     ['another CA', () => foreignCa.node('n7'), /^UNAUTHENTICATED .*does not verify/],
     ['the past', () => ca.expired('n7'), /^UNAUTHENTICATED .*CERT_HAS_EXPIRED/],
     ['no certificate', () => 'none', /^UNAUTHENTICATED .*none was sent/],
@@ -175,7 +176,7 @@ describe('nodes with TLS', () => {
   });
 
   it.each<[string, (id: string) => PeerMaterial, string]>([
-    ['another node', () => materialOf('n3'), 'of node/n3, not of node/n2'],
+    ['another node', () => materialOf('n3'), 'identifies node/n3, expected node/n2'],
     ['another CA', (id) => materialOf(id, foreignCa), 'certificate'],
     ['no TLS', () => undefined, 'wrong version number'],
   ])('do not take %s for the peer they dial', async (_what, tls, reason) => {
@@ -200,6 +201,6 @@ describe('nodes with TLS', () => {
       { ...found, nodeId: 'n1' },
       5_000,
     );
-    await expect(asked).rejects.toThrow('answered as node n3, with the certificate of n2');
+    await expect(asked).rejects.toThrow('node n3 responded with the certificate of n2');
   });
 });

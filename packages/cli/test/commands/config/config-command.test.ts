@@ -56,7 +56,8 @@ describe('config print', () => {
   it('tells of variables that may be mistakes, and of those that are', async () => {
     const warned = await run(['print', '--json'], { CASHE_NODE_IDD: 'x' });
     expect(warned.complaints).toEqual([
-      'cashe: warning: CASHE_NODE_IDD in the environment is no option; did you mean CASHE_NODE_ID?',
+      'cashe: warning: CASHE_NODE_IDD in the environment is not an option; ' +
+        'did you mean CASHE_NODE_ID?',
     ]);
     expect(JSON.parse(warned.out)).toHaveProperty(['node.id', 'value'], 'raft0');
     const refused = await run(['print'], { CASHE_NODE_ID: 'a b' });
