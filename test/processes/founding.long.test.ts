@@ -29,15 +29,15 @@ function waitsFor(id: string, text: string): Promise<string> {
 describe('initial members', () => {
   it('wait for each other and log which nodes are missing', async () => {
     nodes.set('n2', hand.start('n2', file));
-    expect(await waitsFor('n2', 'founder n')).toContain(hand.place('n0').raft.slice(0, 9));
+    expect(await waitsFor('n2', 'initial member n')).toContain(hand.place('n0').raft.slice(0, 9));
   });
 
   it('wait and log a warning while their config files differ', async () => {
     nodes.set('n0', hand.start('n0', file));
     const other = hand.founders('other.json', founders, { capacity: 501 });
     const wrong = hand.start('n1', other);
-    await waitsFor('n1', 'disagrees');
-    expect(await waitsFor('n0', 'disagrees')).toContain('founder n1');
+    await waitsFor('n1', 'configuration differs');
+    expect(await waitsFor('n0', 'configuration differs')).toContain('initial member n1');
     expect(await wrong.stop()).toEqual({ code: 0, signal: null });
   });
 
@@ -79,7 +79,7 @@ describe('a data directory', () => {
     const refused = hand.start('stranger', `--data-dir=${hand.directory}`);
     expect(await refused.fails()).toEqual({
       code: 1,
-      line: expect.stringContaining('it is not a data directory of a node'),
+      line: expect.stringContaining('it is not a Cashe data directory'),
     });
   });
 });

@@ -184,7 +184,7 @@ it('a shard that moved while the survivor was down is not lost', async () => {
   const moved = GROUPS.find((group) => !hosts(group).includes('n2'));
   await killAll('n1');
   const refused = await recover(early, `--group=${moved}`, '--yes');
-  expect(refused).toMatchObject({ code: 5, text: expect.stringMatching(/n[34] .* still runs/) });
+  expect(refused).toMatchObject({ code: 5, text: expect.stringMatching(/running: .*n[34] /) });
   await start('n1').serves();
 });
 

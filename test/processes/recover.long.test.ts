@@ -71,7 +71,7 @@ describe('a cluster of three, with several groups', () => {
     const refused = await recover('--yes');
     expect(refused).toMatchObject({
       code: 5,
-      text: expect.stringMatching(/raft1 \(.*\), raft2 \(.*\) still runs.*cashe status/),
+      text: expect.stringMatching(/still running: raft1 \(.*\), raft2 \(.*\).*cashe status/),
     });
   });
 
