@@ -178,7 +178,10 @@ export class SessionQuotas implements SessionWatcher {
       }
     }
     if (this.#evicted.size === 0) return { code: Code.RESOURCE_EXHAUSTED, message: quotas.refusal };
-    return { code: Code.BUSY, message: 'idle sessions are making room: try again' };
+    return {
+      code: Code.BUSY,
+      message: 'the session table is full and idle sessions are being evicted: retry',
+    };
   }
 }
 

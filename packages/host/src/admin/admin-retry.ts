@@ -54,9 +54,9 @@ export function retryAdminCall(
     signal?.removeEventListener('abort', leave);
     done(sent ? afterUnknown(call, answer) : answer);
   };
-  const leave = (): void => end(unknown(Code.UNKNOWN_OUTCOME, 'the caller left'));
+  const leave = (): void => end(unknown(Code.UNKNOWN_OUTCOME, 'the caller cancelled the request'));
   const timer = scheduler.after(remainingMs + GRACE_MS, () =>
-    end(unknown(Code.DEADLINE_EXCEEDED, 'no answer before the deadline')),
+    end(unknown(Code.DEADLINE_EXCEEDED, 'no response before the deadline')),
   );
   const attempt = (): void => {
     if (isOver) return;
@@ -90,7 +90,7 @@ export function untilLeft(signal: LeaveSignal | undefined, done: Done): Done {
     signal.removeEventListener('abort', leave);
     done(answer);
   };
-  const leave = (): void => end(unknown(Code.UNKNOWN_OUTCOME, 'the caller left'));
+  const leave = (): void => end(unknown(Code.UNKNOWN_OUTCOME, 'the caller cancelled the request'));
   signal.addEventListener('abort', leave);
   return end;
 }

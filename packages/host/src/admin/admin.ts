@@ -78,7 +78,7 @@ interface AdminParts {
 
 /** Limit on admin calls waiting for a result. Further calls are rejected. */
 const WAITS_MAX = 256;
-const LATE = 'the change goes on, but took too long to wait for';
+const LATE = 'timed out waiting for the change, which continues in the background';
 const NOTHING_MOVES = { replicasInPlace: 0, replicasWanted: 0, slotsMoved: 0, slotsToMove: 0 };
 const NOBODY: ReadonlySet<ReplicaId> = new Set();
 
@@ -197,12 +197,13 @@ export class Admin {
 
   #expired(wait: Wait, nowMs: number): AdminResponse | undefined {
     const { deadlineMs, signal } = wait.caller;
-    if (signal?.aborted === true) return unknown(Code.UNKNOWN_OUTCOME, 'the caller left');
+    if (signal?.aborted === true)
+      return unknown(Code.UNKNOWN_OUTCOME, 'the caller cancelled the request');
     if (deadlineMs <= nowMs) {
       return unknown(Code.DEADLINE_EXCEEDED, wait.missing?.() ?? LATE);
     }
     if (wait.leaderOnly && !this.#meta.leads) {
-      return unknown(Code.UNKNOWN_OUTCOME, 'leadership moved while the change was going on');
+      return unknown(Code.UNKNOWN_OUTCOME, 'the leader changed while the change was in progress');
     }
     return undefined;
   }

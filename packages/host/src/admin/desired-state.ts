@@ -160,7 +160,7 @@ export class DesiredState {
       caller,
       done,
       check: () => (behind().length === 0 ? answer() : undefined),
-      missing: () => `done, but not yet by groups ${behind().join(', ')}`,
+      missing: () => `committed, but not yet applied by groups ${behind().join(', ')}`,
     });
   }
 
@@ -236,7 +236,7 @@ export class DesiredState {
   /** Rejects a policy that would revoke the caller's own admin permission and so lock them out. */
   #lockOut(policy: AccessPolicy, principal: string): string | undefined {
     if (permissionsOf(policy, principal, this.#parts.tlsOn).allows('admin', '')) return undefined;
-    const loss = `this policy would take admin away from ${principal}, who sets it`;
+    const loss = `this policy would take admin away from ${principal}, the caller`;
     return `${loss}: bind it to a role with admin on "", or use an admin certificate`;
   }
 
@@ -292,7 +292,7 @@ function withKnownHashes(
   for (const { name, sha256 } of policy.tokens) {
     const hash = sha256 === '' ? hashes.get(name) : sha256;
     if (hash === undefined) {
-      return `token ${JSON.stringify(name)} has no sha256, and there is none to keep`;
+      return `token ${JSON.stringify(name)} has no sha256: a new token needs one`;
     }
     tokens.push({ name, sha256: hash });
   }
@@ -306,7 +306,7 @@ function isSame(one: AccessPolicy, other: AccessPolicy): boolean {
 
 function replacedBefore(revision: number, expected: number): string {
   const found = `the policy is at revision ${revision}, not ${expected}`;
-  return `${found}: read it again, and change what is there now`;
+  return `${found}: read the current policy and apply your change to it`;
 }
 
 function differences(before: Settings, after: Settings): Partial<Settings> {

@@ -37,7 +37,7 @@ export function memoryBudgetError(settings: Settings, rooms: readonly Room[]): s
   const asks =
     taken === settings.bytesMax
       ? `cache.max_bytes is ${taken}`
-      : `cache.max_bytes is ${settings.bytesMax}, which small entries make ${taken} in memory ` +
+      : `cache.max_bytes is ${settings.bytesMax}, but small entries can use ${taken} bytes ` +
         `unless cache.entry_bytes is ${initialSettings.entryBytes}`;
   return `${asks}; the memory of node ${small.nodeId} has room for ${small.roomBytes}`;
 }

@@ -314,7 +314,7 @@ export class Host {
   #watchDisk(): void {
     const { state } = this.#ports.wal.status();
     if (state === 'failed') {
-      this.fatal(new Error('the log could not be written or prepared: it is never retried'));
+      this.fatal(new Error('the write-ahead log failed with a disk error, so the node must stop'));
       return;
     }
     const waitingMs = Math.round(this.commit.waitingMs());

@@ -54,7 +54,7 @@ export class Admission {
       return;
     }
     if (!this.#meta.makeRoomForIds()) {
-      done(refusal(Code.BUSY, 'the log takes no entries right now'));
+      done(refusal(Code.BUSY, 'the leader cannot append to its log right now: retry'));
       return;
     }
     const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax } = call;
@@ -92,7 +92,7 @@ export class Admission {
       });
       return;
     }
-    done(refusal(Code.NOT_FOUND, `no node with the id ${nodeId} is kept out`));
+    done(refusal(Code.NOT_FOUND, `the node id ${nodeId} is not banned`));
   }
 
   #bar(nodeId: string, barred: boolean, deadlineMs: number, done: Done, next: () => void): void {
@@ -128,12 +128,12 @@ export class Admission {
     const same = this.#node((node) => node.nodeUid === call.nodeUid);
     // Only new nodes must be on the current format. An existing member may be updating its address.
     if (same === undefined && call.formatVersionMax < FORMAT_VERSION) {
-      const formats = `the node applies log format ${call.formatVersionMax} at most`;
+      const formats = `the node supports log formats up to ${call.formatVersionMax}`;
       const message = `${formats}, this cluster writes ${FORMAT_VERSION}: use a newer release`;
       return refusal(Code.INVALID_ARGUMENT, message);
     }
     if (same?.leaving === true) {
-      const wayOut = 'wait until it is gone, then start it with --rejoin';
+      const wayOut = 'wait until it has been removed, then start it with --rejoin';
       const message = `node ${same.nodeId} is leaving: ${wayOut}`;
       return refusal(Code.INVALID_ARGUMENT, message);
     }
@@ -153,13 +153,13 @@ export class Admission {
       return refusal(Code.INVALID_ARGUMENT, message);
     }
     if (same !== undefined || !this.#isBarred(call.nodeId)) return undefined;
-    const wayOut = `cashe readmit ${call.nodeId} lets one new data directory join under it`;
+    const wayOut = `run cashe readmit ${call.nodeId} to let a new data directory use this id`;
     return refusal(Code.PERMISSION_DENIED, `node ${call.nodeId} was removed: ${wayOut}`);
   }
 
   #memoryBudgetError(call: AddMember): string | undefined {
     const problem = memoryBudgetError(this.#meta.store.settings(), [call]);
-    return problem && `${problem}: give it more, or lower the cluster's limit first`;
+    return problem && `${problem}: give it more memory, or lower the cluster's limit first`;
   }
 
   /** Responds once a configuration that includes the new replica is committed. */

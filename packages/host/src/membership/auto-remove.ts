@@ -70,7 +70,11 @@ export class Repair {
     this.#isBusy = this.#meta.command(leave, clock.nowMs() + membershipMs, ({ code }) => {
       this.#isBusy = false;
       if (code !== Code.OK) return;
-      log.warn('member leaves: it was silent too long', { nodeId, nodeUid, repairAfterMs });
+      log.warn('removing a member that was unresponsive too long', {
+        nodeId,
+        nodeUid,
+        repairAfterMs,
+      });
     });
   }
 }

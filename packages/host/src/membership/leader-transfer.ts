@@ -26,15 +26,15 @@ export function startLeaderTransfer(
     case 'self':
       return () => outcomeOf(replica, nodes, target);
     case 'silent':
-      return () => refused(Code.ABORTED, notTried(target, 'does not answer: look at it'));
+      return () => refused(Code.ABORTED, notTried(target, 'is not responding: check that node'));
     case 'behind':
-      return () => refused(Code.ABORTED, notTried(target, 'could not serve yet: wait'));
+      return () => refused(Code.ABORTED, notTried(target, 'is still catching up: wait'));
     case 'notVoter':
       return () => refused(Code.INVALID_ARGUMENT, `${target.nodeId} is a learner, not a voter`);
     case 'notLeader':
       return () => refused(Code.NOT_LEADER, 'this node no longer leads');
     case 'pending':
-      return () => refused(Code.BUSY, 'leadership is being handed over already');
+      return () => refused(Code.BUSY, 'a leader transfer is already in progress');
   }
 }
 
@@ -52,9 +52,9 @@ function outcomeOf(
   // The transfer or its election is still in progress.
   if (leaderId === 0 || transferTarget === target.replicaId) return undefined;
   const leader = nodes.find((node) => node.replicaId === leaderId)?.nodeId ?? `replica ${leaderId}`;
-  const tried = `${target.nodeId} was asked to lead and did not take over in time`;
-  const now = role === 'leader' ? `${leader} leads on` : `${leader} leads now`;
-  return refused(Code.ABORTED, `${tried}; ${now}: look at ${target.nodeId}, or name another voter`);
+  const tried = `the leader transfer to ${target.nodeId} timed out`;
+  const now = role === 'leader' ? `${leader} is still the leader` : `${leader} leads now`;
+  return refused(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);
 }
 
 function namedTarget(
@@ -65,7 +65,7 @@ function namedTarget(
   const node = nodes.find((record) => record.nodeId === nodeId);
   if (node === undefined) {
     const { group } = replica;
-    const there = `${nodeId} has no replica of group ${group}: cashe groups names who has`;
+    const there = `${nodeId} has no replica of group ${group}: run cashe groups to list them`;
     return refused(Code.INVALID_ARGUMENT, group > 0 ? there : `no member has the id ${nodeId}`);
   }
   if (node.replicaId === replica.replicaId) return node;
@@ -73,7 +73,7 @@ function namedTarget(
     return refused(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
   }
   if (!node.cordoned) return node;
-  const wayOut = `name another voter, or take that back with cashe uncordon ${nodeId}`;
+  const wayOut = `name another voter, or run cashe uncordon ${nodeId}`;
   return refused(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${wayOut}`);
 }
 
@@ -89,17 +89,17 @@ function bestTarget(
   const node = able.find(({ cordoned }) => !cordoned);
   if (node !== undefined) return node;
   if (able[0] !== undefined) {
-    const wayOut = `cashe uncordon ${able[0].nodeId} lets it lead`;
-    return refused(Code.ABORTED, `no other voter could serve now but cordoned ones: ${wayOut}`);
+    const wayOut = `run cashe uncordon ${able[0].nodeId} to let it lead`;
+    return refused(Code.ABORTED, `all other available voters are cordoned: ${wayOut}`);
   }
   const { voters } = replica.raft.status().configuration;
   if (voters.length === 1) return refused(Code.INVALID_ARGUMENT, 'there is no other voter');
-  const message = 'no other voter answers and could serve now: nothing was tried';
+  const message = 'transfer not attempted: no other voter is responsive and caught up';
   return refused(Code.ABORTED, message);
 }
 
 function notTried({ nodeId }: NodeRecord, why: string): string {
-  return `nothing was tried, since ${nodeId} ${why}, or name another voter`;
+  return `transfer not attempted, because ${nodeId} ${why}, or name another voter`;
 }
 
 function refused(code: Code, message: string): AdminResponse {

@@ -15,9 +15,9 @@ export function leavingNodeBlockers(
     const others = voters.filter((id) => id !== replicaId);
     const silent = others.filter((id) => !able.has(id));
     const isNeeded = voters.includes(replicaId) && silent.length >= others.length / 2;
-    if (!isNeeded || silent.length === 0) return `group 0 has yet to let ${nodeId} go`;
+    if (!isNeeded || silent.length === 0) return `group 0 has not removed ${nodeId} yet`;
     const names = store.nodes().filter((node) => silent.includes(node.replicaId));
     const who = names.map((node) => node.nodeId).join(', ');
-    return `${nodeId} leaves once there is a majority without it: no answer from ${who}`;
+    return `${nodeId} cannot leave until there is a majority without it: no response from ${who}`;
   });
 }

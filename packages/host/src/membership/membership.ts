@@ -57,5 +57,5 @@ export function takeMembershipStep(
   const result = raft.changeMembership(action.change, raft.status().configurationIndex);
   const isUnderWay = result.kind === 'appended' || result.kind === 'asking';
   if (isUnderWay) log.info('membership change', { group, ...action.change });
-  else log.debug('membership change has to wait', { group, ...action.change, ...result });
+  else log.debug('membership change delayed', { group, ...action.change, ...result });
 }

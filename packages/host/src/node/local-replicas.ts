@@ -81,8 +81,8 @@ export class LocalReplicas {
     const { genesis, replicaId: own } = this.#identity;
     if (group === 0 || replicaId !== own) return;
     if (genesis(0).nodes.some((founder) => founder.replicaId === own)) return;
-    const found = `group ${group} is here as a release had it that had every group on every node`;
-    throw new Error(`${found}: go on with that one`);
+    const found = `group ${group} was written by an older release that put all groups on all nodes`;
+    throw new Error(`${found}: keep running that release on this data directory`);
   }
 
   /**

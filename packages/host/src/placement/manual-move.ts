@@ -21,7 +21,8 @@ type Decision =
 export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMove): Decision {
   if (group < 1 || group >= input.groupCount) {
     const { groupCount } = input;
-    const others = groupCount > 1 ? `1 to ${groupCount - 1} are` : 'this one is on every node';
+    const others =
+      groupCount > 1 ? `only groups 1 to ${groupCount - 1} can` : 'the only group is on every node';
     return invalid(`group ${group} cannot be moved; ${others}`);
   }
   const [source, target] = [from, to].map((id) => input.hosts.find((one) => one.nodeId === id));
@@ -34,15 +35,16 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   const here = replicas.find((replica) => replica.nodeUid === source.nodeUid);
   // This is a retry of a move that has already been recorded.
   if (there?.leaving === false && here?.leaving !== false) return { kind: 'done' };
-  if (here === undefined) return invalid(`${from} has no replica of group ${group}: cashe groups`);
-  if (there !== undefined) return invalid(`${to} has a replica of group ${group}`);
+  if (here === undefined)
+    return invalid(`${from} has no replica of group ${group}: see cashe groups`);
+  if (there !== undefined) return invalid(`${to} already has a replica of group ${group}`);
   if (target.leaving) return invalid(`${to} is leaving`);
-  if (target.cordoned) return invalid(`${to} is cordoned: cashe uncordon ${to}`);
-  if (!target.isAble) return busy(`${to} does not answer, or has yet to catch up`);
+  if (target.cordoned) return invalid(`${to} is cordoned: run cashe uncordon ${to}`);
+  if (!target.isAble) return busy(`${to} is not responding or is still catching up`);
   const before = planPlacement(input);
   if (before.step !== undefined || before.waitsFor.length > 0) {
     const reason = before.waitsFor.join('; ') || 'replicas are moving';
-    return busy(`one at a time, and the cluster is still moving others: ${reason}`);
+    return busy(`wait until the replica moves in progress have finished: ${reason}`);
   }
   const moved = input.replicas.map((one) =>
     one === here ? { ...here, nodeUid: target.nodeUid } : one,
@@ -50,14 +52,14 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   const { step } = planPlacement({ ...input, replicas: moved });
   const unit = input.slots === undefined ? 'groups' : 'slots';
   if (step !== undefined && step.kind !== 'share') {
-    const wayOut = `choose one that has fewer ${unit} than ${from}; zones count, too`;
-    return invalid(`the cluster would move replicas again at once, to even things out: ${wayOut}`);
+    const wayOut = `choose a node with fewer ${unit} than ${from} that keeps the zones balanced`;
+    return invalid(`rebalancing would immediately move replicas again: ${wayOut}`);
   }
   const { nodeUid } = target;
   if (!hasRoom(input, group, nodeUid)) {
-    const room = `the limits leave room for ${input.groupsPerNode} ${unit} on each node`;
-    const wayOut = `choose one that has fewer; cashe leave ${from} makes room by itself`;
-    return invalid(`${to} would hold more than it gives, since ${room}: ${wayOut}`);
+    const room = `the cache limits allow ${input.groupsPerNode} ${unit} per node`;
+    const wayOut = `choose a node with fewer, or run cashe leave ${from}, which adjusts the limits`;
+    return invalid(`${to} would exceed its capacity, because ${room}: ${wayOut}`);
   }
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };
 }

@@ -114,25 +114,25 @@ function holdUp(view: PlacementView, sketch: PlannedPlacement, move: Move): Held
   if (sketch.taken[move.to]! + weight > view.groupsPerNode) return 'room';
   const { nodeId } = view.hosts[move.to]!;
   if (view.hosted[move.to]! + weight > view.groupsPerNode) {
-    return { by: `${nodeId} has yet to give up a replica` };
+    return { by: `${nodeId} must first release a replica` };
   }
   const large = view.groups.find((group, at) => {
     const isThere = at === move.group || view.replicaOn(at, move.to) !== undefined;
     return isThere && group.observed?.isWithinLimits !== true;
   });
   if (large === undefined) return undefined;
-  return { by: `group ${large.number} has yet to fit the limits that leave room on ${nodeId}` };
+  return { by: `group ${large.number} must first shrink to its limits to free space on ${nodeId}` };
 }
 
 function whatChanges(view: PlacementView, group: number): string {
   const { number, observed } = view.groups[group]!;
   return observed === undefined
-    ? `group ${number} has no leader that tells of it`
+    ? `group ${number} has no recent report from a leader`
     : `group ${number} is changing its replicas`;
 }
 
 function whatArrives(view: PlacementView, host: number): string {
-  return `${view.hosts[host]!.nodeId} is taking in a replica`;
+  return `${view.hosts[host]!.nodeId} is receiving a replica`;
 }
 
 function toStep(view: PlacementView, { group, from, to }: Move): PlacementStep {

@@ -27,7 +27,7 @@ type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group
 /** Older shard reports are ignored as stale. Leaders report once a second. */
 const FRESH_MS = 5000;
 const MOVING: AdminResponse = { kind: 'admin', result: 'replicaMoving' };
-const NOT_PLANNED = 'the leader of group 0 has yet to look where the replicas are';
+const NOT_PLANNED = 'the leader of group 0 has not checked the replica placement yet';
 
 export class Placement {
   readonly #parts: PlacementParts;
@@ -103,8 +103,8 @@ export class Placement {
 
   /** Starts an operator's replica move. Returns a function to poll for the response. */
   startMove(move: ReplicaMove): () => AdminResponse | undefined {
-    if (!this.#meta.isSettled) return () => refusal(Code.BUSY, `${NOT_PLANNED}: ask again`);
-    if (this.#isBusy) return () => refusal(Code.BUSY, 'another replica is being placed: ask again');
+    if (!this.#meta.isSettled) return () => refusal(Code.BUSY, `${NOT_PLANNED}: retry`);
+    if (this.#isBusy) return () => refusal(Code.BUSY, 'another replica is being placed: retry');
     const decided = decideMove(this.#input(), move);
     if (decided.kind === 'done') return () => MOVING;
     if (decided.kind === 'refused') return () => refusal(decided.code, decided.message);
@@ -113,7 +113,7 @@ export class Placement {
       const refused = { kind: 'admin', result: 'refused', code, outcome, message } as const;
       answer = code === Code.OK ? MOVING : refused;
     });
-    if (!this.#isBusy) answer ??= refusal(Code.BUSY, 'the log cannot take this now: ask again');
+    if (!this.#isBusy) answer ??= refusal(Code.BUSY, 'the proposal queue is full: retry');
     return () => answer;
   }
 
@@ -146,13 +146,13 @@ export class Placement {
     switch (step.kind) {
       case 'place': {
         const node = this.#meta.store.nodes().find((one) => one.nodeUid === step.nodeUid);
-        return `${node?.nodeId ?? step.nodeUid} is to have a replica of group ${step.group}`;
+        return `${node?.nodeId ?? step.nodeUid} will get a replica of group ${step.group}`;
       }
       case 'share':
-        return `the limits are to leave room for ${step.groupsPerNode} ${this.#unit} on each node`;
+        return `the cache limits will be adjusted for ${step.groupsPerNode} ${this.#unit} per node`;
       case 'drop':
       case 'withdraw':
-        return `group ${step.group} is to have a replica less`;
+        return `group ${step.group} will drop a replica`;
     }
   }
 
@@ -198,14 +198,14 @@ export class Placement {
       this.#isBusy = false;
       done?.(result);
       if (code === Code.OK) this.#parts.log.info('placement', { ...step });
-      else this.#parts.log.debug('placement has to wait', { ...step, code, message });
+      else this.#parts.log.debug('placement step delayed', { ...step, code, message });
     });
   }
 }
 
 function hasToCatchUp({ nodeId }: { nodeId: string }, { splitting }: PlacementInput): string {
-  if (splitting === 0) return `${nodeId} gets its share once group 0 is split`;
-  return `${nodeId} has yet to catch up, or does not answer`;
+  if (splitting === 0) return `${nodeId} will get replicas once group 0 is split`;
+  return `${nodeId} is still catching up or is not responding`;
 }
 
 function commandOf(step: PlacementStep, unit: 'groups' | 'slots'): EntryCommand {

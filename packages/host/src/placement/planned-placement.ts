@@ -138,7 +138,7 @@ export class PlannedPlacement {
         const start = `group ${number} has ${count} of ${wanted} replicas`;
         yield `${start}, and no node can take one more${this.#wayOut(group)}`;
       } else if (count > wanted) {
-        yield `group ${number} keeps a replica too many until more of its nodes answer`;
+        yield `group ${number} keeps an extra replica until more of its nodes respond`;
       }
     }
   }

@@ -219,7 +219,12 @@ export class SlotMigration {
       if (code === Code.OK) done?.(index);
       else {
         if (walk !== undefined) walk.hasFailed = true;
-        this.#parts.log.debug('slots have to wait', { group: replica.group, step, code, message });
+        this.#parts.log.debug('slot migration delayed', {
+          group: replica.group,
+          step,
+          code,
+          message,
+        });
       }
     });
     return false;

@@ -76,7 +76,7 @@ export class Splits {
     const { split } = this.#meta.store.groups();
     if (split === undefined) {
       const next = this.#nextGroup();
-      return next === undefined ? [] : [`group ${next} is to be split for the nodes that came`];
+      return next === undefined ? [] : [`group ${next} will be split to use the new nodes`];
     }
     const { all, moved } = this.#progress(split);
     return [`group ${split.group} is being split: ${moved} of ${all} slots have moved`];
@@ -169,7 +169,7 @@ export class Splits {
     const { group } = call;
     const { store } = this.#meta;
     if (!this.#meta.isSettled) {
-      done(refusal(Code.BUSY, 'the leader of group 0 has yet to apply its log: ask again'));
+      done(refusal(Code.BUSY, 'the leader of group 0 is still applying its log: retry'));
       return;
     }
     const groups = store.groups();
@@ -180,8 +180,8 @@ export class Splits {
     }
     const nodeUids = this.#hostsFor(group).map(({ nodeUid }) => nodeUid);
     if (group === 0 && nodeUids.length < this.#votersWanted()) {
-      const message = 'a voter does not answer or has yet to catch up, and new groups begin on all';
-      done(refusal(Code.BUSY, `${message}: ask again once it has`));
+      const message = 'a split needs all voters, but one is not responding or is still catching up';
+      done(refusal(Code.BUSY, `${message}: retry later`));
       return;
     }
     const into = call.into || (group === 0 ? Math.max(2, this.#ableNodes().length) : 2);
@@ -265,7 +265,8 @@ export function groupToSplit(
 
 function errorWith({ count, slots, split }: GroupsState, group: number): string | undefined {
   if (group >= count) return `there is no group ${group}: groups are 0 to ${count - 1}`;
-  if (split !== undefined) return `group ${split.group} is still being split: one at a time`;
+  if (split !== undefined)
+    return `group ${split.group} is still being split: wait until it finishes`;
   if (slots.includes(group)) return undefined;
-  return `group ${group} has none of the ${SLOT_COUNT} slots of keys: cashe groups shows who has`;
+  return `group ${group} owns none of the ${SLOT_COUNT} key slots: see cashe groups`;
 }

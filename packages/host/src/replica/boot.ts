@@ -57,7 +57,7 @@ class BootError extends Error {
 export async function bootReplica(log: GroupLog, parts: BootParts): Promise<BootedReplica> {
   const marker = log.snapshot;
   if (marker === undefined) {
-    throw new BootError(`group ${log.group} has a log without the state it starts from`);
+    throw new BootError(`group ${log.group} has log entries but no snapshot or initial state`);
   }
   const store = marker.file === '' ? parts.newStore(log.group) : await restored(marker.file, parts);
   const tail = new BootTail(marker.meta, parts);

@@ -298,12 +298,13 @@ export class Replica implements ReplicaView {
    */
   propose(stalled: boolean): void {
     if (!this.leads) {
-      if (this.#writes.hasQueued) this.#rejectWrites(Code.NOT_LEADER, 'this node does not lead');
+      if (this.#writes.hasQueued)
+        this.#rejectWrites(Code.NOT_LEADER, 'this node is not the leader');
       if (this.#reads.hasQueued) this.#reads.abandon();
       return;
     }
     if (stalled) {
-      this.#rejectWrites(Code.BUSY, "the leader's disk has not answered for a second");
+      this.#rejectWrites(Code.BUSY, "the leader's disk is stalled or full");
     } else if (this.#held.length > 0) {
       this.#append(this.#held);
     } else if (this.isSettled && this.#writes.hasQueued) {
@@ -370,7 +371,7 @@ export class Replica implements ReplicaView {
       return result.firstIndex;
     }
     if (result.kind === 'notLeader') {
-      this.#writes.refuse(built, Code.NOT_LEADER, 'this node does not lead');
+      this.#writes.refuse(built, Code.NOT_LEADER, 'this node is not the leader');
     } else {
       // Hold the entries until the in-memory log can shrink or the leader transfer ends (at most
       // one election timeout). The queue behind them is bounded.

@@ -24,6 +24,6 @@ export function unknownPeerError(
   if (meta === undefined) return undefined;
   const nodes = meta.store.nodes();
   if (nodes.some((node) => node.nodeId === nodeId && node.nodeUid === nodeUid)) return undefined;
-  const message = `NOT_A_MEMBER: ${nodeId} is no member with this data directory, as known here`;
+  const message = `NOT_A_MEMBER: ${nodeId} with this data directory is not a known member`;
   return { message, isCertain: meta.leads && meta.isSettled };
 }

@@ -94,7 +94,7 @@ export class Leaderless {
   /** A node whose own address has changed suggests that the others are not lost but have moved. */
   #remedy(): string {
     if (this.#ports.hasMoved()) return `bring them back; ${NEW_ADDRESSES}`;
-    const recover = 'see `cashe recover` if a majority is lost for good';
+    const recover = 'see `cashe recover` if a majority is permanently lost';
     return `bring them back, or ${recover}; ${NEW_ADDRESSES}`;
   }
 }

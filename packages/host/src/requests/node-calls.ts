@@ -67,9 +67,9 @@ interface NodeCallsPorts {
 const NO_CLUSTER = 'this node does not belong to a cluster yet';
 const NO_POLICY = {
   code: Code.UNAVAILABLE,
-  message: 'this node has joined, and has yet to learn who may do what: ask another one',
+  message: 'this node has just joined and has no access policy yet: try another node',
 };
-const NOT_SETTLED = 'the leader has not applied all that was committed before it';
+const NOT_SETTLED = 'the new leader is still applying entries of earlier terms';
 
 export class NodeCalls implements Calls {
   readonly leaderListeners: Listeners<GroupLeader> = new Listeners();
@@ -447,7 +447,7 @@ type Target =
       forward(call: ForwardedCall, done: (answer: ForwardedResponse | undefined) => void): void;
     };
 
-const LOST = 'the connection to the leader broke before it answered';
+const LOST = 'the connection to the leader broke before it responded';
 const UNKNOWN = Outcome.UNKNOWN;
 /** Deadline for closing a session. It can be short, because an idle session is evicted anyway. */
 const CLOSE_MS = 1000;

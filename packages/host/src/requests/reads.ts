@@ -279,12 +279,12 @@ export function serveRead(read: QueuedRead, view: ReadView, bytesMax: number): R
     const { isRange, isUse } = opRule(op.kind);
     if (isRange) scans += 1;
     if (scans > SCANS_PER_BATCH_MAX) {
-      results.push(opRejection(Code.RETRY, 'these are too many scans at once: ask again'));
+      results.push(opRejection(Code.RETRY, 'too many scans in one batch: retry this scan'));
       continue;
     }
     const result = view.store.read(op, view.clusterTimeMs, view.hints);
     if (bytes > 0 && bytes + result.value.length > bytesMax) {
-      results.push(opRejection(Code.RETRY, 'the answer is full: ask for the rest again'));
+      results.push(opRejection(Code.RETRY, 'the response size limit was reached: retry this op'));
       continue;
     }
     if (isUse) view.looked(result.found);

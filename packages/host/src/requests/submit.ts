@@ -218,7 +218,7 @@ function answerStale(
 ): ReadAnswer {
   const ageMs = replica.ageMs();
   if (ageMs === undefined) {
-    const message = 'no leader has told yet how old the state of this node is';
+    const message = 'this replica has not caught up with a leader yet, so its staleness is unknown';
     return rejectedRead(read.batch, Code.UNAVAILABLE, message);
   }
   const view = {

@@ -264,7 +264,7 @@ export class Writes {
     if (waiter === undefined) return;
     this.#waiters.delete(index);
     if (waiter.term !== term || result === undefined) {
-      this.refuse([waiter], Code.NOT_LEADER, 'another leader wrote this log position');
+      this.refuse([waiter], Code.NOT_LEADER, 'a new leader overwrote the uncommitted entry');
       return;
     }
     for (const [i, write] of waiter.writes.entries()) {
@@ -428,7 +428,7 @@ const REJECTIONS: Partial<Record<Code, string>> = {
   [Code.SESSION_UNKNOWN]: 'no such session: closed, or evicted while idle',
   [Code.STALE]: 'the sequence is below first_outstanding',
   [Code.TOO_MANY]: "the sequence is beyond the session's window",
-  [Code.SESSION_CONFLICT]: 'the sequence was used for other bytes, or by another principal',
+  [Code.SESSION_CONFLICT]: 'the sequence number was used for another batch or by another principal',
   [Code.OUT_OF_ORDER]: 'an earlier sequence is missing',
-  [Code.RESOURCE_EXHAUSTED]: 'the sessions of this group remember too much',
+  [Code.RESOURCE_EXHAUSTED]: 'the session table is full of unacknowledged responses',
 };

@@ -145,7 +145,7 @@ export class Snapshots implements ReplicaSnapshots {
   rejectWanted(): void {
     const wanted = [...this.#wanted];
     this.#wanted.clear();
-    const error = new Error('the replica on this node has ended');
+    const error = new Error('the replica on this node has stopped');
     for (const { done } of wanted) done(error, undefined);
   }
 

@@ -1,7 +1,7 @@
 /**
- * The log lines about who leads. A network that lets a node hear its leader only now and then makes
- * it lose and find it many times a second: each group has so many lines per window, and what is
- * left out is counted in the next one, which is written when the window ends if not before (R35).
+ * Logs leadership changes, with a rate limit per group. On a flaky network a node can lose and
+ * regain its leader many times a second. Suppressed lines are counted in the next line, which is
+ * written when the window ends at the latest.
  */
 import type { Clock, Logger } from '../ports.js';
 
@@ -12,23 +12,23 @@ interface LeadershipLine {
   readonly leader: string;
 }
 
-/** What a group has told in the window. */
+/** A group's rate limit state for the current window. */
 interface LogWindow {
   readonly windowEndMs: number;
   lines: number;
   leftOut: number;
-  /** The newest that was left out. */
+  /** The newest suppressed line. */
   last: LeadershipLine | undefined;
 }
 
 const WINDOW_MS = 10_000;
-/** An election that goes as it should takes less than ten. */
+/** A normal election logs fewer than ten lines. */
 export const LEADERSHIP_LINES_MAX = 20;
 
 export class LeadershipLog {
   readonly #log: Pick<Logger, 'info'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
-  /** One for each group at the most. */
+  /** Keyed by group. */
   readonly #told = new Map<number, LogWindow>();
   /** By group: the term of the latest change, if that change left the group without a leader. */
   readonly #leaderlessTerms = new Map<number, number>();
@@ -59,11 +59,14 @@ export class LeadershipLog {
     told.leftOut = 0;
   }
 
-  /** So that the last line about a group is true, also when nothing changes any more. */
+  /**
+   * Writes the last suppressed line when the window ends, so that the log shows each group's final
+   * state.
+   */
   tick(): void {
     for (const [group, { last, windowEndMs, leftOut }] of this.#told) {
       if (last === undefined || this.#clock.nowMs() < windowEndMs) continue;
-      // The line itself is none of those left out.
+      // The line being written no longer counts as suppressed.
       this.#told.set(group, this.#window(leftOut - 1));
       this.#write(last);
     }

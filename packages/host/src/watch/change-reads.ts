@@ -51,7 +51,7 @@ const WAIT_MS_MAX = 30_000;
  * Deadline for pushing the commit index to followers. By then regular heartbeats have carried it.
  */
 const NEWS_MS_MAX = 100;
-const GONE = 'the replica that was watched is gone from this node';
+const GONE = 'the watched replica is no longer running on this node';
 /** Interval between checks of the waiting queries. */
 const LOOK_TICKS = 10;
 
@@ -265,10 +265,10 @@ export class ChangeReads {
     const isBehind = isBefore(this.#head(), after);
     if (!this.#isInTouch()) {
       this.#leave(feed, waiting);
-      this.#refuse(read, Code.UNAVAILABLE, 'this node is out of touch with the group');
+      this.#refuse(read, Code.UNAVAILABLE, 'this node has lost contact with the group leader');
     } else if (isBehind && nowMs >= Math.min(untilMs, sinceMs + BEHIND_MS_MAX)) {
       this.#leave(feed, waiting);
-      this.#refuse(read, Code.RETRY, 'this node has yet to apply what the watch has seen');
+      this.#refuse(read, Code.RETRY, 'this node has not caught up to the watch position yet');
     } else if (nowMs >= untilMs || (endsEarly && !isBehind)) {
       this.#tell(feed, waiting);
     }
@@ -383,10 +383,10 @@ const refused: ReadResult = Object.freeze({
   ...done,
   found: false,
   code: Code.RESOURCE_EXHAUSTED,
-  message: 'there is no room to remember what changes',
+  message: 'the memory quota for watch history is exhausted',
 });
 const notAQuery: ReadResult = Object.freeze({
   ...refused,
   code: Code.INVALID_ARGUMENT,
-  message: 'the changes of one range are read by a batch of their own',
+  message: 'a changes op must have a valid query and be the only op in its batch',
 });

@@ -177,7 +177,7 @@ export class GroupWatch {
 
   #begin(bytes: Uint8Array): void {
     const [head] = decodeWatchPart(bytes).positions;
-    if (head === undefined) throw new Error('a group did not say where it stands');
+    if (head === undefined) throw new Error('a group did not report its position');
     this.#hasBegun = true;
     this.#heardAtMs = this.#ports.clock.nowMs();
     // A position beyond the group's latest must come from another cluster, or from state that was

@@ -45,7 +45,8 @@ export class WatchedRanges<W extends RangeWatcher> {
     const at = this.#lastNotBehind(spanOf(prefix));
     const place = this.#places[at];
     const index = place?.watchers.findIndex((one) => one.watcher === watcher) ?? -1;
-    if (place === undefined || index < 0) throw new Error('nobody watches this range');
+    if (place === undefined || index < 0)
+      throw new Error('the watcher to remove is not in the index');
     place.watchers.splice(index, 1);
     if (place.watchers.length > 0) return;
     this.#places.splice(at, 1);

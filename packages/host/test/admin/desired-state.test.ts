@@ -226,7 +226,7 @@ describe('the permissions of another group (R49)', () => {
     const done = (answer: AdminResponse): void => void answers.push(answer);
     intended(meta, 0, [other]).execute(call, caller, done);
     meta.apply();
-    expect(answers).toMatchObject([{ message: 'done, but not yet by groups 1' }]);
+    expect(answers).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
   });
 
   it('are waited for also by who asks again for what group 0 has', () => {
@@ -237,6 +237,6 @@ describe('the permissions of another group (R49)', () => {
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
     const call = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
     intended(meta, 0, [other]).execute(call, caller, (answer) => answers.push(answer));
-    expect(answers).toMatchObject([{ message: 'done, but not yet by groups 1' }]);
+    expect(answers).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
   });
 });

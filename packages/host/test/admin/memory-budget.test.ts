@@ -21,7 +21,7 @@ describe('limits and the memory of nodes (R51)', () => {
     const before = { ...settings, entryBytes: 0 };
     const room = [{ nodeId: 'n', roomBytes: 1_500_000 }];
     expect(memoryBudgetError(before, room)).toBe(
-      'cache.max_bytes is 1000000, which small entries make 1553824 in memory unless ' +
+      'cache.max_bytes is 1000000, but small entries can use 1553824 bytes unless ' +
         'cache.entry_bytes is 72; the memory of node n has room for 1500000',
     );
     expect(memoryBudgetError({ ...before, entriesMax: 10_000 }, room)).toBeUndefined();

@@ -53,7 +53,7 @@ describe('a cordoned node (R46)', () => {
     const refused = await ask({ kind: 'transferLeadership', group: 0, nodeId: '' });
     expect(refused).toMatchObject({
       code: Code.ABORTED,
-      message: expect.stringMatching(/but cordoned ones: cashe uncordon \S+ lets it lead/),
+      message: expect.stringMatching(/voters are cordoned: run cashe uncordon \S+ to let it lead/),
     });
     leader.crash();
     const next = await sim.waitForLeader();

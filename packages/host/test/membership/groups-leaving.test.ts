@@ -97,7 +97,7 @@ describe('a node that joins several groups', () => {
     ask();
     await sim.join(joiner);
     await sim.time.until(() => told !== undefined, 1_000, 'an answer that knows it');
-    expect(told).toEqual([`${joiner.nodeId} has yet to catch up, or does not answer`]);
+    expect(told).toEqual([`${joiner.nodeId} is still catching up or is not responding`]);
   });
 });
 
@@ -110,7 +110,7 @@ describe('a node that leaves a cluster of one group', () => {
     await sim.time.run(1_000);
     const answers = leave(leader, leaving, 2_000);
     await sim.time.until(() => answers.length > 0, 5_000, 'the deadline');
-    const reason = `majority without it: no answer from ${away.nodeId}`;
+    const reason = `majority without it: no response from ${away.nodeId}`;
     expect(answers).toMatchObject([{ message: expect.stringContaining(reason) }]);
   });
 });

@@ -196,7 +196,9 @@ describe('leadership that an operator hands over (R3)', () => {
     const answer = await transfer(down.nodeId);
     expect(answer).toMatchObject({ result: 'refused', code: Code.ABORTED });
     expect(answer).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
-    expect(answer).toMatchObject({ message: expect.stringContaining(`${leader.nodeId} leads on`) });
+    expect(answer).toMatchObject({
+      message: expect.stringContaining(`${leader.nodeId} is still the leader`),
+    });
     const timeoutMs = sim.config.electionTicksMax * sim.config.tickMs;
     expect(sim.time.nowMs - startedMs).toBeLessThanOrEqual(timeoutMs + 50);
     await sim.time.until(() => writes.length === 1, 50, 'the write');
@@ -222,7 +224,7 @@ describe('leadership that an operator hands over (R3)', () => {
     const startedMs = sim.time.nowMs;
     const answer = await transfer(down.nodeId);
     expect(answer).toMatchObject({ code: Code.ABORTED });
-    expect(answer).toMatchObject({ message: expect.stringContaining('does not answer') });
+    expect(answer).toMatchObject({ message: expect.stringContaining('is not responding') });
     expect(sim.time.nowMs - startedMs).toBeLessThan(20);
     expect(leader.leads).toBe(true);
     expect(await transfer('')).toMatchObject({ result: 'transferred', nodeId: other.nodeId });

@@ -46,7 +46,7 @@ describe('a move by hand (R46)', () => {
   });
 
   it.each<[string, Partial<ReplicaMove>, string]>([
-    ['group 0', { group: 0 }, 'group 0 cannot be moved; 1 to 6 are'],
+    ['group 0', { group: 0 }, 'group 0 cannot be moved; only groups 1 to 6 can'],
     ['a stranger', { to: 'nobody' }, 'no member has the id nobody'],
     ['one that is not there', { from: 'TO' }, 'has no replica of group'],
     ['one that is there', { to: 'OTHER' }, 'has a replica of group'],
@@ -73,7 +73,7 @@ describe('a move by hand (R46)', () => {
       host.cordoned = host.nodeId === move.from || !isFull(host.nodeId);
     expect(decideMove(world.input, move)).toMatchObject({
       kind: 'refused',
-      message: expect.stringContaining(`${move.to} would hold more than it gives`),
+      message: expect.stringContaining(`${move.to} would exceed its capacity`),
     });
   });
 
@@ -128,7 +128,7 @@ describe('a move by hand (R46)', () => {
       expect([groupsOf(from).includes(group), groupsOf(to).includes(group)]).toEqual([false, true]);
     }
     const { nodeId } = from;
-    const message = `${nodeId} has no replica of group ${group}: cashe groups names who has`;
+    const message = `${nodeId} has no replica of group ${group}: run cashe groups to list them`;
     const [refused] = await ask({ kind: 'transferLeadership', group, nodeId });
     expect(refused).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
   });

@@ -95,7 +95,7 @@ describe('a full cluster that evicts nothing (R48)', () => {
     const leaving = four.find((node) => node !== leader) as SimNode;
     const answers = leave(leader, leaving, 5_000);
     await until(sim, () => answers.length > 0, 'an answer');
-    expect(answers).toMatchObject([{ message: expect.stringContaining('has yet to fit') }]);
+    expect(answers).toMatchObject([{ message: expect.stringContaining('must first shrink') }]);
     // Three cannot hold what four did; another fourth one can.
     await sim.join(fifth);
     await until(sim, () => leaving.removed, 'its removal');

@@ -170,7 +170,7 @@ describe('the placement of replicas', () => {
     const world = settled(3, 4);
     world.join();
     world.carryOut(planPlacement(world.input).step!);
-    expect(planPlacement(world.input)).toEqual({ waitsFor: ['node004 is taking in a replica'] });
+    expect(planPlacement(world.input)).toEqual({ waitsFor: ['node004 is receiving a replica'] });
     const small = settled(1, 4);
     small.join();
     for (const group of [1, 2, 3, 4]) {
@@ -179,7 +179,7 @@ describe('the placement of replicas', () => {
       small.carryOut(step!);
     }
     small.turn();
-    expect(planPlacement(small.input)).toEqual({ waitsFor: ['node002 is taking in a replica'] });
+    expect(planPlacement(small.input)).toEqual({ waitsFor: ['node002 is receiving a replica'] });
     small.settle(ROUNDS_MAX);
     small.hosts[1]!.isAble = false;
     small.turn();
@@ -215,7 +215,7 @@ describe('the placement of replicas', () => {
     expect(step).toEqual({ kind: 'share', groupsPerNode: 12 });
     world.carryOut(step!);
     const { waitsFor } = planPlacement(world.input);
-    expect(waitsFor[0]).toBe('group 1 has yet to fit the limits that leave room on node001');
+    expect(waitsFor[0]).toBe('group 1 must first shrink to its limits to free space on node001');
     world.settle(ROUNDS_MAX);
     world.join();
     world.settle(ROUNDS_MAX);
@@ -229,7 +229,7 @@ describe('the placement of replicas', () => {
     for (let round = 0; round < 50; round++) world.round();
     expect(world.limits.groupsPerNode).toBe(12);
     const { step, waitsFor } = planPlacement(world.input);
-    expect([step, waitsFor[0]]).toEqual([undefined, expect.stringContaining('yet to fit')]);
+    expect([step, waitsFor[0]]).toEqual([undefined, expect.stringContaining('must first shrink')]);
     world.join();
     world.settle(ROUNDS_MAX);
     expectSettled(world);
@@ -267,7 +267,7 @@ describe('the placement of replicas', () => {
     others[0]!.leaving = true;
     const { nodeId } = world.hosts.find(({ nodeUid }) => nodeUid === giving.nodeUid)!;
     const { waitsFor } = planPlacement(world.input);
-    expect(waitsFor).toContain(`${nodeId} has yet to give up a replica`);
+    expect(waitsFor).toContain(`${nodeId} must first release a replica`);
   });
 
   it('depends on what is given, not on its order', () => {

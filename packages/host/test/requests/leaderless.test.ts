@@ -11,7 +11,7 @@ import { HostCluster } from '../support/host-cluster.js';
 import { groupsAt, untilSpread } from '../support/moves.js';
 
 const WAY_OUT =
-  'bring them back, or see `cashe recover` if a majority is lost for good; if their addresses ' +
+  'bring them back, or see `cashe recover` if a majority is permanently lost; if their addresses ' +
   'have changed, restart the nodes with --leaderaddr set to the new client address of one ' +
   'member, or with --peer-route=ID=HOST:PORT for each; no data is lost';
 const TOLD =

@@ -125,7 +125,7 @@ describe('a node that joins a cluster of one group (R41)', () => {
   it('never copies the keys of group 0, and gets its share when they have gone', async () => {
     const { joiner, leader, sim } = await amidSplit();
     expect((await listed(sim, leader)).waitsFor).toContain(
-      'n3 gets its share once group 0 is split',
+      'n3 will get replicas once group 0 is split',
     );
     const hasBegun = (): boolean => joiner.replica.store.appliedIndex > 0;
     await sim.time.until(hasBegun, 60_000, 'its replica of group 0');
