@@ -1,4 +1,4 @@
-/** Numeric values of `cashe.v1.Code`; the wire carries these, people see the names. */
+/** Numeric values of `cashe.v1.Code`. */
 export const Code = {
   UNSPECIFIED: 0,
   OK: 1,
@@ -26,7 +26,7 @@ export const Code = {
 export type CodeName = keyof typeof Code;
 export type Code = (typeof Code)[CodeName];
 
-/** Numeric values of `cashe.v1.Outcome` (R29). */
+/** Numeric values of `cashe.v1.Outcome`: whether a write was committed. */
 export const Outcome = {
   UNSPECIFIED: 0,
   COMMITTED: 1,

@@ -1,4 +1,4 @@
-/** Thrown when bytes are not what their format says. The message names the field or the rule. */
+/** Thrown for malformed data. The message names the offending field or the violated rule. */
 export class CodecError extends Error {
   override readonly name = 'CodecError';
 }

@@ -74,7 +74,6 @@ export {
   ADDRESS_BYTES_MAX,
   assertLimits,
   BATCH_OPS_MAX,
-  BULK_OP_BYTES_MIN,
   CLIENT_NAME_BYTES_MAX,
   type DerivedLimits,
   deriveLimits,

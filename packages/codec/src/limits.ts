@@ -1,4 +1,7 @@
-/** The one table of sizes and counts (R20, R35); DerivedLimits is what follows from a setting. */
+/**
+ * Size and count limits of the protocol. `deriveLimits` computes those that depend on the maximum
+ * value size.
+ */
 import { CodecError } from './errors.js';
 
 const KIB = 1024;
@@ -8,36 +11,32 @@ export const KEY_BYTES_MAX = 1024;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
 export const VALUE_BYTES_MAX_DEFAULT: number = MIB;
 export const VALUE_BYTES_MAX_LIMIT: number = 8 * MIB;
-/** Ops of one batch. */
 export const BATCH_OPS_MAX = 1024;
-/** Ops of one entry, so that applying one entry is a bounded step (R34). */
+/** Maximum ops per log entry, which bounds the time that applying one entry takes. */
 export const ENTRY_OPS_MAX = 8192;
-/** Distinct keys in one entry's recency hints (R18). */
+/** Maximum number of recently read keys that the leader attaches to one log entry for LRU. */
 export const RECENCY_HINTS_MAX = 1024;
-/** The random tag at the end of a write batch's bytes (R14). */
+/** Size of the random nonce at the end of a write batch. */
 export const TAG_BYTES = 8;
-/** TTL in ms and every other uint64 of the protocol: exact as a JavaScript number. */
+/** Maximum of every uint64 in the protocol, including TTLs, so that it is exact in JavaScript. */
 export const INTEGER_MAX: number = Number.MAX_SAFE_INTEGER;
 
 export const SNAPSHOT_CHUNK_BYTES: number = 256 * KIB;
-/** Ops above this travel on the bulk connection (R32). */
-export const BULK_OP_BYTES_MIN: number = 64 * KIB;
 
-/** Tags of one key. */
+/** Maximum invalidation tags per key. */
 export const TAGS_MAX = 8;
-/** Bytes of one tag's name in UTF-8. */
+/** Maximum UTF-8 size of an invalidation tag. */
 export const TAG_NAME_BYTES_MAX = 256;
 
-/** Conditions of one transaction. */
 export const TRANSACTION_CONDITIONS_MAX = 128;
-/** Ops of a transaction that is done, and as many others that are done instead. */
+/** Maximum ops in each of a transaction's two branches. */
 export const TRANSACTION_OPS_MAX = 128;
-/** Of all values that one transaction answers with: its session remembers them. */
+/** Maximum total size of the values that a transaction returns; its session caches them. */
 export const TRANSACTION_VALUE_BYTES_MAX: number = 256 * KIB;
-/** Ops of one batch that answer with a value that was there: all of them fit into one message. */
+/** Maximum ops per batch that return the previous value, so that the response fits one message. */
 export const PREVIOUS_OPS_MAX = 4;
 
-/** Unacknowledged batches of one session (R14). */
+/** Default limit on a session's unacknowledged batches. */
 export const SESSION_WINDOW_DEFAULT = 64;
 export const SESSION_WINDOW_MAX = 1024;
 
@@ -45,15 +44,15 @@ export const NODE_ID_BYTES_MAX = 64;
 export const CLIENT_NAME_BYTES_MAX = 64;
 /** host:port, where a host name has at most 253 bytes. */
 export const ADDRESS_BYTES_MAX = 259;
-/** A certificate's URI SAN or a token's name (R40). */
+/** A principal is a certificate's URI SAN or a token's name. */
 export const PRINCIPAL_BYTES_MAX = 512;
 
 const OP_OVERHEAD_BYTES = 4 * KIB;
 const BATCH_OVERHEAD_BYTES = 4 * KIB;
 const BATCH_BYTES_FLOOR = MIB;
 /**
- * Room in an entry beside one batch: header, digest and the envelope of that batch, which may hold
- * a principal and a verdict for each of its ops. A test encodes the worst case.
+ * Space in a log entry for everything except one batch: the header, the digest and the batch's
+ * envelope, which may hold a principal and a rejection per op. A test encodes the worst case.
  */
 const ENTRY_OVERHEAD_BYTES = 16 * KIB;
 const ENTRY_BYTES_FLOOR = 4 * MIB;
@@ -65,18 +64,18 @@ export interface DerivedLimits {
   readonly keyBytesMax: number;
   /** One encoded op without its length prefix. */
   readonly opBytesMax: number;
-  /** One batch's op bytes with length prefixes and tag. */
+  /** The ops of one batch, including their length prefixes and the nonce. */
   readonly batchBytesMax: number;
   readonly batchOpsMax: number;
   /** The data of one log entry. */
   readonly entryBytesMax: number;
   /** One WAL block. */
   readonly blockBytesMax: number;
-  /** One gRPC message between client and node or between nodes; the receive limit. */
+  /** The gRPC receive limit, both between client and node and between nodes. */
   readonly messageBytesMax: number;
 }
 
-/** Every size limit follows from the value limit (R20). */
+/** Derives all size limits from the maximum value size. */
 export function deriveLimits(valueBytesMax: number): DerivedLimits {
   const opBytesMax = valueBytesMax + OP_OVERHEAD_BYTES;
   const batchBytesMax = Math.max(BATCH_BYTES_FLOOR, opBytesMax) + BATCH_OVERHEAD_BYTES;
@@ -94,7 +93,10 @@ export function deriveLimits(valueBytesMax: number): DerivedLimits {
   };
 }
 
-/** Boot check: throws a CodecError unless every container holds what it must carry. */
+/**
+ * Startup check. Throws a CodecError unless each layer (op, batch, entry, WAL block, message) is
+ * large enough for the layer inside it.
+ */
 export function assertLimits(limits: DerivedLimits): void {
   const { valueBytesMax, opBytesMax, batchBytesMax, entryBytesMax, blockBytesMax } = limits;
   check(Number.isInteger(valueBytesMax), 'valueBytesMax is an integer');

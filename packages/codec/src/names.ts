@@ -1,6 +1,6 @@
 import { Code, type CodeName } from './code.js';
 
-/** Indexed by the numeric value of `cashe.v1.Code`; a test holds it against the table. */
+/** Indexed by the numeric value of `cashe.v1.Code`; a test checks that it matches `Code`. */
 const names: readonly CodeName[] = [
   'UNSPECIFIED',
   'OK',
@@ -26,12 +26,12 @@ const names: readonly CodeName[] = [
   'CONDITION_FAILED',
 ];
 
-/** The name people see, without the prefix the .proto needs. */
+/** Returns the code's display name, without the enum prefix used in the .proto file. */
 export function codeName(code: Code): CodeName {
   return names[code] ?? 'UNSPECIFIED';
 }
 
-/** The code with this number, or undefined when this release has none. */
+/** Returns the code with this number, or undefined if this release does not know it. */
 export function codeOf(value: number): Code | undefined {
   const name = names[value];
   return name === undefined ? undefined : Code[name];

@@ -1,8 +1,9 @@
 /**
- * Plain objects of the hot wire messages. Field meanings, units and limits are documented in
- * `proto/cashe/v1/kv.proto` and `proto/cashe/raft/v1/log.proto`; the codecs here are
- * byte-compatible with the generated ones. uint64 fields are numbers up to 2^53 - 1, checked at
- * decode; counts are int64. `bytes` fields are views on the decoded buffer: copy what outlives it.
+ * Types of log entries and Session stream messages. Field meanings, units and limits are documented
+ * in `proto/cashe/v1/kv.proto` and `proto/cashe/raft/v1/log.proto`; this package's codecs are
+ * byte-compatible with the generated ones. uint64 fields are numbers up to 2^53 - 1, checked on
+ * decode; counters are int64. `bytes` fields are views into the decoded buffer, so copy any that
+ * must outlive it.
  */
 
 import type { AccessPolicy } from './access/access-policy.js';
@@ -11,7 +12,7 @@ import type { Code, Consistency, Outcome } from './code.js';
 import type { Count } from './ops/counter.js';
 import type { KeySpan } from './ops/key-span.js';
 
-/** A refusal of one op decided before it is proposed (R13). */
+/** The rejection of one op, decided by the leader before it proposes the batch. */
 export interface Verdict {
   readonly index: number;
   readonly code: Code;
@@ -35,11 +36,15 @@ export interface StateDigest {
 }
 
 /**
- * How slots go from one group to another, as their logs have it. The one that gets them: `take`
- * begins an attempt, whose number is the entry's index; `open` ends it, and the slots are served
- * there from then on, or `drop` gives it up. The one that has them: `give` serves them no more,
- * until `keep` takes that back, or `gone` says that the other has opened them. Either: `clean` says
- * that no key is left of slots that it does not have.
+ * The steps of a slot migration, as logged by the two groups.
+ *
+ * In the target group, `take` starts an import attempt, identified by the entry's index. `open`
+ * commits the attempt, after which the target serves the slots; `drop` aborts it.
+ *
+ * In the source group, `give` stops serving the slots. `keep` undoes that after an abort; `gone`
+ * records that the target has committed.
+ *
+ * In either group, `clean` records that all keys of slots it does not own have been deleted.
  */
 export type SlotStep = 'take' | 'open' | 'drop' | 'give' | 'keep' | 'gone' | 'clean';
 
@@ -62,13 +67,15 @@ export type EntryCommand =
       readonly raftAddress: string;
       readonly formatVersionMax: number;
       readonly leaving: boolean;
-      /** Undefined: as it is. */
+      /** Undefined leaves the zone or cordon unchanged. */
       readonly zone?: string | undefined;
       readonly cordoned?: boolean | undefined;
     }
   | { readonly kind: 'removeNode'; readonly nodeUid: string }
   | { readonly kind: 'barNode'; readonly nodeId: string; readonly barred: boolean }
-  /** An empty uid: nowhere, and 0: instead of none; one of the two is stated. */
+  /**
+   * Adds a replica on `nodeUid`, marks replica `leaves` as leaving, or both ('' and 0 mean none).
+   */
   | {
       readonly kind: 'placeReplica';
       readonly group: number;
@@ -77,8 +84,8 @@ export type EntryCommand =
     }
   | { readonly kind: 'dropReplica'; readonly group: number; readonly replicaId: number }
   /**
-   * So many groups are to have the slots of this one; those that it takes begin on these nodes, and
-   * the slots move to them from then on (R41).
+   * Splits `group` into `into` shards. The new groups start on the nodes `nodeUids`, and slots then
+   * migrate to them.
    */
   | {
       readonly kind: 'splitGroup';
@@ -88,9 +95,9 @@ export type EntryCommand =
       /** No operator requested the split, so `apply` rejects it while splits are held. */
       readonly isAutomatic?: true;
     }
-  /** All slots are where they were to go. */
+  /** Records that all slots of the split have migrated. */
   | { readonly kind: 'endSplit'; readonly group: number }
-  /** `group`: the other one. What a step does not need is 0. */
+  /** `group` is the other group in the migration. Fields that a step does not use are 0. */
   | {
       readonly kind: 'moveSlots';
       readonly step: SlotStep;
@@ -101,7 +108,7 @@ export type EntryCommand =
       readonly portions: number;
       readonly revision: number;
     }
-  /** `keys`: encoded MovedKeys. Without an attempt: keys whose slots are gone, too. */
+  /** `keys` is an encoded `MovedKeys`. With attempt 0 it lists keys of disowned slots to delete. */
   | {
       readonly kind: 'moveKeys';
       readonly attempt: number;
@@ -119,7 +126,7 @@ export type EntryCommand =
       readonly revision: number;
     };
 
-/** Header of a normal log entry (R12). */
+/** Header of a normal log entry. */
 export interface EntryHeader {
   readonly formatVersion: number;
   readonly clusterTimeMs: number;
@@ -130,44 +137,44 @@ export interface EntryHeader {
   readonly command: EntryCommand | undefined;
 }
 
-/** A normal log entry: header and, per envelope, the untouched op bytes with their tag. */
+/** A normal log entry: the header and, for each envelope, the batch's unmodified bytes. */
 export interface EntryPayload {
   readonly header: EntryHeader;
   readonly batches: readonly Uint8Array[];
 }
 
-/** What an increment answers with. */
+/** The result of an increment. */
 export interface Counted {
   readonly count: Count;
-  /** undefined: the key does not expire, or does not exist. */
+  /** Undefined if the key does not expire or does not exist. */
   readonly ttlMs: number | undefined;
 }
 
-/** What was there before a write. */
+/** The value that a key had before a write. */
 export interface Previous {
   readonly value: Uint8Array;
-  /** Of the write that wrote it. */
+  /** The revision of that value. */
   readonly revision: number;
 }
 
-/** What a write answers with beside its revision. */
+/** Data that a write returns in addition to its revision. */
 export interface OpPayload {
-  /** Of an increment that succeeded or left its bounds. */
+  /** Set for an increment that succeeded or would have exceeded its bounds. */
   readonly counted?: Counted;
-  /** Of an op that asked for it, where there was a value; also when its condition did not hold. */
+  /** Set if the op requested it and the key existed, even if the op's condition failed. */
   readonly previous?: Previous;
-  /** Of a transaction: an encoded TransactionResult. */
+  /** Set for a transaction: an encoded `TransactionResult`. */
   readonly result?: Uint8Array;
 }
 
-/** Status of one op of a write batch that did not simply succeed, or has more to say. */
+/** The result of one write that failed or returns data. Plain successes have no such result. */
 export interface OpException extends OpPayload {
   readonly index: number;
   readonly code: Code;
   readonly message: string;
   /**
-   * CONDITION_FAILED: that of the key's value; 0: there is no such key. WRONG_GROUP: the number of
-   * the group that has the key's slot, as far as this one knows. 0 with any other code.
+   * With CONDITION_FAILED, the key's current revision, or 0 if it does not exist. With WRONG_GROUP,
+   * the id of the group believed to own the key's slot. Otherwise 0.
    */
   readonly revision: number;
 }
@@ -175,10 +182,10 @@ export interface OpException extends OpPayload {
 export interface ReadResult {
   readonly found: boolean;
   readonly value: Uint8Array;
-  /** WRONG_GROUP: as in an OpException. */
+  /** With WRONG_GROUP, the id of the group believed to own the key's slot. */
   readonly revision: number;
   readonly version: number;
-  /** undefined: the key does not expire. */
+  /** Undefined if the key does not expire. */
   readonly ttlMs: number | undefined;
   /** Code.UNSPECIFIED stands for OK. */
   readonly code: Code;
@@ -209,7 +216,7 @@ export interface WriteBatch {
   readonly firstOutstanding: number;
   readonly remainingMs: number;
   readonly ops: Uint8Array;
-  /** Trace context of the caller's span when it is sampled; never logged (see traceparent.ts). */
+  /** Trace context of the client's span, if sampled. It is never written to the Raft log. */
   readonly traceparent?: string;
 }
 export interface ReadBatch {
@@ -221,7 +228,7 @@ export interface ReadBatch {
   readonly consistency: Consistency;
   readonly remainingMs: number;
   readonly ops: Uint8Array;
-  /** Trace context of the caller's span when it is sampled; never logged (see traceparent.ts). */
+  /** Trace context of the client's span, if sampled. */
   readonly traceparent?: string;
 }
 export interface OpenSession {
@@ -249,7 +256,7 @@ export interface ServerHello {
   readonly bytesMax: number;
   readonly limits: Limits;
   readonly settingsHash: number;
-  /** Which group has which slot, packed; empty: as it follows from `groupCount`. */
+  /** The packed slot map; empty if it is the initial map for `groupCount`. */
   readonly slots: readonly number[];
 }
 export interface WriteAnswer {

@@ -6,7 +6,7 @@ import {
 } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 
-/** Generated tables also have -1 for what they do not recognize. */
+/** Generated enums also have -1 for unrecognized values. */
 function recognized(table: Readonly<Record<string, number>>): Record<string, number> {
   return Object.fromEntries(Object.entries(table).filter(([, value]) => value >= 0));
 }

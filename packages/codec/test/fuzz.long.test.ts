@@ -1,4 +1,4 @@
-// No bytes make a decoder throw anything but a CodecError, hang, or read beyond its input.
+// No input may make a decoder hang, read out of bounds or throw anything but a CodecError.
 import {
   CodecError,
   decodeEntry,
@@ -31,7 +31,7 @@ const decoders: readonly (readonly [string, (bytes: Uint8Array) => unknown])[] =
   ['decodeForwardResponse', decodeForwardResponse],
 ];
 
-/** Bytes that look like protobuf more often than chance would have it. */
+/** Random bytes, biased towards valid protobuf. */
 const bytes = fc.oneof(
   fc.uint8Array({ maxLength: 60 }),
   fc
@@ -42,7 +42,7 @@ const bytes = fc.oneof(
 );
 
 function survives(decode: (bytes: Uint8Array) => unknown, input: Uint8Array): void {
-  // The same bytes inside a larger buffer must give the same result: nothing reads beyond them.
+  // The result must be the same inside a larger buffer, which shows that no read goes past the end.
   const inside = new Uint8Array(input.length + 16).fill(1);
   inside.set(input, 8);
   expect(outcomeOf(decode, inside.subarray(8, 8 + input.length))).toEqual(outcomeOf(decode, input));

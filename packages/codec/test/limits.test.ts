@@ -22,8 +22,8 @@ import { describe, expect, it } from '@jest/globals';
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-describe('the limits table (R20)', () => {
-  it('has the stated sizes for the default value limit', () => {
+describe('the limits table', () => {
+  it('has the documented sizes for the default value limit', () => {
     expect(deriveLimits(VALUE_BYTES_MAX_DEFAULT)).toEqual({
       valueBytesMax: MIB,
       keyBytesMax: 1024,
@@ -44,7 +44,7 @@ describe('the limits table (R20)', () => {
   );
 
   it.each([0, 1023, 1024.5, Number.NaN, VALUE_BYTES_MAX_LIMIT + 1])(
-    'refuses a value limit of %d',
+    'rejects a value limit of %d',
     (valueBytesMax) => {
       expect(() => assertLimits(deriveLimits(valueBytesMax))).toThrow(CodecError);
     },
@@ -58,7 +58,7 @@ describe('the limits table (R20)', () => {
     ['entryBytesMax', MIB + 8 * KIB],
     ['blockBytesMax', 4 * MIB],
     ['messageBytesMax', 4 * MIB + 64 * KIB],
-  ])('refuses a table whose %s is %d', (name, value) => {
+  ])('rejects a table whose %s is %d', (name, value) => {
     const limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), [name]: value };
     expect(() => assertLimits(limits)).toThrow(CodecError);
   });
@@ -70,7 +70,7 @@ describe('the limits table (R20)', () => {
     expect(encodedOpBytes(op)).toBeLessThan(opBytesMax);
   });
 
-  it('leaves room in an entry for the largest batch with a verdict for every op', () => {
+  it('fits the largest batch in an entry even if every op is rejected', () => {
     const { batchBytesMax, entryBytesMax: max } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
     const payload = {
       header: {

@@ -1,10 +1,10 @@
-/** What `apply` reads of an entry, and says of it. */
+/** Helpers with which `apply` decodes an entry and classifies its command. */
 import { CodecError, type EntryCommand } from '@cashe/codec';
 import { decodeForApply } from './decoded-entry.js';
 import { StateMachineError } from './error.js';
 import type { DecodedEntry } from './types.js';
 
-/** They change nothing that a node follows. */
+/** Commands that do not change cluster metadata (nodes, placement, settings or access policy). */
 const dataCommands: ReadonlySet<EntryCommand['kind'] | undefined> = new Set([
   undefined,
   'openSession',

@@ -1,7 +1,7 @@
 /**
- * The ops of one batch, in order, each with its own status (R13). A session remembers what they are
- * answered with (R14), so what they may tell has a bound: an op that asks for the value before it
- * does nothing where that value does not fit any more.
+ * Executes the ops of one write batch in order, each with its own status. The session caches the
+ * response for deduplication, so its size is limited: an op that requests the previous value is
+ * rejected, without effect, if the cache has no space for that value.
  */
 import {
   type BatchEnvelope,
@@ -50,7 +50,7 @@ export function executeBatch(
       exceptions.push(exceptionOf(index, verdicts[verdictAt++]!.code, 0));
       continue;
     }
-    if (op === undefined) throw new StateMachineError('an op without a verdict is missing');
+    if (op === undefined) throw new StateMachineError('an op that was not rejected is missing');
     const inPart = slots.isPartial ? answerInPart(state, op) : undefined;
     if (inPart !== undefined || op.kind === 'transaction') {
       const answer = inPart ?? executeTransaction(engine, op);
@@ -77,7 +77,10 @@ export function executeBatch(
   return { code: Code.OK, firstRevision, exceptions: exceptions ?? noExceptions };
 }
 
-/** Where slots moved: of an op whose slot others have, and of one that all groups do (R41). */
+/**
+ * After a split, returns WRONG_GROUP if another group owns the op's slot. Broadcast ops run and
+ * report which slots this group owns.
+ */
 function answerInPart({ engine, slots }: BatchState, op: DecodedOp): OpResponse | undefined {
   if (opRule(op.kind).isForAll === true) {
     return {
@@ -91,7 +94,7 @@ function answerInPart({ engine, slots }: BatchState, op: DecodedOp): OpResponse 
   return { code: Code.WRONG_GROUP, message: '', revision: slots.groupOf(op) };
 }
 
-/** A copy: it is remembered longer than the page stays. */
+/** Copies the value, because the cached response outlives the page. */
 function previousOf(engine: Engine, op: DecodedOp): Previous | undefined {
   const { pages, records } = engine;
   const record = engine.find(op, engine.nowMs);
@@ -117,7 +120,9 @@ function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code):
   return isNoCount ? { ...exception, message: notACount } : exception;
 }
 
-/** Refused for another reason than a condition it has nothing to tell. */
+/**
+ * Adds the counter or previous value, unless the op failed for a reason other than its condition.
+ */
 function toldOf(
   engine: Engine,
   op: DecodedOp,

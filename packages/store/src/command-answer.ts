@@ -1,6 +1,6 @@
 import { Code } from '@cashe/codec';
 
-/** What became of an entry's command. Messages are part of answers: deterministic (R11). */
+/** The result of an entry's command. The message must be deterministic, like all of `apply`. */
 export interface CommandResponse {
   readonly code: Code;
   readonly message: string;

@@ -1,12 +1,12 @@
 import { decodeEntry, decodeOpsForApply } from '@cashe/codec';
 import type { DecodedEntry } from './types.js';
 
-/** All that `apply` reads of an entry's data; throws a CodecError on what no leader writes. */
+/** Fully decodes an entry, including its ops. Throws a CodecError if it is malformed. */
 export function decodeForApply(data: Uint8Array): DecodedEntry {
   const payload = decodeEntry(data);
   const { envelopes } = payload.header;
   const ops = payload.batches.map((batch, at) => {
-    const { opCount, verdicts } = envelopes[at]!; // One per batch: decodeEntry has checked it.
+    const { opCount, verdicts } = envelopes[at]!; // decodeEntry has checked the count.
     return decodeOpsForApply(batch, opCount, verdicts);
   });
   return { payload, ops };

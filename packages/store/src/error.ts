@@ -1,6 +1,6 @@
 /**
- * Thrown where only corruption, a newer format or a bug explains the input. The state machine may
- * have been changed in part and must not be used any more: the node stops (R11).
+ * Thrown for input that only corruption, a newer format or a bug can explain. The state machine may
+ * be partially updated and must not be used again, so the node stops.
  */
 export class StateMachineError extends Error {
   override readonly name = 'StateMachineError';

@@ -1,6 +1,6 @@
 /**
- * The running values against a recount (R10, R12). Costs a pass over everything: for tests and the
- * simulator.
+ * Checks the store's incrementally maintained counters, digests and structures against a full
+ * recount. This visits every record, so only tests and the simulator use it.
  */
 import { type Settings, settingRules } from '@cashe/codec';
 import { DigestSum } from './digest/digest-sum.js';
@@ -23,7 +23,7 @@ export function checkInvariants(machine: StateMachine): void {
   if (!(machine instanceof Store))
     throw new StateMachineError('not a state machine of this package');
   const settings = machine.settings();
-  // A limit that was lowered is reached later; what is in between follows from no rule of its own.
+  // A lowered limit is reached gradually, so usage may exceed the limits after a settings change.
   const isAsFounded = machine.settingsRevision() === 1;
   checkRecords(machine.engine, machine.genesis.hashSeed);
   const isKept = settings.eviction === 'lru' && !machine.engine.capacity.isShrinking;
@@ -39,13 +39,13 @@ export function checkInvariants(machine: StateMachine): void {
   equal('distinct node uids', nodeUid.size, machine.nodes().length);
 }
 
-/** A key of another group's slot is there only while the table says that there may be some. */
+/** Keys in slots of other groups may exist only while a migration or its cleanup is in progress. */
 function checkSlots({ engine, slots }: Store): void {
   const { giving, hasStrays, taking } = slots.state;
   if (!slots.isPartial || hasStrays || giving !== undefined) return;
   for (const record of liveRecords(engine)) {
     const item = engine.pages.itemOf(record);
-    holds('keys are in slots of the group', slots.has(item) || (!!taking && slots.takes(item)));
+    holds('keys are in owned slots', slots.has(item) || (!!taking && slots.takes(item)));
   }
 }
 
@@ -69,10 +69,10 @@ function checkRecords(engine: Engine, hashSeed: number): void {
   }
   equal('entries', engine.entries, live.length);
   equal('records', records.count, live.length + list.ghostCount);
-  equal('entries that count', engine.capacity.entries, live.length);
+  equal('charged entries', engine.capacity.entries, live.length);
   equal('bytes of keys and values', engine.capacity.dataBytes, dataBytes);
   equal('times to live', engine.capacity.ttls, ttls);
-  equal('leases in the heap', leases.size, heaped);
+  equal('TTLs in the heap', leases.size, heaped);
   checkTags(engine, live);
   checkLocks(engine, live);
   holds('the heap is ordered', leases.isOrdered());
@@ -89,11 +89,11 @@ function checkLocks(engine: Engine, live: readonly number[]): void {
     dataBytes += pages.dataBytes(record) + tags.bytesOfRecord(record);
   }
   equal('locks', locks.size, held.length);
-  equal('locks that count', capacity.lockUsage.entries, held.length);
+  equal('charged locks', capacity.lockUsage.entries, held.length);
   equal('bytes of locks', capacity.lockUsage.dataBytes, dataBytes);
 }
 
-/** Every tag has the records that say so, from cold to hot; only they are counted. */
+/** Each tag lists exactly the records that have it, in LRU order, and is charged accordingly. */
 function checkTags({ capacity, tags }: Engine, live: readonly number[]): void {
   const expected = new Map<string, number[]>();
   for (const record of live) {
@@ -112,35 +112,35 @@ function checkTags({ capacity, tags }: Engine, live: readonly number[]): void {
     expected.delete(name);
     if (found.length > 0) bytes += tags.bytesOf([name]) + (found.length - 1) * LINK_BYTES;
   }
-  equal('tags that are not known', expected.size, 0);
+  equal('tags missing from the tag table', expected.size, 0);
   equal('bytes of tags', capacity.tagBytes, bytes);
 }
 
-/** Every key has its place in the order, or waits for it; there is nothing else in it. */
+/** Every live key is in the scan index or queued for it, and the index holds nothing else. */
 function checkOrder({ order, pages }: Engine, live: readonly number[]): void {
   const tree = order.partial;
   if (tree === undefined) return;
-  holds('the order has whole rows', tree.isWhole());
+  holds('the B+ tree is well formed', tree.isWhole());
   const waiting = order.waiting();
   const placed = live.filter((record) => tree.has(record));
   holds(
-    'no key is forgotten',
+    'every key is in the B+ tree or queued',
     live.every((record) => tree.has(record) || waiting.has(record)),
   );
-  equal('keys in order', tree.size, placed.length);
+  equal('keys in the B+ tree', tree.size, placed.length);
   const place = tree.first();
   let before: number = NONE;
   let count = 0;
   for (let record = tree.recordAt(place); record !== NONE; record = tree.recordAt(place)) {
-    holds('keys grow', before === NONE || pages.compareKey(before, pages.itemOf(record)) < 0);
+    holds('keys ascend', before === NONE || pages.compareKey(before, pages.itemOf(record)) < 0);
     before = record;
     place.at++;
     count++;
   }
-  equal('keys that the order leads to', count, placed.length);
+  equal('keys reachable through the leaves', count, placed.length);
 }
 
-/** From cold to hot, with the order of all of them checked. */
+/** Returns the live records, coldest first, after checking the LRU list's links and order. */
 function liveRecords({ list, locks, records }: Engine): number[] {
   const live: number[] = [];
   let ghosts = 0;
@@ -151,14 +151,14 @@ function liveRecords({ list, locks, records }: Engine): number[] {
     if (before !== NONE) {
       const stampBefore = records.counter(before, Counter.stamp);
       const isBehindGhost = records.sealOf(before) !== 0 && stamp === stampBefore;
-      holds('stamps grow', stamp > stampBefore || isBehindGhost);
+      holds('stamps ascend', stamp > stampBefore || isBehindGhost);
     }
-    holds('stamps are of the past', stamp <= list.moves);
+    holds('no stamp exceeds the latest one', stamp <= list.moves);
     if (records.sealOf(record) === 0) live.push(record);
     else ghosts++;
     before = record;
   }
-  equal('ghosts', list.ghostCount, ghosts);
+  equal('pre-images', list.ghostCount, ghosts);
   const evictable = live.find((record) => !locks.has(record));
   equal('the coldest is the first evictable record', list.coldest(), evictable ?? NONE);
   return live;
@@ -167,10 +167,10 @@ function liveRecords({ list, locks, records }: Engine): number[] {
 function checkLimits(capacity: Capacity, settings: Settings): void {
   const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
-  // A touch may give a time to live also where there is no room for one: it makes room later.
+  // Under `noeviction` a touch may add a TTL to a full cache, so TTL overhead may exceed the limit.
   const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : 0;
-  holds('bytesMax is kept', bytes - excess <= bytesMax);
-  holds('entriesMax is kept', entriesMax === 0 || entries <= entriesMax);
+  holds('bytesMax is respected', bytes - excess <= bytesMax);
+  holds('entriesMax is respected', entriesMax === 0 || entries <= entriesMax);
 }
 
 function checkRecord(engine: Engine, record: number, hashSeed: number): void {
@@ -182,7 +182,7 @@ function checkRecord(engine: Engine, record: number, hashSeed: number): void {
   ) as [number, number, number];
   equal(`the index has ${name}`, engine.stored(item), record);
   holds(`${name} has a version`, version >= 1 && version <= revision);
-  holds(`${name} has a revision of the past`, revision <= engine.revision);
+  holds(`${name} has no future revision`, revision <= engine.revision);
   const hash = new Hash64();
   hash.key(hashSeed, item.bytes, item.keyStart, item.keyEnd);
   hash.bytes(item.bytes, item.valueStart, item.valueEnd);
@@ -190,12 +190,12 @@ function checkRecord(engine: Engine, record: number, hashSeed: number): void {
   equal(`hash of ${name}`, records.word(record, Word.contentLow), hash.low);
   const lease = records.leaseOf(record);
   if (lease === NONE) return;
-  holds(`${name} has a whole lease`, leases.ttlMs(lease) > 0 && leases.expireAtMs(lease) > 0);
+  holds(`${name} has a valid TTL`, leases.ttlMs(lease) > 0 && leases.expireAtMs(lease) > 0);
   const waits = stamp > engine.restart.walked && stamp <= engine.restart.boundary;
-  holds(`${name} is in the heap if its lease counts`, leases.has(lease) !== waits);
+  holds(`${name} is in the heap unless its TTL awaits a restart`, leases.has(lease) !== waits);
 }
 
-/** `settings`: undefined when the table may still be above what they are now. */
+/** `settings` is undefined if the table may still exceed limits that were lowered. */
 function checkSessions(table: SessionTable, settings: Settings | undefined): void {
   const { sessionsMax, sessionWindow } = settings ?? {
     sessionsMax: settingRules.sessionsMax.max,
@@ -217,24 +217,24 @@ function checkSessions(table: SessionTable, settings: Settings | undefined): voi
   equal('sessions', table.size, live.length);
   equal('session bytes', table.bytes, bytes);
   holds('the digest is the sum of the sessions', sum.equals(table.sum));
-  holds('sessionsMax is kept', live.length <= sessionsMax);
+  holds('sessionsMax is respected', live.length <= sessionsMax);
 }
 
-/** Logical bytes of the session. */
+/** Returns the bytes charged for the session. */
 function checkSession(table: SessionTable, session: Session, windowMax: number): number {
   const { appliedSequence, batches, firstOutstanding, id } = session;
   holds(`the table has session ${id}`, table.get(id) === session);
   equal(`batches of session ${id}`, batches.length, appliedSequence - firstOutstanding + 1);
-  holds(`session ${id} keeps its window`, batches.length <= windowMax);
+  holds(`session ${id} stays within its window`, batches.length <= windowMax);
   let bytes = SESSION_OVERHEAD_BYTES + session.ownerBytes;
   for (const batch of batches) {
-    equal(`answer bytes of session ${id}`, batch.bytes, answerBytes(batch.answer));
+    equal(`response bytes of session ${id}`, batch.bytes, answerBytes(batch.answer));
     bytes += batch.bytes;
   }
   return bytes;
 }
 
-/** The live nodes from cold to hot, with the order of all of them checked. */
+/** Returns the live nodes, coldest first, after checking the list's links and order. */
 function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
   const live: N[] = [];
   let ghosts = 0;
@@ -243,14 +243,14 @@ function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
     holds('links go both ways', node.prev === before);
     if (before !== undefined) {
       const isClone = before.ghostOf !== 0 && node.stamp === before.stamp;
-      holds('stamps grow', node.stamp > before.stamp || isClone);
+      holds('stamps ascend', node.stamp > before.stamp || isClone);
     }
     if (node.ghostOf === 0) live.push(node);
     else ghosts++;
     before = node;
   }
-  equal('ghosts', list.ghostCount, ghosts);
-  holds('stamps are of the past', before === undefined || before.stamp <= list.moves);
+  equal('pre-images', list.ghostCount, ghosts);
+  holds('no stamp exceeds the latest one', before === undefined || before.stamp <= list.moves);
   holds('the coldest is the first live node', list.coldest() === live[0]);
   return live;
 }

@@ -1,14 +1,15 @@
 import { RECENCY_HINTS_MAX } from '@cashe/codec';
 import { Counter, NONE, type Records } from './engine/records.js';
 
-/** What is read oftener than others is noted again and again: room for that. */
+/** Hot keys are recorded repeatedly, so the buffer has space for duplicates. */
 const NOTES_MAX: number = 4 * RECENCY_HINTS_MAX;
 const SEEN_BITS = 13;
 
 /**
- * What the leader read since it last attached hints to an entry (R18): the RECENCY_HINTS_MAX most
- * recently read distinct keys. Beyond that the oldest is forgotten. A read costs a few bytes of
- * notes; which keys they are, and which come twice, is found out when an entry wants to know.
+ * Collects the keys that the leader has read since it last attached recency hints to a log entry;
+ * the hints keep the LRU order identical on all replicas. Only the RECENCY_HINTS_MAX most recently
+ * read distinct keys are kept. A read just appends a record number and revision; deduplication and
+ * key lookup are deferred.
  */
 export class RecencyHints {
   private readonly records = new Int32Array(NOTES_MAX);
@@ -16,7 +17,7 @@ export class RecencyHints {
   private readonly seen = new Int32Array(1 << SEEN_BITS);
   private count = 0;
 
-  /** `revision`: of the value that was read. */
+  /** `revision` is the revision of the value that was read. */
   note(record: number, revision: number): void {
     if (this.count === NOTES_MAX) this.forgetOlder();
     this.records[this.count] = record;
@@ -32,8 +33,8 @@ export class RecencyHints {
   }
 
   /**
-   * The records that still have the value that was read, in order of last read, the latest last.
-   * None of them is kept; valid until the next note.
+   * Drains the hints and returns the records that still hold the value that was read, most recently
+   * read last. The result is valid until the next `note`.
    */
   take(all: Records): Int32Array {
     this.forgetOlder();
@@ -48,7 +49,7 @@ export class RecencyHints {
     return records.subarray(0, taken);
   }
 
-  /** Keeps the latest note of each of the latest records. */
+  /** Deduplicates the buffer, keeping the latest read of each of the most recently read records. */
   private forgetOlder(): void {
     const { records, revisions } = this;
     let kept = NOTES_MAX;
@@ -64,7 +65,7 @@ export class RecencyHints {
     this.count = NOTES_MAX - kept;
   }
 
-  /** True from the second time on. */
+  /** Adds the record to the `seen` set and returns whether it was already there. */
   private hasSeen(record: number): boolean {
     const { seen } = this;
     const mask = seen.length - 1;

@@ -1,22 +1,22 @@
 /**
- * What `bytesMax` counts (R18): close to the memory that is really used, and from replicated state
- * alone, so that all replicas evict the same whatever a platform spends.
+ * The bytes that entries are charged against `bytesMax`. The formula approximates real memory use
+ * but depends only on replicated state, so replicas evict identically on every platform.
  */
 import type { Settings } from '@cashe/codec';
 
-/** Of an entry beside key and value in clusters that do not say `entryBytes`: older ones. */
+/** Per-entry overhead in older clusters, whose `entryBytes` setting is 0. */
 export const LEGACY_ENTRY_BYTES = 64;
-/** What a time to live takes beside that; measured, and fixed by the format of `entryBytes`. */
+/** Measured extra overhead of an entry with a TTL. It is part of the log format. */
 export const TTL_BYTES = 28;
 
 type Counting = Pick<Settings, 'entryBytes'>;
 
-/** Of one entry; `dataBytes` are those of its key and value. */
+/** Returns the bytes charged for one entry. `dataBytes` is the size of its key and value. */
 export function recordBytes(settings: Counting, dataBytes: number, hasTtl: boolean): number {
   return countedBytes(settings, dataBytes, 1, hasTtl ? 1 : 0);
 }
 
-/** Of so many entries, of which `ttls` have a time to live. */
+/** Returns the bytes charged for `entries` entries, of which `ttls` have a TTL. */
 export function countedBytes(
   { entryBytes }: Counting,
   dataBytes: number,

@@ -1,29 +1,29 @@
 /**
- * A list in order of last use that can be sealed in O(1) and scanned as it was at the seal while
- * it goes on changing.
+ * An LRU list of objects with copy-on-write snapshots: `seal` fixes a snapshot point in O(1), and
+ * the list can then be scanned as of that point while it keeps changing.
  *
- * Every node carries the stamp of its last move; stamps only grow, so list order is stamp order
- * and `scanned < stamp <= boundary` says in O(1) that a node belongs to the seal and was not
- * scanned yet. Such a node is a pre-image: before its owner changes, moves or removes it, it is
- * left in its place as a ghost, whose fields never change again, and what lives on is a clone. The
- * scan goes from the cold end to the boundary, returns ghosts and live nodes and unlinks ghosts as
- * it passes. A clone that keeps its ghost's place has the ghost's stamp and stands behind it: only
- * the first node of a stamp is returned.
+ * Every node has a stamp, a sequence number assigned when it last moved, so the list is sorted by
+ * stamp. `scanned < stamp <= boundary` therefore identifies the nodes that belong to the snapshot
+ * and have not been scanned yet. Before changing, moving or removing such a node, the owner leaves
+ * it in place as an immutable pre-image and continues with a clone. The scan runs from the cold end
+ * to the boundary, returns both pre-images and live nodes, and unlinks pre-images as it passes
+ * them. A clone inserted directly after its pre-image has the same stamp, and only the first of the
+ * two is returned.
  *
- * Ghosts left over when a seal is given up belong to no later one; `sweep` drops them in bounded
- * steps, and a later scan passes over those it meets.
+ * An aborted snapshot leaves pre-images behind. `sweep` drops them incrementally, and a later scan
+ * skips any that remain.
  */
 export interface Linked<N> {
   prev: N | undefined;
   next: N | undefined;
-  /** Invariant: strictly grows from the cold end to the hot end, but for a ghost and its clone. */
+  /** Strictly increasing from the cold end, except that a pre-image and its clone may be equal. */
   stamp: number;
-  /** 0: live; else the number of the seal that keeps it as a pre-image. */
+  /** 0 for a live node; for a pre-image, the number of the snapshot it belongs to. */
   ghostOf: number;
 }
 
 export class SealableList<N extends Linked<N>> {
-  /** The latest stamp given. */
+  /** The most recently assigned stamp. */
   moves: number;
   private head: N | undefined = undefined;
   private tail: N | undefined = undefined;
@@ -54,7 +54,7 @@ export class SealableList<N extends Linked<N>> {
     return this.head;
   }
 
-  /** The live node that was not used for the longest time. */
+  /** Returns the least recently used live node. */
   coldest(): N | undefined {
     let node = this.coldestCursor;
     while (node !== undefined && node.ghostOf !== 0) node = node.next;
@@ -74,7 +74,9 @@ export class SealableList<N extends Linked<N>> {
     this.link(node);
   }
 
-  /** Links a node of a snapshot, which has its stamp. */
+  /**
+   * Links a node from a snapshot with its original stamp. Returns false if that is out of order.
+   */
   appendRestored(node: N): boolean {
     if (node.stamp > this.moves) return false;
     if (this.tail !== undefined && node.stamp <= this.tail.stamp) return false;
@@ -95,7 +97,7 @@ export class SealableList<N extends Linked<N>> {
     node.next = undefined;
   }
 
-  /** Whether the node must be left as a ghost instead of being changed, moved or unlinked. */
+  /** Whether the snapshot in progress still needs the node, so it must be left as a pre-image. */
   isPreImage(node: N): boolean {
     return this.sealing && node.stamp <= this.boundary && node.stamp > this.scanned;
   }
@@ -105,7 +107,7 @@ export class SealableList<N extends Linked<N>> {
     this.ghosts++;
   }
 
-  /** Links the clone of a ghost in the ghost's place: same stamp, right behind it. */
+  /** Inserts a clone directly after its pre-image, with the same stamp. */
   insertBehind(ghost: N, clone: N): void {
     const { next } = ghost;
     clone.stamp = ghost.stamp;
@@ -116,17 +118,17 @@ export class SealableList<N extends Linked<N>> {
     else next.prev = clone;
   }
 
-  /** A second cursor, for the owner's own bounded walks from the cold end. */
+  /** Starts a second cursor, with which the owner can walk the list from the cold end. */
   startWalk(): void {
     this.walkCursor = this.head;
   }
 
-  /** For a restored list: the walk goes on at the first node this is called with. */
+  /** After a restore, resumes the walk at the first node that this is called with. */
   continueWalk(node: N): void {
     this.walkCursor ??= node;
   }
 
-  /** The walk's next live node with a stamp up to `stampMax`; undefined when there is none. */
+  /** Returns the walk's next live node with a stamp up to `stampMax`, or undefined. */
   nextWalk(stampMax: number): N | undefined {
     let node = this.walkCursor;
     while (node !== undefined && node.ghostOf !== 0) node = node.next;
@@ -143,7 +145,7 @@ export class SealableList<N extends Linked<N>> {
     this.scanCursor = this.head;
   }
 
-  /** The next node of the sealed state, cold to hot; undefined once all were returned. */
+  /** Returns the snapshot's next node, coldest first, or undefined at the end. */
   nextSealed(): N | undefined {
     let node = this.scanCursor;
     while (this.sealing && node !== undefined && node.stamp <= this.boundary) {
@@ -165,7 +167,7 @@ export class SealableList<N extends Linked<N>> {
     this.sealing = false;
   }
 
-  /** Visits at most `visitsMax` nodes to drop the ghosts of a seal that was given up. */
+  /** Drops the pre-images of an aborted snapshot, visiting at most `visitsMax` nodes. */
   sweep(visitsMax: number): void {
     if (this.sealing || this.scanCursor === undefined) return;
     let node: N | undefined = this.scanCursor;

@@ -1,8 +1,12 @@
 /**
- * The replicated state machine of one group. What one entry does, in this order (R12, R16-R18):
- * cluster time moves up; after a clock fallback every lease restarts; one bounded expiry portion;
- * after a limit was lowered one bounded portion of evictions; recency hints; the command or the
- * batches, ops in order, each with the evictions it causes. The digest is taken after all of it.
+ * The replicated state machine of one group. Applying a log entry does the following, in order:
+ *
+ * 1. Advance cluster time, and restart TTLs if the entry says so.
+ * 2. Remove a bounded number of expired keys.
+ * 3. Evict a bounded number of keys and sessions, if a limit was lowered.
+ * 4. Apply the recency hints.
+ * 5. Execute the command, or the batches' ops in order, each with the evictions it causes.
+ * 6. Record the state digest.
  */
 import {
   type AccessPolicy,
@@ -68,7 +72,7 @@ type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 
 const noResponses: readonly BatchResponse[] = Object.freeze([]);
 
-/** A group at genesis; throws a StateMachineError when the settings are not valid. */
+/** Creates a group's initial state. Throws a StateMachineError if the settings are invalid. */
 export function createStore(genesis: StoreGenesis): StateMachine {
   return new Store(genesis);
 }
@@ -293,14 +297,14 @@ export class Store implements StateMachine {
     this.sessions.list.unseal();
   }
 
-  /** For the restorer: the state is complete as of `index`. */
+  /** Called by the restorer once the state is complete as of `index`. */
   finishRestore(index: number): void {
     this.appliedIndex = index;
     this.hashOfNodes = this.nodeTable.hash();
     this.digests.put(index, this.sum());
   }
 
-  /** Running sums of records and sessions, with everything that is a single value (R12). */
+  /** Computes the state digest from the running sums and the scalar values. */
   sum(): DigestSum {
     const { engine, scalars } = this;
     scalars.start(this.genesis.groupId);
@@ -388,7 +392,6 @@ export class Store implements StateMachine {
       : slotBudget(settings, groupCount, this.slots.state.room);
   }
 
-  /** For the restorer. */
   restoreSlots(state: SlotState): void {
     this.slots.restore(state);
     this.share();
@@ -400,7 +403,7 @@ export class Store implements StateMachine {
     if (command.step === 'open' || command.step === 'drop') {
       this.engine.changes?.lostCopies.ended(command.step === 'open');
     }
-    // When they are opened: what was written elsewhere has lower ones for ever (R19).
+    // On `open`, continue above the source group's revision, so a key's revision never decreases.
     this.engine.revision = Math.max(this.engine.revision, command.revision);
     this.share();
     return answer;

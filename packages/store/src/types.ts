@@ -1,6 +1,6 @@
 /**
- * What crosses the boundary of the replicated state machine. It is pure and deterministic (R11):
- * the same entries in the same order give the same state, answers and digest on every replica.
+ * The interface of the replicated state machine. It is pure and deterministic: the same entries in
+ * the same order produce the same state, responses and digest on every replica.
  */
 import type {
   AccessPolicy,
@@ -21,7 +21,7 @@ import type {
 import type { RecencyHints } from './recency-hints.js';
 import type { GroupsState, KeyWalk, KeyWalkOptions, SlotsView } from './slots/types.js';
 
-/** A node as group 0 knows it. */
+/** A member's record in group 0. */
 export interface NodeRecord {
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -30,56 +30,56 @@ export interface NodeRecord {
   readonly replicaId: number;
   readonly formatVersionMax: number;
   readonly leaving: boolean;
-  /** An operator keeps leaders and new votes away from it (R46). */
+  /** An operator has cordoned the node: it gets no leaderships and no new voting replicas. */
   readonly cordoned: boolean;
-  /** Where it stands, as its operator named it; empty: not told. */
+  /** The operator-assigned failure zone; empty if none. */
   readonly zone: string;
 }
 
-/** A replica of a group of keys, as group 0 records it. */
+/** A shard replica's record in group 0. */
 export interface PlacedReplica {
   readonly group: number;
   readonly nodeUid: string;
   readonly replicaId: number;
-  /** For good: it is to go as soon as its group can do without it. */
+  /** The replica will be removed as soon as its group can do without it. This cannot be undone. */
   readonly leaving: boolean;
 }
 
-/** What a group starts from; equal on all replicas. */
+/** A group's initial state, which is identical on all replicas. */
 export interface StoreGenesis {
   readonly groupId: number;
-  /** Of the cluster. */
+  /** The number of groups at bootstrap. */
   readonly groupCount: number;
   readonly hashSeed: number;
   readonly settings: Settings;
-  /** Founders; group 0 only. */
+  /** The initial members; group 0 only. */
   readonly nodes: readonly NodeRecord[];
   readonly access: AccessPolicy;
 }
 
-/** Answer to one batch, as remembered by its session. */
+/** The response to one batch, as cached by its session. */
 export interface BatchResponse {
   readonly code: Code;
   readonly firstRevision: number;
   readonly exceptions: readonly OpException[];
 }
 
-/** What applying one entry did. */
+/** The result of applying one log entry. */
 export interface AppliedEntry {
-  /** One per envelope. */
+  /** One response per batch. */
   readonly answers: readonly BatchResponse[];
-  /** Answer to the entry's command: OK, or why it was refused. */
+  /** The result of the entry's command, if it has one. */
   readonly command: { readonly code: Code; readonly message: string } | undefined;
   /** Nodes, settings or the access policy changed. */
   readonly metaChanged: boolean;
-  /** The leader's digest that the entry carried; compare it with `digestAt` of its index (R12). */
+  /** The leader's digest, if the entry carried one. Compare it with `digestAt` for its index. */
   readonly digest: StateDigest | undefined;
 }
 
-/** Decoded before it was appended, so that apply need not: by a leader, or where it arrived. */
+/** An entry that was already decoded when it was proposed or received, so `apply` can skip that. */
 export interface DecodedEntry {
   readonly payload: EntryPayload;
-  /** Per batch; an op with a verdict is undefined. */
+  /** The ops of each batch; undefined for ops that the leader rejected. */
   readonly ops: readonly (readonly (DecodedOp | undefined)[])[];
 }
 
@@ -94,13 +94,13 @@ export interface StoreStats {
   readonly clusterTimeMs: number;
 }
 
-/** Where a session stands, for reads that follow its writes (R13). */
+/** A session's progress, used to order reads after the session's earlier writes. */
 export interface SessionPosition {
   readonly appliedSequence: number;
   readonly firstOutstanding: number;
 }
 
-/** What a session knows a batch by (R14). */
+/** The fields by which a session recognizes a retried batch. */
 export type NumberedBatch = Pick<
   BatchEnvelope,
   'session' | 'sequence' | 'firstOutstanding' | 'crc' | 'principal'
@@ -111,30 +111,34 @@ export interface IdleSession {
   readonly owner: string;
 }
 
-/** Hears which session holds how much of what all sessions may hold. */
+/** Observes each session's memory use, for enforcing per-client quotas. */
 export interface SessionWatcher {
-  /** Logical bytes that the session holds more, or fewer; all of them when it is heard of first. */
+  /**
+   * Reports a change in the session's bytes, which may be negative. The first call has the total.
+   */
   grew(id: number, owner: string, bytes: number): void;
   removed(id: number): void;
 }
 
-/** Hears what changes, in order, before anything else does (R23). */
+/** Receives each change, in order, just before it takes effect. Used to serve watches. */
 export interface ChangeObserver {
-  /** Of the next change, which is this key's: whether it is wanted, and the value it ends, too. */
+  /** Whether to report the upcoming change to this key, and whether with the previous value. */
   wants(key: KeySpan): 'nothing' | 'change' | 'withPrevious';
-  /** Its bytes are the observer's to keep. */
+  /** The observer may keep the change's buffers. */
   changed(change: Change): void;
-  /** The key was removed during a slot migration, without a change; undefined: any key may be. */
+  /**
+   * The key was removed during a slot migration without a change event. Undefined means any key.
+   */
   missed?(key: KeySpan | undefined): void;
 }
 
-/** The keys that begin alike, or a part of them (R22). */
+/** The keys with a prefix, optionally narrowed by `start` and `end`. */
 export interface KeyRange extends Pick<ScanRange, 'start' | 'end' | 'limit'> {
   readonly prefix: Uint8Array;
 }
 
 export interface ScanQuery extends ScanRange, KeyRange {
-  /** Of keys and values of a page, which exceeds it only by what alone is larger. */
+  /** Limit on the keys and values in a page. Only a single larger item may exceed it. */
   readonly bytesMax: number;
 }
 
@@ -142,105 +146,108 @@ export interface ScanQuery extends ScanRange, KeyRange {
 export interface StateMachine {
   readonly appliedIndex: number;
   /**
-   * Applies the normal entry at `index`. Throws a StateMachineError on what only corruption
-   * explains; the state machine must not be used any more.
+   * Applies the normal log entry at `index`. Throws a StateMachineError if the entry is corrupt,
+   * after which the state machine must not be used.
    */
   apply(index: number, data: Uint8Array, known: DecodedEntry | undefined): AppliedEntry;
   /** Advances past an entry that carries nothing for the state machine (no-op, configuration). */
   skip(index: number): void;
   /**
-   * Reads; what is due at max(applied cluster time, `hideDueAtMs`) is absent. The value is a view
-   * that the store never changes. `hints` is told of a use of the key (R18).
+   * Serves a read. Keys that have expired by max(applied cluster time, `hideDueAtMs`) count as
+   * missing. The store never modifies the returned value. A hit is recorded in `hints`.
    */
   read(op: DecodedOp, hideDueAtMs: number, hints?: RecencyHints): ReadResult;
   /**
-   * The keys that `read` told of, in order of last read, and nothing of them is kept there. Those
-   * that were written since are left out: that moved them further.
+   * Drains `hints` and returns the keys read, most recent last. Omits keys that have been written
+   * since, because the write already refreshed their LRU position.
    */
   keysRead(hints: RecencyHints): KeySpan[];
   /**
-   * Does one step towards the order that scans need; true: it is complete, until the next change.
-   * It belongs to this replica, and what it takes is no part of `stats`.
+   * Does one step of building the scan index, and returns true if it is up to date. The index is
+   * local to this replica, and its memory is not included in `stats`.
    */
   order(): boolean;
   /**
-   * Shows present keys as `read` would. A key that is present from the first page to the last is in
-   * exactly one. Undefined: the keys are not in order yet; does a step of that.
+   * Returns a page of live keys. A key that exists throughout a scan appears in exactly one page.
+   * If the scan index is incomplete, does one step of building it and returns undefined.
    */
   scan(query: ScanQuery, hideDueAtMs: number): ScanPage | undefined;
-  /** Counts them; undefined as for `scan`. */
+  /** Like `scan`, but only counts the keys. */
   count(range: KeyRange, hideDueAtMs: number): CountPage | undefined;
   /**
-   * Makes the reads of ops from `first` on faster, and nothing else; returns the first op for which
-   * that is to be asked again.
+   * Prefetches the memory that ops from index `first` on will read, without changing state. Returns
+   * the index at which to call this again.
    */
   prefetch(ops: readonly (DecodedOp | undefined)[], first: number): number;
   /**
-   * Whether the op's key is present at applied cluster time but due at `clusterTimeMs` (R17); for a
-   * scan, whether that may be so of some key.
+   * Whether the op's key is live at the applied cluster time but expires by `clusterTimeMs`. For a
+   * range read, whether that could be true of any key.
    */
   isDue(op: DecodedOp, clusterTimeMs: number): boolean;
-  /** Cluster time at which there is work for an entry of its own; Infinity when none is known. */
+  /** Returns the cluster time at which a log entry is next needed to expire keys, or Infinity. */
   nextExpiryMs(): number;
-  /** Whether a TTL, lease or session exists: then the leader keeps the clock in the log (R16). */
+  /** Whether any TTL or session exists, in which case the leader logs cluster time periodically. */
   needsClock(): boolean;
   session(id: number): SessionPosition | undefined;
   /**
-   * What the sessions say of a batch already, whatever is executed next: its answer, or why it will
-   * never have one; undefined: nothing. Changes nothing.
+   * Returns the batch's cached response, or the error if its session can never execute it, or
+   * undefined if the outcome is still open. Does not change state.
    */
   settled(batch: NumberedBatch): BatchResponse | undefined;
-  /** Tells of every session now and of each change from now on, until it is given undefined. */
+  /** Reports all existing sessions to the watcher, then every change. Undefined unsubscribes. */
   watchSessions(watcher: SessionWatcher | undefined): void;
-  /** Tells of changes from now on, until it is given undefined. */
+  /** Reports all future changes to the observer. Undefined unsubscribes. */
   watchChanges(observer: ChangeObserver | undefined): void;
-  /** Bytes of remembered answers that go when the client says that `first` is outstanding. */
+  /** Returns the cached bytes that are freed if the client advances firstOutstanding to `first`. */
   settledBytes(session: number, first: number): number;
-  /** Of all remembered answers: this group's part of the setting (R48). */
+  /** Returns this group's share of the `sessionBytesMax` setting. */
   sessionBytesMax(): number;
-  /** Of the key's value as it is now; 0: there is none. */
+  /** Returns the size of the key's current value, or 0 if the key does not exist. */
   valueBytes(op: DecodedOp): number;
-  /** Sessions that an entry of `nowMs` could evict, longest idle first. */
+  /** Returns the sessions that could be evicted at `nowMs`, longest idle first. */
   idleSessions(nowMs: number, countMax: number): readonly IdleSession[];
   settings(): Settings;
-  /** 1 at genesis; every change adds 1. */
+  /** Starts at 1; every change adds 1. */
   settingsRevision(): number;
   settingsHash(): number;
   nodes(): readonly NodeRecord[];
-  /** Of all groups of keys, where there are several; group 0 only. */
+  /** The replicas of all shards; group 0 only, and empty if it is the only group. */
   placement(): readonly PlacedReplica[];
-  /** The groups that there are, and whose the slots are; group 0 only (R41). */
+  /** The cluster's groups and slot map; group 0 only. */
   groups(): GroupsState;
-  /** Which slots this group has, and what is under way with them (R41). */
+  /** This group's slots and migration state. */
   readonly slots: SlotsView;
-  /** Goes through the keys of some slots while others are written; one at a time. */
+  /** Starts reading the keys of some slots for a migration. Only one walk may run at a time. */
   walkKeys(options: KeyWalkOptions): KeyWalk;
-  /** Ids of removed nodes under which nobody may join (R25); group 0 only. */
+  /** The banned ids of removed nodes, which no node may join with; group 0 only. */
   barred(): readonly string[];
-  /** Who may do what (R40). A new object with every change: what follows from it can be kept. */
+  /** The access policy. Every change creates a new object, so callers can cache by identity. */
   access(): AccessPolicy;
-  /** 1 at genesis; every change adds 1. */
+  /** Starts at 1; every change adds 1. */
   accessRevision(): number;
   stats(): StoreStats;
-  /** False while it holds more than its limits, since they were lowered (R48). */
+  /** False while usage still exceeds limits that were lowered. */
   isWithinLimits(): boolean;
   digest(): StateDigest;
-  /** This replica's digest right after `index`; undefined beyond the `digestsKeptMax` latest. */
+  /** Returns the digest right after `index`, if it is among the last DIGESTS_KEPT_MAX indexes. */
   digestAt(index: number): StateDigest | undefined;
-  /** Captures the state at the applied index for `scanSealed`; one seal at a time. */
+  /** Starts a copy-on-write snapshot at the applied index. Only one may be in progress. */
   seal(): void;
-  /** The next about `bytesMax` bytes of the sealed state; undefined once it is complete. */
+  /** Returns the snapshot's next chunk of about `bytesMax` bytes, or undefined at the end. */
   scanSealed(bytesMax: number): Uint8Array | undefined;
-  /** Gives up a seal. */
+  /** Aborts the snapshot in progress. */
   unseal(): void;
 }
 
-/** Rebuilds a state machine from what `scanSealed` produced, in bounded steps. */
+/** Rebuilds a state machine from the output of `scanSealed`, in bounded steps. */
 export interface Restorer {
-  /** Bytes in order; pieces may cut records anywhere. Throws StateMachineError on bad bytes. */
+  /**
+   * Queues the next chunk, which may end mid-record. Throws a StateMachineError if too much is
+   * queued.
+   */
   push(bytes: Uint8Array): void;
-  /** Does at most `restorePerStepMax` of work; true once everything pushed is in. */
+  /** Restores up to RESTORE_PER_STEP_MAX messages. Returns true once all queued ones are done. */
   step(): boolean;
-  /** Only after the last push and a `step()` that returned true. */
+  /** Call only after the last `push` and a `step` that returned true. */
   finish(appliedIndex: number): StateMachine;
 }

@@ -23,8 +23,8 @@ import {
   text,
 } from './support/driver.js';
 
-describe('answers of a batch (R13, R19)', () => {
-  it('give the first revision, and each op that changed something takes the next', () => {
+describe('batch responses', () => {
+  it('carry the first revision; each change takes the next one', () => {
     const driver = new Driver();
     driver.set('old', 'x');
     const answer = driver.write([setOp('a', '1'), opFor.delete('old'), setOp('a', '2')]);
@@ -32,7 +32,7 @@ describe('answers of a batch (R13, R19)', () => {
     expect(driver.read('a')).toMatchObject({ revision: 4, version: 2 });
   });
 
-  it('name the ops that changed nothing; these take no revision', () => {
+  it('list the ops that changed nothing, which take no revision', () => {
     const driver = new Driver();
     const ops = [opFor.delete('none'), setOp('a', '1'), setOp('b', '2'), setOp('c', '3')];
     const verdicts = [{ index: 2, code: Code.PERMISSION_DENIED }];
@@ -58,14 +58,14 @@ describe('answers of a batch (R13, R19)', () => {
     expect(new Driver().delete('none').firstRevision).toBe(0);
   });
 
-  it('share one empty list of exceptions', () => {
+  it('share one empty list of per-op results', () => {
     const driver = new Driver();
     expect(driver.set('a', '1').exceptions).toBe(driver.set('a', '2').exceptions);
   });
 });
 
-describe('ops that a log holds (R12)', () => {
-  it('are applied by the rules of their time, whatever is refused by now', () => {
+describe('ops in an existing log', () => {
+  it('are applied even if they would be rejected today', () => {
     const limits = deriveLimits(1024);
     const driver = new Driver({ valueBytesMax: limits.valueBytesMax });
     const op = setOp('a', 'x'.repeat(2000));
@@ -77,7 +77,7 @@ describe('ops that a log holds (R12)', () => {
   });
 });
 
-describe('versions (R19)', () => {
+describe('versions', () => {
   it('count the writes of a key and start again after a delete', () => {
     const driver = new Driver();
     driver.set('a', '1');
@@ -90,7 +90,7 @@ describe('versions (R19)', () => {
 });
 
 describe('reads', () => {
-  it('tell a miss and a hit', () => {
+  it('report a miss and a hit', () => {
     const driver = new Driver();
     driver.set('a', 'value', 500);
     expect(driver.read('none')).toMatchObject({ found: false, revision: 0, ttlMs: undefined });
@@ -107,7 +107,7 @@ describe('reads', () => {
     expect(driver.machine.read(DecodedOp.of(opFor.has('none')), 0)).toMatchObject({ found: false });
   });
 
-  it('answer a write op with a refusal', () => {
+  it('reject a write op', () => {
     const { machine } = new Driver();
     expect(machine.read(DecodedOp.of(opFor.delete('a')), 0).code).toBe(Code.INVALID_ARGUMENT);
   });
@@ -141,20 +141,20 @@ describe('reads', () => {
   });
 });
 
-describe('what only corruption explains (R11)', () => {
-  it('stops at an index that does not follow', () => {
+describe('a corrupt log', () => {
+  it('throws on a gap in the indexes', () => {
     const { machine } = new Driver();
     expect(() => machine.skip(2)).toThrow(StateMachineError);
     machine.skip(1);
     expect(() => machine.apply(1, new Uint8Array(0), undefined)).toThrow(StateMachineError);
   });
 
-  it('stops at bytes that are no entry', () => {
+  it('throws on a malformed entry', () => {
     const { machine } = new Driver();
     expect(() => machine.apply(1, text('no entry'), undefined)).toThrow(StateMachineError);
   });
 
-  it('stops at a newer format', () => {
+  it('throws on a newer format', () => {
     const { machine } = new Driver();
     const data = encodeEntry(payloadOf({}));
     const at = data.indexOf(1, 3);
@@ -162,7 +162,7 @@ describe('what only corruption explains (R11)', () => {
     expect(() => machine.apply(1, data, undefined)).toThrow(/newer than/);
   });
 
-  it('stops at a batch that its envelope does not describe', () => {
+  it('throws on a batch that does not match its envelope', () => {
     const other = new Driver();
     other.session = other.open();
     const envelope = other.envelope({ sequence: 1, firstOutstanding: 1, opCount: 2 });
@@ -170,7 +170,7 @@ describe('what only corruption explains (R11)', () => {
     expect(() => other.entry({ envelopes: [envelope] }, [batch])).toThrow(StateMachineError);
   });
 
-  it('stops at a read in a write batch', () => {
+  it('throws on a read in a write batch', () => {
     const other = new Driver();
     other.session = other.open();
     const envelope = other.envelope({ sequence: 1, firstOutstanding: 1 });
@@ -181,7 +181,7 @@ describe('what only corruption explains (R11)', () => {
   });
 });
 
-describe('digests (R12)', () => {
+describe('digests', () => {
   it('differ when anything differs, and are kept by index', () => {
     const driver = new Driver();
     const seen = new Set<string>();
@@ -206,7 +206,7 @@ describe('digests (R12)', () => {
     expect(driver.machine.digestAt(0)).toBeUndefined();
   });
 
-  it('are those of the records, also with so many that ops are prepared together', () => {
+  it('match a recount, also for batches large enough to be prefetched', () => {
     const driver = new Driver();
     for (let first = 0; first < 20_000; first += 5_000) {
       driver.write(Array.from({ length: 5_000 }, (_, at) => setOp(`k${first + at}`, 'value')));
@@ -225,7 +225,7 @@ describe('digests (R12)', () => {
     expect(copy.digest()).toEqual(driver.machine.digest());
   });
 
-  it('cover the order of last use', () => {
+  it('cover the LRU order', () => {
     const digests = [
       ['a', 'b'],
       ['b', 'a'],
@@ -238,22 +238,22 @@ describe('digests (R12)', () => {
     expect(digests[0]).not.toEqual(digests[1]);
   });
 
-  it('of entries without effect are kept too, and old ones are let go', () => {
+  it('are kept for no-op entries too, and old ones are dropped', () => {
     const { machine } = new Driver();
     for (let index = 1; index <= 8193; index++) machine.skip(index);
     expect(machine.digestAt(1)).toBeUndefined();
     expect(machine.digestAt(2)).toBeDefined();
   });
 
-  it('that an entry carries are handed on', () => {
+  it('carried by an entry are returned', () => {
     const driver = new Driver();
     const digest = { index: 0, high: 1, low: 2 };
     expect(driver.entry({ digest }).digest).toEqual(digest);
   });
 });
 
-describe('logical bytes (R18)', () => {
-  it('are a constant, the key in UTF-8 and the value', () => {
+describe('charged bytes', () => {
+  it('are a fixed overhead plus the UTF-8 key and the value', () => {
     const driver = new Driver();
     driver.set('a', '123');
     expect(driver.machine.stats().bytes).toBe(counted(1, 3));
@@ -262,7 +262,7 @@ describe('logical bytes (R18)', () => {
   });
 });
 
-describe('settings (R11)', () => {
+describe('settings', () => {
   it('are valid at their defaults', () => {
     expect(validateSettings(defaultSettings)).toBeUndefined();
   });
@@ -278,7 +278,7 @@ describe('settings (R11)', () => {
     { sessionWindow: 1 << 20 },
     { sessionBytesMax: Number.NaN },
     { sessionIdleMs: 0 },
-  ])('%j is refused by name', (fields) => {
+  ])('%j is rejected, naming the setting', (fields) => {
     const settings = { ...defaultSettings, ...fields };
     expect(validateSettings(settings)).toMatch(Object.keys(fields)[0]!);
     const genesis = {
@@ -292,7 +292,7 @@ describe('settings (R11)', () => {
     expect(() => createStore(genesis)).toThrow(StateMachineError);
   });
 
-  it('have a hash that tells them apart', () => {
+  it('have different hashes when they differ', () => {
     const hashes = [
       {},
       { entriesMax: 1 },

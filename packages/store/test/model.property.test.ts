@@ -1,6 +1,6 @@
 /**
- * Goal: entries do what R17-R19 say. Method: random logs of sets, deletes, TTLs, clock steps, lease
- * restarts and recency hints against the obvious model, compared after every entry.
+ * Compares the store with a naive model after every entry of random logs that contain sets,
+ * deletes, TTLs, clock steps, TTL restarts and recency hints.
  */
 import { Code, countFrom, DecodedOp, type OpException, opFor, type Settings } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -20,7 +20,7 @@ function compare(settings: Partial<Settings>, steps: readonly Step[]): void {
     model.entry(driver.clusterTimeMs, step.restartLeases, step.hints);
     const before = model.revision;
     const told = step.ops.map((op, index) => toldOf(model, op, index));
-    // A transaction that is done tells its results.
+    // A successful transaction also has a per-op result.
     const exceptions = answer.exceptions.filter(({ code, result }) => {
       return code !== Code.OK || result === undefined;
     });
@@ -30,7 +30,7 @@ function compare(settings: Partial<Settings>, steps: readonly Step[]): void {
   }
 }
 
-/** What is told of an op that did not simply succeed, or is to tell what was there. */
+/** Returns the expected result of an op that failed or returns the previous value. */
 function toldOf(model: Model, op: ModelOp, index: number): readonly object[] {
   const found = isTelling(op) && 'key' in op ? model.find(op.key) : undefined;
   const previous = found && { value: found.value, revision: found.revision };
@@ -65,7 +65,7 @@ function compareState(driver: Driver, model: Model): void {
   });
   const { count } = once(() => machine.count(rangeOf({}), 0));
   expect(count).toBe(keys.filter((key) => model.find(key) !== undefined).length);
-  // One comparison for all: it costs more than what it compares.
+  // Uses a single `expect`, which costs more than the comparison itself.
   const shown = keys.map((key) => {
     const read = machine.read(DecodedOp.of(opFor.get(key)), 0);
     const { revision: valueRevision, ttlMs, version } = read;
@@ -86,7 +86,7 @@ function expectedOf(model: Model, key: string): object {
 
 const steps = fc.array(stepArbitrary, { minLength: 1, maxLength: 40 });
 
-describe('against a naive model (R10, R17, R18, R19)', () => {
+describe('against a naive model', () => {
   it.each<[string, Partial<Settings>]>([
     ['without limits', {}],
     ['with a limit of entries', { entriesMax: 5 }],

@@ -1,8 +1,7 @@
 /**
- * Goal: replicas that saw the same log are equal, however they came by it (R11, R12, R38). Method:
- * one random log, applied from bytes, from the leader's decoded form, and by a replica that is
- * restored from a snapshot sealed at a random point and scanned while applying went on; then
- * digests, answers and whole scans are compared.
+ * Replicas with the same log must be identical. Applies one random log from bytes, from the
+ * leader's decoded form, and on a replica restored from a snapshot that was written during
+ * concurrent applies. Then compares digests, responses and full scans.
  */
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
@@ -14,9 +13,9 @@ import { play, type Step, stepArbitrary } from './support/script.js';
 interface Plan {
   readonly steps: readonly Step[];
   readonly sealAt: number;
-  /** Bytes of the sealed state that are scanned after every entry. */
+  /** Snapshot bytes to write after each entry. */
   readonly scanBytes: number;
-  /** A first seal is given up after this many entries. */
+  /** The first snapshot is aborted after this many entries. */
   readonly unsealAt: number;
 }
 
@@ -29,7 +28,7 @@ const planArbitrary: fc.Arbitrary<Plan> = fc.record({
   unsealAt: fc.nat(49),
 });
 
-/** Beside the driver's own session: others that are opened, used out of order and closed. */
+/** Opens additional sessions, uses them out of order and closes them. */
 function playSessions(driver: Driver, step: Step): void {
   const dice = step.ops.length + step.hints.length;
   if (dice % 3 === 0) driver.open(`owner${dice}`);
@@ -99,7 +98,7 @@ function compare(a: StateMachine, b: StateMachine): void {
   expect(sealed(b).equals(sealed(a))).toBe(true);
 }
 
-describe('replicas (R11, R12, R38)', () => {
+describe('replicas', () => {
   it('are equal after the same log, also when restored in the middle of it', () => {
     holds(
       fc.property(planArbitrary, (plan) => run(plan)),
@@ -107,7 +106,7 @@ describe('replicas (R11, R12, R38)', () => {
     );
   });
 
-  it('give the same answers', () => {
+  it('return the same responses', () => {
     const driver = new Driver({ entriesMax: 3 });
     const answers = ['a', 'b', 'c', 'd', 'a'].map((key) => driver.set(key, key));
     const twin = new Driver({ entriesMax: 3 });

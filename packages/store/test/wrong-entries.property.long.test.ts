@@ -1,6 +1,6 @@
-// Goal: an entry that can be decoded can be applied, whatever its numbers say (R12): what arrives
-// from a peer is refused when it does not decode, and nothing after that may stop a node.
-// Method: random logs of entries that no leader would write, and of some that were damaged.
+// Any entry that decodes must also apply without throwing: entries from peers are validated only by
+// decoding, and must not be able to crash a node later. Applies random logs of corrupted entries
+// and of entries that no leader would write.
 import {
   COUNT_MAX,
   COUNT_MIN,
@@ -26,11 +26,11 @@ import { checkInvariants, decodeForApply } from '../src/index.js';
 import { batchOf, Driver, headerOf } from './support/driver.js';
 import { holds } from './support/holds.js';
 
-/** What is near something, and what is near the end of all numbers. */
+/** Small numbers that are likely to match something, and numbers near the maximum. */
 const strange = fc.oneof(fc.nat(6), fc.nat(6), fc.maxSafeNat(), fc.constant(2 ** 53 - 1));
 const word = fc.oneof(fc.nat(6), fc.integer({ min: 0, max: 2 ** 32 - 1 }));
 const name = fc.constantFrom('', 'a', 'b', 'client/one');
-/** Which may be in one transaction. */
+/** Keys that share a hash tag, so that they may be in one transaction. */
 const key = fc.constantFrom('{t}a', '{t}b', '{t}c');
 const value = fc.oneof(
   fc.constantFrom('7', '-9007199254740991', '9223372036854775807', '1e3'),
@@ -147,7 +147,7 @@ const entry = fc
   });
 
 describe('a state machine', () => {
-  it.each([0, 1])('applies every entry that can be decoded, in group %i (R12)', (group) => {
+  it.each([0, 1])('applies every entry that can be decoded, in group %i', (group) => {
     holds(
       fc.property(fc.array(entry, { minLength: 1, maxLength: 60 }), (log) => {
         const { machine } = new Driver({}, { groupId: group });
@@ -158,7 +158,7 @@ describe('a state machine', () => {
     );
   });
 
-  it('applies what damage left readable, and refuses the rest before it changes anything', () => {
+  it('applies a corrupt entry that decodes, and rejects others unchanged', () => {
     const damaged = fc.tuple(entry, damage).map(([data, change]) => change(data));
     const log = fc.array(fc.oneof(entry, damaged), { minLength: 1, maxLength: 60 });
     holds(

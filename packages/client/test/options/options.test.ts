@@ -98,7 +98,7 @@ describe('a call refuses', () => {
     ['setMany', [{ a: '1' }, { ttl: 5 }], /setMany has no option "ttl"/],
     ['increment', ['k', 1n, { max: 5 }], /by is a bigint and max is not: give all numbers as/],
     ['increment', ['k', undefined, { min: 5n }], /min is a bigint and by is not/],
-    ['increment', ['k', 2n ** 63n], /by is an integer from .*, or a bigint of 64 bits/],
+    ['increment', ['k', 2n ** 63n], /by must be an integer from .*, or a 64-bit bigint/],
     ['setMany', [[{ key: 'a', value: '1', ttl: 5 }]], /an entry of setMany has no option "ttl"/],
     ['setMany', [[['a', '1', 5_000]]], /a pair is \[key, value\]; with an expiry/],
     ['get', ['k', { timeout: 5 }], /get has no option "timeout"; did you mean timeoutMs\?/],

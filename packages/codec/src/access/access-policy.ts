@@ -1,9 +1,12 @@
-/** Who may do what (R40): replicated, part of the state of group 0. */
+/** Types of the access control policy, which is part of group 0's replicated state. */
 
-/** admin: membership, settings, access, clear and backup. */
+/** `admin` covers membership, settings, the access policy, clear and backup. */
 export type AccessVerb = 'read' | 'write' | 'admin';
 
-/** A right on all keys that start with `prefix`; '' is every key, and all that admin allows. */
+/**
+ * A permission on all keys that start with `prefix`. The empty prefix covers every key and, for
+ * `admin`, every administrative operation.
+ */
 export interface AccessGrant {
   readonly verb: AccessVerb;
   readonly prefix: string;
@@ -23,14 +26,15 @@ export interface AccessBinding {
 /** A bearer token; its principal is `token/<name>`. */
 export interface AccessToken {
   readonly name: string;
-  /** SHA-256 of the token, 64 hex digits: the token itself is stored nowhere. */
+  /** SHA-256 of the token as 64 hex digits. The token itself is never stored. */
   readonly sha256: string;
 }
 
 /**
- * Without roles, bindings and tokens the policy is open: every principal reads and writes, and with
- * TLS only admin certificates (`admin/*`) have admin. Otherwise a principal has what its bindings
- * give it; `admin/*` has everything and `node/*` what nodes need, whatever the policy says.
+ * A policy without roles, bindings and tokens is open: every principal may read and write, and with
+ * TLS only admin certificates (`admin/*`) have `admin`. Under any other policy a principal has the
+ * permissions of the roles bound to it. Regardless of the policy, `admin/*` has every permission
+ * and `node/*` has the permissions that nodes need.
  */
 export interface AccessPolicy {
   readonly roles: readonly AccessRole[];

@@ -1,6 +1,6 @@
 /**
- * What a policy must be like (R35, R40): checked where it enters, before it is proposed, and again
- * by apply. Every bound is part of the log format: a change of one raises FORMAT_VERSION.
+ * Validates an access policy. The check runs before the policy is proposed and again in `apply`, so
+ * every limit here is part of the log format: changing one requires a new FORMAT_VERSION.
  */
 
 import { KEY_BYTES_MAX } from '../limits.js';
@@ -9,19 +9,19 @@ import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
 import type { AccessGrant, AccessPolicy } from './access-policy.js';
 
 export const ACCESS_ROLES_MAX = 256;
-/** Grants of one role. */
+/** Per role. */
 export const ACCESS_GRANTS_MAX = 64;
 export const ACCESS_BINDINGS_MAX = 1024;
 export const ACCESS_TOKENS_MAX = 1024;
-/** All of a policy as `accessPolicyBytes` counts it: a fraction of the smallest entry limit. */
+/** Limit on `accessPolicyBytes`, chosen well below the smallest log entry size limit. */
 export const ACCESS_POLICY_BYTES_MAX: number = 512 * 1024;
 
-/** Bytes that one role, grant, binding or token has beside its texts, at most. */
+/** Maximum encoding overhead of one role, grant, binding or token, excluding its strings. */
 const ITEM_BYTES_MAX = 32;
 const VERBS: readonly string[] = ['read', 'write', 'admin'];
 const NAME = /^[A-Za-z0-9._-]{1,64}$/;
 const SHA256 = /^[0-9a-f]{64}$/;
-/** `anonymous`, a kind with a name, or what a name begins with and `*`. */
+/** Matches `anonymous`, `<kind>/<name>`, or a name prefix followed by the wildcard `*`. */
 const PRINCIPAL =
   /^(?:\*|anonymous|(?:node|admin|client|token)\/(?:[A-Za-z0-9._-]{1,64}|[A-Za-z0-9._-]{0,63}\*))$/;
 
@@ -29,7 +29,7 @@ const NAME_RULE = 'it must be 1 to 64 of A-Z a-z 0-9 . _ -';
 const PRINCIPAL_RULE =
   'it must be anonymous, or client/, token/, node/ or admin/ with a name; a * may end it';
 
-/** Bytes of the encoded policy, at most. */
+/** Returns an upper bound on the size of the encoded policy. */
 export function accessPolicyBytes(policy: AccessPolicy): number {
   let bytes = ITEM_BYTES_MAX;
   for (const { name, grants } of policy.roles) {
@@ -45,12 +45,12 @@ export function accessPolicyBytes(policy: AccessPolicy): number {
   return bytes;
 }
 
-/** The first rule the policy breaks, as a sentence that names the place and what is allowed. */
+/** Returns a message for the first rule that the policy violates, or undefined if it is valid. */
 export function validateAccessPolicy(policy: AccessPolicy): string | undefined {
   return countError(policy) ?? roleError(policy) ?? bindingError(policy) ?? tokenError(policy);
 }
 
-/** First, so that nothing below loops over more than it may. */
+/** Runs before the other checks, so that their loops are bounded. */
 function countError(policy: AccessPolicy): string | undefined {
   const { roles, bindings, tokens } = policy;
   const counts = [
@@ -121,7 +121,7 @@ function tokenError({ tokens }: AccessPolicy): string | undefined {
     if (names.has(name)) return `token ${name} is there twice`;
     names.add(name);
     if (!SHA256.test(sha256)) return `token ${name}: sha256 must be 64 hex digits in lower case`;
-    // One secret is one principal: who presents it must not be one of two.
+    // A token must identify exactly one principal.
     const other = hashes.get(sha256);
     if (other !== undefined) return `tokens ${other} and ${name} have the same sha256`;
     hashes.set(sha256, name);

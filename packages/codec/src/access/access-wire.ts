@@ -1,4 +1,4 @@
-/** An access policy as entries and snapshots keep it: `cashe.v1.AccessPolicy`, read strictly. */
+/** Strict codec of `cashe.v1.AccessPolicy`, as stored in log entries and snapshots. */
 
 import { CodecError } from '../errors.js';
 import { seenOnce, WireReader } from '../wire/wire-reader.js';
@@ -13,7 +13,7 @@ import type {
 } from './access-policy.js';
 import { accessPolicyBytes } from './access-rules.js';
 
-/** By the number of `cashe.v1.Verb`. */
+/** Indexed by the numeric value of `cashe.v1.Verb`. */
 const verbs: readonly (AccessVerb | undefined)[] = [undefined, 'read', 'write', 'admin'];
 
 export function encodeAccessPolicy(policy: AccessPolicy): Uint8Array {
@@ -27,7 +27,6 @@ export function decodeAccessPolicy(bytes: Uint8Array): AccessPolicy {
   return readFields(new WireReader(bytes));
 }
 
-/** The fields of a message that the caller has begun. */
 export function writeAccessPolicy(writer: WireWriter, policy: AccessPolicy): void {
   for (const { name, grants } of policy.roles) {
     writer.begin(1, 128);
@@ -54,7 +53,6 @@ export function writeAccessPolicy(writer: WireWriter, policy: AccessPolicy): voi
   }
 }
 
-/** The message that follows. */
 export function readAccessPolicy(reader: WireReader): AccessPolicy {
   const outer = reader.enter();
   const policy = readFields(reader);
@@ -117,7 +115,6 @@ function readToken(reader: WireReader): AccessToken {
   return { name, sha256 };
 }
 
-/** A message of two strings. */
 function readTexts(reader: WireReader, message: string): readonly [string, string] {
   let first = '';
   let second = '';

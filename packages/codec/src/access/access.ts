@@ -1,29 +1,29 @@
 /**
- * What a policy allows (R40). A key and a prefix are checked alike: a grant covers a key, or every
- * key under a prefix, exactly when what is asked for begins with the grant's own prefix.
+ * Authorization checks. Keys and prefixes are checked the same way: a grant covers a requested key
+ * or prefix if it starts with the grant's prefix.
  *
- * Checks run for every op, so a policy is compiled: per principal and verb into a sorted list of
- * prefixes of which none begins with another. The only one that can cover a key is then the last
- * that is not above it.
+ * Checks run for every op, so the policy is compiled, per principal and verb, into a sorted list in
+ * which no prefix starts with another. A binary search then finds the only prefix that can cover a
+ * key: the last one that is not greater than the key.
  */
 
 import { quoted } from '../text/quoted.js';
 import type { AccessBinding, AccessGrant, AccessPolicy, AccessVerb } from './access-policy.js';
 
 /**
- * What is asked for. `node` is what nodes ask of each other: peer calls, to be admitted and to
- * leave; certificates `node/*` have it, and so has whoever has admin on everything.
+ * `node` permits peer RPCs, joining and leaving. `node/*` certificates have it, as does any
+ * principal with `admin` on the empty prefix.
  */
 export type AccessPermission = AccessVerb | 'node';
 
-/** What one principal may do under one policy. */
+/** The permissions of one principal under one policy. */
 export interface Permissions {
   /**
-   * `target`: a key, or the prefix that a scan or watch would show; '' for admin and node. When it
-   * holds for '' it holds for every key: with that, a batch needs one check and not one per op.
+   * `target` is a key, the prefix of a scan or watch, or '' for `admin` and `node`. A permission on
+   * '' covers every key, which lets a batch be checked once instead of once per op.
    */
   allows(right: AccessPermission, target: string): boolean;
-  /** Whether there is anything it may do it to. */
+  /** Whether the principal has this permission on at least one key. */
   allowsSome(right: AccessPermission): boolean;
 }
 
@@ -34,34 +34,33 @@ export const openPolicy: AccessPolicy = Object.freeze({
   tokens: Object.freeze([]),
 });
 
-/** Principals whose rights are kept compiled; beyond them the cache starts empty again. */
+/** Maximum number of principals with cached permissions. The cache is cleared when it is full. */
 const COMPILED_MAX = 1024;
 const NOTHING: readonly string[] = Object.freeze([]);
 const EVERYTHING: readonly string[] = Object.freeze(['']);
 
 const unlimited: Permissions = limitedTo(() => true);
-/** Open policy with TLS, a principal that is neither admin nor node. */
+/** Permissions of an ordinary client (neither admin nor node) under the open policy with TLS. */
 const dataOnly: Permissions = limitedTo((right) => right === 'read' || right === 'write');
 const dataAndNode: Permissions = limitedTo((right) => right !== 'admin');
 
-/** Rights that are the same for every key. */
+/** Builds permissions that are the same for every key. */
 function limitedTo(allowed: (right: AccessPermission) => boolean): Permissions {
   return { allows: allowed, allowsSome: allowed };
 }
 
-/** Neither roles nor bindings nor tokens: see AccessPolicy. */
 export function isOpenPolicy(policy: AccessPolicy): boolean {
   return policy.roles.length + policy.bindings.length + policy.tokens.length === 0;
 }
 
-/** Whether the binding is for this principal: by name, or by what precedes a trailing `*`. */
+/** Whether the binding names this principal, exactly or through a trailing `*` wildcard. */
 export function bindingMatches(binding: AccessBinding, principal: string): boolean {
   const pattern = binding.principal;
   if (!pattern.endsWith('*')) return pattern === principal;
   return principal.startsWith(pattern.slice(0, -1));
 }
 
-/** One check; who makes many keeps an AccessChecks. */
+/** Compiles the policy for a single check. Use `AccessChecks` for repeated checks. */
 export function allows(
   policy: AccessPolicy,
   principal: string,
@@ -72,14 +71,14 @@ export function allows(
   return permissionsOf(policy, principal, tlsOn).allows(right, target);
 }
 
-/** What the principal may do; for one batch or call, since the policy may change at any time. */
+/** Compiles a principal's permissions. Keep them for one request only: the policy may change. */
 export function permissionsOf(
   policy: AccessPolicy,
   principal: string,
   tlsOn: boolean,
 ): Permissions {
   if (principal.startsWith('admin/')) return unlimited;
-  // Without TLS nobody can show that it is a node, and the peer port takes any.
+  // Without TLS a node cannot prove its identity, so every peer counts as a node.
   const isNode = !tlsOn || principal.startsWith('node/');
   if (isOpenPolicy(policy)) {
     if (!tlsOn) return unlimited;
@@ -88,7 +87,7 @@ export function permissionsOf(
   return new GrantedPermissions(grantsOf(policy, principal), isNode);
 }
 
-/** The right as errors name it. `kind` says what the target is. */
+/** Describes a missing permission for an error message. */
 export function missingPermission(
   right: AccessPermission,
   kind: 'key' | 'prefix',
@@ -99,7 +98,7 @@ export function missingPermission(
   return `${right} on ${kind} ${quoted(target)}`;
 }
 
-/** Compiled rights by principal, of the policy asked for last. */
+/** Caches compiled permissions by principal, for the most recently used policy. */
 export class AccessChecks {
   readonly #tlsOn: boolean;
   readonly #permissions: Map<string, Permissions> = new Map();
@@ -109,7 +108,7 @@ export class AccessChecks {
     this.#tlsOn = tlsOn;
   }
 
-  /** A policy is another one when it is another object: it is replaced, never changed. */
+  /** Policies are immutable, so a change is detected by object identity. */
   permissionsOf(policy: AccessPolicy, principal: string): Permissions {
     if (policy !== this.#policy) {
       this.#permissions.clear();
@@ -164,7 +163,7 @@ class GrantedPermissions implements Permissions {
   }
 }
 
-/** All that the principal's bindings give it; a token that is no longer listed has nothing. */
+/** Returns the grants of all roles bound to the principal. A revoked token has none. */
 function grantsOf(policy: AccessPolicy, principal: string): readonly AccessGrant[] {
   const { roles, bindings, tokens } = policy;
   const isToken = principal.startsWith('token/');
@@ -176,7 +175,7 @@ function grantsOf(policy: AccessPolicy, principal: string): readonly AccessGrant
   return roles.filter((role) => bound.has(role.name)).flatMap((role) => role.grants);
 }
 
-/** Sorted, without those that another one covers. */
+/** Returns the verb's prefixes, sorted, without those that a shorter prefix covers. */
 function prefixesOf(grants: readonly AccessGrant[], verb: AccessVerb): readonly string[] {
   const all = grants.filter((grant) => grant.verb === verb).map((grant) => grant.prefix);
   if (all.length === 0) return NOTHING;

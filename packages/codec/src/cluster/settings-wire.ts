@@ -1,4 +1,4 @@
-/** Changes of settings as entries keep them: `cashe.v1.SettingsChanges`, read strictly. */
+/** Strict codec of `cashe.v1.SettingsChanges`, as stored in log entries. */
 import { CodecError } from '../errors.js';
 import { seenOnce, UINT32_MAX, type WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
@@ -12,10 +12,9 @@ import {
   settingValue,
 } from './settings.js';
 
-/** Bytes of a message with every field, at most. */
+/** Upper bound on the encoded size with every field set. */
 export const SETTINGS_CHANGES_BYTES_MAX: number = 12 * changeableSettings.length;
 
-/** The fields of a message that the caller has begun. */
 export function writeSettingsChanges(writer: WireWriter, changes: SettingsChanges): void {
   for (const name of changeableSettings) {
     const value = changes[name];
@@ -24,7 +23,6 @@ export function writeSettingsChanges(writer: WireWriter, changes: SettingsChange
   }
 }
 
-/** The message that follows. */
 export function readSettingsChanges(reader: WireReader): SettingsChanges {
   const changes: Partial<Record<ChangeableSetting, SettingValue>> = {};
   let seen = 0;
@@ -35,7 +33,7 @@ export function readSettingsChanges(reader: WireReader): SettingsChanges {
     if (name === undefined) throw refused(`tag ${tag} is unknown`);
     const number = reader.uint();
     const rule = settingRules[name];
-    // Generated code leaves out an enum that is 0, and takes one.
+    // As in generated code, an enum value of 0 means that the field is unset.
     if (rule.kind === 'choice' && number === 0) continue;
     const value = settingValue(name, number);
     const isTooWide = rule.kind !== 'choice' && rule.max <= UINT32_MAX && number > UINT32_MAX;

@@ -1,9 +1,10 @@
 /**
- * The replicated settings (R11, R18), each defined once. How they stand in entries, snapshots,
- * digests, messages, JSON, files and on the command line, what is allowed, and what a cluster
- * starts with all follow from the table here. A further one is a line in `SettingRules` and its
- * rule below; the compiler then asks for its fields in `cluster.proto`, and for its option in
- * `server/src/config/sections` when files can state it.
+ * The table of replicated settings. Their defaults, valid ranges and representation in log entries,
+ * snapshots, digests, JSON, config files and the CLI are all derived from it.
+ *
+ * To add a setting, add it to `SettingRules` and `settingRules`. The compiler then requires its
+ * fields in `cluster.proto` and, if config files may set it, its option in
+ * `server/src/config/sections`.
  */
 import { CodecError } from '../errors.js';
 import {
@@ -16,16 +17,16 @@ import {
 } from '../limits.js';
 
 interface Rule<Key> {
-  /** What operators call it: `cashe config set KEY`. Undefined: it is fixed at founding. */
+  /** The name in `cashe config set KEY`. Undefined if the setting is fixed at bootstrap. */
   readonly key: Key;
-  /** In `SettingsChanges` and in snapshots. */
+  /** Protobuf field number in `SettingsChanges` and in snapshots. */
   readonly field: number;
-  /** Where snapshots have another one. */
+  /** Field number in snapshots, if it differs from `field`. */
   readonly snapshotField?: number;
   /**
-   * The oldest format that has it; absent: 1. What came later is neither written nor hashed while
-   * it is 0 or the first choice, which must mean that all is as before: so members of an older
-   * release go on until it is asked for (R12).
+   * The log format that added the setting (default 1). A setting added later is not written or
+   * hashed while it is 0 or its first choice, so that value must mean the old behaviour. Nodes on
+   * an older release then keep working until an operator changes the setting.
    */
   readonly format?: number;
   readonly about: string;
@@ -34,15 +35,15 @@ interface Rule<Key> {
 export interface NumberRule<Key = string | undefined> extends Rule<Key> {
   readonly kind: 'count' | 'bytes' | 'ms';
   readonly initial: number;
-  /** What logs may hold. */
+  /** The range accepted when applying the log. */
   readonly min: number;
   readonly max: number;
-  /** The least that one may ask for now, and the most, where logs may hold more. */
+  /** The narrower range accepted in new requests; existing logs may hold values outside it. */
   readonly askedMin?: number;
   readonly askedMax?: number;
-  /** 0 stands for none. */
+  /** The value 0 disables the setting. */
   readonly none?: true;
-  /** The cluster sets it itself: nobody may ask for it. */
+  /** The cluster manages this setting itself; operators cannot set it. */
   readonly isOwn?: true;
 }
 
@@ -79,7 +80,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const MINUTE_MS = 60_000;
 
-/** In the order of the digest. */
+/** The order of the properties affects the state digest. */
 export const settingRules: SettingRules = {
   entriesMax: {
     key: 'cache.capacity',
@@ -89,7 +90,7 @@ export const settingRules: SettingRules = {
     min: 0,
     max: INTEGER_MAX,
     none: true,
-    about: 'Entries kept at most; 0: no limit.',
+    about: 'Maximum number of entries; 0: no limit.',
   },
   bytesMax: {
     key: 'cache.max_bytes',
@@ -99,7 +100,7 @@ export const settingRules: SettingRules = {
     min: 1,
     max: INTEGER_MAX,
     askedMin: KIB,
-    about: 'Logical bytes kept at most.',
+    about: 'Maximum size of the cache, including per-entry overhead.',
   },
   replicationFactor: {
     key: 'cluster.replication_factor',
@@ -109,9 +110,9 @@ export const settingRules: SettingRules = {
     initial: 3,
     min: 1,
     max: 9,
-    about: 'Voters aimed for.',
+    about: 'Target number of voting replicas per group.',
   },
-  // Sizes everywhere follow from it.
+  // All other size limits are derived from this one.
   valueBytesMax: {
     key: undefined,
     field: 4,
@@ -119,9 +120,9 @@ export const settingRules: SettingRules = {
     initial: VALUE_BYTES_MAX_DEFAULT,
     min: VALUE_BYTES_MAX_MIN,
     max: VALUE_BYTES_MAX_LIMIT,
-    about: 'Bytes of a value; fixed at founding.',
+    about: 'Maximum size of a value; fixed at bootstrap.',
   },
-  // Each node has sessions of its own, for calls that come without one.
+  // The minimum leaves space for the proxy sessions that nodes open for sessionless requests.
   sessionsMax: {
     key: 'sessions.max',
     field: 5,
@@ -130,7 +131,7 @@ export const settingRules: SettingRules = {
     min: 1,
     max: 65_536,
     askedMin: 64,
-    about: 'Open sessions per group.',
+    about: 'Maximum number of open sessions per group.',
   },
   sessionWindow: {
     key: 'sessions.window',
@@ -139,9 +140,9 @@ export const settingRules: SettingRules = {
     initial: SESSION_WINDOW_DEFAULT,
     min: 1,
     max: SESSION_WINDOW_MAX,
-    about: 'Unacknowledged batches per session.',
+    about: 'Maximum number of unacknowledged batches per session.',
   },
-  // At least a full window of answers that refuse every op.
+  // The minimum holds a full session window of responses in which every op is rejected.
   sessionBytesMax: {
     key: 'sessions.bytes_max',
     field: 7,
@@ -150,9 +151,10 @@ export const settingRules: SettingRules = {
     min: 1,
     max: 1024 * MIB,
     askedMin: MIB,
-    about: 'Remembered bytes of all sessions of a group.',
+    about: 'Maximum bytes of responses that a group caches to deduplicate retries.',
   },
-  // Nobody still waits for an answer then; and sessions of clients that are gone make room.
+  // Long enough that no client is still waiting for a response, short enough that the sessions of
+  // dead clients can be evicted.
   sessionIdleMs: {
     key: 'sessions.idle_ms',
     field: 8,
@@ -162,7 +164,7 @@ export const settingRules: SettingRules = {
     max: INTEGER_MAX,
     askedMin: MINUTE_MS,
     askedMax: 1440 * MINUTE_MS,
-    about: 'After which a session counts as idle.',
+    about: 'Inactivity after which a session may be evicted.',
   },
   eviction: {
     key: 'cache.eviction',
@@ -184,7 +186,7 @@ export const settingRules: SettingRules = {
     none: true,
     about: 'Time to live of entries that are set without one; 0: none.',
   },
-  // Measured; `store/test/engine/memory.long.test.ts` holds it against what the engine takes.
+  // The default is measured; `store/test/engine/memory.long.test.ts` checks it against real use.
   entryBytes: {
     key: 'cache.entry_bytes',
     field: 10,
@@ -194,7 +196,7 @@ export const settingRules: SettingRules = {
     min: 0,
     max: 1024,
     askedMin: 64,
-    about: 'What an entry counts beside key and value; 0: as before there was a choice.',
+    about: 'Overhead charged per entry in addition to its key and value; 0: legacy accounting.',
   },
   reads: {
     key: 'cache.reads',
@@ -203,7 +205,7 @@ export const settingRules: SettingRules = {
     kind: 'choice',
     initial: 'quorum',
     choices: ['quorum', 'lease'],
-    about: 'What shows a leader that it still leads when it answers a read (R4, R57).',
+    about: 'How a leader confirms its leadership before serving a read.',
   },
   groupsPerNode: {
     key: 'cluster.groups_per_node',
@@ -214,9 +216,9 @@ export const settingRules: SettingRules = {
     min: 0,
     max: 65_536,
     isOwn: true,
-    about: 'Groups of keys that share what a node offers (R48); 0: all there are.',
+    about: 'Number of shards that share the capacity of one node; 0: all shards.',
   },
-  // Longer than a node takes to restart and to catch up.
+  // The minimum exceeds the time that a node needs to restart and catch up.
   repairAfterMs: {
     key: 'cluster.repair_after_ms',
     field: 13,
@@ -227,7 +229,7 @@ export const settingRules: SettingRules = {
     max: INTEGER_MAX,
     askedMin: MINUTE_MS,
     none: true,
-    about: 'Silence after which a node leaves for good (R47); 0: none does.',
+    about: 'Time after which an unreachable node is removed permanently; 0: never.',
   },
   slotsPerNode: {
     key: 'cluster.slots_per_node',
@@ -238,7 +240,7 @@ export const settingRules: SettingRules = {
     min: 0,
     max: 1024,
     isOwn: true,
-    about: 'Slots that share what a node offers once groups were split (R48); 0: not split.',
+    about: 'Number of slots that share the capacity of one node after a split; 0: not split.',
   },
   autoSplit: {
     key: 'cluster.auto_split',
@@ -276,39 +278,42 @@ export type SettingName = keyof SettingRules;
 export type Settings = { readonly [Name in SettingName]: SettingRules[Name]['initial'] };
 export type SettingValue = Settings[SettingName];
 
-/** Those that can change while the cluster serves. */
+/** The settings that can be changed at runtime. */
 export type ChangeableSetting = {
   readonly [Name in SettingName]: SettingRules[Name]['key'] extends string ? Name : never;
 }[SettingName];
-/** What is undefined stays as it is. */
+/** Settings that are undefined keep their current value. */
 export type SettingsChanges = {
   readonly [Name in ChangeableSetting]?: Settings[Name] | undefined;
 };
 
 export const settingNames: readonly SettingName[] = Object.keys(settingRules) as SettingName[];
-/** By their fields: as messages have them, and in the order in which people read them. */
+/** Sorted by field number, which is the order both on the wire and in CLI output. */
 export const changeableSettings: readonly ChangeableSetting[] = settingNames
   .filter((name): name is ChangeableSetting => settingRules[name].key !== undefined)
   .toSorted((a, b) => settingRules[a].field - settingRules[b].field);
 
-/** Of a cluster that is founded without stating any. */
+/** The defaults for a newly bootstrapped cluster. */
 export const initialSettings: Settings = Object.fromEntries(
   settingNames.map((name) => [name, settingRules[name].initial]),
 ) as Settings;
 
-/** A value as messages have it: a number as it is, of a choice its place, from 1. */
+/** Converts a value to its wire form: a number unchanged, a choice as its 1-based position. */
 export function settingNumber(name: SettingName, value: SettingValue): number {
   const rule: SettingRule = settingRules[name];
   return rule.kind === 'choice' ? rule.choices.indexOf(String(value)) + 1 : Number(value);
 }
 
-/** The value that such a number stands for; undefined for a choice that is not known here. */
+/** The inverse of `settingNumber`. Returns undefined for a choice unknown to this release. */
 export function settingValue(name: SettingName, number: number): SettingValue | undefined {
   const rule: SettingRule = settingRules[name];
   return rule.kind === 'choice' ? (rule.choices[number - 1] as SettingValue | undefined) : number;
 }
 
-/** Settings by their numbers; 0 is the first choice. Throws a CodecError for an unknown one. */
+/**
+ * Converts settings from their wire form, reading 0 as the first choice. Throws a CodecError for an
+ * unknown choice.
+ */
 export function settingsFrom(numbers: Readonly<Record<SettingName, number>>): Settings {
   const values = settingNames.map((name) => {
     const number = numbers[name];
@@ -320,18 +325,18 @@ export function settingsFrom(numbers: Readonly<Record<SettingName, number>>): Se
   return Object.fromEntries(values) as Settings;
 }
 
-/** The oldest format that has all of these settings. */
+/** Returns the oldest log format that supports all of these settings. */
 export function formatOfSettings(names: readonly SettingName[]): number {
   return Math.max(1, ...names.map((name) => settingRules[name].format ?? 1));
 }
 
-/** All that can change, as far as members know it that apply this format. */
+/** Returns the values of all changeable settings that the given log format supports. */
 export function changesWithin(format: number, settings: Settings): SettingsChanges {
   const known = changeableSettings.filter((name) => formatOfSettings([name]) <= format);
   return Object.fromEntries(known.map((name) => [name, settings[name]]));
 }
 
-/** Without those that came later and are as if they did not exist. */
+/** Returns the settings to hash and store: all except later additions that are still inactive. */
 export function settingsInUse(settings: Settings): readonly SettingName[] {
   return settingNames.filter((name) => {
     const { kind, format = 1 } = settingRules[name];
@@ -339,14 +344,14 @@ export function settingsInUse(settings: Settings): readonly SettingName[] {
   });
 }
 
-/** Not checked; see validateSettings. */
+/** Applies the changes without validating them; see `validateSettings`. */
 export function changedSettings(settings: Settings, changes: SettingsChanges): Settings {
   const changed: Record<SettingName, SettingValue> = { ...settings };
   for (const name of changeableSettings) changed[name] = changes[name] ?? settings[name];
   return changed as Settings;
 }
 
-/** The first rule the settings break, as a sentence that names setting, value and range. */
+/** Returns a message for the first setting that is out of range, or undefined if all are valid. */
 export function validateSettings(settings: Settings): string | undefined {
   for (const name of settingNames) {
     const rule: SettingRule = settingRules[name];
@@ -361,7 +366,7 @@ export function validateSettings(settings: Settings): string | undefined {
   return undefined;
 }
 
-/** Why somebody who founds or changes a cluster now must not ask for this. */
+/** Validates a bootstrap or change request against the stricter ranges for new requests. */
 export function askedError(changes: SettingsChanges): string | undefined {
   for (const name of changeableSettings) {
     const rule: SettingRule = settingRules[name];
@@ -370,7 +375,7 @@ export function askedError(changes: SettingsChanges): string | undefined {
     if (name === 'splitHolds') {
       return `${rule.key} is set by the cluster: to release a hold, set cluster.auto_split to on`;
     }
-    if (rule.isOwn) return `${rule.key} follows from where the groups are: leave it out`;
+    if (rule.isOwn) return `${rule.key} is derived from replica placement and cannot be set`;
     const { min, max, askedMin = min, askedMax = max } = rule;
     if (rule.none === true && value === 0) continue;
     const problem = rangeError(name, value, askedMin, askedMax);

@@ -1,11 +1,11 @@
 /**
- * Which group has which slot, as data: as founded it follows from the number of groups, and splits
- * change it (R41). In messages it is a list of numbers: where a run of slots ends, and whose it is.
+ * The slot map: which group owns each hash slot. The initial map is derived from the group count,
+ * and splits change it. On the wire it is run-length encoded as pairs of (end slot, group).
  */
 import { CodecError } from '../errors.js';
 import { groupOfSlot, SLOT_COUNT } from './slot.js';
 
-/** By slot. */
+/** The owning group, indexed by slot. */
 export type SlotMap = Uint16Array;
 
 export function initialSlots(groupCount: number): SlotMap {
@@ -20,7 +20,7 @@ export function packSlots(map: SlotMap): number[] {
   return packed;
 }
 
-/** Throws a CodecError on what does not say of every slot whose it is. */
+/** Throws a CodecError unless the runs assign every slot to a group. */
 export function unpackSlots(packed: readonly number[]): SlotMap {
   const map = new Uint16Array(SLOT_COUNT);
   let first = 0;
@@ -34,9 +34,9 @@ export function unpackSlots(packed: readonly number[]): SlotMap {
   return map;
 }
 
-/** Of the numbers of groups. */
+/** The largest group id that a slot map can hold. */
 const GROUP_MAX = 0xffff;
 
 function broken(): CodecError {
-  return new CodecError('the slots of the groups are no whole map');
+  return new CodecError('the slot map does not assign every slot to a group');
 }

@@ -1,11 +1,11 @@
 /**
- * Which group a key belongs to: public protocol, equal in every client and node (R24).
- * slot = MurmurHash3 x86_32(UTF-8 of tag(key), seed 0) mod 1024.
+ * Maps keys to hash slots and groups. This is public protocol and must be identical in every client
+ * and node: slot = MurmurHash3 x86_32(UTF-8 of hashTag(key), seed 0) mod 1024.
  */
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 
 export const SLOT_COUNT = 1024;
-/** The remainder of a number beyond 31 bits would be worked out in floating point. */
+/** Masking is faster than `%`, which V8 computes in floating point for hashes above 31 bits. */
 const SLOT_MASK = SLOT_COUNT - 1;
 
 /** `{` and `}`. */
@@ -15,7 +15,7 @@ const CLOSE = 0x7d;
 const C1 = 0xcc9e2d51;
 const C2 = 0x1b873593;
 
-/** MurmurHash3 x86_32 of the bytes, or of a part of them, unsigned. */
+/** Returns the unsigned MurmurHash3 x86_32 of a byte range. */
 export function murmur3(
   bytes: Uint8Array,
   seed: number,
@@ -67,7 +67,7 @@ function scramble(block: number): number {
   return Math.imul((product << 15) | (product >>> 17), C2);
 }
 
-/** A tail of no bytes scrambles to 0 and changes nothing. */
+/** An empty tail scrambles to 0, so it needs no special case. */
 function finish(hash: number, tail: number, length: number): number {
   let mixed = hash ^ scramble(tail) ^ length;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
@@ -76,8 +76,8 @@ function finish(hash: number, tail: number, length: number): number {
 }
 
 /**
- * The part of the key that is hashed, as in Redis: what stands between the first `{` and the
- * first `}` after it, unless nothing does; else the whole key.
+ * Returns the part of the key that is hashed. As in Redis Cluster, that is the text between the
+ * first `{` and the next `}` if it is not empty, and otherwise the whole key.
  */
 export function hashTag(key: string): string {
   const open = key.indexOf('{');
@@ -90,7 +90,7 @@ export function slotOfKey(key: string): number {
   return hashText(hashTag(key)) & SLOT_MASK;
 }
 
-/** Of a key that lies in bytes (R50). */
+/** Like `slotOfKey`, for a UTF-8 key inside a buffer. */
 export function slotOfKeyAt(bytes: Uint8Array, keyStart: number, keyEnd: number): number {
   let open = keyStart;
   while (open < keyEnd && bytes[open] !== OPEN) open++;
@@ -110,14 +110,14 @@ function hashText(text: string): number {
 }
 
 /**
- * How many groups have keys. Where there are several, group 0 has none: it has the members, and is
- * never behind whatever load the keys make.
+ * Returns the number of shards (groups that hold keys). With several groups, group 0 holds only
+ * cluster metadata, so that client load cannot delay it.
  */
 export function keyGroupCount(groupCount: number): number {
   return Math.max(1, groupCount - 1);
 }
 
-/** Slots are dealt out in ranges whose sizes differ by at most one; fixed at genesis. */
+/** The slot's owner at bootstrap: groups get contiguous ranges that differ by at most one slot. */
 export function groupOfSlot(slot: number, groupCount: number): number {
   if (groupCount === 1) return 0;
   return 1 + Math.floor((slot * keyGroupCount(groupCount)) / SLOT_COUNT);

@@ -76,7 +76,7 @@ const dropReplicaTags = [0x08, 0x10];
 const moveSlotsTags = [0x08, 0x10, 0x18, 0x20, 0x28, 0x30, 0x38];
 const oneTextTags = [0x0a];
 
-/** The message of the header's `oneof command` that the tag names. */
+/** Reads the member of the header's `oneof command` that the tag selects. */
 export function readCommand(reader: WireReader, tag: number): EntryCommand {
   switch (tag) {
     case 0x3a: {
@@ -201,12 +201,12 @@ function readMoveKeys(reader: WireReader): EntryCommand {
     else throw unknownField('MoveKeysCommand', tag);
   }
   reader.leave(outer);
-  // What cannot be read must not get into a log (R12).
+  // Validate now: an entry that cannot be applied must never enter a log.
   decodeMovedKeys(keys);
   return { kind: 'moveKeys', attempt, portion, keys };
 }
 
-/** A message of another one, which must be there, and a revision. */
+/** Reads a message with a required nested message (field 1) and a revision (field 2). */
 function readRevised<T>(
   reader: WireReader,
   message: string,
@@ -227,7 +227,7 @@ function readRevised<T>(
   return [body, revision];
 }
 
-/** Fields of a small message by number, at their proto3 default where absent. */
+/** The fields of a small message by number. Absent fields read as their proto3 default. */
 class Scalars {
   readonly #values: (number | string)[] = [];
 
@@ -256,7 +256,7 @@ class Scalars {
   }
 }
 
-/** Reads a message of strings and integers; for commands, which are rare. */
+/** Reads a message of strings and integers. Commands are rare, so speed does not matter. */
 function readScalars(reader: WireReader, message: string, tags: readonly number[]): Scalars {
   const fields = new Scalars();
   let seen = 0;

@@ -10,7 +10,7 @@ type NodeCommand = Extract<EntryCommand, { kind: 'addNode' | 'updateNode' }>;
 const COMMAND_BASE_BYTES_MAX = 64;
 const TEXT_FRAMING_BYTES_MAX = 6;
 
-/** By their number on the wire, from 1. */
+/** In order of their wire values, which start at 1. */
 export const slotSteps: readonly SlotStep[] = [
   'take',
   'open',
@@ -46,7 +46,7 @@ export function writeStateDigest(writer: WireWriter, field: number, digest: Stat
   writer.end();
 }
 
-/** Bytes of the command at most. */
+/** Returns an upper bound on the command's encoded size. */
 export function commandBytesMax(command: EntryCommand): number {
   switch (command.kind) {
     case 'openSession':
@@ -87,7 +87,7 @@ function textBytes(...texts: readonly string[]): number {
   return texts.reduce((sum, text) => sum + utf8Bytes(text), COMMAND_BASE_BYTES_MAX);
 }
 
-/** The header's `oneof command`. */
+/** Writes the header's `oneof command`. */
 export function writeCommand(writer: WireWriter, command: EntryCommand): void {
   switch (command.kind) {
     case 'openSession':
@@ -163,7 +163,7 @@ type SlotCommand = Extract<
   { kind: 'splitGroup' | 'endSplit' | 'moveSlots' | 'moveKeys' }
 >;
 
-/** Up to its end, which the caller writes. */
+/** Leaves the message open; the caller ends it. */
 function writeSlotCommand(writer: WireWriter, command: SlotCommand): void {
   if (command.kind === 'splitGroup') {
     writer.begin(20);

@@ -1,7 +1,8 @@
 /**
- * The data of a normal log entry (R12): the leader's header and the untouched bytes of each batch.
- * Strict both ways: replicas and later boots must read exactly what the leader wrote, and what
- * this release does not know is a newer format, which stops the node (R11).
+ * Codec of a normal Raft log entry: the leader's header followed by each batch's unmodified bytes.
+ * Decoding is strict, because every replica and every later replay must read exactly what the
+ * leader wrote. An unknown field means a newer format, which this release must not apply. See
+ * docs/internals.md#format-versions.
  */
 
 import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
@@ -18,16 +19,18 @@ import { WireWriter } from '../wire/wire-writer.js';
 import { readCommand, readEnvelope, readStateDigest } from './entry-reader.js';
 import { commandBytesMax, writeCommand, writeEnvelope, writeStateDigest } from './entry-writer.js';
 
-/** What a node's record says of where it stands and what it is given. */
+/** The fields of a node record that affect replica placement. */
 interface Place {
   readonly cordoned: boolean;
   readonly zone: string;
 }
 
-/** Of nodes with a place and replicas that have theirs: zones, cordons, several groups of keys. */
+/**
+ * The format that added zones, cordons and the placement of shard replicas on a subset of nodes.
+ */
 const PLACES_FORMAT = 10;
 
-/** Of groups that were split, and of what the moves of slots leave in logs and snapshots. */
+/** The format that added group splits and slot migration. */
 export const SLOTS_FORMAT = 11;
 
 /** The newest format this release writes and applies, in entries and in snapshots. */
@@ -38,19 +41,20 @@ export const FORMAT_VERSION: number = Math.max(
   opsFormat,
 );
 
-/** What several groups need; older releases had them, but not on some of the nodes only. */
+/** Several groups need the placement format: older releases put every group on every node. */
 export function formatOfGroups(groupCount: number): number {
   return groupCount === 1 ? 1 : PLACES_FORMAT;
 }
 
-/** Of what is recorded of nodes, or changed in it. */
+/** Returns the oldest format that can represent these nodes' zones and cordons. */
 export function formatOfNodes(nodes: readonly Place[]): number {
   return nodes.some(({ cordoned, zone }) => cordoned || zone !== '') ? PLACES_FORMAT : 1;
 }
 
 /**
- * The format of an entry with this command: the oldest that has it, so that members of an older
- * release go on applying the log until something new is asked for (R12). Of ops `formatOf` tells.
+ * Returns the oldest format that supports the command. Entries use the oldest possible format, so
+ * that nodes on an older release keep applying the log until a new feature is used. `formatOf` does
+ * the same for ops.
  */
 export function formatVersionOf(command: EntryCommand | undefined): number {
   if (command?.kind === 'barNode') return 2;
@@ -74,24 +78,26 @@ const splitCommands: ReadonlySet<EntryCommand['kind']> = new Set([
   'moveKeys',
 ]);
 
-/** Payload and header framing, scalars and digest. */
+/** Upper bound on an entry's fixed overhead: framing, the header's scalar fields and the digest. */
 const BASE_BYTES_MAX = 96;
-/** Envelope framing and scalars, framing of the batch. */
+/** Upper bound on a batch's fixed overhead: framing and its envelope's scalar fields. */
 const ENVELOPE_BASE_BYTES_MAX = 64;
 const VERDICT_BYTES_MAX = 10;
 const STRING_FRAMING_BYTES_MAX = 6;
 
-/** Bytes that a batch's envelope and framing add to its entry, at most. */
+/** Returns an upper bound on the bytes that a batch's envelope and framing add to an entry. */
 export function envelopeBytesMax(principal: string, verdictCount: number): number {
   return ENVELOPE_BASE_BYTES_MAX + utf8Bytes(principal) + VERDICT_BYTES_MAX * verdictCount;
 }
 
-/** Bytes that one recency hint adds to its entry, at most. */
+/** Returns an upper bound on the bytes that one recency hint adds to an entry. */
 export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
   return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
 }
 
-/** Size of the encoded entry, at most; what the leader fills an entry by. */
+/**
+ * Returns an upper bound on the encoded size. The leader uses it to decide when an entry is full.
+ */
 export function entryBytesMax(payload: EntryPayload): number {
   const { header, batches } = payload;
   let bytes = BASE_BYTES_MAX;
@@ -104,7 +110,7 @@ export function entryBytesMax(payload: EntryPayload): number {
   return bytes;
 }
 
-/** Copies every batch once; a small entry, which the log keeps for long, into memory of its own. */
+/** Copies each batch once. A small entry gets its own buffer, since the log retains it for long. */
 export function encodeEntry(payload: EntryPayload): Uint8Array {
   checkEntry(payload);
   const writer = new WireWriter(entryBytesMax(payload));
@@ -122,7 +128,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   return ownedBytes(writer.finish());
 }
 
-/** Batches and hints are views. Throws a CodecError on what encodeEntry would not write. */
+/** Batches and hints are views into `data`. Throws a CodecError if the entry is malformed. */
 export function decodeEntry(data: Uint8Array): EntryPayload {
   const reader = new WireReader(data);
   const batches: Uint8Array[] = [];
@@ -163,7 +169,9 @@ function readHeader(reader: WireReader): EntryHeader {
   return { formatVersion, clusterTimeMs, restartLeases, envelopes, recencyHints, digest, command };
 }
 
-/** First, since a newer format may have fields that this release would misread. */
+/**
+ * The version is checked first, because this release might misread the fields of a newer format.
+ */
 function readFormatVersion(reader: WireReader): number {
   const version = reader.uint32();
   if (version > FORMAT_VERSION) {
@@ -172,20 +180,20 @@ function readFormatVersion(reader: WireReader): number {
   return version;
 }
 
-/** What holds between the parts of every entry. */
+/** Checks the consistency rules between an entry's parts, on both encode and decode. */
 function checkEntry({ header, batches }: EntryPayload): void {
   const { envelopes, recencyHints, command, formatVersion } = header;
-  check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'format version');
-  check(formatVersion >= formatVersionOf(command), 'a format that has the command');
+  check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
+  check(formatVersion >= formatVersionOf(command), 'a format that supports the command');
   check(envelopes.length === batches.length, 'one envelope per batch');
-  check(command === undefined || batches.length === 0, 'a command comes without batches');
+  check(command === undefined || batches.length === 0, 'no batches with a command');
   check(recencyHints.length <= RECENCY_HINTS_MAX, `at most ${RECENCY_HINTS_MAX} recency hints`);
   let ops = 0;
   for (const { opCount, verdicts } of envelopes) {
     ops += opCount;
     let previous = -1;
     for (const { index } of verdicts) {
-      check(index > previous && index < opCount, 'verdicts ascend within the batch');
+      check(index > previous && index < opCount, 'ascending verdicts within the batch');
       previous = index;
     }
   }
@@ -193,5 +201,5 @@ function checkEntry({ header, batches }: EntryPayload): void {
 }
 
 function check(holds: boolean, rule: string): void {
-  if (!holds) throw new CodecError(`entry: broken rule: ${rule}`);
+  if (!holds) throw new CodecError(`invalid log entry: expected ${rule}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Keys on their way from one group to another (R41): a portion of what the leader of the one reads
- * from its state and the log of the other has. Places are in the bytes that were decoded.
+ * Codec of one chunk of a slot migration: keys that are read from the source group's state and
+ * written to the target group's log. Decoded offsets point into the input buffer.
  */
 import { CodecError } from '../errors.js';
 import { tagsError } from '../ops/key.js';
@@ -19,20 +19,20 @@ export interface MovedKey extends KeyPlace {
   readonly valueEnd: number;
   readonly revision: number;
   readonly version: number;
-  /** Its whole time to live; 0: it does not expire. */
+  /** The full TTL that the key was given; 0 if it does not expire. */
   readonly ttlMs: number;
-  /** In the cluster time of the group that it comes from. */
+  /** In the source group's cluster time. */
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   readonly lock: boolean;
 }
 
 export interface MovedKeys {
-  /** Cluster time of the group that they come from. */
+  /** The source group's cluster time. */
   readonly nowMs: number;
-  /** No longer there; they go before the others come. */
+  /** Keys that the source has removed. They are deleted before `keys` are inserted. */
   readonly gone: readonly KeyPlace[];
-  /** From the one that was not used for the longest time. */
+  /** Least recently used first. */
   readonly keys: readonly MovedKey[];
 }
 
@@ -77,7 +77,7 @@ export class MovedKeysWriter {
   }
 }
 
-/** Strict, as what is logged has to be; throws a CodecError. */
+/** Decodes strictly, as all log contents must be. Throws a CodecError. */
 export function decodeMovedKeys(bytes: Uint8Array): MovedKeys {
   const reader = createReader(bytes);
   const gone: KeyPlace[] = [];
@@ -124,9 +124,9 @@ function readKey(reader: WireReader): MovedKey {
   reader.leave(outer);
   const isWhole = version >= 1 && revision >= version && ttlMs > 0 === expireAtMs > 0;
   if (!isWhole || (lock && ttlMs === 0) || tagsError(tags) !== undefined)
-    throw new CodecError('MovedKey: it is not as a group has it');
+    throw new CodecError('MovedKey: invalid revision, version, TTL or tags');
   const { bytes } = reader;
-  // Written out: there are many, and a spread takes longer than all the rest.
+  // This runs for every key, and an object spread would dominate the cost.
   return checked({
     bytes,
     keyStart,
@@ -145,7 +145,7 @@ function readKey(reader: WireReader): MovedKey {
 function checked<P extends KeyPlace>(place: P): P {
   const { bytes, keyEnd, keyStart } = place;
   if (keyEnd > keyStart && isUtf8(bytes, keyStart, keyEnd)) return place;
-  throw new CodecError('a key that moves is no UTF-8 text');
+  throw new CodecError('a migrated key is empty or not UTF-8');
 }
 
 function unknownField(message: string, tag: number): CodecError {

@@ -1,24 +1,24 @@
 /**
- * Clearing goes in portions, each of which says where the next one begins (R52). What was written
- * after it began is spared: revisions tell, which each group has of its own.
+ * Request and response of a clear. A clear runs in pages, each returning a cursor for the next.
+ * Keys written after the clear began are kept; they are recognized by each group's own revision.
  */
 import { createReader, createWriter } from '../wire/wire.js';
 
 export interface ClearRange {
-  /** From this key on; empty: the first. */
+  /** The key to resume from; empty for the first page. */
   readonly start: Uint8Array;
-  /** By group: only values of lower revisions. 0, and none: all that are there now. */
+  /** Per group: only keys with a lower revision are removed. 0 or absent means all current keys. */
   readonly before: readonly number[];
-  /** Whose the slots were then, packed; empty: as the cluster was founded (R41). */
+  /** The packed slot map when the clear began; empty if it was the initial map. */
   readonly slots: readonly number[];
-  /** Keys to examine in each group, at most; 0: as many as one may. */
+  /** Maximum keys to examine per group; 0 means the server's maximum. */
   readonly limit: number;
 }
 
-/** What one portion did. */
+/** The result of one page of a clear. */
 export interface ClearPage {
   readonly removed: number;
-  /** The value of the op for the next portion; undefined: this was the last one. */
+  /** The encoded `ClearRange` for the next page; undefined after the last page. */
   readonly next: Uint8Array | undefined;
 }
 
@@ -33,7 +33,7 @@ export function encodeClearRange({ before, limit, slots, start }: ClearRange): U
   return writer.finish();
 }
 
-/** Throws a CodecError; fields that this release does not know are skipped. */
+/** Skips unknown fields. Throws a CodecError on malformed input. */
 export function decodeClearRange(bytes: Uint8Array): ClearRange {
   const reader = createReader(bytes);
   const before: number[] = [];
@@ -57,7 +57,7 @@ export function encodeClearPage({ next, removed }: ClearPage): Uint8Array {
   return writer.finish();
 }
 
-/** Throws a CodecError. */
+/** Throws a CodecError on malformed input. */
 export function decodeClearPage(bytes: Uint8Array): ClearPage {
   const reader = createReader(bytes);
   let removed = 0;

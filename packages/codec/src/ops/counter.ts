@@ -1,18 +1,18 @@
-/** The integers that increments count with: 64 bits, and numbers as long as those are exact. */
+/** Signed 64-bit counters for increments, represented as numbers while those are exact. */
 
-/** A bigint only where no number is exact, beyond 2^53 - 1, as the functions here make it. */
+/** The functions here return a bigint only if the magnitude exceeds 2^53 - 1. */
 export type Count = number | bigint;
 
 export const COUNT_MIN: bigint = -(2n ** 63n);
 export const COUNT_MAX: bigint = 2n ** 63n - 1n;
 
-/** `value` has 64 bits. */
+/** Converts to a number if that is exact. */
 export function countFrom(value: bigint): Count {
   const count = Number(value);
   return Number.isSafeInteger(count) ? count : value;
 }
 
-/** Which is exact, also where it has more than 64 bits. */
+/** Returns the exact sum, even if it overflows 64 bits. */
 export function sumOfCounts(one: Count, other: Count): Count {
   if (typeof one === 'number' && typeof other === 'number') {
     const sum = one + other;
@@ -21,7 +21,7 @@ export function sumOfCounts(one: Count, other: Count): Count {
   return countFrom(BigInt(one) + BigInt(other));
 }
 
-/** The integer of 64 bits whose decimal text it is; undefined: of none. */
+/** Parses a canonical decimal int64. Returns undefined for any other text. */
 export function countOfText(text: string): Count | undefined {
   if (text.length > 20 || !/^(0|-?[1-9][0-9]*)$/.test(text)) return undefined;
   const count = Number(text);

@@ -3,9 +3,9 @@ import { keyText } from './key-span.js';
 import { alwaysHasPayload, noTags, type Op, type OpKind } from './ops.js';
 
 /**
- * An op where it was received: key and value are places in the batch's bytes, and nothing is copied
- * or turned into a string on the way to the state machine (R50). `key` and `value` are made when
- * somebody asks for them: for people, logs and rules about names.
+ * A zero-copy view of a received op: key and value are offsets into the batch's bytes, so nothing
+ * is copied or converted to a string on the way to the state machine. The `key` and `value` getters
+ * allocate, and are meant for messages, logs and access checks.
  */
 export class DecodedOp implements Op {
   readonly kind: OpKind;
@@ -39,7 +39,7 @@ export class DecodedOp implements Op {
     return this.bytes.subarray(this.valueStart, this.valueEnd);
   }
 
-  /** An op that was never on the wire, for who calls a state machine directly. */
+  /** Builds a DecodedOp from a plain op, for callers that use a state machine directly. */
   static of({ kind, key, value, ...fields }: Op): DecodedOp {
     const keyBytes = utf8Bytes(key);
     const bytes = new Uint8Array(keyBytes + value.length);

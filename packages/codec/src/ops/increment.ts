@@ -1,4 +1,4 @@
-/** What an increment adds, and where it stops, as bytes inside its op (R53). */
+/** Codec of an increment's arguments (delta, initial value, bounds), carried in the op's value. */
 
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX } from '../limits.js';
@@ -6,16 +6,15 @@ import { WireReader } from '../wire/wire-reader.js';
 import { WireWriter } from '../wire/wire-writer.js';
 import { COUNT_MAX, COUNT_MIN, type Count, countOfText } from './counter.js';
 
-/** What is undefined was not stated. */
 export interface IncrementInput {
-  /** Added to the count; default 1. */
+  /** The delta; default 1. */
   readonly by?: Count | undefined;
-  /** The count of a key that does not exist; default 0. */
+  /** The counter's starting value if the key does not exist; default 0. */
   readonly initial?: Count | undefined;
-  /** A result outside of these changes nothing. */
+  /** If the result would fall outside `min` to `max`, the increment fails and changes nothing. */
   readonly min?: Count | undefined;
   readonly max?: Count | undefined;
-  /** The time to live is also for a key that exists. */
+  /** Apply the op's TTL to an existing key as well, not only to a new one. */
   readonly renewTtl?: boolean | undefined;
 }
 
@@ -26,14 +25,14 @@ export type Step = {
 /** In the order of their field numbers, from 1; `renewTtl` follows them. */
 const numbers = ['by', 'initial', 'min', 'max'] as const;
 const RENEW_TTL = 5;
-/** A number beyond 2^53 - 1, or below 0, has as many bytes with its tag. */
+/** Minimum encoded size, with its tag, of a number that is negative or above 2^53 - 1. */
 const LARGE_NUMBER_BYTES = 9;
 
-/** What is wrong with it; undefined: nothing. */
+/** Returns a validation error, or undefined if the arguments are valid. */
 export function stepError(step: IncrementInput): string | undefined {
   const wrong = numbers.find((name) => !isCount(step[name]));
   if (wrong !== undefined) {
-    return `${wrong} is an integer from -(2^53 - 1) to 2^53 - 1, or a bigint of 64 bits`;
+    return `${wrong} must be an integer from -(2^53 - 1) to 2^53 - 1, or a 64-bit bigint`;
   }
   return minOf(step) > maxOf(step) ? 'min is larger than max' : undefined;
 }
@@ -44,9 +43,9 @@ function isCount(value: Count | undefined): boolean {
 }
 
 /**
- * Whether it counts in 64 bits, which one of its numbers says that is beyond 2^53 - 1. For others
- * there are no such counts, as there were none for older releases (R12), and no program gets a
- * number that it would round.
+ * Whether the increment opts into 64-bit counters, by having an argument whose magnitude exceeds
+ * 2^53 - 1. Other increments stay within safe integers, as in older releases, so that no client
+ * receives a number that it would round.
  */
 export function isWide(step: IncrementInput): boolean {
   const { by = 0, initial = 0, max = 0, min = 0 } = step;
@@ -65,7 +64,7 @@ function maxOf(step: IncrementInput): Count {
   return step.max ?? (isWide(step) ? COUNT_MAX : INTEGER_MAX);
 }
 
-/** Whether the bytes are a step that counts in 64 bits. */
+/** Like `isWide`, for encoded arguments. */
 export function isWideStep(bytes: Uint8Array): boolean {
   if (bytes.length < LARGE_NUMBER_BYTES) return false;
   const step = decodeStep(bytes);
@@ -82,7 +81,10 @@ export function encodeStep(step: IncrementInput): Uint8Array {
   return writer.finish();
 }
 
-/** Undefined for all but what `encodeStep` writes: every replica has to read the same. */
+/**
+ * Accepts only the canonical output of `encodeStep`, so that every replica reads the same
+ * arguments. Returns undefined otherwise.
+ */
 export function decodeStep(bytes: Uint8Array): Step | undefined {
   const stated = readIfStep(bytes);
   if (stated === undefined || stepError(stated) !== undefined) return undefined;
@@ -100,7 +102,7 @@ function readIfStep(bytes: Uint8Array): IncrementInput | undefined {
   }
 }
 
-/** Of a caller, who may have written it in any way that protobuf has. */
+/** Reads arguments from a client, accepting any valid protobuf encoding. */
 export function readStep(bytes: Uint8Array): IncrementInput {
   const stated: { -readonly [Field in keyof IncrementInput]: IncrementInput[Field] } = {};
   const reader = new WireReader(bytes);
@@ -113,7 +115,7 @@ export function readStep(bytes: Uint8Array): IncrementInput {
   return stated;
 }
 
-/** The integer of 64 bits that a value is the decimal text of; undefined: it is none. */
+/** Parses a stored value as a decimal int64. Returns undefined if it is not one. */
 export function countOf(value: Uint8Array): Count | undefined {
   return value.length > 20 ? undefined : countOfText(String.fromCharCode(...value));
 }

@@ -2,18 +2,17 @@ import { Code } from '../code.js';
 import { KEY_BYTES_MAX, TAG_NAME_BYTES_MAX, TAGS_MAX } from '../limits.js';
 import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
 
-/** Why something is refused: a code and a sentence for people. */
+/** The reason for a rejection: an error code and a human-readable message. */
 export interface Refusal {
   readonly code: Code;
   readonly message: string;
 }
 
-/** Bytes of the key in UTF-8. */
 export function keyBytesOf(key: string): number {
   return utf8Bytes(key);
 }
 
-/** R20: 1 to 1,024 bytes of UTF-8, no lone surrogate. Undefined when the key is good. */
+/** A key must be 1 to 1,024 bytes of UTF-8 with no lone surrogate. Returns undefined if valid. */
 export function validateKey(key: string): Refusal | undefined {
   const bytes = utf8Bytes(key);
   if (bytes === 0) return { code: Code.INVALID_ARGUMENT, message: 'the key is empty' };
@@ -27,9 +26,9 @@ export function validateKey(key: string): Refusal | undefined {
   return undefined;
 }
 
-/** What is wrong with the tags of a key; undefined: nothing. */
+/** Returns a validation error, or undefined if a key may have these tags. */
 export function tagsError(tags: readonly string[]): string | undefined {
-  if (tags.length > TAGS_MAX) return `a key has up to ${TAGS_MAX} tags`;
+  if (tags.length > TAGS_MAX) return `a key may have at most ${TAGS_MAX} tags`;
   for (const tag of tags) {
     const bytes = utf8Bytes(tag);
     if (bytes === 0) return 'a tag is empty';

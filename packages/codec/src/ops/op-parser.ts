@@ -1,9 +1,9 @@
 /**
- * The strict decoder of one op, the only one there is (R12): what it refuses at the leader is
- * never decoded by anyone else, what it accepts decodes to the same op on every replica.
+ * The strict parser of a single op. There is only this one, so an op that the leader accepts
+ * decodes identically on every replica, and an op that it rejects is never decoded again.
  *
- * Logs are read with it as well. So no rule may be added here that an op in a log may break: a rule
- * for new ops alone, as the limit of values is, belongs to `decodeOps`.
+ * Existing logs are replayed with this parser too, so do not add a rule here that an already logged
+ * op might violate. Rules for new ops only, such as the value size limit, belong in `decodeOps`.
  */
 import { Code } from '../code.js';
 import { CodecError } from '../errors.js';
@@ -25,18 +25,18 @@ import {
 import { type Transaction, transactionError } from './transaction.js';
 import { readTransaction } from './transaction-reader.js';
 
-/** Of each in the message of tags. */
+/** Protobuf tag of each name in the message that lists a key's invalidation tags. */
 const TAG_NAME = 0x0a;
 
-/** What an op's message may look like; a bit stands for each field. */
+/** The fields that an op kind accepts, as bit sets indexed by field number. */
 interface Layout {
   readonly kind: OpKind;
   readonly fields: number;
-  /** Those that entries of the oldest format do not have; all of them in an op that came later. */
+  /** The fields that need a log format above 1; all fields if the op kind itself does. */
   readonly newer: number;
 }
 
-/** By tag byte; undefined for what this release does not know. */
+/** Indexed by protobuf tag byte; undefined for op kinds unknown to this release. */
 const layouts: readonly (Layout | undefined)[] = byTag(opKinds, (kind) => {
   const { tag, takes, format } = opRule(kind);
   const fields = bitsOf(takes) | bitOf(KEY_TAG);
@@ -69,26 +69,26 @@ export function kindOfTag(tag: number): OpKind | undefined {
   return layouts[tag]?.kind;
 }
 
-/** Parses the ops of one batch. A refused op leaves its reason in `refusal`. */
+/** Parses the ops of one batch. After an op is rejected, `refusal` holds the reason. */
 export class OpParser implements Cursor {
   readonly bytes: Uint8Array;
   pos = 0;
   refusal: Refusal = { code: Code.UNSPECIFIED, message: '' };
-  /** The oldest format of entries that has all ops so far (R12). */
+  /** The oldest log format that supports all ops parsed so far. */
   format = 1;
   readonly #valueBytesMax: number;
   readonly #nodeId: string | undefined;
-  /** The ops are those of a transaction. */
+  /** True while the ops nested in a transaction are being parsed. */
   #isInside = false;
 
-  /** `nodeId` is named in refusals of what this release does not know: others may. */
+  /** `nodeId` appears in errors about unknown ops and fields, since other nodes may be newer. */
   constructor(bytes: Uint8Array, valueBytesMax: number, nodeId?: string) {
     this.bytes = bytes;
     this.#valueBytesMax = valueBytesMax;
     this.#nodeId = nodeId;
   }
 
-  /** The op from start to end, or undefined with a reason. Leaves pos anywhere. */
+  /** Returns the op, or undefined after setting `refusal`. Leaves `pos` unspecified. */
   parse(start: number, end: number): DecodedOp | undefined {
     if (start === end) return this.#refuse('the op is empty');
     const layout = layouts[this.bytes[start]!];
@@ -125,9 +125,9 @@ export class OpParser implements Cursor {
     return true;
   }
 
-  /** What is in a transaction has to be as good as what is not. */
+  /** Validates a transaction's nested ops by the same rules as top-level ops. */
   #readSteps({ valueStart, valueEnd }: DecodedOp): boolean {
-    if (this.#isInside) return this.#fail('a transaction does not take transaction');
+    if (this.#isInside) return this.#fail('transaction is not allowed in a transaction');
     this.#isInside = true;
     const read = readTransaction(this, valueStart, valueEnd);
     this.#isInside = false;
@@ -218,7 +218,7 @@ export class OpParser implements Cursor {
   }
 
   #failNoInteger(field: OpField): false {
-    return this.#fail(`${opFields[field].name} is no integer from 1 to ${INTEGER_MAX}`);
+    return this.#fail(`${opFields[field].name} must be an integer from 1 to ${INTEGER_MAX}`);
   }
 
   #failUnknown(what: string): false {
@@ -233,7 +233,7 @@ export class OpParser implements Cursor {
   }
 }
 
-/** What an op that was let through asks for; throws a CodecError for bytes that never were. */
+/** Decodes a transaction op that has passed validation. Throws a CodecError for any other bytes. */
 export function decodeTransaction(op: DecodedOp): Transaction<DecodedOp> {
   const parser = new OpParser(op.bytes, INTEGER_MAX);
   const read = readTransaction(parser, op.valueStart, op.valueEnd);

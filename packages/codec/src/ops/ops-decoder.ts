@@ -11,7 +11,7 @@ import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
 import { type OpsKind, opRule } from './ops.js';
 import { opWeight } from './transaction.js';
 
-/** A refusal of one op, with a sentence for the caller that the log does not carry. */
+/** The rejection of one op. The message goes to the client and is not written to the log. */
 export interface RejectedOp extends Verdict {
   readonly message: string;
 }
@@ -19,13 +19,13 @@ export interface RejectedOp extends Verdict {
 export type DecodedOps =
   | {
       readonly kind: 'ops';
-      /** In batch order; undefined where there is a verdict. Values are views. */
+      /** In batch order; undefined for rejected ops. Values are views into the batch. */
       readonly ops: readonly (DecodedOp | undefined)[];
-      /** Ascending by index. */
+      /** The rejected ops, in ascending order of index. */
       readonly verdicts: readonly RejectedOp[];
-      /** The oldest format of entries that has all of them (R12). */
+      /** The oldest log format that supports all of the ops. */
       readonly format: number;
-      /** As how many ops they count. */
+      /** The sum of `opWeight` over the ops. */
       readonly weight: number;
     }
   | ({ readonly kind: 'refused' } & Refusal);
@@ -33,13 +33,13 @@ export type DecodedOps =
 export interface DecodeOpsOptions {
   readonly kind: OpsKind;
   readonly limits: DerivedLimits;
-  /** Id of the node that decodes: callers of a newer release are told who does not know an op. */
+  /** Id of the decoding node, so that a newer client learns which node does not support an op. */
   readonly nodeId?: string | undefined;
 }
 
 /**
- * The gateway's decoder (R12, R13). What is wrong inside an op refuses that op; broken framing,
- * a batch over its limits and an op of the wrong kind refuse the batch.
+ * Decodes and validates a batch received from a client. An invalid op is rejected individually.
+ * Broken framing, exceeding a batch limit, or mixing reads and writes rejects the whole batch.
  */
 export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): DecodedOps {
   const { kind, limits, nodeId } = options;
@@ -60,7 +60,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     if (length < 0) return malformed(`op ${ops.length} is cut off`);
     start = parser.pos;
     if (length > 0 && isOtherKind(bytes[start]!, kind)) {
-      return malformed(`op ${ops.length} is no ${kind}`);
+      return malformed(`op ${ops.length} is not a ${kind}`);
     }
     const parsed = length > opBytesMax ? undefined : parser.parse(start, start + length);
     const misrouted = parsed?.kind === 'transaction' ? routingRejection(parsed) : undefined;
@@ -74,14 +74,14 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     weight += op === undefined ? 1 : opWeight(op);
     start += length;
   }
-  if (weight > batchOpsMax) return tooLarge(`the ops of the batch count more than ${batchOpsMax}`);
+  if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);
   return { kind: 'ops', ops, verdicts, format: parser.format, weight };
 }
 
 /**
- * The ops of a batch in a committed entry. Those with a verdict are skipped by their length and
- * stay undefined, everything else must be as some leader let it through, by the rules of its time:
- * those that `decodeOps` adds for new ops do not hold here. Throws a CodecError otherwise.
+ * Decodes a batch from a log entry. Ops that the leader rejected (`verdicts`) are skipped and left
+ * undefined. The extra rules that `decodeOps` has for new ops do not apply, because an older leader
+ * may have accepted the batch. Throws a CodecError if the batch is malformed.
  */
 export function decodeOpsForApply(
   bytes: Uint8Array,
@@ -129,11 +129,12 @@ function routingRejection(op: DecodedOp): Refusal | undefined {
 
 function parseWrite(parser: OpParser, start: number, end: number, index: number): DecodedOp {
   const op = isOtherKind(parser.bytes[start]!, 'write') ? undefined : parser.parse(start, end);
-  if (op === undefined) throw new CodecError(`op ${index} is no write: ${parser.refusal.message}`);
+  if (op === undefined)
+    throw new CodecError(`op ${index} is not a valid write: ${parser.refusal.message}`);
   return op;
 }
 
-/** What this release does not know may be of this kind: the parser refuses it alone. */
+/** An unknown op kind returns false, so that the parser rejects only that op and not the batch. */
 function isOtherKind(tag: number, does: OpsKind): boolean {
   const kind = kindOfTag(tag);
   return kind !== undefined && opRule(kind).does !== does;

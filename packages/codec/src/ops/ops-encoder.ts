@@ -6,7 +6,7 @@ import { varintBytes, writeVarint } from '../wire/varint.js';
 import { KEY_TAG, type Op, type OpField, opFields, opRule } from './ops.js';
 
 const CAPACITY_BYTES_MIN = 4096;
-/** A buffer that grew beyond this is given back by reset. */
+/** `reset` releases a buffer that has grown beyond this size. */
 const CAPACITY_BYTES_KEPT = 256 * 1024;
 
 type Flag = Exclude<OpField, 'value' | 'tags' | 'ttlMs' | 'ifRevision'>;
@@ -14,13 +14,13 @@ type Flag = Exclude<OpField, 'value' | 'tags' | 'ttlMs' | 'ifRevision'>;
 const onlyValue: readonly OpField[] = ['value'];
 const none: readonly OpField[] = [];
 
-/** Whether it has more than key and value. Most have not, and need no look at each field. */
+/** Whether the op sets any field except key and value. Most do not and skip the per-field loop. */
 function statesOptions(op: Op): boolean {
   if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0 || op.lock) return true;
   return op.keepTtl || op.noTtl || op.ifAbsent || op.ifPresent || op.returnPrevious || op.clearing;
 }
 
-/** Bytes of the message inside the op (SetRequest, DeleteRequest, OpKey). */
+/** Returns the encoded size of the op's inner message (SetRequest, DeleteRequest or OpKey). */
 function requestBytes(op: Op, takes: readonly OpField[], keyBytes: number): number {
   let size = keyBytes === 0 ? 0 : 1 + varintBytes(keyBytes) + keyBytes;
   for (let at = 0; at < takes.length; at++) size += fieldBytes(op, takes[at]!);
@@ -47,7 +47,7 @@ function fieldBytes(op: Op, field: OpField): number {
   }
 }
 
-/** `op[field]`, which takes V8 ten times as long where several fields are asked for. */
+/** Equivalent to `op[field]`, which is ten times slower in V8 when the field name varies. */
 function hasFlag(op: Op, field: Flag): boolean {
   switch (field) {
     case 'keepTtl':
@@ -67,7 +67,7 @@ function hasFlag(op: Op, field: Flag): boolean {
   }
 }
 
-/** Of the message that has their names. */
+/** Returns the encoded size of the message that lists the tags. */
 function tagsBytes(tags: readonly string[]): number {
   return tags.reduce((bytes, tag) => {
     const length = utf8Bytes(tag);
@@ -75,7 +75,7 @@ function tagsBytes(tags: readonly string[]): number {
   }, 0);
 }
 
-/** Bytes the op takes in a batch, its length prefix included. */
+/** Returns the op's encoded size in a batch, including its length prefix. */
 export function encodedOpBytes(op: Op): number {
   const request = requestBytes(op, opRule(op.kind).takes, utf8Bytes(op.key));
   const size = 1 + varintBytes(request) + request;
@@ -83,9 +83,9 @@ export function encodedOpBytes(op: Op): number {
 }
 
 /**
- * Builds the op bytes of one batch: length-delimited ops, for writes then the tag (R14). Ops are
- * validated before (validateKey, limits, ttlMs a safe integer); what `finish` returns is a copy,
- * so an encoder serves one batch after the other.
+ * Encodes one batch: length-delimited ops, followed for writes by a random nonce (the `tag`). The
+ * caller validates ops first (key, size limits, integer TTL). `finish` returns a copy, so the
+ * encoder can be reset and reused.
  */
 export class OpsEncoder {
   readonly #bytesMax: number;
@@ -93,12 +93,12 @@ export class OpsEncoder {
   #pos = 0;
   #count = 0;
 
-  /** bytesMax: `batchBytesMax` of the limits in force. */
+  /** `bytesMax` is the cluster's `batchBytesMax`. */
   constructor(bytesMax: number = deriveLimits(VALUE_BYTES_MAX_DEFAULT).batchBytesMax) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Bytes of the ops so far; the tag will add 8. */
+  /** Encoded size of the ops so far, without the 8-byte nonce. */
   get byteLength(): number {
     return this.#pos;
   }
@@ -107,17 +107,17 @@ export class OpsEncoder {
     return this.#count;
   }
 
-  /** Adds an op. False, and nothing is added, when the batch with its tag would be too large. */
+  /** Adds an op. Returns false and adds nothing if the batch would exceed its size limit. */
   add(op: Op): boolean {
     const { key } = op;
-    // Nearly every key is ASCII, which the first attempt finds out while it writes.
+    // Nearly every key is ASCII, so assume one byte per character and retry if that is wrong.
     const added = this.#tryAdd(op, key.length);
     if (added !== undefined) return added;
-    if (!isWellFormed(key)) throw new CodecError('a key with a lone surrogate has no bytes');
+    if (!isWellFormed(key)) throw new CodecError('cannot encode a key with a lone surrogate');
     return this.#tryAdd(op, utf8Bytes(key)) === true;
   }
 
-  /** Undefined, and nothing is added, when the key does not have keyBytes bytes. */
+  /** Returns undefined and adds nothing if `keyBytes` turns out not to be the key's size. */
   #tryAdd(op: Op, keyBytes: number): boolean | undefined {
     const { key } = op;
     const rule = opRule(op.kind);
@@ -144,7 +144,7 @@ export class OpsEncoder {
     return true;
   }
 
-  /** The batch's bytes, for writes with its tag; the encoder keeps its content. */
+  /** Returns a copy of the batch, with the nonce appended if given. Does not reset the encoder. */
   finish(tag: Uint8Array | undefined): Uint8Array {
     if (tag !== undefined && tag.length !== TAG_BYTES) {
       throw new CodecError(`a tag has ${TAG_BYTES} bytes, not ${tag.length}`);

@@ -1,24 +1,24 @@
 /**
- * The ops, each defined once: its place in `cashe.v1.Op`, what it takes beside its key, and what it
- * does. Whoever decodes, encodes, queues, allows or shows ops follows the tables here. A further op
- * is a line in `opRules` and one in `opFor`; the compiler then asks for whatever else it needs.
+ * The table of ops: each op's field in `cashe.v1.Op`, the arguments it accepts and its properties.
+ * Encoding, decoding, queueing, authorization and display all follow this table. To add an op,
+ * extend `opRules` and `opFor`; the compiler then reports the remaining places.
  */
 
 import { decodeStep, encodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 
-/** Logged, applied once by every replica; they need the right to write. */
+/** Writes are logged and applied once by every replica. They need the write permission. */
 export type WriteKind =
   | ('set' | 'delete' | 'touch' | 'getAndTouch' | 'increment')
   | ('transaction' | 'invalidateTag');
-/** Answered from the state, never logged; they need the right to read. */
+/** Reads are served from the current state and never logged. They need the read permission. */
 export type ReadKind = 'get' | 'has' | 'ttl' | 'scan' | 'count' | 'clear' | 'changes';
 export type OpKind = WriteKind | ReadKind;
-/** What an op does, and so all ops of its batch. */
+/** A batch contains only writes or only reads. */
 export type OpsKind = 'write' | 'read';
 
-/** One object shape for every kind: what a kind does not take has the value that says none. */
+/** All op kinds share one object shape; unused fields are 0, false or empty. */
 export interface Op extends OpFields {
   readonly kind: OpKind;
   readonly key: string;
@@ -26,66 +26,65 @@ export interface Op extends OpFields {
 
 interface OpFields {
   readonly value: Uint8Array;
-  /** Integer ms from 1; 0: none stated. */
+  /** 0 if no TTL was specified. */
   readonly ttlMs: number;
-  /** Keep the expiry the key has. */
+  /** Keep the key's current expiry. */
   readonly keepTtl: boolean;
-  /** No expiry, whatever the settings say. */
+  /** Never expire, even if a default TTL is configured. */
   readonly noTtl: boolean;
-  /** Only when the key does not exist. */
+  /** Write only if the key does not exist. */
   readonly ifAbsent: boolean;
-  /** Only when the key exists. */
+  /** Write only if the key exists. */
   readonly ifPresent: boolean;
-  /** Only when the key's value was written by this revision; 0: none stated. */
+  /** Write only if the key's current value has this revision; 0 means no condition. */
   readonly ifRevision: number;
-  /** Answer with the value that was there; that takes the right to read, too. */
+  /** Return the previous value. This also requires the read permission. */
   readonly returnPrevious: boolean;
-  /** Of a removal: it is one of those of a clear, which is what watches are told. */
+  /** Marks a delete as part of a clear, so that watchers receive a `clear` event. */
   readonly clearing: boolean;
-  /** Of a set: the key is a lock, which is never evicted. Requires `ttlMs`. */
+  /** Marks the key of a set as a lock, which is never evicted. Requires `ttlMs`. */
   readonly lock: boolean;
-  /** By which it can be invalidated together with others. */
+  /** Invalidation tags: `invalidateTag` removes all keys that have a given tag. */
   readonly tags: readonly string[];
 }
 
 export type OpField = keyof OpFields;
-/** What is undefined was not stated. */
 export type ProvidedFields = { readonly [Field in OpField]?: OpFields[Field] | undefined };
 
 interface FieldRule {
-  /** Tag byte (`field * 8 + wire type`), the same in the message of every op that takes it. */
+  /** Protobuf tag byte (`field * 8 + wire type`), the same in every op that has the field. */
   readonly tag: number;
-  /** As messages and people call it. */
+  /** The field's name in the .proto file and in error messages. */
   readonly name: string;
-  /** As `OpRule.format`. */
+  /** The log format that added the field (default 1). */
   readonly format?: number;
 }
 
-/** Of writes with a condition, and of what a session remembers of one that did not hold. */
+/** The format that added conditional writes and cached CONDITION_FAILED responses. */
 export const CONDITIONS_FORMAT = 8;
 
-/** Of increments, and of the numbers that sessions remember. */
+/** The format that added increments and their cached responses. */
 export const INCREMENT_FORMAT = 9;
 
-/** Of tags, of entries and of records in snapshots. */
+/** The format that added invalidation tags to log entries and snapshots. */
 export const TAGS_FORMAT = 11;
 
-/** Of transactions, and of what sessions remember of them. */
+/** The format that added transactions and their cached responses. */
 export const TRANSACTION_FORMAT = 11;
 
-/** Of writes that answer with the value before them, and of what sessions remember of that. */
+/** The format that added writes that return the previous value, and their cached responses. */
 export const PREVIOUS_FORMAT = 12;
 
-/** Of removals that say that they are those of a clear. */
+/** The format that added the `clearing` flag of deletes. */
 const CLEARING_FORMAT = 13;
 
-/** Of increments that count in 64 bits, and of the counts that sessions remember of them. */
+/** The format that added 64-bit increments and their cached responses. */
 export const WIDE_COUNTS_FORMAT = 14;
 
 /** The format that added locks to sets, snapshots and slot migrations. */
 export const LOCKS_FORMAT = 15;
 
-/** Of the key, in every op's message. */
+/** Protobuf tag byte of the key field, the same in every op. */
 export const KEY_TAG = 0x0a;
 export const opFields: { readonly [Field in OpField]: FieldRule } = {
   value: { tag: 0x12, name: 'value' },
@@ -102,31 +101,31 @@ export const opFields: { readonly [Field in OpField]: FieldRule } = {
 };
 
 export interface OpRule {
-  /** Tag byte in `cashe.v1.Op`. */
+  /** Protobuf tag byte in `cashe.v1.Op`. */
   readonly tag: number;
   readonly does: OpsKind;
-  /** What it takes beside the key, in the order of their tags. */
+  /** The fields that the op accepts in addition to its key, in field number order. */
   readonly takes: readonly OpField[];
   /**
-   * The oldest format of entries that has it; absent: 1. It is refused while a member applies older
-   * ones only (R12).
+   * The log format that added the op (default 1). The leader rejects the op while any member
+   * supports only older formats.
    */
   readonly format?: number;
-  /** Of a write: it does nothing to an absent key, and says so. */
+  /** The write has no effect on a missing key and returns NOT_FOUND. */
   readonly needsKey?: true;
-  /** It says when the key expires, or that it does not. */
+  /** The op requires either `ttlMs` or `noTtl`. */
   readonly needsTtl?: true;
-  /** Of a write: it answers with a number, which its session remembers. Its value is a Step. */
+  /** The write returns a counter, which its session caches. Its value is an encoded `Step`. */
   readonly isCount?: true;
-  /** Of a write: it goes to every group, since its key is no key but what many may have. */
+  /** The write is broadcast to every shard, because its key field holds a tag and not a key. */
   readonly isForAll?: true;
-  /** It may be in a transaction. */
+  /** The op is allowed inside a transaction. */
   readonly isStep?: true;
-  /** Of a read: its key is what many keys begin with, and may be empty; it answers with a page. */
+  /** The read's key is a prefix, which may be empty, and its result is a page. */
   readonly isRange?: true;
-  /** Of a read: it tells what is to be removed, and needs the right to write that, too. */
+  /** The read lists keys to be deleted, so it also needs the write permission on them. */
   readonly isRemoval?: true;
-  /** Of a read: it counts as a use of the key for eviction (R18), and as a hit or a miss. */
+  /** The read refreshes the key's LRU position and counts as a cache hit or miss. */
   readonly isUse?: true;
 }
 
@@ -158,7 +157,7 @@ const opRules: {
     needsTtl: true,
     isStep: true,
   },
-  /** As a touch, answered with the value. */
+  /** A touch that also returns the value. */
   getAndTouch: {
     tag: 0x42,
     does: 'write',
@@ -175,26 +174,26 @@ const opRules: {
     isCount: true,
     isStep: true,
   },
-  // Its key is the first one, and its value a Transaction.
+  // The op's key is the transaction's first key, and its value is an encoded `Transaction`.
   transaction: { tag: 0x6a, does: 'write', format: TRANSACTION_FORMAT, takes: ['value'] },
-  // Its key is the tag.
+  // The op's key is the tag to invalidate.
   invalidateTag: { tag: 0x62, does: 'write', format: TAGS_FORMAT, takes: [], isForAll: true },
   get: { tag: 0x1a, does: 'read', takes: [], isUse: true, isStep: true },
   has: { tag: 0x22, does: 'read', takes: [] },
   ttl: { tag: 0x4a, does: 'read', takes: [] },
-  // Its value is a ScanRange, as that of a count.
+  // The value of a scan or count op is an encoded `ScanRange`.
   scan: { tag: 0x32, does: 'read', takes: ['value'], isRange: true },
   count: { tag: 0x52, does: 'read', takes: ['value'], isRange: true },
-  // Its value is a ClearRange.
+  // The op's value is an encoded `ClearRange`.
   clear: { tag: 0x5a, does: 'read', takes: ['value'], isRange: true, isRemoval: true },
-  // Its value is a ChangesQuery.
+  // The op's value is an encoded `ChangesQuery`.
   changes: { tag: 0x72, does: 'read', takes: ['value'], isRange: true },
 };
 
 export const opKinds: readonly OpKind[] = Object.keys(opRules) as OpKind[];
 
 export function opRule(kind: OpKind): OpRule {
-  // By name for what most ops are: a look-up takes V8 ten times as long, and each op makes several.
+  // Fast path for the common kinds: a keyed lookup is ten times slower, and each op needs several.
   if (kind === 'set') return opRules.set;
   return kind === 'get' ? opRules.get : opRules[kind];
 }
@@ -204,8 +203,8 @@ export function isWrite(kind: OpKind): kind is WriteKind {
 }
 
 /**
- * The oldest format of entries that has the op with all that it states (R12). What is in a
- * transaction has its own.
+ * Returns the oldest log format that supports the op and the fields it sets. Ops nested in a
+ * transaction are not included.
  */
 export function formatOf(op: Op): number {
   if (op.kind === 'increment' && isWideStep(op.value)) return WIDE_COUNTS_FORMAT;
@@ -216,15 +215,15 @@ export function formatOf(op: Op): number {
   }, format);
 }
 
-/** What is wrong with the fields of an op taken together; undefined: nothing. */
+/** Returns an error if the op's fields are invalid in combination, otherwise undefined. */
 export function conflictIn(op: Op): string | undefined {
   const { kind, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = op;
-  if (kind === 'increment' && decodeStep(op.value) === undefined) return 'the step is malformed';
+  if (kind === 'increment' && decodeStep(op.value) === undefined) return 'malformed increment';
   if ((ttlMs > 0 && (keepTtl || noTtl)) || (keepTtl && noTtl)) {
-    return 'ttl_ms, keep_ttl and no_ttl exclude one another';
+    return 'ttl_ms, keep_ttl and no_ttl are mutually exclusive';
   }
   if ((ifRevision > 0 && (ifAbsent || ifPresent)) || (ifAbsent && ifPresent)) {
-    return 'if_absent, if_present and if_revision exclude one another';
+    return 'if_absent, if_present and if_revision are mutually exclusive';
   }
   if (op.lock && ttlMs === 0) return 'lock needs ttl_ms';
   const statesTtl = ttlMs > 0 || keepTtl || noTtl;
@@ -235,7 +234,7 @@ function isStated(op: Op, field: OpField): boolean {
   return field === 'value' || field === 'tags' ? op[field].length > 0 : Boolean(op[field]);
 }
 
-/** The newest format that an op needs. */
+/** The newest log format that any op requires. */
 export const opsFormat: number = Math.max(
   WIDE_COUNTS_FORMAT,
   ...[...Object.values<OpRule>(opRules), ...Object.values(opFields)].map(
@@ -246,7 +245,7 @@ export const opsFormat: number = Math.max(
 const noValue: Uint8Array = new Uint8Array(0);
 export const noTags: readonly string[] = Object.freeze([]);
 
-/** Of what was stated; `opFor` is for who knows the kind. */
+/** Builds an op from optional fields. Prefer `opFor` when the kind is known statically. */
 export function opWith(kind: OpKind, key: string, fields: ProvidedFields): Op {
   const { value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = fields;
   const plain = opOf(kind, key, value, ttlMs, keepTtl, noTtl);
@@ -258,12 +257,12 @@ export function opWith(kind: OpKind, key: string, fields: ProvidedFields): Op {
   return isConditional ? provided(op, { ifAbsent, ifPresent, ifRevision }) : op;
 }
 
-/** The op, answered with the value before it. */
+/** Returns a copy of the op that returns the previous value. */
 export function returningPrevious(op: Op): Op {
   return { ...op, returnPrevious: true };
 }
 
-/** The delete, as one of those of a clear. */
+/** Returns a copy of the delete, marked as part of a clear. */
 export function ofClear(op: Op): Op {
   return { ...op, clearing: true };
 }
@@ -278,17 +277,17 @@ export interface LockFlagged {
   readonly [lockFlag]?: boolean;
 }
 
-/** The set, with the flag that exempts its key from eviction. */
+/** Returns a copy of the set with the flag that exempts its key from eviction. */
 export function asLock(op: Op): Op {
   return { ...op, lock: true };
 }
 
-/** The set, whose key gets these tags. */
+/** Returns a copy of the set with these invalidation tags. */
 export function tagged(op: Op, tags: readonly string[]): Op {
   return { ...op, tags };
 }
 
-/** The op, done only when the condition holds. */
+/** Returns a copy of the op that executes only if the condition holds. */
 export function provided(op: Op, condition: ProvidedFields): Op {
   const { ifAbsent = false, ifPresent = false, ifRevision = 0 } = condition;
   return { ...op, ifAbsent, ifPresent, ifRevision };
@@ -319,7 +318,7 @@ function opOf(
   };
 }
 
-/** Whether an op of this kind answers with the value that it finds, without being asked. */
+/** Whether ops of this kind always return the value they find, without `returnPrevious`. */
 export function alwaysHasPayload(kind: OpKind): boolean {
   return kind === 'getAndTouch';
 }
@@ -327,13 +326,12 @@ export function alwaysHasPayload(kind: OpKind): boolean {
 interface OpMakers extends Readonly<Record<OpKind, (key: string, ...rest: never[]) => Op>> {
   set(key: string, value: Uint8Array, ttlMs?: number, keepTtl?: boolean, noTtl?: boolean): Op;
   delete(key: string): Op;
-  /** 0: the key does not expire. */
+  /** A `ttlMs` of 0 removes the key's expiry. */
   touch(key: string, ttlMs: number): Op;
-  /** As `touch`. */
   getAndTouch(key: string, ttlMs: number): Op;
-  /** Without `ttlMs` the settings say how long a new key lives; null: for good. */
+  /** If `ttlMs` is undefined, a new key gets the default TTL; if it is null, no TTL. */
   increment(key: string, step: IncrementInput, ttlMs?: number | null): Op;
-  /** `bytes` are those of `encodeTransaction`, and the key its first one. */
+  /** `bytes` comes from `encodeTransaction`, and `key` is the transaction's first key. */
   transaction(key: string, bytes: Uint8Array): Op;
   invalidateTag(tag: string): Op;
   get(key: string): Op;
@@ -341,12 +339,12 @@ interface OpMakers extends Readonly<Record<OpKind, (key: string, ...rest: never[
   ttl(key: string): Op;
   scan(prefix: string, range: RangeInput): Op;
   count(prefix: string, range: RangeInput): Op;
-  /** `range`: an encoded ClearRange; empty for the first portion. */
+  /** `range` is an encoded `ClearRange`, or empty for the first page. */
   clear(prefix: string, range?: Uint8Array): Op;
   changes(prefix: string, query: ChangesQuery): Op;
 }
 
-/** Makes ops of one object shape, which the encoder and apply stay fast with. */
+/** Op constructors. All ops share one object shape, which keeps the encoder and `apply` fast. */
 export const opFor: OpMakers = {
   set: (key, value, ttlMs, keepTtl, noTtl) => opOf('set', key, value, ttlMs, keepTtl, noTtl),
   delete: (key) => opOf('delete', key),

@@ -1,14 +1,14 @@
-/** One page out of those of all groups, which have the keys among them (R22). */
+/** Merges the scan pages of all shards into one sorted page. */
 import protobuf from 'protobufjs/minimal.js';
 import { utf8Bytes, writeUtf8 } from '../wire/utf8.js';
 import type { ScannedKey, ScanPage } from './scan.js';
 
-/** Of keys and values; a page exceeds it only by what alone is larger. */
+/** Limit on the keys and values in a merged page. Only a single larger item may exceed it. */
 const MERGED_BYTES_MAX: number = 1024 * 1024;
 
 /**
- * What every group has come past. `limit`: keys to show at most; 0: no limit. What is left out
- * comes again with the next page.
+ * Returns the keys below the smallest cursor, which every shard has scanned past, up to `limit`
+ * keys (0: no limit). Keys that are left out are fetched again for the next page.
  */
 export function mergeScanPages(pages: readonly ScanPage[], limit: number): ScanPage {
   const cursor = firstOf(pages.flatMap((page) => page.cursor ?? []));
@@ -18,7 +18,7 @@ export function mergeScanPages(pages: readonly ScanPage[], limit: number): ScanP
   for (const shown of found) {
     if (cursor !== undefined && compareBytes(shown.key, cursor) >= 0) break;
     const before = keys.at(-1);
-    // Several groups have keys in the folder.
+    // Several shards can return the same folder.
     if (before !== undefined && compareBytes(before.key, shown.key) === 0) continue;
     bytes += shown.key.length + shown.value.length;
     const isFull = bytes > MERGED_BYTES_MAX || keys.length === limit;
@@ -30,7 +30,7 @@ export function mergeScanPages(pages: readonly ScanPage[], limit: number): ScanP
   return { keys, cursor: isInside ? behind(last.key) : cursor };
 }
 
-/** Below 0: the first comes before the second; 0: they are the same. */
+/** Compares byte strings lexicographically, like `memcmp`. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const shorter = Math.min(a.length, b.length);
   for (let at = 0; at < shorter; at++) {
@@ -48,7 +48,7 @@ function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
   return compareBytes(key.subarray(0, prefix.length), prefix) === 0;
 }
 
-/** The first text behind all that begin like this one; undefined: there is none. */
+/** Returns the smallest string above all strings with this prefix, or undefined if none exists. */
 function behind(prefix: Uint8Array): Uint8Array | undefined {
   const points = Array.from(protobuf.util.utf8.read(prefix, 0, prefix.length));
   for (let last = points.pop(); last !== undefined; last = points.pop()) {

@@ -1,22 +1,24 @@
-/** What a scan asks for and is answered with, as bytes inside an op and its result (R22). */
+/**
+ * Codec of scan and count requests and pages, which are carried in the op's value and its result.
+ */
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
 
-/** Which keys that begin with the op's key, and how they are shown. */
+/** Narrows a scan within its prefix (the op's key) and selects the output format. */
 export interface RangeInput {
-  /** From this key on: where the range begins, or the cursor of the page before. */
+  /** Inclusive lower bound: the start of the range, or the previous page's cursor. */
   readonly start?: string | undefined;
-  /** Only keys before this one. */
+  /** Exclusive upper bound. */
   readonly end?: string | undefined;
-  /** Keys with this somewhere behind the prefix are shown as one folder, up to and with it. */
+  /** Keys that contain the delimiter after the prefix are collapsed into one folder, as in S3. */
   readonly delimiter?: string | undefined;
   readonly keysOnly?: boolean | undefined;
-  /** Keys that the page may examine; without it as many as one may. */
+  /** Maximum keys to examine for the page; defaults to the server's maximum. */
   readonly limit?: number | undefined;
 }
 
-/** What a node makes of a `RangeInput`: what is empty or 0 was not stated. */
+/** A decoded `RangeInput`. Empty and zero fields were not specified. */
 export interface ScanRange {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
@@ -25,13 +27,13 @@ export interface ScanRange {
   readonly limit: number;
 }
 
-/** Its bytes are views. */
+/** `key` and `value` are views into the page's bytes. */
 export interface ScannedKey {
-  /** Of a folder what its keys have in common. */
+  /** For a folder, the common prefix of its keys. */
   readonly key: Uint8Array;
-  /** Some key in it is present; it has nothing of what follows. */
+  /** A folder contains at least one live key. The fields below are unused for folders. */
   readonly isFolder: boolean;
-  /** Empty when only keys were asked for. */
+  /** Empty in a keys-only scan. */
   readonly value: Uint8Array;
   readonly revision: number;
   readonly version: number;
@@ -39,20 +41,20 @@ export interface ScannedKey {
 }
 
 export interface ScanPage {
-  /** In order; there may be none although others follow. */
+  /** Sorted. May be empty even though more pages follow. */
   readonly keys: readonly ScannedKey[];
-  /** The key at which the next page begins, on any replica; undefined: this was the last one. */
+  /** The key at which the next page starts, valid on any replica; undefined on the last page. */
   readonly cursor: Uint8Array | undefined;
-  /** Whose the slots are as the group knows that was asked, packed; absent: as founded. */
+  /** The responding group's packed slot map; absent if it is still the initial map. */
   readonly slots?: readonly number[];
 }
 
-/** How many keys there are, instead of which ones. */
+/** Like a scan page, but with only the number of keys. */
 export interface CountPage extends Pick<ScanPage, 'cursor' | 'slots'> {
   readonly count: number;
 }
 
-/** What a key takes beside its bytes, about. */
+/** Approximate encoding overhead per key. */
 const KEY_FRAMING_BYTES = 24;
 
 export function encodeScanRange(range: RangeInput): Uint8Array {
@@ -66,7 +68,7 @@ export function encodeScanRange(range: RangeInput): Uint8Array {
   return writer.finish();
 }
 
-/** Throws a CodecError; fields that this release does not know are skipped. */
+/** Skips unknown fields. Throws a CodecError on malformed input. */
 export function decodeScanRange(bytes: Uint8Array): ScanRange {
   const reader = createReader(bytes);
   let [start, end, delimiter] = [nothing, nothing, nothing];
@@ -93,7 +95,7 @@ export function encodeScanPage({ cursor, keys, slots = [] }: ScanPage): Uint8Arr
   return writer.finish();
 }
 
-/** Throws a CodecError. */
+/** Throws a CodecError on malformed input. */
 export function decodeScanPage(bytes: Uint8Array): ScanPage {
   const reader = createReader(bytes);
   const keys: ScannedKey[] = [];
@@ -116,7 +118,7 @@ export function encodeCountPage({ count, cursor, slots = [] }: CountPage): Uint8
   return writer.finish();
 }
 
-/** Throws a CodecError. */
+/** Throws a CodecError on malformed input. */
 export function decodeCountPage(bytes: Uint8Array): CountPage {
   const reader = createReader(bytes);
   let count = 0;

@@ -1,4 +1,4 @@
-/** Finds the conditions and ops of a transaction in the bytes of its op. */
+/** Parses the conditions and nested ops of a transaction op. */
 
 import { CodecError } from '../errors.js';
 import { TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX } from '../limits.js';
@@ -7,14 +7,14 @@ import type { DecodedOp } from './decoded-op.js';
 import type { Refusal } from './key.js';
 import { type KeyCondition, type Transaction, tooMany } from './transaction.js';
 
-/** What reads single ops. */
+/** The part of `OpParser` that is needed to parse nested ops. */
 interface StepParser {
   readonly bytes: Uint8Array;
   readonly refusal: Refusal;
   parse(start: number, end: number): DecodedOp | undefined;
 }
 
-/** What is wrong with the bytes, as a sentence, if something is. */
+/** Returns the transaction, or an error message if the bytes are invalid. */
 export function readTransaction(
   parser: StepParser,
   start: number,
@@ -45,7 +45,9 @@ export function readTransaction(
   return { conditions, ops, elseOps };
 }
 
-/** An op in words, for whoever has to mend it. */
+/**
+ * Names a nested op in error messages. The name is part of cached responses and must not change.
+ */
 export function stepName(isElse: boolean, index: number): string {
   return `${isElse ? 'else op' : 'op'} ${index}`;
 }

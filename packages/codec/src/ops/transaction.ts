@@ -1,6 +1,6 @@
 /**
- * What a transaction asks for and is answered with, as bytes inside its op and its answer (R53).
- * Its ops are encoded as they are by themselves.
+ * Validation and codec of transactions and their results, which are carried in the op's value and
+ * its response. Nested ops have the same encoding as top-level ops.
  */
 
 import { slotOfKey } from '../cluster/slot.js';
@@ -20,57 +20,57 @@ import { validateKey } from './key.js';
 import { isWrite, type Op, opRule } from './ops.js';
 import { OpsEncoder } from './ops-encoder.js';
 
-/** What a key has to be like; all that is stated has to hold. */
+/** A condition on one key. Every specified field must match. */
 export interface KeyCondition {
   readonly key: string;
   readonly exists?: boolean | undefined;
-  /** Of the write that wrote the value; 0: there is no such key. */
+  /** The revision of the key's value; 0 matches a missing key. */
   readonly revision?: number | undefined;
-  /** 0: there is no such key. */
+  /** The key's version; 0 matches a missing key. */
   readonly version?: number | undefined;
   readonly value?: Uint8Array | undefined;
 }
 
-/** If all conditions hold the ops are done, else the others. */
+/** Runs `ops` if all conditions hold, and `elseOps` otherwise. */
 export interface Transaction<O extends Op = Op> {
   readonly conditions: readonly KeyCondition[];
   readonly ops: readonly O[];
   readonly elseOps: readonly O[];
 }
 
-/** What became of one op; which of it says something depends on the op. */
+/** The result of one nested op. Which fields are meaningful depends on the op's kind. */
 export interface StepResult {
-  /** Whether the key was there. */
+  /** Whether the key existed. */
   readonly found: boolean;
   readonly value: Uint8Array;
-  /** Of a get: that of the write which wrote the value. */
+  /** For a get, the revision of the value. */
   readonly revision: number;
   readonly version: number;
-  /** undefined: the key does not expire. */
+  /** Undefined if the key does not expire. */
   readonly ttlMs: number | undefined;
-  /** Of an increment. */
+  /** For an increment, the new counter value. */
   readonly count: Count | undefined;
 }
 
 export interface TransactionResult {
   /** Whether all conditions held. */
   readonly succeeded: boolean;
-  /** Of all that it changed. */
+  /** The revision shared by all of the transaction's writes. */
   readonly revision: number;
   readonly results: readonly StepResult[];
 }
 
-/** Fields of the messages. */
+/** Protobuf field numbers in the transaction message. */
 const OPS = 2;
 const ELSE_OPS = 3;
 const GET_TAG: number = opRule('get').tag;
 
-/** All values that the transactions of one batch answer with have so many bytes, at most. */
+/** Limit on the total size of the values that one batch's transactions return. */
 const BATCH_VALUE_BYTES_MAX: number = 2 * 1024 * 1024;
 const GETTING_WEIGHT: number =
   (BATCH_OPS_MAX * TRANSACTION_VALUE_BYTES_MAX) / BATCH_VALUE_BYTES_MAX;
 
-/** What is wrong with it, as a sentence that says how to mend it; undefined: nothing. */
+/** Returns a validation error, or undefined if the transaction is valid. */
 export function transactionError(transaction: Transaction): string | undefined {
   const { conditions, ops, elseOps } = transaction;
   if (conditions.length > TRANSACTION_CONDITIONS_MAX) return tooMany('conditions');
@@ -82,7 +82,8 @@ export function transactionError(transaction: Transaction): string | undefined {
     if (problem !== undefined) return problem;
     const written = list.filter(({ kind }) => isWrite(kind)).map(({ key }) => key);
     const twice = written.find((key, at) => written.indexOf(key) < at);
-    if (twice !== undefined) return `a transaction writes ${quoted(twice)} twice: once is allowed`;
+    if (twice !== undefined)
+      return `a transaction writes ${quoted(twice)} twice: each key may be written only once`;
   }
   const keys = [...conditions, ...ops, ...elseOps].map(({ key }) => key);
   const [first] = keys;
@@ -97,7 +98,7 @@ of a transaction the same {tag}, as in ${example}`;
 
 export function tooMany(what: 'conditions' | 'ops'): string {
   const max = what === 'ops' ? TRANSACTION_OPS_MAX : TRANSACTION_CONDITIONS_MAX;
-  return `a transaction has up to ${max} ${what}${what === 'ops' ? ' in each list' : ''}`;
+  return `a transaction may have at most ${max} ${what}${what === 'ops' ? ' in each list' : ''}`;
 }
 
 function errorOf(condition: KeyCondition): string | undefined {
@@ -105,19 +106,22 @@ function errorOf(condition: KeyCondition): string | undefined {
   const refusal = validateKey(key);
   if (refusal !== undefined) return `a condition: ${refusal.message}`;
   if ([exists, revision, value, version].every((stated) => stated === undefined)) {
-    return `the condition of ${quoted(key)} states none of exists, revision, version and value`;
+    return `the condition of ${quoted(key)} must set exists, revision, version or value`;
   }
   const isNumber = [revision ?? 0, version ?? 0].every((at) => Number.isSafeInteger(at) && at >= 0);
-  return isNumber ? undefined : `revision and version of ${quoted(key)} are integers from 0`;
+  return isNumber
+    ? undefined
+    : `revision and version of ${quoted(key)} must be non-negative integers`;
 }
 
 function stepErrorOf(op: Op): string | undefined {
   const { kind, ifAbsent, ifPresent, ifRevision } = op;
-  if (!opRule(kind).isStep) return `a transaction does not take ${kind}`;
-  if (op.returnPrevious) return `a ${kind} in a transaction does not return what was there: get it`;
+  if (!opRule(kind).isStep) return `${kind} is not allowed in a transaction`;
+  if (op.returnPrevious)
+    return `a ${kind} in a transaction cannot return the previous value: add a get before it`;
   if (op.lock) return 'a set in a transaction cannot take a lock';
   const isConditional = ifAbsent || ifPresent || ifRevision > 0;
-  return isConditional ? `a ${kind} in a transaction has no conditions of its own` : undefined;
+  return isConditional ? `a ${kind} in a transaction cannot have its own conditions` : undefined;
 }
 
 export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Uint8Array {
@@ -127,7 +131,7 @@ export function encodeTransaction({ conditions, ops, elseOps }: Transaction): Ui
   for (const [field, list] of [[OPS, ops] as const, [ELSE_OPS, elseOps] as const]) {
     for (const op of list) {
       encoder.add(op);
-      // With its length before it an op is what a field of this type holds.
+      // The encoder prefixes the op with its length, so it can be read back as a `bytes` field.
       const reader = new WireReader(encoder.finish(undefined));
       writer.bytesAlways(field, reader.view());
       encoder.reset();
@@ -148,9 +152,9 @@ function writeCondition(writer: WireWriter, condition: KeyCondition): void {
 }
 
 /**
- * As how many ops it counts where those of a batch or of an entry are bounded: a transaction as
- * what is in it, and what answers with values as so many that all answers of a batch are one
- * message.
+ * Returns how much an op counts against the per-batch and per-entry op limits. A transaction counts
+ * its conditions and ops. An op that returns values counts enough extra that the batch's response
+ * always fits in one message.
  */
 export function opWeight({ kind, returnPrevious, value }: Op): number {
   if (returnPrevious) return BATCH_OPS_MAX / PREVIOUS_OPS_MAX;
@@ -166,7 +170,7 @@ export function opWeight({ kind, returnPrevious, value }: Op): number {
   return hasGet ? Math.max(steps, GETTING_WEIGHT) : steps;
 }
 
-/** In memory of its own: sessions remember it. */
+/** The result gets its own buffer, because the session caches it. */
 export function encodeTransactionResult(result: TransactionResult): Uint8Array {
   const writer = new WireWriter(256);
   writer.bool(1, result.succeeded);
@@ -185,7 +189,7 @@ export function encodeTransactionResult(result: TransactionResult): Uint8Array {
   return ownedBytes(writer.finish());
 }
 
-/** Values are views. Throws a CodecError for bytes that are none. */
+/** Values are views into `bytes`. Throws a CodecError on malformed input. */
 export function decodeTransactionResult(bytes: Uint8Array): TransactionResult {
   const reader = new WireReader(bytes);
   const results: StepResult[] = [];

@@ -1,15 +1,15 @@
-/** What watches ask for and are told, as bytes inside ops, results and streams (R23). */
+/** Codec of watch requests and change events, which are carried in ops, results and streams. */
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX } from '../limits.js';
 import { createReader, createWriter } from '../wire/wire.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
 
-/** A place between two changes of a group: the same on all replicas. */
+/** A position in a group's sequence of changes. It is the same on all replicas. */
 export interface ChangePosition {
-  /** Everything before this revision is behind it, */
+  /** All changes with a lower revision come before the position. */
   readonly revision: number;
-  /** and so many changes of this one. */
+  /** The number of changes of `revision` that come before the position. */
   readonly ordinal: number;
 }
 
@@ -17,67 +17,68 @@ export interface GroupPosition extends ChangePosition {
   readonly group: number;
 }
 
-/** Why a value is there, or is there no more. */
 export type ChangeKind = 'set' | 'delete' | 'expire' | 'evict' | 'clear' | 'invalidate';
 
 export interface Change extends ChangePosition {
   readonly kind: ChangeKind;
   readonly key: Uint8Array;
-  /** What was written; of other changes it is empty, and what follows 0. */
+  /** The new value. Except for a set, it is empty and `version` is 0. */
   readonly value: Uint8Array;
   readonly version: number;
-  /** undefined: it does not expire. */
+  /** Undefined if the key does not expire. */
   readonly ttlMs: number | undefined;
-  /** Of the value that was there; 0: there was none. */
+  /** The revision of the previous value; 0 if the key did not exist. */
   readonly previousRevision: number;
   readonly previousValue: Uint8Array | undefined;
 }
 
-/** Compacted: nobody remembers them any more. Overflow: they were taken too slowly. */
+/**
+ * `compacted`: no replica has the missed changes any more. `overflow`: the watcher was too slow.
+ */
 export type GapReason = 'compacted' | 'overflow';
 
-/** Changes were missed. */
+/** Reports that the watcher missed changes in a group. */
 interface ChangeGap {
   readonly group: number;
   readonly reason: GapReason;
 }
 
-/** What comes on a watch at once. */
+/** One message on a watch stream. */
 export interface WatchPart {
-  /** In order, of one group. */
+  /** In order, and all from one group. */
   readonly changes: readonly Change[];
-  /** Where groups stand behind them. */
+  /** The positions from which to resume after these changes. */
   readonly positions: readonly GroupPosition[];
-  /** Before the changes. */
+  /** A gap that precedes these changes. */
   readonly gap: ChangeGap | undefined;
 }
 
-/** Which keys that begin alike are watched. */
+/** Narrows the keys that are watched under a prefix. */
 export interface WatchedRange {
-  /** Only the key that is the prefix. */
+  /** Watch only the key that equals the prefix. */
   readonly isKey?: boolean | undefined;
   readonly start?: string | undefined;
   readonly end?: string | undefined;
 }
 
-/** What a node asks another one, or itself. */
+/** The long-poll request for changes that a watching node sends to a local or remote replica. */
 export interface ChangesQuery extends WatchedRange {
   readonly previousValues?: boolean | undefined;
-  /** undefined: only where the group stands. */
+  /** Return changes after this position. If undefined, return only the group's current position. */
   readonly after?: ChangePosition | undefined;
   /** How long to wait for a change. */
   readonly waitMs?: number | undefined;
-  /** Only to remember them from now on. */
+  /** Only start recording the range's changes; do not return any. */
   readonly keep?: boolean | undefined;
 }
 
 export interface WatchQuery extends WatchedRange {
-  /** With `isKey` the key. */
+  /** With `isKey`, the exact key. */
   readonly prefix: string;
   readonly previousValues: boolean;
-  /** Of groups that are not named the watch begins now. */
+  /** The positions to resume from. In groups that are not listed, the watch starts now. */
   readonly positions: readonly GroupPosition[];
-  /** The cluster that is meant; empty: any. */
+  /** The expected cluster id; empty accepts any cluster. */
   readonly clusterId?: string | undefined;
 }
 
@@ -86,7 +87,7 @@ const kinds: readonly ChangeKind[] = [
   ...(['clear', 'invalidate'] as const),
 ];
 const reasons: readonly GapReason[] = ['compacted', 'overflow'];
-/** What a change takes beside its bytes, at most. */
+/** Upper bound on a change's encoded size, excluding its key and values. */
 const CHANGE_FRAMING_BYTES = 80;
 const nothing: Uint8Array = new Uint8Array(0);
 
@@ -108,7 +109,7 @@ export function encodeChangesQuery(query: ChangesQuery): Uint8Array {
   return writer.finish();
 }
 
-/** Throws a CodecError; fields that this release does not know are skipped. */
+/** Skips unknown fields. Throws a CodecError on malformed input. */
 export function decodeChangesQuery(bytes: Uint8Array): ChangesQuery {
   const reader = createReader(bytes);
   let [start, end] = ['', ''];
@@ -141,7 +142,7 @@ export function encodeWatchQuery(query: WatchQuery): Uint8Array {
   return writer.finish();
 }
 
-/** Throws a CodecError; fields that this release does not know are skipped. */
+/** Skips unknown fields. Throws a CodecError on malformed input. */
 export function decodeWatchQuery(bytes: Uint8Array): WatchQuery {
   const reader = createReader(bytes);
   let [key, prefix, start, end, clusterId] = ['', '', '', '', ''];
@@ -159,7 +160,7 @@ export function decodeWatchQuery(bytes: Uint8Array): WatchQuery {
   }
   const isKey = key !== '';
   if (isKey && prefix + start + end !== '') {
-    throw new CodecError('a key is watched alone: without prefix, start and end');
+    throw new CodecError('a watch on one key cannot also set prefix, start or end');
   }
   return { isKey, prefix: isKey ? key : prefix, start, end, previousValues, positions, clusterId };
 }
@@ -179,7 +180,7 @@ export function encodeWatchPart({ changes, gap, positions }: WatchPart): Uint8Ar
   return writer.finish();
 }
 
-/** Throws a CodecError. Keys and values are views. */
+/** Keys and values are views into `bytes`. Throws a CodecError on malformed input. */
 export function decodeWatchPart(bytes: Uint8Array): WatchPart {
   const reader = createReader(bytes);
   const changes: Change[] = [];
@@ -217,7 +218,7 @@ function readChange(reader: WireReader): Change {
   let previousValue: Uint8Array | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    // Of a newer node's kind this release knows one thing: what was there holds no more.
+    // Treat an unknown kind from a newer node as a delete: the old value is no longer valid.
     if (tag === 0x08) kind = kinds[reader.uint() - 1] ?? 'delete';
     else if (tag === 0x12) key = reader.view();
     else if (tag === 0x1a) value = reader.view();
@@ -270,12 +271,12 @@ function readGap(reader: WireReader): ChangeGap {
 
 const POSITION = /^(0|[1-9][0-9]{0,9})\.([1-9][0-9]{0,15})\.(0|[1-9][0-9]{0,9})$/;
 
-/** The positions of one watch as one word, for people and for `Last-Event-ID`. */
+/** Formats a watch's positions as one resume token, for display and for `Last-Event-ID`. */
 export function positionsText(positions: Iterable<GroupPosition>): string {
   return Array.from(positions, (one) => `${one.group}.${one.revision}.${one.ordinal}`).join('_');
 }
 
-/** undefined: the text is none of `positionsText`. */
+/** Parses the output of `positionsText`. Returns undefined for any other text. */
 export function positionsIn(text: string): readonly GroupPosition[] | undefined {
   const positions: GroupPosition[] = [];
   for (const part of text.split('_')) {

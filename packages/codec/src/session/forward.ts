@@ -1,4 +1,7 @@
-/** Messages of the nodes' Forward stream (R30): the same bodies, with who asked. */
+/**
+ * Codec of the Forward stream, on which a node relays client requests to the leader. It carries the
+ * Session stream's message bodies together with the client's identity.
+ */
 
 import { CodecError } from '../errors.js';
 import type {
@@ -36,14 +39,14 @@ import {
   writeWriteAnswer,
 } from './response-bodies.js';
 
-/** Who a call comes from, as the node that the caller reached tells. */
+/** The client behind a request, as reported by the node that the client connected to. */
 export interface Origin {
   readonly principal: string;
-  /** The connection's other end as `address:port`; empty: a node asks by itself. */
+  /** The client's `address:port`; empty for a node's own requests. */
   readonly address: string;
-  /** Id of the node that forwarded the call; known where it arrives, not part of the message. */
+  /** Id of the forwarding node. It is set by the receiver and is not part of the message. */
   readonly via?: string;
-  /** The part of the address that tells an anonymous caller apart; found once, where it arrives. */
+  /** The part of `address` that identifies an anonymous client. The receiver computes it once. */
   readonly network?: string;
 }
 
@@ -67,7 +70,7 @@ export interface ForwardedClose {
   readonly close: CloseSession;
   readonly origin: Origin;
 }
-/** hello and admin are rare: their encoded bodies (PeerHello, ForwardedAdmin) pass as they are. */
+/** `hello` (PeerHello) and `admin` (ForwardedAdmin) are rare, so their bodies stay encoded here. */
 export type ForwardRequest =
   | { readonly kind: 'hello'; readonly hello: Uint8Array }
   | ForwardedWrite
@@ -76,7 +79,7 @@ export type ForwardRequest =
   | ForwardedClose
   | { readonly kind: 'admin'; readonly admin: Uint8Array };
 
-/** admin: an encoded ForwardedAdminAnswer. */
+/** `admin` holds an encoded ForwardedAdminAnswer. */
 export type ForwardResponse =
   | { readonly kind: 'hello'; readonly hello: Uint8Array }
   | WriteAnswer
@@ -132,7 +135,7 @@ function encodeOpaque(field: number, body: Uint8Array): Uint8Array {
   return writer.finish();
 }
 
-/** A forwarded body is field 1 of its message; who asked, fields 2 and 3. */
+/** Writes the request body as field 1, and the client's principal and address as fields 2 and 3. */
 function encodeForwarded(
   field: number,
   opsBytes: number,
@@ -151,12 +154,12 @@ function encodeForwarded(
   });
 }
 
-/** `ops` and opaque bodies are views on bytes. */
+/** `ops`, `hello` and `admin` are views into `bytes`. */
 export function decodeForwardRequest(bytes: Uint8Array): ForwardRequest {
   return decodeOneof(bytes, readRequestBody);
 }
 
-/** Values and opaque bodies are views on bytes. */
+/** Values, `hello` and `admin` are views into `bytes`. */
 export function decodeForwardResponse(bytes: Uint8Array): ForwardResponse {
   return decodeOneof(bytes, readResponseBody);
 }

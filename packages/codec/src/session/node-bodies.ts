@@ -1,4 +1,4 @@
-/** Bodies of what a node tells by itself on a Session stream. */
+/** Codec of the messages that a node pushes on a Session stream: its hello and leader hints. */
 import type { GroupLeader, Limits, ServerHello } from '../types.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';

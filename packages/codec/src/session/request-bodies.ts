@@ -1,4 +1,4 @@
-/** Bodies of what a client asks; SessionRequest and the nodes' ForwardRequest wrap them. */
+/** Codec of client request bodies, shared by SessionRequest and ForwardRequest. */
 import { Consistency } from '../code.js';
 import { CodecError } from '../errors.js';
 import type { ClientHello, CloseSession, OpenSession, ReadBatch, WriteBatch } from '../types.js';
@@ -7,7 +7,7 @@ import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
 import { TRACEPARENT_BYTES } from './traceparent.js';
 
-/** Bytes of a request beside its ops and principal, at most, framing included. */
+/** Upper bound on a request's encoded size, excluding its ops and principal. */
 export const REQUEST_BASE_BYTES_MAX = 160;
 
 export function writeClientHello(writer: WireWriter, hello: ClientHello): void {
@@ -32,7 +32,7 @@ export function readClientHello(reader: WireReader): ClientHello {
   return { kind: 'hello', protocolVersions, clusterId, clientName };
 }
 
-/** Its text is judged by who continues the trace; here only its length (R35). */
+/** Only the length is checked here. The tracing code validates the contents. */
 function readTraceparent(reader: WireReader): string | undefined {
   const text = reader.string();
   if (text.length > TRACEPARENT_BYTES) throw new CodecError('traceparent is too long');

@@ -1,4 +1,4 @@
-/** Bodies of answers to batches; SessionResponse and the nodes' ForwardResponse wrap them. */
+/** Codec of response bodies, shared by SessionResponse and ForwardResponse. */
 import { Code, Outcome } from '../code.js';
 import { CodecError } from '../errors.js';
 import { BATCH_OPS_MAX } from '../limits.js';
@@ -17,7 +17,7 @@ import { varintBytes } from '../wire/varint.js';
 import type { WireReader } from '../wire/wire-reader.js';
 import type { WireWriter } from '../wire/wire-writer.js';
 
-/** Bytes of an answer beside its texts and lists, at most, framing included. */
+/** Upper bound on a response's encoded size, excluding its strings and lists. */
 const RESPONSE_BASE_BYTES_MAX = 64;
 const EXCEPTION_BASE_BYTES_MAX = 80;
 
@@ -39,7 +39,7 @@ export function writeWriteAnswer(writer: WireWriter, answer: WriteAnswer): void 
   for (const exception of answer.exceptions) writeException(writer, 6, exception);
 }
 
-/** Answers and the snapshots that remember them have the same. */
+/** Writes a per-op result. Snapshots use the same encoding for cached responses. */
 export function writeException(writer: WireWriter, field: number, exception: OpException): void {
   const { index, code, message, revision, counted, previous, result } = exception;
   writer.begin(field, (previous?.value ?? result)?.length);
@@ -110,14 +110,14 @@ function readException(reader: WireReader, count: number): OpException {
   return telling({ index, code, message, revision }, { counted, previous, result });
 }
 
-/** Of an exception, in answers and in snapshots. */
+/** Parses the counter in a per-op result, from a response or a snapshot. */
 export function payloadOfCount(text: string): Count {
   const count = countOfText(text);
-  if (count === undefined) throw new CodecError('a count is no integer of 64 bits');
+  if (count === undefined) throw new CodecError('a counter is not a 64-bit integer');
   return count;
 }
 
-/** What is undefined is left out: most exceptions have none of it. */
+/** Attaches the defined payload fields to a per-op result. Most results have none. */
 export function telling(
   exception: OpException,
   {
@@ -131,7 +131,9 @@ export function telling(
   return { ...exception, ...told, ...(result && { result }) };
 }
 
-/** Bytes of one encoded ReadResult: exact, so that a value is written once, at its place. */
+/**
+ * Returns a ReadResult's exact encoded size, so that its value never has to be moved afterwards.
+ */
 function resultBytes(result: ReadResult): number {
   const { value, revision, version, ttlMs, code, message } = result;
   let bytes = result.found ? 2 : 0;
@@ -244,8 +246,8 @@ export function readSessionAnswer(reader: WireReader): SessionAnswer {
   return { kind: 'session', transmission, code, message, session };
 }
 
-/** A batch has no more ops than this, so neither has its answer (R35). */
+/** A response cannot have more results than a batch can have ops. */
 function checkCount(count: number): void {
   if (count === BATCH_OPS_MAX)
-    throw new CodecError(`an answer is for ${BATCH_OPS_MAX} ops at most`);
+    throw new CodecError(`a response has more than ${BATCH_OPS_MAX} results`);
 }

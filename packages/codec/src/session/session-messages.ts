@@ -1,6 +1,7 @@
 /**
- * Messages of the Session stream. Fields a newer peer added are skipped; everything malformed, a
- * message without a kind or with two, and numbers above 2^53 - 1 are a CodecError.
+ * Codec of the Session stream between client and node. Unknown fields from a newer peer are
+ * skipped. Malformed data, a message with no kind or several, and numbers above 2^53 - 1 throw a
+ * CodecError.
  */
 
 import type { SessionRequest, SessionResponse } from '../types.js';
@@ -36,7 +37,7 @@ import {
   writeWriteAnswer,
 } from './response-bodies.js';
 
-/** What a message without long parts takes; the writer grows when it is more. */
+/** Initial buffer size for small messages; the writer grows if necessary. */
 const SMALL_BYTES_HINT = 256;
 
 export function encodeSessionRequest(message: SessionRequest): Uint8Array {
@@ -69,12 +70,12 @@ export function encodeSessionResponse(message: SessionResponse): Uint8Array {
   }
 }
 
-/** `ops` is a view on bytes. */
+/** `ops` is a view into `bytes`. */
 export function decodeSessionRequest(bytes: Uint8Array): SessionRequest {
   return decodeOneof(bytes, readRequestBody);
 }
 
-/** Values are views on bytes. */
+/** Values are views into `bytes`. */
 export function decodeSessionResponse(bytes: Uint8Array): SessionResponse {
   return decodeOneof(bytes, readResponseBody);
 }

@@ -1,6 +1,6 @@
 /** W3C Trace Context, version 00: `00-<32 hex trace id>-<16 hex span id>-<2 hex flags>`. */
 
-/** Characters, and since all are ASCII bytes, of every valid one. */
+/** The length of every valid traceparent, which is ASCII. */
 export const TRACEPARENT_BYTES = 55;
 
 export interface TraceContext {
@@ -13,7 +13,7 @@ const pattern = /^00-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})$/;
 const noTrace = '0'.repeat(32);
 const noSpan = '0'.repeat(16);
 
-/** Undefined when it is not one of version 00: what cannot be read is ignored (section 3.2). */
+/** Returns undefined unless the text is valid in version 00 (W3C Trace Context, section 3.2). */
 export function parseTraceparent(text: string): TraceContext | undefined {
   if (text.length !== TRACEPARENT_BYTES) return undefined;
   const [, traceId = noTrace, spanId = noSpan, flags = '00'] = pattern.exec(text) ?? [];

@@ -1,8 +1,8 @@
 /**
- * The candidate that was probably meant, or undefined when nothing is close. Distance is
- * Levenshtein's, and two letters in the wrong order are one slip (`gte` is `get`); at most a third
- * of the word, and always one slip, may differ. Of equals the one that needs no other letters wins
- * (`--tll` is `--ttl`, not `--tls`); `del` is `delete`.
+ * Returns the candidate that the user probably meant, or undefined if none is close. Uses the edit
+ * distance, with a transposition as one edit (`gte` matches `get`), and allows up to a third of the
+ * word's length or at least one edit. Ties go to the candidate that needs no new letters (`--tll`
+ * matches `--ttl`, not `--tls`). A unique abbreviation also matches (`del`, `delete`).
  */
 export function nearest(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length > wordCharactersMax) return undefined;
@@ -21,7 +21,7 @@ export function nearest(word: string, candidates: Iterable<string>): string | un
   return best ?? begunBy(word.toLowerCase(), all);
 }
 
-/** The only candidate that goes on from the word. */
+/** Returns the candidate that starts with the word, if there is exactly one. */
 function begunBy(word: string, candidates: readonly string[]): string | undefined {
   if (word.length < abbreviationCharactersMin) return undefined;
   const longer = candidates.filter((candidate) => candidate.toLowerCase().startsWith(word));
@@ -30,10 +30,10 @@ function begunBy(word: string, candidates: readonly string[]): string | undefine
 
 const abbreviationCharactersMin = 3;
 
-/** The distance costs the product of the lengths; nobody means a name with so long a word. */
+/** Edit distance takes quadratic time, and a longer word cannot be a misspelled name. */
 const wordCharactersMax = 128;
 
-/** `; did you mean X?` or nothing. */
+/** Returns `; did you mean X?`, or '' if no candidate is close. */
 export function didYouMean(word: string, candidates: Iterable<string>): string {
   const candidate = nearest(word, candidates);
   return candidate === undefined ? '' : `; did you mean ${candidate}?`;

@@ -1,6 +1,6 @@
 /**
- * Enum values from peers that may be newer (R33): what this release does not know is read as the
- * value that promises least.
+ * Reads enum values from peers that may run a newer release. An unknown value maps to the safest
+ * known one.
  */
 import { Code, Consistency, Outcome } from '../code.js';
 import { codeOf } from '../names.js';

@@ -1,9 +1,9 @@
-/** Messages that are one oneof and nothing else: SessionRequest, ForwardResponse and so on. */
+/** Helpers for messages that consist of a single oneof, such as SessionRequest. */
 import { CodecError } from '../errors.js';
 import { WireReader } from './wire-reader.js';
 import { WireWriter } from './wire-writer.js';
 
-/** bytesMax: size of the result at most, for a single allocation. */
+/** `bytesMax` is an upper bound on the encoded size, so that one allocation suffices. */
 export function encodeOneof<T>(
   field: number,
   bytesMax: number,
@@ -17,7 +17,7 @@ export function encodeOneof<T>(
   return writer.finish();
 }
 
-/** Reads a message that is one oneof. `read` returns undefined for a tag it does not know. */
+/** `read` must return undefined for an unknown tag, which is then skipped. */
 export function decodeOneof<T>(
   bytes: Uint8Array,
   read: (reader: WireReader, tag: number) => T | undefined,
@@ -30,6 +30,6 @@ export function decodeOneof<T>(
     else if (result === undefined) result = body;
     else throw new CodecError('the message has more than one kind');
   }
-  if (result === undefined) throw new CodecError('the message has no kind this release knows');
+  if (result === undefined) throw new CodecError('the message kind is missing or unknown');
   return result;
 }

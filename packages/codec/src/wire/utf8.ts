@@ -1,12 +1,12 @@
 /**
- * UTF-8 without TextEncoder, TextDecoder or Buffer, which a pure package does not see (R12). Keys
- * are short and mostly ASCII: the loops below beat the native calls up to about 60 bytes.
+ * UTF-8 helpers that avoid TextEncoder, TextDecoder and Buffer, which a pure package cannot use.
+ * Keys are short and mostly ASCII, and these loops beat the native calls up to about 60 bytes.
  */
 import protobuf from 'protobufjs/minimal.js';
 
 const REPLACEMENT = 0xfffd;
 
-/** Bytes of the string in UTF-8; a lone surrogate counts as the three bytes of U+FFFD. */
+/** Returns the string's UTF-8 size. A lone surrogate counts as the three bytes of U+FFFD. */
 export function utf8Bytes(text: string): number {
   const { length } = text;
   let bytes = length;
@@ -16,7 +16,7 @@ export function utf8Bytes(text: string): number {
     if (unit < 0x800) {
       bytes += 1;
     } else if (isPairAt(text, index, unit)) {
-      bytes += 2; // Two units, four bytes.
+      bytes += 2; // A surrogate pair: two code units, four bytes.
       index++;
     } else {
       bytes += 2;
@@ -25,7 +25,7 @@ export function utf8Bytes(text: string): number {
   return bytes;
 }
 
-/** False when a surrogate stands alone: such a string has no UTF-8 form. */
+/** Returns false if the string has a lone surrogate, which UTF-8 cannot represent. */
 export function isWellFormed(text: string): boolean {
   const { length } = text;
   for (let index = 0; index < length; index++) {
@@ -53,7 +53,7 @@ export function writeUtf8(text: string, bytes: Uint8Array, pos: number): number 
   return at;
 }
 
-/** Writes a string that is ASCII; -1, and the bytes from pos on are of no use, when it is not. */
+/** Writes an ASCII string. Returns -1, leaving garbage from `pos` on, if it is not ASCII. */
 export function writeAscii(text: string, bytes: Uint8Array, pos: number): number {
   const { length } = text;
   let units = 0;
@@ -107,7 +107,7 @@ function areSequences(bytes: Uint8Array, start: number, end: number): boolean {
   return true;
 }
 
-/** Size of the well-formed sequence of two to four bytes at pos; 0 when there is none. */
+/** Returns the size of the multi-byte sequence at `pos` (2 to 4), or 0 if it is malformed. */
 function sequenceBytes(bytes: Uint8Array, pos: number, end: number): number {
   const lead = bytes[pos]!;
   const size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
@@ -122,14 +122,14 @@ function sequenceBytes(bytes: Uint8Array, pos: number, end: number): number {
   return size;
 }
 
-/** The string that lies there; check isUtf8 first. */
+/** Decodes a byte range without validating it; call `isUtf8` first. */
 export function textAt(bytes: Uint8Array, start: number, end: number): string {
   return protobuf.util.utf8.read(bytes, start, end);
 }
 
 /**
- * Turns bytes into strings. protobufjs reads a Buffer's bytes natively, which for a key costs a
- * third of any loop; it wants a length prefix before them, as every string on the wire has.
+ * Decodes length-prefixed strings with protobufjs, which reads a Buffer natively. For a typical key
+ * that is three times as fast as a JavaScript loop.
  */
 export class StringReader {
   readonly #reader: protobuf.Reader;
@@ -138,7 +138,7 @@ export class StringReader {
     this.#reader = protobuf.Reader.create(bytes);
   }
 
-  /** prefix: where the string's length varint is. Check bounds and isUtf8 first. */
+  /** `prefix` is the offset of the string's length varint. Check bounds and `isUtf8` first. */
   read(prefix: number): string {
     this.#reader.pos = prefix;
     return this.#reader.string();

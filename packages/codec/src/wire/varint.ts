@@ -4,7 +4,7 @@ import { type Count, countFrom } from '../ops/counter.js';
 const VARINT_BYTES_MAX = 10;
 const TWO_POWER_28 = 2 ** 28;
 
-/** Bytes of the varint of an integer from 0 to 2^53 - 1. */
+/** Returns the varint size of an integer from 0 to 2^53 - 1. */
 export function varintBytes(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -37,15 +37,15 @@ function writeLongVarint(value: number, bytes: Uint8Array, pos: number): number 
   return at;
 }
 
-/** A position in bytes; readers of varints move it. */
+/** A position in a buffer, which the read functions advance. */
 export interface Cursor {
   readonly bytes: Uint8Array;
   pos: number;
 }
 
 /**
- * Reads a varint that ends before `end`. Returns -1 when it is cut off, has more than ten bytes
- * or exceeds 2^53 - 1; the position is then of no use. Padded forms are as good as short ones.
+ * Reads a varint that ends before `end`, accepting padded encodings. Returns -1, with `pos`
+ * unspecified, if it is truncated, longer than ten bytes or above 2^53 - 1.
  */
 export function readVarint(cursor: Cursor, end: number): number {
   const { pos } = cursor;
@@ -59,7 +59,7 @@ function readLongVarint(cursor: Cursor, end: number): number {
   const { bytes, pos } = cursor;
   let at = pos;
   let value = 0;
-  // Nearly all end here, and need no floats.
+  // Fast path: up to 28 bits need only integer arithmetic.
   for (let shift = 0; shift < 28 && at < end; shift += 7) {
     const byte = bytes[at++]!;
     value |= (byte & 0x7f) << shift;
@@ -70,7 +70,7 @@ function readLongVarint(cursor: Cursor, end: number): number {
   const last = Math.min(end, pos + VARINT_BYTES_MAX);
   for (let scale = TWO_POWER_28; at < last; scale *= 128) {
     const byte = bytes[at++]!;
-    // Exact: once a sum passes 2^53 - 1 it never comes back below.
+    // The overflow check is reliable: rounding cannot bring a sum above 2^53 - 1 back below it.
     value += (byte & 0x7f) * scale;
     if (value > INTEGER_MAX) return -1;
     if (byte >= 0x80) continue;
@@ -90,7 +90,7 @@ export function writeInt64(value: Count, bytes: Uint8Array, pos: number): number
     bytes[at++] = Number(rest);
     return at;
   }
-  // Its bits are the opposite of those of the number below its size.
+  // In two's complement, a negative value is the bitwise inverse of `-1 - value`.
   for (let rest = -1 - value; at < pos + VARINT_BYTES_MAX - 1; rest = Math.floor(rest / 128)) {
     bytes[at++] = 0xff - (rest % 128);
   }
@@ -98,7 +98,7 @@ export function writeInt64(value: Count, bytes: Uint8Array, pos: number): number
   return at;
 }
 
-/** Reads an int64 that ends before `end`; undefined: it is cut off, or has more than ten bytes. */
+/** Reads an int64 that ends before `end`. Returns undefined if it is truncated or too long. */
 export function readInt64(cursor: Cursor, end: number): Count | undefined {
   const { bytes, pos } = cursor;
   const value = readVarint(cursor, end);
@@ -111,7 +111,7 @@ export function readInt64(cursor: Cursor, end: number): Count | undefined {
   if (last === pos + VARINT_BYTES_MAX - 1 && bytes[last] === 1) {
     let opposite = 0;
     for (let at = last - 1; at >= pos; at--) opposite = opposite * 128 + (0xff - bytes[at]!);
-    // Exact: once it passes 2^53 - 1 it never comes back below.
+    // The range check is reliable: rounding cannot bring a sum above 2^53 - 1 back below it.
     if (opposite < INTEGER_MAX) return -1 - opposite;
   }
   let exact = 0n;
@@ -122,8 +122,8 @@ export function readInt64(cursor: Cursor, end: number): Count | undefined {
 const LENGTH_BYTES_MAX = 5;
 
 /**
- * Reads the length of something that ends by `end`. Returns -1 when it does not fit, or when the
- * length itself has more than five bytes.
+ * Reads a length prefix. Returns -1 if the contents would extend past `end`, or if the prefix is
+ * longer than five bytes.
  */
 export function readLength(cursor: Cursor, end: number): number {
   const start = cursor.pos;

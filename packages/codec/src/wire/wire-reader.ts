@@ -7,14 +7,14 @@ import { type Cursor, readInt64, readLength, readVarint } from './varint.js';
 export const UINT32_MAX = 0xffffffff;
 
 /**
- * Reads protobuf fields, strictly: whatever is cut off, out of range or not UTF-8 is a CodecError.
+ * Strict protobuf reader. Throws a CodecError on truncated, out-of-range or non-UTF-8 data.
  *
  *     for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
  *       if (tag === 0x08) group = reader.uint32();
  *       else reader.skip(tag);
  *     }
  *
- * A tag is `field * 8 + wire type`. What `bytes` returns is a view.
+ * A tag is `field * 8 + wire type`. Nothing is copied out of the input buffer.
  */
 export class WireReader implements Cursor {
   readonly bytes: Uint8Array;
@@ -22,7 +22,6 @@ export class WireReader implements Cursor {
   #end: number;
   #strings: StringReader | undefined;
 
-  /** Of a message that is all of the bytes, or a part of them. */
   constructor(bytes: Uint8Array, start: number = 0, end: number = bytes.length) {
     this.bytes = bytes;
     this.pos = start;
@@ -52,7 +51,7 @@ export class WireReader implements Cursor {
 
   uint32(): number {
     const value = this.uint();
-    if (value > UINT32_MAX) throw new CodecError(`${value} is no uint32`);
+    if (value > UINT32_MAX) throw new CodecError(`${value} does not fit in a uint32`);
     return value;
   }
 
@@ -67,13 +66,13 @@ export class WireReader implements Cursor {
     return (low | (bytes[pos + 3]! << 24)) >>> 0;
   }
 
-  /** A `bytes` field, as a view. */
+  /** Reads a `bytes` field as a view, without copying. */
   view(): Uint8Array {
     const start = this.start();
     return this.bytes.subarray(start, this.pos);
   }
 
-  /** Where the content of a `bytes` field begins; it ends at `pos`. */
+  /** Skips a `bytes` field and returns the offset of its contents, which end at the new `pos`. */
   start(): number {
     const length = this.#length();
     this.pos += length;
@@ -87,7 +86,7 @@ export class WireReader implements Cursor {
     return this.#strings.read(prefix);
   }
 
-  /** A `string` field, where it lies. */
+  /** Reads a `string` field as offsets, without decoding it. */
   key(): KeySpan {
     return { bytes: this.bytes, keyStart: this.#textStart(), keyEnd: this.pos };
   }
@@ -99,7 +98,7 @@ export class WireReader implements Cursor {
     this.leave(outer);
   }
 
-  /** Enters the message that follows; hand the result to `leave` after its last field. */
+  /** Enters a nested message. Pass the result to `leave` after reading its last field. */
   enter(): number {
     const length = this.#length();
     const outer = this.#end;
@@ -149,7 +148,7 @@ export class WireReader implements Cursor {
 
   #length(): number {
     const length = readLength(this, this.#end);
-    if (length < 0) throw new CodecError('a length exceeds what follows it');
+    if (length < 0) throw new CodecError('a length prefix exceeds the remaining bytes');
     return length;
   }
 
@@ -160,8 +159,8 @@ export class WireReader implements Cursor {
 }
 
 /**
- * For strict codecs: refuses a second occurrence of a singular field. Start with 0, keep what is
- * returned; fields 1 to 30.
+ * Rejects a repeated occurrence of a singular field. `seen` is a bit set: start with 0 and keep the
+ * returned value. Supports field numbers 1 to 30.
  */
 export function seenOnce(seen: number, tag: number): number {
   const bit = 1 << (tag >>> 3);

@@ -9,38 +9,38 @@ import { varintBytes, writeInt64, writeVarint } from './varint.js';
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 const FIXED32 = 5;
-/** A tag and a varint of the largest field number and value in use. */
+/** Upper bound on the size of a field's tag plus one varint. */
 const SCALAR_BYTES_MAX = 16;
 
 /**
- * Writes protobuf fields into one buffer. Methods that name a field leave it out at its proto3
- * default, so that the bytes equal what generated code writes. `finish` hands the buffer over:
- * the writer is of no use afterwards and nothing else refers to those bytes. Give the size in
- * advance where it is known; the buffer grows by doubling.
+ * Writes protobuf fields into one buffer. Fields at their proto3 default are omitted, so the output
+ * matches generated code. `finish` transfers the buffer to the caller, and the writer must not be
+ * used afterwards. The buffer grows by doubling, so pass a size hint if one is known.
  */
 export class WireWriter {
   #bytes: Uint8Array;
   #pos = 0;
-  /** Per open message: where its length is reserved, and how many bytes for it. */
+  /**
+   * For each open nested message: the offset of its length prefix and the bytes reserved for it.
+   */
   readonly #open: number[] = [];
 
   constructor(bytesHint: number) {
     this.#bytes = allocate(bytesHint);
   }
 
-  /** uint32, uint64, enum: integers from 0 to 2^53 - 1; left out when 0. */
+  /** Writes a uint32, uint64 or enum from 0 to 2^53 - 1. Omits 0. */
   uint(field: number, value: number): void {
     if (value !== 0) this.uintAlways(field, value);
   }
 
-  /** For `optional` fields, whose presence says something: written also when 0. */
+  /** Also writes 0, for `optional` fields whose presence matters. */
   uintAlways(field: number, value: number): void {
     this.#reserve(SCALAR_BYTES_MAX);
     this.#tag(field, VARINT);
     this.#varint(value);
   }
 
-  /** Written also when 0. */
   int64Always(field: number, value: Count): void {
     this.#reserve(SCALAR_BYTES_MAX);
     this.#tag(field, VARINT);
@@ -58,12 +58,12 @@ export class WireWriter {
     for (let shift = 0; shift < 32; shift += 8) this.#bytes[this.#pos++] = value >>> shift;
   }
 
-  /** A lone surrogate is written as U+FFFD; keys are checked before (validateKey). */
+  /** A lone surrogate is written as U+FFFD. `validateKey` has already rejected such keys. */
   string(field: number, value: string): void {
     if (value !== '') this.stringAlways(field, value);
   }
 
-  /** For `repeated` and `oneof` fields: written also when empty. */
+  /** Also writes the empty string, for `repeated` and `oneof` fields. */
   stringAlways(field: number, value: string): void {
     const size = utf8Bytes(value);
     this.#reserve(SCALAR_BYTES_MAX + size);
@@ -72,7 +72,7 @@ export class WireWriter {
     this.#pos = writeUtf8(value, this.#bytes, this.#pos);
   }
 
-  /** As `stringAlways`. Keys are short: a view for the native copy costs more than the loop. */
+  /** Like `stringAlways`. Keys are short, so a loop is cheaper than a view and a native copy. */
   keyAlways(field: number, { bytes, keyStart, keyEnd }: KeySpan): void {
     this.#reserve(SCALAR_BYTES_MAX + keyEnd - keyStart);
     this.#tag(field, LENGTH_DELIMITED);
@@ -83,12 +83,11 @@ export class WireWriter {
     this.#pos = to;
   }
 
-  /** Copies the value. */
   bytes(field: number, value: Uint8Array): void {
     if (value.length !== 0) this.bytesAlways(field, value);
   }
 
-  /** For `repeated` and `oneof` fields: written also when empty. */
+  /** Also writes an empty value, for `repeated` and `oneof` fields. */
   bytesAlways(field: number, value: Uint8Array): void {
     this.#reserve(SCALAR_BYTES_MAX + value.length);
     this.#tag(field, LENGTH_DELIMITED);
@@ -109,8 +108,8 @@ export class WireWriter {
   }
 
   /**
-   * Begins a message field; `end` closes it. A length of about bytesHint costs nothing; one whose
-   * varint has another size moves the message by a byte or more.
+   * Begins a nested message, which `end` closes. `bytesHint` sizes the length prefix; if the real
+   * length needs a different prefix size, `end` has to move the message.
    */
   begin(field: number, bytesHint = 0): void {
     this.#reserve(SCALAR_BYTES_MAX);
@@ -135,7 +134,6 @@ export class WireWriter {
     writeVarint(length, this.#bytes, at);
   }
 
-  /** Bytes written so far. */
   get length(): number {
     return this.#pos;
   }
@@ -150,7 +148,7 @@ export class WireWriter {
   }
 
   #varint(value: number): void {
-    // Also false for NaN and for -0.5; an integer outside the range would be written as another.
+    // The negated comparison also rejects NaN. A value out of range would be encoded incorrectly.
     if (!(value >= 0 && value <= INTEGER_MAX)) throw new CodecError(`${value} is out of range`);
     this.#pos = writeVarint(value, this.#bytes, this.#pos);
   }

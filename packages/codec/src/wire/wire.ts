@@ -1,4 +1,4 @@
-/** What other packages build their own strict codecs from. */
+/** Factories with which other packages build their own strict protobuf codecs. */
 import { WireReader } from './wire-reader.js';
 import { WireWriter } from './wire-writer.js';
 
@@ -8,7 +8,7 @@ export function createReader(bytes: Uint8Array, start?: number, end?: number): W
   return new WireReader(bytes, start, end);
 }
 
-/** bytesHint: size of the result where it is known, so that it is allocated once. */
+/** Pass the expected size as `bytesHint` to avoid growing the buffer. */
 export function createWriter(bytesHint: number = BYTES_HINT): WireWriter {
   return new WireWriter(bytesHint);
 }

@@ -1,4 +1,4 @@
-// validateAccessPolicy: every rule once, at its bound and beyond it.
+// Tests each rule of validateAccessPolicy, at its limit and just beyond it.
 import {
   ACCESS_BINDINGS_MAX,
   ACCESS_GRANTS_MAX,
@@ -47,7 +47,7 @@ function bound(principal: string): string | undefined {
 }
 
 describe('a policy', () => {
-  it('of what the rules allow is valid', () => {
+  it('is valid if it follows the rules', () => {
     holds(
       fc.property(policies, (policy) => {
         expect(validateAccessPolicy(policy)).toBeUndefined();
@@ -55,7 +55,7 @@ describe('a policy', () => {
     );
   });
 
-  it('has at most so many roles, grants, bindings and tokens', () => {
+  it('has a limited number of roles, grants, bindings and tokens', () => {
     const many = (count: number): AccessPolicy['roles'] =>
       Array.from({ length: count }, (_, at) => ({ name: `r${at}`, grants: [readAll] }));
     expect(errorOf({ roles: many(ACCESS_ROLES_MAX) })).toBeUndefined();
@@ -78,7 +78,7 @@ describe('a policy', () => {
     expect(errorOf({ tokens })).toContain('1025 tokens');
   });
 
-  it('is bounded in bytes', () => {
+  it('has a size limit', () => {
     const fat = Array.from({ length: 32 }, (_, role) => ({
       name: `r${role}`,
       grants: Array.from({ length: 16 }, (__, at): AccessGrant => {
@@ -91,7 +91,7 @@ describe('a policy', () => {
     expect(errorOf({ roles: fat.slice(2) })).toBeUndefined();
   });
 
-  it('of the largest size fits into the smallest entry', () => {
+  it('of maximum size fits in the smallest log entry', () => {
     const tokens = Array.from({ length: ACCESS_TOKENS_MAX }, (_, at) => {
       return { name: `${at}`.padStart(64, 't'), sha256: hash(at) };
     });
@@ -115,7 +115,7 @@ describe('a policy', () => {
     expect(decodeEntry(data).header.command).toEqual(command);
   });
 
-  it('names things with 1 to 64 of a few characters', () => {
+  it('requires names of 1 to 64 allowed characters', () => {
     for (const name of ['', 'a b', 'ä', 'a/b', 'x'.repeat(65)]) {
       expect(errorOf({ roles: [{ name, grants: [] }] })).toContain('1 to 64 of');
       expect(errorOf({ tokens: [{ name, sha256: hash(1) }] })).toContain('1 to 64 of');
@@ -123,7 +123,7 @@ describe('a policy', () => {
     expect(errorOf({ roles: [{ name: 'A.z_0-9', grants: [] }] })).toBeUndefined();
   });
 
-  it('grants known verbs on prefixes that keys can begin with', () => {
+  it('requires known verbs and valid key prefixes', () => {
     const granting = (grant: AccessGrant): string | undefined =>
       errorOf({ roles: [{ name: 'r', grants: [grant] }] });
     expect(granting({ verb: 'execute' as AccessVerb, prefix: '' })).toContain('read, write, admin');
@@ -132,7 +132,7 @@ describe('a policy', () => {
     expect(granting({ verb: 'read', prefix: 'é'.repeat(512) })).toBeUndefined();
   });
 
-  it('binds principals that there can be, by name or with one * at the end', () => {
+  it('binds valid principals, by name or with a trailing wildcard', () => {
     const good = ['anonymous', '*', 'client/app', 'client/*', 'token/ci-*', 'node/n1', 'admin/a'];
     expect(good.map(bound)).toEqual(good.map(() => undefined));
     const bad = ['', 'clients/app', 'client/', 'client', 'client/a*b', 'client/**', 'anonymous*'];
@@ -141,7 +141,7 @@ describe('a policy', () => {
     }
   });
 
-  it('refers to roles that exist and says nothing twice', () => {
+  it('must refer to existing roles and have no duplicates', () => {
     const binding = { principal: 'client/app', role: 'writer' };
     expect(errorOf({ roles, bindings: [binding] })).toContain('there is no role "writer"');
     const twice = { principal: 'client/app', role: 'reader' };
@@ -153,7 +153,7 @@ describe('a policy', () => {
     expect(errorOf({ tokens: [token, token] })).toBe('token ci is there twice');
   });
 
-  it('keeps hashes of tokens in one spelling, each of one principal', () => {
+  it('requires unique token hashes in lower-case hex', () => {
     for (const sha256 of ['', 'ab', hash(1).toUpperCase().replace('0', 'A'), 'g'.repeat(64)]) {
       expect(errorOf({ tokens: [{ name: 'ci', sha256 }] })).toContain('64 hex digits');
     }

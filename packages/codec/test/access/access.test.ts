@@ -1,5 +1,5 @@
-// Rights (R40): the compiled form against a model that looks at every grant of every role, and the
-// named cases of the rules that AccessPolicy states.
+// Compares compiled permissions with a naive model that checks every grant, and tests the special
+// cases documented on AccessPolicy.
 import {
   AccessChecks,
   type AccessGrant,
@@ -18,7 +18,7 @@ import { holds } from '../support/holds.js';
 const targets = fc.string({ unit: fc.constantFrom('a', 'b', 'é', '𝄞'), maxLength: 4 });
 const rights = fc.constantFrom<AccessPermission>('read', 'write', 'admin', 'node');
 
-/** The rules as AccessPolicy states them, one after the other. */
+/** A direct implementation of the rules documented on AccessPolicy. */
 function expected(
   policy: AccessPolicy,
   principal: string,
@@ -55,8 +55,8 @@ function policyOf(principal: string, ...grants: readonly AccessGrant[]): AccessP
   };
 }
 
-describe('rights', () => {
-  it('are those of a model that looks at every grant', () => {
+describe('permissions', () => {
+  it('match a model that checks every grant', () => {
     holds(
       fc.property(
         policies,
@@ -73,7 +73,7 @@ describe('rights', () => {
     );
   });
 
-  it('follow the policy that is asked about, also when it comes back', () => {
+  it('follow a policy change, also back to an earlier policy', () => {
     const checks = new AccessChecks(true);
     holds(
       fc.property(fc.array(policies, { minLength: 1, maxLength: 3 }), principals, (list, who) => {
@@ -87,7 +87,7 @@ describe('rights', () => {
     );
   });
 
-  it('stay right for more principals than are kept compiled', () => {
+  it('stay correct with more principals than the cache holds', () => {
     const checks = new AccessChecks(true);
     const policy = policyOf('client/c7*', { verb: 'write', prefix: 'x' });
     for (let at = 0; at < 3000; at++) {
@@ -96,7 +96,7 @@ describe('rights', () => {
     }
   });
 
-  it('let everybody read and write under an open policy, and only admins more with TLS', () => {
+  it('under an open policy allow data access, with TLS admin only to admins', () => {
     for (const right of ['read', 'write'] as const) {
       expect(allows(openPolicy, 'anonymous', right, 'k', true)).toBe(true);
     }
@@ -114,13 +114,13 @@ describe('rights', () => {
     expect([mayRead(''), mayRead('users'), mayRead('v')]).toEqual([false, false, false]);
   });
 
-  it('of a token end when the token is no longer in the policy', () => {
+  it('of a token end when it is removed from the policy', () => {
     const policy = policyOf('token/*', { verb: 'read', prefix: '' });
     expect(allows(policy, 'token/ci', 'read', 'k', true)).toBe(true);
     expect(allows(policy, 'token/gone', 'read', 'k', true)).toBe(false);
   });
 
-  it('of nodes are theirs whatever the policy says, and anybody’s without TLS', () => {
+  it('for peer calls belong to nodes, and to everyone without TLS', () => {
     const policy = policyOf('client/app', { verb: 'read', prefix: '' });
     expect(allows(policy, 'node/n1', 'node', '', true)).toBe(true);
     expect(allows(policy, 'client/app', 'node', '', true)).toBe(false);
@@ -140,8 +140,8 @@ describe('rights', () => {
   });
 });
 
-describe('a missing right', () => {
-  it('is named with its key or prefix, cut when it is long', () => {
+describe('a missing permission', () => {
+  it('is described with its key or prefix, truncated if long', () => {
     expect(missingPermission('write', 'key', 'user:1')).toBe('write on key "user:1"');
     expect(missingPermission('read', 'prefix', 'user:')).toBe('read on prefix "user:"');
     expect(missingPermission('read', 'prefix', '')).toBe('read on every key');

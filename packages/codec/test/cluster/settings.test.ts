@@ -1,5 +1,5 @@
-// Goal: one table says all about the replicated settings, and what clusters wrote with the releases
-// before it still means the same. Bytes are those of the release that had no table.
+// Checks that the settings table stays compatible with data written by earlier releases. The golden
+// bytes come from a release that predates the table.
 import { Buffer } from 'node:buffer';
 import { describe, expect, it } from '@jest/globals';
 import {
@@ -30,21 +30,21 @@ const changes: SettingsChanges = {
   sessionIdleMs: 2 ** 33 + 1,
 };
 
-describe('a change of settings', () => {
-  it('has the bytes that it always had', () => {
+describe('a settings change', () => {
+  it('encodes to the same bytes as in earlier releases', () => {
     const payload = decodeEntry(Buffer.from(written, 'hex'));
     expect(payload.header.command).toEqual({ kind: 'changeSettings', changes, revision: 3 });
     expect(Buffer.from(encodeEntry(payload)).toString('hex')).toBe(written);
   });
 
-  it('to a choice that is not known is refused by its name', () => {
+  it('to an unknown choice is rejected, naming the setting', () => {
     const unknown = Buffer.from(written.replace('1802', '1803'), 'hex');
     expect(() => decodeEntry(unknown)).toThrow('SettingsChanges: eviction is 3');
   });
 });
 
-describe('the table of settings', () => {
-  it('has fields and keys of their own, and starts with what one may ask for', () => {
+describe('the settings table', () => {
+  it('has unique fields and keys, and defaults that are valid requests', () => {
     const snapshotFields = settingNames.map((name) => {
       return settingRules[name].snapshotField ?? settingRules[name].field;
     });
@@ -54,7 +54,7 @@ describe('the table of settings', () => {
     expect(validateSettings(initialSettings)).toBeUndefined();
   });
 
-  it('reads a setting that came later as 0 where it is absent (R12)', () => {
+  it('reads a later addition as 0 when it is absent', () => {
     for (const name of settingNames) {
       const rule: SettingRule = settingRules[name];
       const { format = 1 } = rule;
@@ -63,7 +63,7 @@ describe('the table of settings', () => {
     }
   });
 
-  it('gives an entry the oldest format that has what is changed', () => {
+  it('gives an entry the oldest format that supports the change', () => {
     const formatOf = (stated: SettingsChanges): number =>
       formatVersionOf({ kind: 'changeSettings', changes: stated, revision: 0 });
     expect([formatOf({}), formatOf({ entriesMax: 1 }), formatOf(changes)]).toEqual([1, 1, 1]);
@@ -71,19 +71,19 @@ describe('the table of settings', () => {
     expect(formatOf({ reads: 'lease' })).toBe(6);
   });
 
-  it('knows no third choice of two', () => {
+  it('rejects an unknown choice', () => {
     const numbers = { ...initialSettings, eviction: 3, reads: 1, autoSplit: 1, ttlAfterRestart: 1 };
     expect(() => settingsFrom(numbers)).toThrow('eviction is 3, a choice that this release does');
     expect(settingsFrom({ ...numbers, eviction: 0 }).eviction).toBe('lru');
   });
 });
 
-describe('what may be asked for', () => {
+describe('a requested setting', () => {
   it.each([
     ['sessionsMax', 64, 65_536],
     ['sessionBytesMax', 1024 * 1024, 1024 * 1024 * 1024],
     ['sessionIdleMs', 60_000, 86_400_000],
-  ] as const)('%s is refused where it would stop writes', (name, min, max) => {
+  ] as const)('%s is rejected if it would block writes', (name, min, max) => {
     for (const value of [min, max]) {
       expect(askedError({ [name]: value })).toBeUndefined();
     }
@@ -96,8 +96,8 @@ describe('what may be asked for', () => {
     expect(askedError({ ...initialSettings, ...own })).toBeUndefined();
   });
 
-  it('leaves out what the cluster sets itself', () => {
-    const message = 'cluster.groups_per_node follows from where the groups are: leave it out';
+  it('is rejected if the cluster manages it', () => {
+    const message = 'cluster.groups_per_node is derived from replica placement and cannot be set';
     expect(askedError({ groupsPerNode: 3 })).toBe(message);
   });
 });

@@ -1,4 +1,4 @@
-// The hash, the tag rule and these vectors are public protocol (R24): a change breaks every client.
+// The hash, the hash tag rule and these vectors are public protocol: a change breaks every client.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
@@ -52,7 +52,7 @@ describe('the vectors of docs/guarantees.md', () => {
   const rows = section.split('\n').filter((line) => line.startsWith('| `'));
   const vectors = rows.map((row) => row.replaceAll('`', '').slice(2, -2).split(' | '));
 
-  it('are there', () => {
+  it('exist', () => {
     expect(vectors.length).toBeGreaterThanOrEqual(17);
   });
 
@@ -64,8 +64,8 @@ describe('the vectors of docs/guarantees.md', () => {
   });
 });
 
-describe('slotOfKey (R24)', () => {
-  it('is the hash of the UTF-8 of the tag, whatever the key', () => {
+describe('slotOfKey', () => {
+  it('hashes the UTF-8 of any key’s hash tag', () => {
     const latin1 = fc.array(fc.nat(0xff)).map((codes) => String.fromCharCode(...codes));
     const key = fc.oneof(
       fc.string({ unit: 'binary' }),
@@ -93,7 +93,7 @@ describe('groups', () => {
     expect([groups[0], groups.at(-1)]).toEqual([1, groupCount - 1]);
   });
 
-  it('take keys by their slot', () => {
+  it('own keys by slot', () => {
     expect(groupOfKey('a', 1)).toBe(0);
     expect(groupOfKey('a', 3)).toBe(groupOfSlot(slotOfKey('a'), 3));
     expect(groupOfKey('{t}1', 1024)).toBe(groupOfKey('{t}2', 1024));

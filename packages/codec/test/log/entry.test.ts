@@ -88,13 +88,13 @@ function commandCase(command: EntryCommand): GeneratedHeader['command'] {
   }
 }
 
-/** Where their bytes lie says nothing. */
+/** Converts hints to strings, so that comparisons ignore their buffer offsets. */
 function withHintsAsText({ header, batches }: EntryPayload): object {
   return { header: { ...header, recencyHints: header.recencyHints.map(keyText) }, batches };
 }
 
 describe('an entry', () => {
-  it('has the bytes of generated code, both ways', () => {
+  it('encodes and decodes like generated code', () => {
     holds(
       fc.property(entryPayload, (payload) => {
         const expected = Generated.encode(generated(payload)).finish();
@@ -119,7 +119,7 @@ describe('an entry', () => {
     expect(Buffer.from(decodeEntry(data).batches[0]!).toString()).toBe('abc');
   });
 
-  it('gives batches as views', () => {
+  it('returns batches as views', () => {
     const data = encodeEntry({
       header: { ...plain, envelopes: [envelope] },
       batches: [new Uint8Array(5000)],
@@ -127,8 +127,8 @@ describe('an entry', () => {
     expect(decodeEntry(data).batches[0]?.buffer).toBe(data.buffer);
   });
 
-  // A decoder that reads damaged bytes as some other entry must read what generated code reads.
-  it('that is damaged is refused or means what it says', () => {
+  // If corrupt bytes still decode, the result must match what generated code reads.
+  it('that is corrupt is rejected or decodes like generated code', () => {
     holds(
       fc.property(entryPayload, damage, (payload, change) => {
         const data = change(encodeEntry(payload));
@@ -178,7 +178,7 @@ const update = {
 };
 const verdict = (index: number): { index: number; code: Code } => ({ index, code: Code.OK });
 
-describe('broken rules between the parts of an entry', () => {
+describe('an inconsistent entry', () => {
   const batch = new Uint8Array(3);
   it.each<readonly [string, EntryPayload]>([
     ['a batch without an envelope', { header: plain, batches: [batch] }],
@@ -258,7 +258,7 @@ describe('broken rules between the parts of an entry', () => {
 });
 
 describe('an entry of a newer format', () => {
-  it('is told by its format, not by the first field that is new', () => {
+  it('is rejected for its format version, not for an unknown field', () => {
     const header = [...numberField(1, FORMAT_VERSION + 1), ...numberField(99, 1)];
     const told = `format ${FORMAT_VERSION + 1} is newer than ${FORMAT_VERSION}`;
     expect(() => decodeEntry(bytesOf(bytesField(1, header)))).toThrow(told);
@@ -272,7 +272,7 @@ describe('malformed entries', () => {
     bytesOf(bytesField(1, [...version, ...bytesField(4, fields)]), bytesField(2, []));
   const commandOf = (field: number, body: readonly number[]): Uint8Array =>
     bytesOf(bytesField(1, [...version, ...bytesField(field, body)]));
-  it('are those below and not the one they are made from', () => {
+  it('are derived from a valid entry', () => {
     expect(decodeEntry(bytesOf(header)).header.formatVersion).toBe(FORMAT_VERSION);
     expect(decodeEntry(envelopeOf(...numberField(6, 1))).batches).toHaveLength(1);
   });

@@ -1,4 +1,4 @@
-// Goal: every replica reads the same step and the same count, or none (R12).
+// Every replica must decode an increment's arguments and a counter identically, or reject them.
 import {
   COUNT_MAX,
   COUNT_MIN,
@@ -22,8 +22,8 @@ import { holds } from '../support/holds.js';
 const most = Number.MAX_SAFE_INTEGER;
 const count = fc.oneof(fc.maxSafeInteger(), fc.constantFrom(-most, most, 0, -1));
 
-describe('a step', () => {
-  it('has the bytes of the generated message, and comes back', () => {
+describe('increment arguments', () => {
+  it('encode like generated code and round-trip', () => {
     const steps = fc.record(
       { by: count, initial: count, min: count, max: count, renewTtl: fc.constant(true) },
       { requiredKeys: [] },
@@ -40,7 +40,7 @@ describe('a step', () => {
     );
   });
 
-  it('is read from no other bytes', () => {
+  it('are rejected unless canonically encoded', () => {
     holds(
       fc.property(fc.uint8Array({ maxLength: 24 }), (bytes) => {
         const step = decodeStep(bytes);
@@ -51,7 +51,7 @@ describe('a step', () => {
     );
   });
 
-  it('counts in 64 bits when one of its numbers says so', () => {
+  it('select 64-bit mode if a number exceeds the safe range', () => {
     holds(
       fc.property(int64, int64, (by, initial) => {
         const isWide = typeof by === 'bigint' || typeof initial === 'bigint';
@@ -65,22 +65,22 @@ describe('a step', () => {
     expect(decodeStep(encodeStep({ by: 5n, min: -5n }))).toMatchObject({ min: -5, by: 5 });
   });
 
-  it('is read as any program writes it where a caller states it', () => {
+  it('from a client are accepted in any valid encoding', () => {
     const unknown = Uint8Array.of(0x08, 0x82, 0x80, 0x00, 0x72, 1, 7);
     expect([readStep(unknown), decodeStep(unknown)]).toEqual([{ by: 2 }, undefined]);
     expect(() => readStep(Uint8Array.of(0x08, 0xff))).toThrow('cut off');
   });
 
-  it('has integers that it can count with', () => {
-    expect(stepError({ by: 2n ** 63n })).toContain('by is an integer');
-    expect(stepError({ by: 0.5 })).toContain('by is an integer');
-    expect(stepError({ max: most + 1 })).toContain('max is an integer');
+  it('must be integers in range', () => {
+    expect(stepError({ by: 2n ** 63n })).toContain('by must be an integer');
+    expect(stepError({ by: 0.5 })).toContain('by must be an integer');
+    expect(stepError({ max: most + 1 })).toContain('max must be an integer');
     expect(stepError({ min: 2, max: 1 })).toBe('min is larger than max');
     expect(stepError({ by: -most, min: 0, max: 0 })).toBeUndefined();
   });
 });
 
-describe('a count', () => {
+describe('a counter', () => {
   it.each([
     ['0', 0],
     ['-7', -7],
@@ -97,7 +97,7 @@ describe('a count', () => {
   });
 });
 
-it('writes and reads an int64 as protobuf has it, whatever its size', () => {
+it('encodes and decodes any int64 like protobuf', () => {
   const edges = [0, -1, 127, 128, most, -most, 2n ** 53n, -(2n ** 53n), COUNT_MAX, COUNT_MIN];
   const check = (count: number | bigint): void => {
     const writer = createWriter();

@@ -1,4 +1,4 @@
-// R12: what the strict decoder refuses, case by case, and at which level.
+// What the strict decoder rejects, and whether it rejects the op or the whole batch.
 import {
   Code,
   CodecError,
@@ -111,29 +111,29 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
     set(key, bytesField(2, new Uint8Array(5200))),
     'TOO_LARGE: the op has 5211 bytes, more than 5120',
   ],
-  ['ttl_ms 0', set(key, numberField(3, 0)), 'INVALID_ARGUMENT: ttl_ms is no integer from 1'],
+  ['ttl_ms 0', set(key, numberField(3, 0)), 'INVALID_ARGUMENT: ttl_ms must be an integer from 1'],
   [
     'ttl_ms 2^53',
     set(key, numberField(3, 2n ** 53n)),
-    'INVALID_ARGUMENT: ttl_ms is no integer from 1 to 9007199254740991',
+    'INVALID_ARGUMENT: ttl_ms must be an integer from 1 to 9007199254740991',
   ],
   [
     'ttl_ms 2^64 - 1',
     set(key, numberField(3, 2n ** 64n - 1n)),
-    'INVALID_ARGUMENT: ttl_ms is no integer from 1',
+    'INVALID_ARGUMENT: ttl_ms must be an integer from 1',
   ],
   [
     'a varint of eleven bytes',
     set(key, [0x18, ...paddedVarint(5, 11)]),
-    'INVALID_ARGUMENT: ttl_ms is no integer from 1',
+    'INVALID_ARGUMENT: ttl_ms must be an integer from 1',
   ],
-  ['ttl_ms cut off', set(key, [0x18, 0x80]), 'INVALID_ARGUMENT: ttl_ms is no integer from 1'],
+  ['ttl_ms cut off', set(key, [0x18, 0x80]), 'INVALID_ARGUMENT: ttl_ms must be an integer from 1'],
   ['keep_ttl 2', set(key, numberField(4, 2)), 'INVALID_ARGUMENT: keep_ttl is neither 0 nor 1'],
   ['keep_ttl cut off', set(key, [0x20]), 'INVALID_ARGUMENT: keep_ttl is neither 0 nor 1'],
   [
     'ttl_ms together with keep_ttl',
     set(key, numberField(3, 5), numberField(4, 1)),
-    'INVALID_ARGUMENT: ttl_ms, keep_ttl and no_ttl exclude one another',
+    'INVALID_ARGUMENT: ttl_ms, keep_ttl and no_ttl are mutually exclusive',
   ],
   ['a delete without a key', bytesField(2, []), 'INVALID_ARGUMENT: the key is empty'],
   [
@@ -160,7 +160,7 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   [
     'a touch with ttl_ms and no_ttl',
     touch(key, numberField(3, 5), numberField(5, 1)),
-    'INVALID_ARGUMENT: ttl_ms, keep_ttl and no_ttl exclude one another',
+    'INVALID_ARGUMENT: ttl_ms, keep_ttl and no_ttl are mutually exclusive',
   ],
   [
     'a touch with a value',
@@ -174,7 +174,7 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   ],
 ];
 
-describe('a verdict for one op (R12)', () => {
+describe('a single op is rejected', () => {
   it.each(rejectedOps)('%s', (_, op, expected) => {
     const bytes = writeBatchOf(goodSet, op, goodDelete);
     expect(decode(bytes, 'write')).toContain(`1 ${expected}`);
@@ -190,33 +190,33 @@ describe('a verdict for one op (R12)', () => {
       ([, , why]) =>
         !why.startsWith('TOO_LARGE: the value') && !why.startsWith('TOO_LARGE: the op'),
     ),
-  )('is what apply insists on: %s', (_, op) => {
+  )('also by apply: %s', (_, op) => {
     expect(() => decodeOpsForApply(writeBatchOf(goodSet, op, goodDelete), 3, [])).toThrow(
       CodecError,
     );
   });
 });
 
-describe('the format of entries that a batch needs (R12)', () => {
+describe('the log format that a batch needs', () => {
   const formatWith = (...ops: readonly (readonly number[])[]): number | undefined => {
     const decoded = decodeOps(writeBatchOf(...ops), { kind: 'write', limits });
     return decoded.kind === 'ops' ? decoded.format : undefined;
   };
   const noTtl = numberField(5, 1);
 
-  it('is the oldest that has all of its ops', () => {
+  it('is the oldest that supports all of its ops', () => {
     expect(formatWith(goodSet, goodDelete)).toBe(1);
     expect(formatWith(goodSet, set(key, noTtl), goodDelete)).toBe(4);
     expect(formatWith(set(key, noTtl), touch(key, numberField(3, 5)), goodSet)).toBe(5);
   });
 
-  it('does not rise with what is refused, or states nothing', () => {
+  it('is not raised by rejected ops or unset fields', () => {
     expect(formatWith(goodSet, set(noTtl))).toBe(1);
     expect(formatWith(goodSet, touch(key))).toBe(1);
     expect(formatWith(set(key, numberField(5, 0)))).toBe(1);
   });
 
-  it('is not known of ops that came later: their callers hear who is older', () => {
+  it('is unknown for newer ops, whose error names the older node', () => {
     const bytes = writeBatchOf(bytesField(15, key));
     const decoded = decodeOps(bytes, { kind: 'write', limits, nodeId: 'n2' });
     expect(decoded).toMatchObject({
@@ -225,7 +225,7 @@ describe('the format of entries that a batch needs (R12)', () => {
   });
 });
 
-describe('accepted though unusual', () => {
+describe('unusual but valid encodings', () => {
   it.each([
     ['fields in another order', set(value, key)],
     ['an explicit empty value', set(key, textField(2, ''))],
@@ -238,7 +238,7 @@ describe('accepted though unusual', () => {
   });
 });
 
-describe('the whole batch is refused (R12)', () => {
+describe('the whole batch is rejected', () => {
   const goodGet = bytesField(3, key);
   it.each<readonly [string, Uint8Array, OpsKind, string]>([
     ['no bytes', bytesOf(), 'write', 'INVALID_ARGUMENT: the batch has no tag'],
@@ -267,21 +267,21 @@ describe('the whole batch is refused (R12)', () => {
       'a get among writes',
       writeBatchOf(goodSet, goodGet),
       'write',
-      'INVALID_ARGUMENT: op 1 is no write',
+      'INVALID_ARGUMENT: op 1 is not a write',
     ],
     [
       'a has among writes',
       writeBatchOf(bytesField(4, key)),
       'write',
-      'INVALID_ARGUMENT: op 0 is no write',
+      'INVALID_ARGUMENT: op 0 is not a write',
     ],
     [
       'a set among reads',
       readBatchOf(goodGet, goodSet),
       'read',
-      'INVALID_ARGUMENT: op 1 is no read',
+      'INVALID_ARGUMENT: op 1 is not a read',
     ],
-    ['a delete among reads', readBatchOf(goodDelete), 'read', 'op 0 is no read'],
+    ['a delete among reads', readBatchOf(goodDelete), 'read', 'op 0 is not a read'],
     [
       '1,025 ops',
       readBatchOf(...Array.from({ length: 1025 }, () => goodGet)),
@@ -323,7 +323,7 @@ describe('decodeOpsForApply throws', () => {
     expect(() => decodeOpsForApply(bytes, opCount, verdicts.map(verdict))).toThrow(CodecError);
   });
 
-  it('but skips an op with a verdict whatever it holds, even a read', () => {
+  it('but skips a rejected op whatever it holds, even a read', () => {
     const ops = decodeOpsForApply(writeBatchOf([255, 255], bytesField(3, key), goodDelete), 3, [
       verdict(0),
       verdict(1),
@@ -331,7 +331,7 @@ describe('decodeOpsForApply throws', () => {
     expect(ops.map((op) => op?.kind)).toEqual([undefined, undefined, 'delete']);
   });
 
-  it('and does not ask for the value limit, which may have changed since', () => {
+  it('but ignores the value limit, which may have changed', () => {
     const op = set(key, bytesField(2, new Uint8Array(2000)));
     expect(decodeOpsForApply(writeBatchOf(op), 1, [])[0]?.value).toHaveLength(2000);
   });

@@ -1,4 +1,4 @@
-// Op bytes of the SDK's encoder against generated code, both ways.
+// Compares the op encoder and decoder with generated code.
 import {
   CodecError,
   type DecodedOp,
@@ -23,7 +23,7 @@ import { generatedOp, generatedOpBytes } from '../support/generated.js';
 import { holds } from '../support/holds.js';
 import { framesOf, hex, readBatchOf, tag, writeBatchOf } from '../support/raw.js';
 
-/** Some ops count as many. */
+/** Raised, because some ops have a weight above 1. */
 const limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), batchOpsMax: 8192 };
 
 function encode(ops: readonly Op[], withTag: Uint8Array | undefined): Uint8Array {
@@ -32,7 +32,7 @@ function encode(ops: readonly Op[], withTag: Uint8Array | undefined): Uint8Array
   return encoder.finish(withTag);
 }
 
-/** What the ops say, without where it lies. */
+/** Converts decoded ops to plain objects without buffer offsets. */
 function plain(ops: readonly (DecodedOp | undefined)[]): (Op | undefined)[] {
   return ops.map((op) => {
     if (op === undefined) return undefined;
@@ -50,10 +50,10 @@ function decoded(bytes: Uint8Array, kind: 'write' | 'read'): (Op | undefined)[] 
   return plain(ops.ops);
 }
 
-describe('op bytes', () => {
-  it('are those of generated code, for writes', () => {
+describe('encoded ops', () => {
+  it('match generated code for writes', () => {
     holds(
-      // No more: a batch has a bounded number of ops that answer with values.
+      // A batch may have only four ops that return previous values.
       fc.property(fc.array(writeOp, { minLength: 1, maxLength: 4 }), (ops) => {
         const expected = writeBatchOf(...ops.map((op) => Array.from(generatedOpBytes(op))));
         expect(hex(encode(ops, tag))).toBe(hex(expected));
@@ -63,7 +63,7 @@ describe('op bytes', () => {
     );
   });
 
-  it('are those of generated code, for reads', () => {
+  it('match generated code for reads', () => {
     holds(
       fc.property(fc.array(readOp, { minLength: 1, maxLength: 8 }), (ops) => {
         const expected = readBatchOf(...ops.map((op) => Array.from(generatedOpBytes(op))));
@@ -73,7 +73,7 @@ describe('op bytes', () => {
     );
   });
 
-  it.each(opKinds)('have each field of a %s, also where it is the only one', (kind) => {
+  it.each(opKinds)('keep each field of a %s, even if it is the only one set', (kind) => {
     const bare = { ...opWith(kind, 'k', {}), returnPrevious: false };
     const stated = { value: Uint8Array.of(1), tags: ['t'] };
     const sizes = opRule(kind).takes.map((field) => {
@@ -83,7 +83,7 @@ describe('op bytes', () => {
     expect(Math.min(...sizes)).toBeGreaterThan(encode([bare], undefined).length);
   });
 
-  it('have the size that encodedOpBytes tells', () => {
+  it('have the size that encodedOpBytes returns', () => {
     holds(
       fc.property(fc.oneof(writeOp, readOp), (op) => {
         expect(encode([op], undefined)).toHaveLength(encodedOpBytes(op));
@@ -91,7 +91,7 @@ describe('op bytes', () => {
     );
   });
 
-  it('decode from a plain Uint8Array as from a Buffer, wherever it lies', () => {
+  it('decode alike from a Uint8Array and a Buffer, at any offset', () => {
     const ops = [opFor.set('ключ', Uint8Array.of(1, 2, 3), 5), opFor.delete('k')];
     const bytes = encode(ops, tag);
     const shifted = new Uint8Array(bytes.length + 7).subarray(7);
@@ -101,7 +101,7 @@ describe('op bytes', () => {
     }
   });
 
-  it('give keys and values where they were received (R50)', () => {
+  it('decode keys and values without copying', () => {
     const bytes = encode([opFor.set('key', Uint8Array.of(1, 2, 3))], tag);
     const [op] = decodeOpsForApply(bytes, 1, []);
     if (op === undefined) throw new Error('the op is missing');
@@ -111,15 +111,15 @@ describe('op bytes', () => {
   });
 });
 
-/** A flag that is stated as false means what one means that is left out. */
+/** A flag that is explicitly false is equivalent to an absent one. */
 function meant({ kind }: GeneratedOp): unknown {
   const stated = Object.entries(kind?.value ?? {}).filter(([, value]) => value !== false);
   return [kind?.$case, Object.fromEntries(stated)];
 }
 
-describe('what a damaged batch still yields', () => {
-  // Whatever the strict decoder accepts means the same to every decoder, and to apply.
-  it('is what generated code and apply read there', () => {
+describe('a corrupt batch that still decodes', () => {
+  // Anything that the strict decoder accepts must mean the same to every other decoder.
+  it('is read identically by generated code and apply', () => {
     const writes = fc.array(writeOp, { minLength: 1, maxLength: 4 });
     holds(
       fc.property(writes, damage, (good, change) => {
@@ -131,7 +131,7 @@ describe('what a damaged batch still yields', () => {
         found.ops.forEach((op, index) => {
           const isRejected = found.verdicts.some((verdict) => verdict.index === index);
           expect(op === undefined).toBe(isRejected);
-          // Generated code has no numbers for counts of 64 bits.
+          // Generated code cannot represent 64-bit counters.
           if (op === undefined || found.format >= WIDE_COUNTS_FORMAT) return;
           expect(meant(GeneratedOp.decode(frames[index]!))).toEqual(meant(generatedOp(op)));
         });
@@ -157,7 +157,7 @@ describe('OpsEncoder', () => {
     expect(hex(encoder.finish(undefined))).toBe(hex(encode([opFor.get('a')], undefined)));
   });
 
-  it('hands out bytes that its next batch leaves alone', () => {
+  it('returns bytes that the next batch does not overwrite', () => {
     const encoder = new OpsEncoder();
     encoder.add(opFor.get('a'));
     const first = encoder.finish(undefined);
@@ -168,7 +168,7 @@ describe('OpsEncoder', () => {
     expect(hex(first)).toBe(hex(copy));
   });
 
-  it('adds nothing that would not fit with the tag', () => {
+  it('rejects an op that would not fit with the nonce', () => {
     const op = opFor.set('key', new Uint8Array(10));
     const encoder = new OpsEncoder(2 * encodedOpBytes(op) + tag.length);
     expect([encoder.add(op), encoder.add(op), encoder.add(opFor.delete('k'))]).toEqual([
@@ -180,14 +180,14 @@ describe('OpsEncoder', () => {
     expect(encoder.finish(tag)).toHaveLength(2 * encodedOpBytes(op) + tag.length);
   });
 
-  it('does not fit a key of many bytes by its number of characters', () => {
+  it('measures a non-ASCII key in bytes, not characters', () => {
     const op = opFor.get('é'.repeat(20));
     const encoder = new OpsEncoder(encodedOpBytes(op) + tag.length - 1);
     expect(encoder.add(op)).toBe(false);
     expect([encoder.count, encoder.byteLength]).toEqual([0, 0]);
   });
 
-  it('refuses a lone surrogate and a tag that has not eight bytes', () => {
+  it('rejects a lone surrogate and a nonce that is not eight bytes', () => {
     const encoder = new OpsEncoder();
     expect(() => encoder.add(opFor.get('a\ud800'))).toThrow(CodecError);
     expect([encoder.count, encoder.byteLength]).toEqual([0, 0]);

@@ -18,8 +18,8 @@ const page = fc.record({ keys: fc.array(shown), cursor: fc.option(key, { nil: un
 
 const utf8 = (text: string): Uint8Array => Buffer.from(text);
 
-describe('a page of a scan (R22)', () => {
-  it('has the bytes of generated code, both ways', () => {
+describe('a scan page', () => {
+  it('encodes and decodes like generated code', () => {
     holds(
       fc.property(page, ({ cursor, keys }) => {
         const ours = {
@@ -37,7 +37,7 @@ describe('a page of a scan (R22)', () => {
   });
 });
 
-describe('the pages of several groups (R22)', () => {
+describe('merged pages of several shards', () => {
   const nothing = { value: new Uint8Array(0), revision: 0, version: 0, ttlMs: undefined };
   const folder = (name: string): ScannedKey => ({ ...nothing, key: utf8(name), isFolder: true });
 

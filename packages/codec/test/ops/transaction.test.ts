@@ -1,5 +1,4 @@
-// What a transaction may be like (R20, R35): its bounds, its keys in one slot, and how its answer
-// travels.
+// Transaction validation (limits, all keys in one slot) and the encoding of results.
 import {
   BATCH_OPS_MAX,
   decodeOps,
@@ -66,23 +65,23 @@ describe('a transaction', () => {
         '{tag}, as in "{tag}b"',
     ],
     ['a key written twice', { ops: [set('a'), opFor.delete('a')] }, 'writes "a" twice'],
-    ['a scan', { ops: [opFor.scan('a', {})] }, 'does not take scan'],
-    ['a transaction', { ops: [opFor.transaction('a', value)] }, 'does not take transaction'],
-    ['an op on a condition', { ops: [provided(set('a'), { ifAbsent: true })] }, 'no conditions of'],
-    ['a condition without terms', { conditions: [{ key: 'a' }] }, '"a" states none of'],
+    ['a scan', { ops: [opFor.scan('a', {})] }, 'scan is not allowed'],
+    ['a transaction', { ops: [opFor.transaction('a', value)] }, 'transaction is not allowed'],
+    ['an op on a condition', { ops: [provided(set('a'), { ifAbsent: true })] }, 'own conditions'],
+    ['a condition without terms', { conditions: [{ key: 'a' }] }, '"a" must set exists'],
     ['a condition without a key', { conditions: [{ key: '', exists: true }] }, 'the key is empty'],
-    ['more ops than allowed', { elseOps: many(129) }, 'has up to 128 ops in each list'],
+    ['more ops than allowed', { elseOps: many(129) }, 'at most 128 ops in each list'],
     [
       'more conditions than allowed',
       { conditions: many(129).map(({ key }) => ({ key, exists: true })) },
-      'has up to 128 conditions',
+      'at most 128 conditions',
     ],
-  ])('of %s is refused, before it is sent and by the node', (_name, fields, expected) => {
+  ])('of %s is rejected by both client and node', (_name, fields, expected) => {
     expect(transactionError(asked(fields))).toContain(expected);
     expect(refusal(asked(fields))).toContain(expected);
   });
 
-  it('may be as large as its bounds say, and counts as what is in it', () => {
+  it('may reach its limits, and weighs as much as its contents', () => {
     const conditions = many(128).map(({ key }) => ({ key, exists: false }));
     const largest = asked({ conditions, ops: many(128), elseOps: many(128) });
     expect(refusal(largest)).toBeUndefined();
@@ -96,7 +95,7 @@ describe('a transaction', () => {
     expect(decodeOps(bytes, { kind: 'write', limits })).toMatchObject({ kind: 'refused' });
   });
 
-  it('is answered in the bytes of the public message', () => {
+  it('has a result encoded like the public message', () => {
     const step = { found: true, value, revision: 7, version: 2, ttlMs: 0, count: undefined };
     const counted = { ...step, value: new Uint8Array(0), count: -(2 ** 53 - 1), ttlMs: undefined };
     const answer = { succeeded: true, revision: 2 ** 52, results: [step, counted] };

@@ -51,8 +51,8 @@ const part = fc.record({
   gap: fc.option(gap, { nil: undefined }),
 });
 
-describe('what comes on a watch (R23)', () => {
-  it('has the bytes of generated code, both ways', () => {
+describe('a watch message', () => {
+  it('encodes and decodes like generated code', () => {
     holds(
       fc.property(part, ({ changes, gap: missed, positions }) => {
         const expected = WatchResponse.encode({
@@ -74,7 +74,7 @@ describe('what comes on a watch (R23)', () => {
     );
   });
 
-  it('takes a kind of change of a newer release for a removal', () => {
+  it('treats an unknown change kind as a delete', () => {
     const changes = [{ ...WatchResponse.fromPartial({ changes: [{ key: 'a' }] }).changes[0]! }];
     const newer = WatchResponse.encode({
       changes: changes.map((one) => ({ ...one, kind: 99 as GeneratedKind })),
@@ -85,10 +85,10 @@ describe('what comes on a watch (R23)', () => {
   });
 });
 
-describe('what a watch asks for (R23)', () => {
+describe('a watch query', () => {
   const range = { start: text, end: text, previousValues: fc.boolean() };
 
-  it('has the bytes of generated code', () => {
+  it('encodes like generated code', () => {
     const query = fc.record({
       ...range,
       isKey: fc.boolean(),
@@ -106,7 +106,7 @@ describe('what a watch asks for (R23)', () => {
     );
   });
 
-  it('comes back from the value of its op', () => {
+  it('round-trips through the value of its op', () => {
     const after = fc.record({ revision: fc.integer({ min: 1 }), ordinal: uint32 });
     const query = fc.record({
       ...range,
@@ -124,8 +124,8 @@ describe('what a watch asks for (R23)', () => {
   });
 });
 
-describe('positions as one word (R23)', () => {
-  it('come back', () => {
+describe('resume tokens', () => {
+  it('round-trip', () => {
     holds(
       fc.property(fc.array(position, { minLength: 1, maxLength: 4 }), (positions) => {
         expect(positionsIn(positionsText(positions))).toEqual(positions);
@@ -135,7 +135,7 @@ describe('positions as one word (R23)', () => {
   });
 
   it.each(['', '1', '1.2', '0.0.0', '1.2.3_', '1.2.3.4', 'a.1.0', '0.9007199254740993.0'])(
-    'are not in %j',
+    'reject %j',
     (word) => {
       expect(positionsIn(word)).toBeUndefined();
     },

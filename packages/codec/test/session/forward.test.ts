@@ -61,7 +61,7 @@ const response: fc.Arbitrary<ForwardResponse> = fc.oneof(
   fc.record({ kind: kind('admin'), admin: adminResponse }),
 );
 
-/** On the wire who asked lies beside the body. */
+/** On the wire, the origin's fields are siblings of the body. */
 function flat<T extends { readonly origin: Origin }>({ origin, ...rest }: T) {
   return { ...rest, ...origin };
 }
@@ -107,7 +107,7 @@ function generatedResponse(message: ForwardResponse): Uint8Array {
 }
 
 describe('Forward messages', () => {
-  it('of the forwarding node have the bytes of generated code, both ways', () => {
+  it('from the forwarding node encode and decode like generated code', () => {
     holds(
       fc.property(request, (message) => {
         const expected = generatedRequest(message);
@@ -118,7 +118,7 @@ describe('Forward messages', () => {
     );
   });
 
-  it('of the leader have the bytes of generated code, both ways', () => {
+  it('from the leader encode and decode like generated code', () => {
     holds(
       fc.property(response, (message) => {
         const expected = generatedResponse(message);
@@ -129,7 +129,7 @@ describe('Forward messages', () => {
     );
   });
 
-  it('are read without the fields nobody knows here', () => {
+  it('skip unknown fields', () => {
     const message = bytesOf(
       bytesField(2, [...bytesField(1, []), ...textField(2, 'p'), ...textField(9, 'new')]),
     );
@@ -144,7 +144,7 @@ describe('Forward messages', () => {
     ['two kinds', bytesOf(bytesField(1, []), bytesField(1, []))],
     ['no body in the call', bytesOf(bytesField(2, textField(2, 'p')))],
     ['a body cut off', bytesOf(bytesField(2, [0x0a, 3, 8]))],
-  ])('are refused with %s', (_, bytes) => {
+  ])('are rejected with %s', (_, bytes) => {
     expect(() => decodeForwardRequest(bytes)).toThrow(CodecError);
   });
 });

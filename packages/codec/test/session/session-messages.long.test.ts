@@ -33,7 +33,7 @@ const generatedResponse = (message: SessionResponse): Uint8Array => {
 };
 
 describe('Session messages', () => {
-  it('of the client have the bytes of generated code, both ways', () => {
+  it('from the client encode and decode like generated code', () => {
     holds(
       fc.property(sessionRequest, (message) => {
         const expected = generatedRequest(message);
@@ -45,7 +45,7 @@ describe('Session messages', () => {
     );
   });
 
-  it('of the node have the bytes of generated code, both ways', () => {
+  it('from the node encode and decode like generated code', () => {
     holds(
       fc.property(sessionResponse, (message) => {
         const expected = generatedResponse(message);
@@ -105,7 +105,7 @@ describe('messages from a newer peer', () => {
     3,
     4,
   ];
-  it.each([1, 2, 3, 4, 5])('are read without the fields nobody knows here (kind %d)', (field) => {
+  it.each([1, 2, 3, 4, 5])('skip unknown fields (kind %d)', (field) => {
     const with_ = bytesOf(unknown, bytesField(field, unknown), unknown);
     const without = bytesOf(bytesField(field, []));
     expect(decodeSessionRequest(with_)).toEqual(decodeSessionRequest(without));
@@ -131,7 +131,7 @@ describe('messages from a newer peer', () => {
     });
   });
 
-  it('may send repeated numbers one by one', () => {
+  it('may use unpacked repeated numbers', () => {
     const hello = bytesField(1, [...numberField(1, 1), ...numberField(1, 2)]);
     expect(decodeSessionRequest(bytesOf(hello))).toMatchObject({ protocolVersions: [1, 2] });
   });

@@ -1,4 +1,4 @@
-// Goal: a trace context is passed on only as W3C Trace Context says, bounded, and beside the ops.
+// A trace context must follow W3C Trace Context, have a limited size and stay outside the ops.
 import {
   decodeSessionRequest,
   encodeSessionRequest,
@@ -31,7 +31,7 @@ describe('parseTraceparent', () => {
     expect(parseTraceparent(formatTraceparent(unsampled))).toEqual(unsampled);
   });
 
-  it('knows that only the lowest flag says sampled', () => {
+  it('reads only the lowest flag bit as sampled', () => {
     expect(parseTraceparent(`00-${traceId}-${spanId}-03`)?.sampled).toBe(true);
     expect(parseTraceparent(`00-${traceId}-${spanId}-02`)?.sampled).toBe(false);
   });
@@ -51,7 +51,7 @@ describe('parseTraceparent', () => {
 });
 
 describe('the trace context of a batch', () => {
-  it('travels beside the ops, and costs nothing when there is none', () => {
+  it('is sent outside the ops, and costs nothing when absent', () => {
     const bytes = encodeSessionRequest({ ...batch, traceparent: valid });
     expect(decodeSessionRequest(bytes)).toEqual({ ...batch, traceparent: valid });
     const bare = encodeSessionRequest(batch);
@@ -59,7 +59,7 @@ describe('the trace context of a batch', () => {
     expect(decodeSessionRequest(bare)).toEqual(batch);
   });
 
-  it('is refused when it is longer than any can be', () => {
+  it('is rejected when too long', () => {
     const bytes = encodeSessionRequest({ ...batch, traceparent: `${valid}0` });
     expect(() => decodeSessionRequest(bytes)).toThrow('traceparent is too long');
   });

@@ -1,4 +1,4 @@
-/** Policies that are valid, small enough to collide: few names, prefixes of one another. */
+/** Generates valid policies from few names and nested prefixes, so that collisions are likely. */
 import type { AccessPolicy, AccessVerb } from '@cashe/codec';
 import * as fc from 'fast-check';
 

@@ -38,7 +38,7 @@ import {
 import * as fc from 'fast-check';
 import { policies } from './access.js';
 
-/** Numbers near the borders of varint sizes as often as any. */
+/** Biased towards the boundaries between varint sizes. */
 export const uint64: fc.Arbitrary<number> = fc.oneof(
   fc.maxSafeNat(),
   fc.nat(300),
@@ -49,7 +49,7 @@ export const uint32: fc.Arbitrary<number> = fc.oneof(
   fc.integer({ min: 0, max: 0xffffffff }),
   fc.nat(300),
 );
-/** Any code points but surrogates. */
+/** Any code points except surrogates. */
 export const text: fc.Arbitrary<string> = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 40 }),
   fc.string({ unit: 'grapheme-ascii', maxLength: 200 }),
@@ -71,7 +71,7 @@ const condition = fc.oneof(
 );
 
 const count = fc.oneof(fc.maxSafeInteger(), fc.integer({ min: -9, max: 9 }));
-/** As the codecs have them: a bigint only where a number is not exact. */
+/** As in the codecs, a bigint is used only where a number would be inexact. */
 export const int64: fc.Arbitrary<Count> = fc.bigInt(COUNT_MIN, COUNT_MAX).map(countFrom);
 const optional = <T>(one: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(one, { nil: undefined });
@@ -82,7 +82,7 @@ const keyCondition = fc.oneof(
   fc.record({ revision: uint64, version: optional(uint64) }),
   fc.record({ value: bytes }),
 );
-/** Which all have the same tag in their keys. */
+/** Ops for a transaction; all keys share one hash tag. */
 const step: fc.Arbitrary<Op> = fc.oneof(
   fc.constant(opFor.get('{t}read')),
   fc.constant(opFor.delete('{t}gone')),
@@ -172,7 +172,7 @@ const kind = <T extends string>(name: T): fc.Arbitrary<T> => fc.constant(name);
 
 const traceparent = fc.string({ unit: 'grapheme-ascii', minLength: 1, maxLength: 55 });
 
-/** With a trace context, or without the field. */
+/** Optionally adds a trace context. */
 function traced<T extends object>(batch: fc.Arbitrary<T>): fc.Arbitrary<T> {
   return fc.oneof(
     batch,
@@ -434,7 +434,7 @@ export const entryPayload: fc.Arbitrary<EntryPayload> = fc
     batches: isCommand ? [] : batches.map(([, ops]) => ops),
   }));
 
-/** Damage to good bytes: cut, replace, insert, remove. */
+/** Corrupts valid bytes by truncating, replacing, inserting or removing. */
 export const damage: fc.Arbitrary<(good: Uint8Array) => Uint8Array> = fc
   .array(
     fc.record({

@@ -18,7 +18,7 @@ interface Case<K extends string, V> {
   readonly value: V;
 }
 
-/** ts-proto's shape of a oneof, from ours: the body with its kind beside the fields. */
+/** Converts a message with a `kind` field to ts-proto's oneof shape. */
 export function asCase<T extends { readonly kind: string }>({
   kind,
   ...value
@@ -26,7 +26,7 @@ export function asCase<T extends { readonly kind: string }>({
   return { $case: kind, value };
 }
 
-/** The exceptions of an answer. */
+/** Converts per-op results to ts-proto's shape. */
 export function generatedExceptions(exceptions: readonly OpException[]): GeneratedException[] {
   return exceptions.map(({ counted, previous, result, ...one }) => {
     const count = counted === undefined ? '' : String(counted.count);

@@ -1,4 +1,4 @@
-/** Wire bytes put together by hand, also those no encoder writes. */
+/** Helpers that assemble wire bytes by hand, including bytes that no encoder would write. */
 
 export function varint(value: number | bigint): number[] {
   const bytes: number[] = [];
@@ -34,7 +34,7 @@ export function bytesOf(...parts: readonly (readonly number[])[]): Uint8Array {
 
 export const tag: Uint8Array = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 
-/** A write batch of ops given as the bytes between length prefix and next op. */
+/** Builds a write batch from encoded ops, adding their length prefixes and a nonce. */
 export function writeBatchOf(...ops: readonly (readonly number[])[]): Uint8Array {
   return bytesOf(...ops.map((op) => [...varint(op.length), ...op]), [...tag]);
 }
@@ -43,7 +43,7 @@ export function readBatchOf(...ops: readonly (readonly number[])[]): Uint8Array 
   return bytesOf(...ops.map((op) => [...varint(op.length), ...op]));
 }
 
-/** The ops of a batch whose framing is good, without their length prefixes. */
+/** Splits a well-framed batch into its ops, without their length prefixes. */
 export function framesOf(bytes: Uint8Array, end: number): Uint8Array[] {
   const frames: Uint8Array[] = [];
   for (let pos = 0; pos < end; ) {
@@ -59,7 +59,7 @@ export function framesOf(bytes: Uint8Array, end: number): Uint8Array[] {
   return frames;
 }
 
-/** Bytes as a text that compares fast and shows where two differ. */
+/** Hex strings compare quickly and give readable diffs. */
 export function hex(bytes: ArrayLike<number>): string {
   return Buffer.from(Uint8Array.from(bytes)).toString('hex');
 }

@@ -15,7 +15,7 @@ describe('the nearest candidate', () => {
     expect(nearest(word, candidates)).toBe(expected);
   });
 
-  it('is nothing when all are far', () => {
+  it('is undefined when none is close', () => {
     expect(nearest('xyz', ['capacity', 'eviction'])).toBeUndefined();
     expect(nearest('capacity', [])).toBeUndefined();
     expect(nearest('list', ['listen.client', 'listen.raft'])).toBeUndefined();

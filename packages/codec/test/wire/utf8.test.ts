@@ -1,4 +1,4 @@
-// The pure UTF-8 code against Node's own: lengths and bytes of any string, validity of any bytes.
+// Compares the UTF-8 helpers with Node's own encoder and validator.
 import { isUtf8 as nodeIsUtf8 } from 'node:buffer';
 import { createReader, createWriter, isUtf8, keyBytesOf, validateKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -41,7 +41,7 @@ describe('strings', () => {
     );
   });
 
-  it('are read behind a padded length of up to five bytes', () => {
+  it('are read after a padded length prefix of up to five bytes', () => {
     for (const size of [2, 3, 4, 5]) {
       const reader = createReader(Buffer.from([...paddedVarint(3, size), 97, 98, 99]));
       expect(reader.string()).toBe('abc');
@@ -50,7 +50,7 @@ describe('strings', () => {
 });
 
 describe('isUtf8', () => {
-  it('agrees with Node on every two bytes and every border of longer sequences', () => {
+  it('agrees with Node on all byte pairs and on boundary sequences', () => {
     const border = [0, 0x41, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc2, 0xed, 0xf5];
     const check = (...bytes: number[]): void => {
       const data = Uint8Array.from(bytes);
@@ -69,7 +69,7 @@ describe('isUtf8', () => {
     }
   });
 
-  it('agrees with Node on any bytes, and looks at nothing outside start and end', () => {
+  it('agrees with Node on any bytes, and stays within its range', () => {
     holds(
       fc.property(fc.uint8Array({ maxLength: 20 }), fc.nat(20), fc.nat(20), (bytes, a, b) => {
         const start = Math.min(a, b, bytes.length);
@@ -81,7 +81,7 @@ describe('isUtf8', () => {
   });
 });
 
-describe('validateKey (R20)', () => {
+describe('validateKey', () => {
   it.each([
     ['an empty key', '', 'INVALID_ARGUMENT', 'the key is empty'],
     ['1,025 bytes', 'k'.repeat(1025), 'TOO_LARGE', 'the key has 1025 bytes, more than 1024'],
@@ -89,7 +89,7 @@ describe('validateKey (R20)', () => {
     ['a high surrogate alone', 'a\ud800', 'INVALID_ARGUMENT', 'the key has a lone surrogate'],
     ['a low surrogate alone', '\udc00a', 'INVALID_ARGUMENT', 'the key has a lone surrogate'],
     ['surrogates the wrong way', '\udc00\ud800', 'INVALID_ARGUMENT', 'lone surrogate'],
-  ] as const)('refuses %s', (_, key, name, message) => {
+  ] as const)('rejects %s', (_, key, name, message) => {
     const refusal = validateKey(key);
     expect(refusal?.code).toBe({ INVALID_ARGUMENT: 3, TOO_LARGE: 4 }[name]);
     expect(refusal?.message).toContain(message);
@@ -102,7 +102,7 @@ describe('validateKey (R20)', () => {
     },
   );
 
-  it('refuses exactly what has a lone surrogate', () => {
+  it('rejects exactly the keys with a lone surrogate', () => {
     holds(
       fc.property(units, (text) => {
         fc.pre(text !== '');

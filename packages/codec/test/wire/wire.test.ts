@@ -6,7 +6,7 @@ import { holds } from '../support/holds.js';
 import { bytesField, hex, numberField, varint } from '../support/raw.js';
 
 describe('the writer', () => {
-  it('writes every number as the shortest varint and the reader gets it back', () => {
+  it('writes the shortest varint, which the reader round-trips', () => {
     holds(
       fc.property(uint64, (value) => {
         const writer = createWriter();
@@ -19,7 +19,7 @@ describe('the writer', () => {
     );
   });
 
-  it('leaves out what has its default', () => {
+  it('omits fields at their default', () => {
     const writer = createWriter();
     writer.uint(1, 0);
     writer.bool(2, false);
@@ -49,18 +49,18 @@ describe('the writer', () => {
     }
   });
 
-  it('takes field numbers above 15', () => {
+  it('supports field numbers above 15', () => {
     const writer = createWriter();
     writer.uint(16, 1);
     writer.uint(2000, 1);
     expect(hex(writer.finish())).toBe(hex([...numberField(16, 1), ...numberField(2000, 1)]));
   });
 
-  it.each([-1, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])('refuses %d', (value) => {
+  it.each([-1, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY])('rejects %d', (value) => {
     expect(() => createWriter().uint(1, value)).toThrow(CodecError);
   });
 
-  it('refuses unbalanced messages', () => {
+  it('rejects unbalanced messages', () => {
     expect(() => createWriter().end()).toThrow(CodecError);
     const writer = createWriter();
     writer.begin(1);
@@ -107,13 +107,13 @@ describe('the reader', () => {
     ['view', [2, 1]],
     ['string', [1, 0xff]],
     ['next', [0x07]],
-  ] as const)('%s refuses %j', (method, bytes) => {
+  ] as const)('%s rejects %j', (method, bytes) => {
     expect(() => createReader(Uint8Array.from(bytes))[method]()).toThrow(CodecError);
   });
 });
 
 describe('seenOnce', () => {
-  it('refuses the second field of a number', () => {
+  it('rejects a repeated field', () => {
     const seen = seenOnce(seenOnce(0, 0x08), 0x12);
     expect(() => seenOnce(seen, 0x0a)).toThrow(CodecError);
     expect(seenOnce(seen, 0x1a)).not.toBe(seen);

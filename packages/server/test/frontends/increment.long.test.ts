@@ -56,7 +56,7 @@ describe('an increment', () => {
     const [cashe] = callers as readonly [Cashe];
     await cashe.set('word', 'seven');
     await expect(cashe.increment('word')).rejects.toThrow('the value is no integer');
-    await expect(cashe.increment('word', 0.5)).rejects.toThrow('by is an integer');
+    await expect(cashe.increment('word', 0.5)).rejects.toThrow('by must be an integer');
     await expect(cashe.increment('word', 1, { min: 2, max: 1 })).rejects.toThrow('min is larger');
     await expect(cashe.increment('word', 1, { ttlMs: 0 })).rejects.toThrow('ttlMs');
   });

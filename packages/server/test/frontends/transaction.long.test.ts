@@ -175,6 +175,8 @@ describe('a tag', () => {
     expect(await cashe.get('other')).toBe('stays');
     await expect(cashe.invalidateTag('')).rejects.toThrow('a tag is empty');
     const many = Array.from({ length: 9 }, (_, at) => `${at}`);
-    await expect(cashe.set('k', 'v', { tags: many })).rejects.toThrow('a key has up to 8 tags');
+    await expect(cashe.set('k', 'v', { tags: many })).rejects.toThrow(
+      'a key may have at most 8 tags',
+    );
   });
 });

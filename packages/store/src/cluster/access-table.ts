@@ -1,6 +1,7 @@
 /**
- * The access policy as a group keeps it (R40): replaced by compare-and-set, never changed. Group 0
- * counts the revisions; other groups are told of each, and one that comes late changes nothing.
+ * A group's copy of the access policy, an immutable object that is replaced by compare-and-set.
+ * Group 0 assigns the revisions. Other groups receive each revision through their own log and
+ * ignore outdated ones.
  */
 import { type AccessPolicy, Code, type EntryCommand, validateAccessPolicy } from '@cashe/codec';
 import { type CommandResponse, commandDone } from '../command-answer.js';
@@ -10,7 +11,7 @@ type SetAccess = Extract<EntryCommand, { kind: 'setAccess' }>;
 
 export class AccessTable {
   policy: AccessPolicy;
-  /** 1 at genesis; every change adds 1. */
+  /** Starts at 1; every change adds 1. */
   revision = 1;
   hash: Hash64;
 
@@ -25,7 +26,7 @@ export class AccessTable {
     if (problem !== undefined) return { code: Code.INVALID_ARGUMENT, message: problem };
     const hash = hashPolicy(policy);
     if (groupId === 0 && expectedRevision !== this.revision) {
-      // The leader that proposed this may have asked twice: done is done.
+      // The leader may have proposed the same change twice; the duplicate succeeds too.
       const isRepeated = expectedRevision + 1 === this.revision && isSame(hash, this.hash);
       return isRepeated ? commandDone : replacedBefore(this.revision, expectedRevision);
     }
@@ -33,7 +34,7 @@ export class AccessTable {
     return commandDone;
   }
 
-  /** Also for the restorer. */
+  /** Also used when restoring a snapshot. */
   replace(policy: AccessPolicy, revision: number): void {
     this.policy = policy;
     this.revision = revision;
@@ -44,7 +45,7 @@ export class AccessTable {
 function replacedBefore(revision: number, expected: number): CommandResponse {
   const message =
     `the policy is at revision ${revision}, not ${expected}: ` +
-    'read it again, and change what is there now';
+    'read it again and reapply your change';
   return { code: Code.ABORTED, message };
 }
 

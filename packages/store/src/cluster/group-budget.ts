@@ -1,23 +1,24 @@
 /**
- * Limits say what one node gives (R48). As many groups as a node may have share that, and what the
- * cluster remembers for sessions; never less than one of its largest.
+ * Divides the cache and session limits among shards. The configured limits apply per node, so each
+ * shard gets a fraction based on the most shards or slots that one node hosts. A shard's budget
+ * always fits at least one entry of the maximum size.
  */
 import { deriveLimits, keyGroupCount, type Settings, SLOT_COUNT, settingRules } from '@cashe/codec';
 
-/** Of a cluster whose groups are as it was founded. */
+/** Returns a group's limits in a cluster that has never been split. */
 export function groupBudget(settings: Settings, groupCount: number): Settings {
   if (groupCount === 1) return settings;
   const sharers = settings.groupsPerNode || keyGroupCount(groupCount);
   return partOf(settings, (total) => Math.floor(total / sharers));
 }
 
-/** Of a group that has room for so many slots, where groups were split. */
+/** Returns a group's limits after a split, in proportion to its number of slots. */
 export function slotBudget(settings: Settings, groupCount: number, slots: number): Settings {
   const perNode = slotsPerNode(settings, groupCount);
   return partOf(settings, (total) => Math.floor((total * Math.min(slots, perNode)) / perNode));
 }
 
-/** The most slots that a node hosts, in all of its groups; `groupCount`: as founded. */
+/** Returns the most slots that any one node hosts. `groupCount` is the count at bootstrap. */
 export function slotsPerNode(settings: Settings, groupCount: number): number {
   const founded = keyGroupCount(groupCount);
   const groups = settings.groupsPerNode || founded;

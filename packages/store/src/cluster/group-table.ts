@@ -1,7 +1,7 @@
 /**
- * The groups of a cluster as group 0 records them: those it was founded with, and those that came
- * by splits, with the slots of each (R41). What is under way with a slot only the groups' own logs
- * say; this table changes once all of a split has come about. Its state is replaced, never changed.
+ * Group 0's table of the cluster's groups, both initial ones and those created by splits, with the
+ * slot map. The map here changes only when a whole split has finished; migrations in progress are
+ * recorded in the logs of the groups involved. `state` is immutable and is replaced.
  */
 import { Code, type EntryCommand, initialSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
 import { type CommandResponse, commandDone } from '../command-answer.js';
@@ -26,7 +26,7 @@ export class GroupTable {
     return this.state.count === this.#initialCount;
   }
 
-  /** Answers with the replicas of the groups that begin; `index` is the entry's. */
+  /** Starts a split and returns the new groups' replicas, or an error. `index` is the log index. */
   split(
     { group, into, nodeUids }: SplitGroup,
     index: number,
@@ -42,9 +42,9 @@ export class GroupTable {
     const isThere = (uid: string): boolean =>
       nodes.some(({ leaving, nodeUid }) => nodeUid === uid && !leaving);
     if (nodeUids.length === 0 || !nodeUids.every(isThere)) {
-      return refused('a node that is to have a new group is no member, or leaves');
+      return refused('a node chosen for a new group is not a member or is leaving');
     }
-    // Group 0 keeps no slots: beside others it has the members alone.
+    // When group 0 splits it keeps no slots and becomes a pure metadata group.
     const kept = group === 0 ? 0 : 1;
     if (count + into - kept > GROUPS_MAX) {
       return refused(`there would be more than ${GROUPS_MAX} groups`);

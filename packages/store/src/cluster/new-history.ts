@@ -1,7 +1,8 @@
 /**
- * The state of a group that goes on from one replica alone, since all others are lost (R47). They
- * may have been ahead: ids of nodes and sessions are indexes of the log, locks and ETags are
- * revisions, and some were given out that nobody here knows of. So the group goes on far above.
+ * Disaster recovery: restarts a group from one replica after all others are lost. The lost replicas
+ * may have been ahead and issued log indexes (used as replica and session ids) and revisions (used
+ * as fencing tokens and ETags) that this one never saw. The group therefore continues from a much
+ * higher index and revision. See docs/internals.md#recovery.
  */
 import type { SlotMap } from '@cashe/codec';
 import { StateMachineError } from '../error.js';
@@ -11,21 +12,21 @@ import type { NodeRecord, PlacedReplica, StateMachine } from '../types.js';
 interface HistoryStart {
   readonly index: number;
   readonly revision: number;
-  /** Of a group that begins without keys, once groups were split (R41). */
+  /** The slot map for a group that restarts empty in a cluster that has been split. */
   readonly slots?: SlotMap | undefined;
   /** Group 0 only. */
   readonly cluster?: ClusterStart | undefined;
 }
 
-/** What group 0 says of the cluster from now on. */
+/** The cluster metadata that group 0 holds after recovery. */
 export interface ClusterStart {
-  /** In place of those that were members. */
+  /** Replaces the previous members. */
   readonly nodes: readonly NodeRecord[];
-  /** All replicas of groups of keys that there are. */
+  /** The replicas of all shards. */
   readonly placement: readonly PlacedReplica[];
   /**
-   * Above those of every group. One of keys may have been told of a change that was lost here, and
-   * would take the next one, which gets the same number, for that.
+   * Must exceed the revision in every group. A shard may have applied a change that group 0 has
+   * lost, and would ignore a new change that reused its revision.
    */
   readonly accessRevision: number;
   readonly settingsRevision: number;
@@ -37,7 +38,7 @@ export function beginHistory(machine: StateMachine, start: HistoryStart): void {
   }
   const { index, revision, cluster, slots } = start;
   if (index < machine.appliedIndex || revision < machine.engine.revision) {
-    throw new StateMachineError('a history begins above the one before');
+    throw new StateMachineError('recovery must not lower the index or revision');
   }
   machine.engine.revision = revision;
   if (cluster !== undefined) beginCluster(machine, cluster);
@@ -54,7 +55,7 @@ function beginCluster(machine: Store, { nodes, placement, ...start }: ClusterSta
   nodeTable.records = nodes;
   nodeTable.placement.replicas = placement;
   accessTable.revision = start.accessRevision;
-  // The one node that there is has every group, and they share what it offers (R48).
+  // The single remaining node hosts every group, so all groups share its capacity.
   const changes = { groupsPerNode: 0, slotsPerNode: 0 };
   machine.changeSettings({ kind: 'changeSettings', changes, revision: 0 });
   settingsTable.revision = start.settingsRevision;

@@ -1,6 +1,7 @@
 /**
- * The nodes as group 0 records them (R8, R25). The list is replaced, never changed, so whoever
- * holds it (a seal) keeps what it was. Messages are part of answers: deterministic.
+ * Group 0's membership table. The lists are immutable and are replaced on change, so a snapshot in
+ * progress keeps a consistent view. Error messages are produced by `apply` and must be
+ * deterministic.
  */
 import { Code, type EntryCommand } from '@cashe/codec';
 import { type CommandResponse, commandDone } from '../command-answer.js';
@@ -23,7 +24,7 @@ type UpdateNode = Extract<EntryCommand, { kind: 'updateNode' }>;
 
 export class NodeTable {
   records: readonly NodeRecord[];
-  /** Ids under which no new directory may join, in the order in which they were barred. */
+  /** Banned node ids, which no new node may join with, in the order in which they were banned. */
   barred: readonly string[] = [];
   readonly placement: PlacementTable;
   readonly groups: GroupTable;
@@ -34,7 +35,7 @@ export class NodeTable {
     this.placement = new PlacementTable(genesis);
   }
 
-  /** `index` and `formatVersion` are those of the entry. */
+  /** `index` and `formatVersion` are those of the log entry. */
   apply(command: NodeCommand, index: number, formatVersion: number): CommandResponse {
     switch (command.kind) {
       case 'addNode':
@@ -71,12 +72,12 @@ export class NodeTable {
       hash.text(node.raftAddress);
       hash.integer(node.replicaId);
       hash.integer(node.formatVersionMax);
-      // Nothing while there are none: logs of before they existed keep their digests.
+      // Zone and cordon add nothing while unset, so older logs keep their digests.
       const { cordoned, leaving, zone } = node;
       hash.word((leaving ? 1 : 0) + (cordoned ? 2 : 0) + (zone === '' ? 0 : 4));
       if (zone !== '') hash.text(zone);
     }
-    // Nothing while there are none: logs of before they existed keep their digests.
+    // An empty ban list adds nothing, so older logs keep their digests.
     for (const nodeId of this.barred) hash.text(nodeId);
     this.placement.addTo(hash);
     this.groups.addTo(hash);
@@ -84,7 +85,7 @@ export class NodeTable {
     return hash;
   }
 
-  /** A nodeUid that is known already is a retry, or a node that moved. */
+  /** A known nodeUid means a retry, or a node whose addresses have changed. */
   private add(command: AddNode, index: number, formatVersion: number): CommandResponse {
     const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = command;
     if (formatVersionMax < formatVersion) return tooOld(nodeId, formatVersionMax, formatVersion);
@@ -99,7 +100,7 @@ export class NodeTable {
     if (namesake !== undefined) return otherUid(namesake, nodeUid);
     if (this.barred.includes(nodeId)) return bannedId(nodeId);
     if (this.records.length >= NODES_MAX) {
-      const message = `the cluster has ${NODES_MAX} nodes, the most there can be`;
+      const message = `the cluster has ${NODES_MAX} nodes, which is the maximum`;
       return { code: Code.RESOURCE_EXHAUSTED, message };
     }
     const addresses = { clientAddress, raftAddress };
@@ -108,7 +109,7 @@ export class NodeTable {
     return commandDone;
   }
 
-  /** What is absent, empty strings and 0 keep what is there; leaving cannot be taken back. */
+  /** Absent, empty and zero fields keep their current value. Leaving cannot be undone. */
   private update(command: UpdateNode): CommandResponse {
     const known = this.find(command.nodeUid);
     if (known === undefined) return unknownNode(command.nodeUid);
@@ -131,14 +132,14 @@ export class NodeTable {
     const known = this.find(nodeUid);
     if (known === undefined) return unknownNode(nodeUid);
     if (this.placement.replicas.some((replica) => replica.nodeUid === nodeUid)) {
-      const message = `node ${known.nodeId} still has replicas of groups of keys`;
+      const message = `node ${known.nodeId} still hosts shard replicas`;
       return { code: Code.INVALID_ARGUMENT, message };
     }
     this.records = this.records.filter((node) => node.nodeUid !== nodeUid);
     return commandDone;
   }
 
-  /** To bar a member changes nothing for it: only who is new is refused. */
+  /** A ban does not affect a current member; it only stops a new node from joining with that id. */
   private bar(nodeId: string, barred: boolean): CommandResponse {
     if (this.barred.includes(nodeId) === barred) return commandDone;
     if (barred && this.barred.length >= BANNED_MAX) return tooManyBanned();
@@ -156,13 +157,16 @@ export class NodeTable {
   }
 }
 
-/** Ids of nodes are indices of this log, and founders have 1 to n (R8): the leader sees to it. */
+/**
+ * Replica ids are log indexes, and the initial members have ids 1 to n. The leader pads a short log
+ * to avoid this collision.
+ */
 function indexTaken(index: number): CommandResponse {
-  return { code: Code.BUSY, message: `${index} is already a replica id: ask again` };
+  return { code: Code.BUSY, message: `${index} is already a replica id: retry` };
 }
 
 function lastMember(nodeId: string): CommandResponse {
-  const message = `${nodeId} is the last member that stays: it cannot leave, only stop`;
+  const message = `${nodeId} is the last member and cannot leave: stop it instead`;
   return { code: Code.INVALID_ARGUMENT, message };
 }
 
@@ -176,7 +180,7 @@ function bannedId(nodeId: string): CommandResponse {
 }
 
 function tooManyBanned(): CommandResponse {
-  const message = `${BANNED_MAX} ids of removed nodes are kept out, the most there can be`;
+  const message = `${BANNED_MAX} node ids are banned, which is the maximum`;
   return { code: Code.RESOURCE_EXHAUSTED, message };
 }
 

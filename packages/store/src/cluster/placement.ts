@@ -1,8 +1,8 @@
 /**
- * Which replica of which group of keys is on which node, as group 0 records it (R43, R44). A
- * replica's id is the index of the entry that placed it, so none is ever used twice; a record ends
- * only when its group has let the replica go for ever, and only then may the node delete its data.
- * The list is replaced, never changed, so whoever holds it (a seal) keeps what it was.
+ * Group 0's table of which node hosts each shard replica. A replica's id is the index of the log
+ * entry that placed it, so ids are never reused. A record is dropped only after the shard has
+ * permanently removed the replica, and only then may the node delete its data. The list is
+ * immutable and is replaced on change, so a snapshot in progress keeps a consistent view.
  */
 import { Code, type EntryCommand } from '@cashe/codec';
 import { type CommandResponse, commandDone } from '../command-answer.js';
@@ -14,7 +14,7 @@ type PlacementCommand = Extract<EntryCommand, { kind: 'placeReplica' | 'dropRepl
 type PlaceReplica = Extract<EntryCommand, { kind: 'placeReplica' }>;
 type DropReplica = Extract<EntryCommand, { kind: 'dropReplica' }>;
 
-/** What else group 0 records. */
+/** The other tables of group 0 that placement depends on. */
 interface Cluster {
   readonly records: readonly NodeRecord[];
   readonly groups: { readonly state: GroupsState };
@@ -24,14 +24,14 @@ export class PlacementTable {
   replicas: readonly PlacedReplica[];
 
   constructor({ groupId, groupCount, nodes }: StoreGenesis) {
-    // Founders begin with every group.
+    // Every initial member starts with a replica of every shard.
     const groups = groupId === 0 ? Array.from({ length: groupCount - 1 }, (_, i) => i + 1) : [];
     this.replicas = groups.flatMap((group) =>
       nodes.map(({ nodeUid, replicaId }) => ({ group, nodeUid, replicaId, leaving: false })),
     );
   }
 
-  /** `index` is the entry's. */
+  /** `index` is the command's log index. */
   apply(command: PlacementCommand, index: number, cluster: Cluster): CommandResponse {
     return command.kind === 'dropReplica'
       ? this.drop(command)
@@ -53,8 +53,9 @@ export class PlacementTable {
     { groups, records: nodes }: Cluster,
   ): CommandResponse {
     const { count, later } = groups.state;
-    if (group < 1 || group >= count) return refused(`there is no group ${group} of keys`);
-    if (nodeUid === '' && leaves === 0) return refused('nothing is to be placed or to leave');
+    if (group < 1 || group >= count) return refused(`there is no shard ${group}`);
+    if (nodeUid === '' && leaves === 0)
+      return refused('the command neither adds nor removes a replica');
     const inGroup = this.replicas.filter((one) => one.group === group);
     const leaving = inGroup.find((one) => one.replicaId === leaves);
     if (leaves !== 0 && leaving === undefined) return unknownReplica(group, leaves);
@@ -68,19 +69,21 @@ export class PlacementTable {
       return { code: Code.NOT_FOUND, message: `no node has the uid ${nodeUid}` };
     if (node.leaving) return refused(`node ${node.nodeId} is leaving`);
     if (inGroup.some((one) => one.nodeUid === nodeUid)) {
-      return refused(`node ${node.nodeId} has a replica of group ${group}`);
+      return refused(`node ${node.nodeId} already has a replica of group ${group}`);
     }
-    // Founders' ids are 1 to n; the leader sees to it that the log is longer than that. The first
-    // replicas of a later group have the index of their entry and those after it.
+    // Never reuse a replica id. Initial members have ids 1 to n, and a group created by a split has
+    // ids counting up from the split's log index, so `index` may still be taken.
     const voters = later.find((one) => one.group === group)?.voters ?? [];
     if ([...voters, ...inGroup.map(({ replicaId }) => replicaId)].some((id) => id >= index)) {
-      return { code: Code.BUSY, message: `${index} is already a replica id: ask again` };
+      return { code: Code.BUSY, message: `${index} is already a replica id: retry` };
     }
     this.replicas = [...others, { group, nodeUid, replicaId: index, leaving: false }];
     return commandDone;
   }
 
-  /** Only what was asked to leave: nobody is removed for lack of information (R42). */
+  /**
+   * Only a replica marked as leaving can be dropped, so a stale view never removes a healthy one.
+   */
   private drop({ group, replicaId }: DropReplica): CommandResponse {
     const known = this.replicas.find((one) => one.group === group && one.replicaId === replicaId);
     if (known === undefined) return unknownReplica(group, replicaId);

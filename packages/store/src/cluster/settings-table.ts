@@ -1,7 +1,7 @@
 /**
- * Settings as a group keeps them (R11): part of its own state, changed by entries of its own log.
- * Group 0 has the intended ones and counts their revisions; what other groups are told carries the
- * revision of group 0, so that an older change that comes late changes nothing.
+ * A group's copy of the replicated settings, changed only by entries in its own log. Group 0 holds
+ * the desired settings and assigns revisions. Changes in other groups carry group 0's revision, so
+ * that an outdated change is ignored.
  */
 import {
   Code,
@@ -18,7 +18,6 @@ type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
 
 export class SettingsTable {
   current: Settings;
-  /** 1 at genesis. */
   revision = 1;
   hash: Hash64;
 
@@ -42,7 +41,7 @@ export class SettingsTable {
   }
 }
 
-/** Equal for equal settings, on every node, also in a release that does not know all of them. */
+/** Equal settings hash equally on every node, even on releases that lack the inactive settings. */
 function hashSettings(settings: Settings): Hash64 {
   const hash = new Hash64();
   hash.start(0);

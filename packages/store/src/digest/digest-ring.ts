@@ -2,7 +2,7 @@ import type { StateDigest } from '@cashe/codec';
 import { DIGESTS_KEPT_MAX } from '../limits.js';
 import type { Hashed } from './digest-sum.js';
 
-/** The digests right after the `DIGESTS_KEPT_MAX` latest indices (R12). */
+/** A ring buffer of the state digest after each of the last `DIGESTS_KEPT_MAX` log entries. */
 export class DigestRing {
   private readonly indices = new Float64Array(DIGESTS_KEPT_MAX);
   private readonly highs = new Int32Array(DIGESTS_KEPT_MAX);
@@ -15,7 +15,7 @@ export class DigestRing {
     this.lows[slot] = digest.low;
   }
 
-  /** Index 0 is the state before the first entry and never asked for. */
+  /** Index 0, the state before the first entry, has no digest. */
   at(index: number): StateDigest | undefined {
     const slot = index % DIGESTS_KEPT_MAX;
     if (index < 1 || this.indices[slot] !== index) return undefined;

@@ -1,4 +1,4 @@
-/** A running 64-bit sum of hashes (R12): order does not matter and a term can be taken out. */
+/** A running 64-bit sum of hashes. Order does not matter, and a term can be subtracted again. */
 export interface Hashed {
   readonly high: number;
   readonly low: number;
@@ -10,7 +10,7 @@ export class DigestSum implements Hashed {
 
   add(term: Hashed): void {
     const low = (this.low + term.low) | 0;
-    // By bits: the processor would guess a comparison wrong every other time.
+    // The carry is computed without a branch, which the CPU would mispredict half of the time.
     const carry = ((this.low & term.low) | ((this.low | term.low) & ~low)) >>> 31;
     this.low = low;
     this.high = (this.high + term.high + carry) | 0;

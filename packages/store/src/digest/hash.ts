@@ -1,11 +1,11 @@
 /**
- * A 64-bit hash in two independently mixed 32-bit lanes, kept as signed integers so that V8 stores
- * them unboxed. It guards against divergence between replicas (R12), not against forgery.
- * One object per owner is reused: nothing is allocated per record.
+ * A non-cryptographic 64-bit hash, used to detect divergence between replicas. It has two
+ * independently mixed 32-bit lanes, kept as signed integers so that V8 stores them unboxed. Each
+ * owner reuses one instance, so hashing a record allocates nothing.
  *
- * Two habits here and in the engine halve what V8 makes of a loop: a counter that begins with a
- * parameter begins with `| 0`, or it is boxed in every round; and helpers are constants, since a
- * declared function could be replaced, which every call checks.
+ * Two idioms here and in the engine halve the cost of a loop in V8. A loop counter initialized from
+ * a parameter uses `| 0`, or it is boxed on every iteration. Helpers are `const` arrow functions,
+ * because every call of a declared function checks whether it has been reassigned.
  */
 const START_HIGH = 0x3c6ef372;
 const START_LOW = 0x510e527f;
@@ -19,7 +19,7 @@ export class Hash64 {
     this.low = seed ^ START_LOW;
   }
 
-  /** Goes on from a hash that was kept. */
+  /** Resumes from a saved hash state. */
   startFrom(high: number, low: number): void {
     this.high = high;
     this.low = low;
@@ -54,12 +54,12 @@ export class Hash64 {
     this.word(length);
   }
 
-  /** As `bytes`, and copies them on the way; what their last word has left becomes 0. */
+  /** Hashes like `bytes` while copying the range to `target`. Pads the last word with zeros. */
   copy(source: DataView, start: number, end: number, target: DataView, into: number): void {
     let { high, low } = this;
     let at = start | 0;
     let to = into | 0;
-    // Four words a round: V8 checks both views once in each.
+    // Unrolled to four words, because V8 checks both views once per iteration.
     for (; at + 16 <= end; at += 16, to += 16) {
       const first = source.getInt32(at, true);
       const second = source.getInt32(at + 4, true);
@@ -86,8 +86,8 @@ export class Hash64 {
   }
 
   /**
-   * Starts with a key in UTF-8, as `text` hashes the string: by its UTF-16 units. Returns 32 well
-   * spread bits of it.
+   * Starts a hash with a UTF-8 key, giving the same state as `text` does for the string (UTF-16
+   * code units). Returns a well-mixed 32-bit hash of the key.
    */
   key(seed: number, bytes: Uint8Array, start: number, end: number): number {
     let high = seed ^ START_HIGH;
@@ -105,10 +105,10 @@ export class Hash64 {
     return avalanche(this.low ^ (this.high << 7) ^ (this.high >>> 9));
   }
 
-  /** An integer from 0 to 2^53 - 1. */
+  /** Hashes an integer from 0 to 2^53 - 1. */
   integer(value: number): void {
     this.word(value | 0);
-    // Nearly always 0, and this is the hottest loop of apply.
+    // The upper half is nearly always 0, and skipping it speeds up the hottest loop of `apply`.
     const upper = (value / 0x100000000) | 0;
     if (upper !== 0) this.word(upper);
   }
@@ -143,7 +143,7 @@ export class Hash64 {
     this.high = unitHigh(this.high, unit);
   }
 
-  /** As three calls of `word`. */
+  /** Equivalent to three calls of `word`. */
   threeWords(first: number, second: number, third: number): void {
     this.high = mixHigh(mixHigh(mixHigh(this.high, first), second), third);
     this.low = mixLow(mixLow(mixLow(this.low, first), second), third);

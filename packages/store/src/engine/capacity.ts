@@ -1,4 +1,7 @@
-/** What the entries of a group count, and how much of that the settings let in (R18). */
+/**
+ * Memory accounting of one group: tracks usage against the entry and byte limits, and decides when
+ * a write must evict or be rejected.
+ */
 import type { Settings } from '@cashe/codec';
 import { LOCKS_MAX } from '../limits.js';
 import { countedBytes, recordBytes } from '../record-bytes.js';
@@ -11,11 +14,11 @@ export interface LockUsage {
 
 export class Capacity {
   entries = 0;
-  /** Of all keys and values. */
+  /** Total bytes of keys and values. */
   dataBytes = 0;
-  /** Entries with a time to live. */
+  /** Number of entries with a TTL. */
   ttls = 0;
-  /** Of tags and who has them. */
+  /** Bytes charged for invalidation tags and their links to records. */
   tagBytes = 0;
   /**
    * What locks take of the limits: half at most. Locks above that, after a limit was lowered or a
@@ -27,7 +30,7 @@ export class Capacity {
   private excessBytes = 0;
   private locks: LockUsage = { entries: 0, dataBytes: 0 };
   private current: Settings;
-  /** What ops evict down to: the limits, or what there is while that is still above them. */
+  /** The targets that ops evict down to: the limits, or current usage while that exceeds them. */
   private entriesLimit: number;
   private bytesLimit: number;
 
@@ -41,7 +44,9 @@ export class Capacity {
     return this.current;
   }
 
-  /** Where entries count more from now on, that is a lowered limit: ops do not make up for it. */
+  /**
+   * A higher per-entry overhead is treated like a lowered limit: no single op evicts the excess.
+   */
   set settings(settings: Settings) {
     this.current = settings;
     this.reserveForLocks();
@@ -83,13 +88,13 @@ export class Capacity {
     this.excessBytes = bytes - this.reservedBytes;
   }
 
-  /** As `bytesMax` counts them. */
+  /** Total usage in the units of `bytesMax`, including overhead. */
   get bytes(): number {
     const dataBytes = this.dataBytes + this.tagBytes;
     return countedBytes(this.current, dataBytes, this.entries, this.ttls);
   }
 
-  /** Whether a limit was lowered and entries are still to evict down to it. */
+  /** Whether a limit was lowered and eviction has not yet caught up with it. */
   get isShrinking(): boolean {
     return this.isEvicting && !this.isWithin;
   }
@@ -105,7 +110,7 @@ export class Capacity {
     return this.chargedBytes > this.bytesLimit || this.chargedEntries > this.entriesLimit;
   }
 
-  /** From now on ops evict no more than what they add. */
+  /** Resets the eviction targets, so that an op evicts no more than it adds. */
   settle(): void {
     this.entriesLimit = Math.max(entriesMaxOf(this.current), this.chargedEntries);
     this.bytesLimit = Math.max(this.current.bytesMax, this.chargedBytes);
@@ -123,7 +128,6 @@ export class Capacity {
     if (hasTtl) this.ttls--;
   }
 
-  /** Whether what does not fit makes other entries go. */
   get isEvicting(): boolean {
     return this.current.eviction === 'lru';
   }
@@ -135,9 +139,8 @@ export class Capacity {
   }
 
   /**
-   * R18: what could never fit, or would not fit without eviction, has no effect. Under noeviction a
-   * due record counts until its portion removes it. `oldBytes` are those of what is overwritten, 0
-   * for a new entry.
+   * Whether a write fits under `noeviction`, where an expired record counts until it is removed.
+   * `oldBytes` is the size of the overwritten entry, or 0 for a new key.
    */
   admits(dataBytes: number, hasTtl: boolean, oldBytes: number): boolean {
     const { bytesMax, entriesMax } = this.current;

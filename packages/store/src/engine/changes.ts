@@ -1,6 +1,6 @@
 /**
- * Tells one who watches what changes in a group, in order (R23). Each change has a place that is
- * the same on every replica: its revision, and how many changes that revision had before.
+ * Reports a group's changes, in order, to the observer that serves watches. Each change has a
+ * position that is the same on every replica: its revision and its ordinal within that revision.
  */
 import type { Change, ChangeKind, KeySpan } from '@cashe/codec';
 import type { LostCopies } from '../slots/lost-copies.js';
@@ -9,7 +9,7 @@ import type { Pages } from './pages.js';
 import { Counter, NONE, type Records } from './records.js';
 import type { Write } from './written.js';
 
-/** The engine, as it is when a change begins. */
+/** The engine state that is read just before a change takes effect. */
 interface ChangingState {
   readonly revision: number;
   readonly records: Records;
@@ -22,7 +22,7 @@ export class Changes {
   private readonly engine: ChangingState;
   private readonly observer: ChangeObserver;
   private revision = 0;
-  /** Changes of this revision so far. */
+  /** Number of changes so far in the current revision. */
   private count = 0;
 
   constructor(engine: ChangingState, observer: ChangeObserver, lostCopies: LostCopies) {
@@ -31,7 +31,7 @@ export class Changes {
     this.observer = observer;
   }
 
-  /** The write is about to take effect; `old`: the record that it overwrites, or NONE. */
+  /** Called before a write takes effect. `old` is the record it overwrites, or NONE. */
   set(write: Write, old: number, ttlMs: number): void {
     const ordinal = this.next();
     const wanted = this.wants(write);
@@ -45,7 +45,7 @@ export class Changes {
     });
   }
 
-  /** The record is about to go. */
+  /** Called before a record is removed. */
   removed(kind: ChangeKind, record: number): void {
     const ordinal = this.next();
     const key = this.engine.pages.peek(record);
@@ -56,7 +56,7 @@ export class Changes {
     this.tell(kind, key, ordinal, record, wanted === 'withPrevious', noValue);
   }
 
-  /** What becomes of a copy whose slot is another group's is no change (R41). */
+  /** Changes to keys in slots that another group owns are not reported. */
   private wants(key: KeySpan): ReturnType<ChangeObserver['wants']> {
     return this.engine.isForeign?.(key) ? 'nothing' : this.observer.wants(key);
   }
@@ -90,7 +90,7 @@ export class Changes {
   }
 }
 
-/** What is kept for watches keeps neither an entry nor a page. */
+/** Events are copied, so that the watch history pins neither a log entry nor a page. */
 function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(bytes.subarray(start, end));
 }

@@ -10,7 +10,7 @@ export class ChunkedInts {
     return this.chunks[at >>> CHUNK_BITS]![at & CHUNK_MASK]!;
   }
 
-  /** Up to one beyond the end, which makes it longer. */
+  /** Setting index `length` appends. */
   set(at: number, value: number): void {
     const chunk = at >>> CHUNK_BITS;
     if (chunk === this.chunks.length) this.chunks.push(new Int32Array(CHUNK_MASK + 1));
@@ -18,7 +18,7 @@ export class ChunkedInts {
     this.chunks[chunk]![at & CHUNK_MASK] = value;
   }
 
-  /** Takes off the last one and gives back a chunk that is no longer needed. */
+  /** Removes the last element, and frees a chunk once there is more than one spare. */
   pop(): void {
     this.length--;
     if (this.length >>> CHUNK_BITS < this.chunks.length - 2) this.chunks.pop();

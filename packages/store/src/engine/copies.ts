@@ -1,6 +1,6 @@
 /**
- * Copies of small values for who reads them. They lie side by side in blocks, since an array of its
- * own costs more than the bytes. A block is never written twice and left to the collector.
+ * A bump allocator for copies of small values returned by reads; a separate ArrayBuffer for each
+ * would cost more than the copy. Blocks are never reused and are freed by the GC.
  */
 const BLOCK_BYTES: number = 64 * 1024;
 
@@ -9,7 +9,7 @@ export class Copies {
   private words: Int32Array = new Int32Array(0);
   private used = 0;
 
-  /** The bytes that begin with the word at `start`; they are fewer than a block has. */
+  /** Copies `length` bytes starting at word offset `start`. They must fit in one block. */
   of(words: Int32Array, start: number, length: number): Uint8Array {
     const wordCount = (length + 3) >>> 2;
     if (this.used + wordCount > this.words.length) {

@@ -1,8 +1,8 @@
 /**
- * Records of one group: index, recency, expiry, capacity, running digest and seal (R17-R19). It
- * knows nothing of entries and sessions. Everything it decides follows from what it was told;
- * record numbers, where bytes lie, heap layout, ghosts and tables are no part of the replicated
- * state.
+ * The storage engine of one group: hash index, LRU order, expiry, eviction, running digest and
+ * copy-on-write snapshots. It knows nothing about log entries or the session table, and its
+ * decisions depend only on the calls made to it. Record numbers, memory addresses, heap layout,
+ * pre-images and hash tables are local details and not replicated state.
  */
 import { type ChangeKind, Code, type KeySpan, type Settings } from '@cashe/codec';
 import type { DigestSum } from '../digest/digest-sum.js';
@@ -31,7 +31,9 @@ import type { RestoredRecord, Write } from './written.js';
 export class Engine {
   /** Cluster time of the entry being applied, or of the last one. */
   nowMs = 0;
-  /** The session whose batch is being applied: it holds the locks that the batch writes. */
+  /**
+   * The session whose batch is being applied. It becomes the holder of any lock the batch writes.
+   */
   session: number = UNKNOWN_HOLDER;
   revision = 0;
   evictions = 0;
@@ -47,18 +49,18 @@ export class Engine {
   readonly restart: TtlRestart;
   readonly prefetch: Prefetch;
   readonly order: KeyOrder = new KeyOrder(this.records, this.pages);
-  /** Hears of every change; undefined: nobody watches. */
+  /** Receives every change; undefined while nothing is watched. */
   changes: Changes | undefined = undefined;
   private readonly index: KeyIndex = new KeyIndex(this.pages);
   private readonly hashes: KeyHashes;
   private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
-  /** Several changes are being made as one. */
+  /** True during a transaction, whose changes share one revision. */
   private isOne = false;
   walk: KeyWatcher | undefined = undefined;
-  /** Whether the slot of a key that is here is another group's. */
+  /** Whether another group owns the key's slot. Undefined until the cluster is split. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
-  /** Whether pages are held for the ghosts of a seal. */
+  /** Whether freed pages are being retained for a snapshot's pre-images. */
   private isHolding = false;
 
   constructor(settings: Settings, seed: number) {
@@ -85,12 +87,12 @@ export class Engine {
     return this.leases.size > 0 || this.restart.isUnderWay;
   }
 
-  /** Cluster time at which a record expires; 0: never. */
+  /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */
   expiryOf(record: number): number {
     return this.restart.expiryOf(record);
   }
 
-  /** Whether it is absent: its time is over, or one of its tags was invalidated. */
+  /** Whether the record is logically deleted: its TTL has passed or a tag was invalidated. */
   isExpired(record: number, atMs: number): boolean {
     if (this.records.arePlain) return false;
     if (this.tags.isInvalid(record)) return true;
@@ -98,18 +100,18 @@ export class Engine {
     return this.expiryOf(record) <= atMs;
   }
 
-  /** The record that takes memory for a key, which may be absent; NONE when none does. */
+  /** Returns the key's record even if it has expired, or NONE. */
   stored(key: KeySpan): number {
     return this.index.find(this.hashes.of(key), key.bytes, key.keyStart, key.keyEnd);
   }
 
-  /** The record of a key that is present at `atMs`; NONE when there is none. */
+  /** Returns the key's record if it is live at `atMs`, or NONE. */
   find(key: KeySpan, atMs: number): number {
     const record = this.stored(key);
     return record === NONE || this.isExpired(record, atMs) ? NONE : record;
   }
 
-  /** While something goes on in portions this is now: every entry brings it further. */
+  /** Returns the current time while incremental work is pending, as only new entries advance it. */
   nextExpiryMs(): number {
     const isShrinking = this.capacity.isShrinking || this.tags.areInvalid;
     if (this.restart.isUnderWay || isShrinking) return this.nowMs;
@@ -166,24 +168,24 @@ export class Engine {
     return Code.OK;
   }
 
-  /** All keys that have the tag now are gone. */
+  /** Logically deletes all keys that currently have the tag. */
   invalidateTag(name: string): Code {
     this.beginChange();
     this.tags.invalidate(name, this.revision);
     return Code.OK;
   }
 
-  /** The key was used (R18). */
+  /** Moves the key to the most recently used end of the LRU list. */
   use(key: KeySpan): void {
     const record = this.find(key, this.nowMs);
     if (record !== NONE) this.renew(record, undefined);
   }
 
-  /** The key was used, and gets a new lease; 0: none. */
+  /** Marks the key as used and gives it a new TTL; 0 removes its TTL. */
   touch(key: KeySpan, ttlMs: number): Code {
     const record = this.find(key, this.nowMs);
     if (record === NONE) return Code.NOT_FOUND;
-    // It would be evicted for what its own lease counts.
+    // The overhead of a TTL could make the entry too large to fit in the cache at all.
     const isKept =
       ttlMs === 0 ||
       this.locks.has(record) ||
@@ -196,8 +198,8 @@ export class Engine {
   }
 
   /**
-   * All that is changed meanwhile is one change, for which there must be room; what has to go for
-   * it goes at the end.
+   * Runs `change` atomically under one revision and evicts afterwards. The caller has checked that
+   * the writes fit.
    */
   asOne(change: () => void): void {
     this.revision++;
@@ -207,14 +209,14 @@ export class Engine {
     this.makeRoom();
   }
 
-  /** The next record that is absent and still takes memory: what expired first comes first. */
+  /** Returns the next logically deleted record to reclaim, earliest expiry first, or NONE. */
   private nextGone(): number {
     const record = this.leases.first();
     if (record !== NONE && this.expiryOf(record) <= this.nowMs) return record;
     return this.tags.areInvalid ? this.tags.nextInvalid() : NONE;
   }
 
-  /** Removes at most `recordsMax` due records in order, all under one new revision (R17, R19). */
+  /** Removes up to `recordsMax` expired records in order, all under one new revision. */
   expirePortion(recordsMax: number): void {
     let removed = 0;
     for (; removed < recordsMax; removed++) {
@@ -226,8 +228,8 @@ export class Engine {
   }
 
   /**
-   * Once per entry, before its ops: a lowered limit is reached in portions, each under a revision
-   * of its own, and ops evict no more than what they add themselves (R18, R34).
+   * Called once per log entry, before its ops. Evicts up to `recordsMax` records towards a lowered
+   * limit, under one new revision, so that no single entry or op has unbounded work.
    */
   shrinkPortion(recordsMax: number): void {
     let removed = 0;
@@ -238,7 +240,7 @@ export class Engine {
     this.capacity.settle();
   }
 
-  /** A key that another group had, instead of what is there; limits are seen to later (R41). */
+  /** Imports a migrated key, replacing any existing copy. Limits are enforced by later entries. */
   take(key: RestoredRecord): void {
     this.forget(key);
     this.restore(key);
@@ -246,7 +248,7 @@ export class Engine {
     this.revision = Math.max(this.revision, key.revision);
   }
 
-  /** The key is another group's now; nothing happened to it. */
+  /** Drops the local copy of a key whose slot another group owns. This is not a logical delete. */
   forget(key: KeySpan): void {
     const record = this.stored(key);
     if (record !== NONE) this.remove(record, 'delete');
@@ -276,7 +278,7 @@ export class Engine {
     }
   }
 
-  /** The bounded work that every entry does beside its ops (R34). */
+  /** Incremental housekeeping, of which every log entry does a bounded amount. */
   maintain(): void {
     if (this.restart.isUnderWay) this.restart.walk();
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
@@ -293,12 +295,14 @@ export class Engine {
     this.isHolding = true;
   }
 
-  /** One step of preparing for so many records to restore; returns whether it was the last. */
+  /** Does one step of presizing the index for a restore. Returns true when finished. */
   prepare(records: number): boolean {
     return this.index.reserve(records);
   }
 
-  /** Adds a record of a snapshot; false when its key or its stamp cannot be. */
+  /**
+   * Adds a record from a snapshot. Returns false if its key is a duplicate or its stamp invalid.
+   */
   restore(restored: RestoredRecord): boolean {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = restored;
     const keyHash = this.hashes.of(restored);
@@ -324,7 +328,7 @@ export class Engine {
     return true;
   }
 
-  /** Puts the record at the hot end; undefined: it keeps the lease that it has. */
+  /** Marks the record as most recently used. Keeps its TTL if `ttlMs` is undefined. */
   private renew(record: number, ttlMs: number | undefined): void {
     this.digests.subtract(record);
     const awaited = this.restart.awaits(record);
@@ -361,18 +365,18 @@ export class Engine {
     this.write(record, write, ttlMs, keptExpireAtMs);
   }
 
-  /** Whether the record that the write leaves has a time to live; `old` is what it overwrites. */
+  /** Whether the key will have a TTL after the write. `old` is the record being overwritten. */
   willExpire(old: number, write: Write): boolean {
     return write.keepTtl && old !== NONE ? this.hasTtl(old) : this.ttlOf(write) > 0;
   }
 
-  /** What is left then of the time to live; 0: it has none. */
+  /** Returns the key's remaining TTL after the write, or 0 if it will have none. */
   private ttlAfter(old: number, write: Write): number {
     if (!write.keepTtl || old === NONE) return this.ttlOf(write);
     return this.hasTtl(old) ? this.expiryOf(old) - this.nowMs : 0;
   }
 
-  /** What the tags of the record that the write leaves count, at most. */
+  /** Returns an upper bound on the bytes charged for the key's tags after the write. */
   tagBytes(old: number, { tags }: Write): number {
     if (tags === undefined ? old === NONE : tags.length === 0) return 0;
     return this.tags.bytesOf(tags ?? this.tags.namesOf(old));
@@ -382,12 +386,14 @@ export class Engine {
     return this.records.leaseOf(record) !== NONE;
   }
 
-  /** Of a write that keeps none; 0: the record does not expire. */
+  /** Returns the TTL of a write without `keepTtl`: its own or the default. 0 means no expiry. */
   private ttlOf({ noTtl, ttlMs }: Write): number {
     return ttlMs > 0 || noTtl ? ttlMs : this.capacity.settings.defaultTtlMs;
   }
 
-  /** Fills a record that is in no list and has no item; without a kept expiry its lease begins. */
+  /**
+   * Fills a record that is detached from the LRU list. Its TTL starts now unless an expiry is kept.
+   */
   private write(record: number, write: Write, ttlMs: number, keptExpireAtMs: number): void {
     const { hash } = this;
     this.place(record, write);
@@ -405,7 +411,7 @@ export class Engine {
     this.locks.add(record, holder, this.pages.dataBytes(record) + this.tags.bytesOfRecord(record));
   }
 
-  /** Gives the record this lease, or none; it begins now, unless its expiry is kept. */
+  /** Sets or removes the record's TTL, which counts from now unless `keptExpireAtMs` is set. */
   private lease(record: number, ttlMs: number, keptExpireAtMs: number): void {
     const { leases, records } = this;
     const expireAtMs = ttlMs === 0 ? 0 : keptExpireAtMs || later(this.nowMs, ttlMs);
@@ -426,9 +432,10 @@ export class Engine {
   }
 
   /**
-   * Expired records first, then from the cold end, skipping locks. The record just written is the
-   * hottest and fits beside the locks (`Capacity.keeps`), so it never goes. One op evicts at most
-   * what it adds in bytes; that an entry is bounded bounds this too.
+   * Reclaims an expired record if there is one, otherwise evicts the least recently used record
+   * that is not a lock. The record just written is the newest and fits in addition to the locks
+   * (`Capacity.keeps`), so it is never evicted. An op evicts no more than it adds, so the size
+   * limit of a log entry also bounds this work.
    */
   private evictOne(): void {
     const gone = this.nextGone();
@@ -468,7 +475,10 @@ export class Engine {
     this.records.release(record);
   }
 
-  /** Copies key and value in and hashes them; the key was the last one whose hash was asked for. */
+  /**
+   * Copies key and value into a page and hashes them. The key must be the last one passed to
+   * `hashes`, whose state this continues.
+   */
   private place(record: number, item: Item): void {
     this.hash.startFrom(this.hashes.high, this.hashes.low);
     this.pages.place(record, item, this.hash);

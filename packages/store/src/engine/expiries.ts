@@ -1,8 +1,7 @@
 /**
- * Leases of one group's records, and a heap of them in the order of expireAtMs, revision and key
- * (R17): what a transaction wrote has one revision. Every lease knows its place in the heap, so a
- * changed or removed one costs O(log n) and leaves no garbage. Four children a node: half the
- * levels of a binary heap.
+ * The TTLs of one group's records, with a min-heap ordered by expiry time, then revision, then key
+ * (a transaction's writes share one revision). Each TTL stores its heap position, so changing or
+ * removing it takes O(log n) and leaves no tombstone. The heap is 4-ary, which halves its depth.
  */
 import { ChunkedInts } from './chunked-ints.js';
 import type { Pages } from './pages.js';
@@ -17,11 +16,11 @@ export class Leases {
   private readonly pages: Pages;
   private readonly ttls: Float64Array[] = [];
   private readonly expiries: Float64Array[] = [];
-  /** The record of each lease; of a released one the next released lease. */
+  /** The record that owns each TTL. For a released TTL, the next id on the free list. */
   private readonly owners: ChunkedInts = new ChunkedInts();
   private readonly places: ChunkedInts = new ChunkedInts();
   private released: number = NONE;
-  /** Leases whose own expiry counts (see the restart in engine.ts). */
+  /** Excludes TTLs that a restart in progress has not reached yet (see ttl-restart.ts). */
   private heap: ChunkedInts = new ChunkedInts();
 
   constructor(records: Records, pages: Pages) {
@@ -31,12 +30,12 @@ export class Leases {
     this.places.set(0, -1);
   }
 
-  /** Leases in the heap. */
+  /** Number of TTLs in the heap. */
   get size(): number {
     return this.heap.length;
   }
 
-  /** A lease outside the heap. */
+  /** Allocates a TTL and returns its id, without adding it to the heap. */
   create(record: number, ttlMs: number, expireAtMs: number): number {
     let lease = this.released;
     if (lease === NONE) lease = this.owners.length;
@@ -52,7 +51,7 @@ export class Leases {
     return lease;
   }
 
-  /** A lease like this one for a ghost, outside the heap. */
+  /** Copies a TTL for a pre-image. The copy stays outside the heap. */
   copy(lease: number, ghost: number): number {
     return this.create(ghost, this.ttlMs(lease), this.expireAtMs(lease));
   }
@@ -76,7 +75,7 @@ export class Leases {
     return this.expiries[lease >>> CHUNK_BITS]![lease & CHUNK_MASK]!;
   }
 
-  /** The record that expires first; NONE when no lease is in the heap. */
+  /** Returns the record that expires first, or NONE if the heap is empty. */
   first(): number {
     return this.heap.length === 0 ? NONE : this.owners.get(this.heap.get(0));
   }
@@ -86,7 +85,7 @@ export class Leases {
     return place >= 0 && place < this.heap.length && this.heap.get(place) === lease;
   }
 
-  /** Adds the lease, or moves it after it or its record's revision changed. */
+  /** Adds the TTL to the heap, or repositions it after its expiry or revision has changed. */
   put(lease: number): void {
     if (!this.has(lease)) this.move(lease, this.heap.length);
     this.siftDown(lease, this.siftUp(lease, this.places.get(lease)));
@@ -104,12 +103,11 @@ export class Leases {
     }
   }
 
-  /** Takes every lease out of the heap at once. */
   clearHeap(): void {
     this.heap = new ChunkedInts();
   }
 
-  /** Whether every lease is where it belongs; for checks only. */
+  /** Verifies the heap order; for invariant checks only. */
   isOrdered(): boolean {
     for (let place = 1; place < this.heap.length; place++) {
       const lease = this.heap.get(place);

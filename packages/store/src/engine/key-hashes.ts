@@ -1,24 +1,24 @@
 /**
- * Hashes of keys: where the index has them, and where the digest of a record begins. Those of a
- * batch are worked out together, before its ops, and remembered until their op asks.
+ * Hashes keys, both for the index and as the start of a record's digest. The hashes of a batch's
+ * keys are computed together during prefetch and cached until each op needs its own.
  */
 import type { KeySpan } from '@cashe/codec';
 import { Hash64 } from '../digest/hash.js';
 
-/** Keys that are remembered at a time. */
+/** Maximum number of cached hashes. */
 export const REMEMBERED_MAX = 64;
 
 const noKeys: readonly KeySpan[] = [];
 
 export class KeyHashes {
-  /** Of the key that was asked for last. */
+  /** The 64-bit hash state of the most recently hashed key. */
   high = 0;
   low = 0;
   private readonly seed: number;
   private readonly hash: Hash64 = new Hash64();
-  /** Of the keys that are remembered, as `of` returns them. */
+  /** The cached index hashes, as returned by `of`. */
   readonly remembered: Int32Array = new Int32Array(REMEMBERED_MAX);
-  /** Those from `first` on are remembered. Not a copy: V8 notes each object that is stored. */
+  /** The caller's array, cached from `first` on. A copy would cost a V8 write barrier per key. */
   private keys: readonly (KeySpan | undefined)[] = noKeys;
   private first = 0;
   private readonly highs: Int32Array = new Int32Array(REMEMBERED_MAX);
@@ -30,7 +30,7 @@ export class KeyHashes {
     this.seed = seed;
   }
 
-  /** 32 well spread bits: where the index has the key. */
+  /** Returns the key's 32-bit index hash, from the cache if it is the next expected key. */
   of(key: KeySpan): number {
     const at = this.next;
     if (at < this.count && this.keys[this.first + at] === key) {
@@ -42,7 +42,7 @@ export class KeyHashes {
     return this.at(key.bytes, key.keyStart, key.keyEnd);
   }
 
-  /** As `of`, for a key that is not remembered. */
+  /** Like `of`, but bypasses the cache. */
   at(bytes: Uint8Array, start: number, end: number): number {
     const { hash } = this;
     const spread = hash.key(this.seed, bytes, start, end);
@@ -52,9 +52,9 @@ export class KeyHashes {
   }
 
   /**
-   * Remembers those of keys that will be asked for in this order, instead of the former ones;
-   * returns how many there are before the first that is missing. The list stays as it is until
-   * the last of them was asked for.
+   * Replaces the cache with the hashes of keys that will be looked up in this order. Stops at the
+   * first undefined key and returns the number cached. The caller must not modify `keys` until the
+   * last of them has been looked up.
    */
   remember(keys: readonly (KeySpan | undefined)[], first: number, end: number): number {
     let count = 0;

@@ -1,12 +1,12 @@
 /**
- * Keys to record numbers. Many small hash tables, each of which grows alone and without looking at
- * its keys, so that no step takes long (R34, R51). Which table holds a key is no part of the
- * replicated state.
+ * The hash index from keys to record numbers. It consists of many small tables that grow
+ * independently and without rereading keys, so a rehash never causes a long pause. The layout is
+ * not replicated state.
  *
- * A table is a row of buckets of eight keys. Each key has a mark of one byte there, so that two
- * words say where in the bucket it may be: a search has no loop over places, whose end the
- * processor would guess wrong. A key whose bucket is full goes to the next one with room, and those
- * that it passes count that.
+ * A table is an array of buckets with eight positions each. Every position has a one-byte
+ * fingerprint (its mark), so two word comparisons find all candidates in a bucket without a loop
+ * that the CPU would mispredict. A key whose home bucket is full goes into the next bucket with
+ * space, and each bucket that it passes increments an overflow counter.
  */
 import type { Pages } from './pages.js';
 import { NONE } from './records.js';
@@ -14,11 +14,11 @@ import { NONE } from './records.js';
 const TABLES = 512;
 const TABLE_SHIFT = 23;
 const PLACES = 8;
-/** Where in a bucket its parts begin. Marks: a set bit, and bits 0 to 6 of the hash; 0: free. */
+/** Byte offsets within a bucket. A mark is 0x80 plus hash bits 0-6, or 0 for a free position. */
 const MARKS = 0;
-/** Keys that lie beyond this bucket, though it or one before it is their home. */
+/** Overflow counter: the number of keys that probed past this bucket. */
 const PASSED = 8;
-/** Bits 7 to 22 of each key's hash, which say where its home is. */
+/** Bits 7-22 of each key's hash, which select its home bucket. */
 const HOMES = 12;
 const RECORDS = 28;
 const BUCKET_BYTES = 60;
@@ -26,29 +26,29 @@ const MARK_BITS = 7;
 const TAKEN = 0x80;
 const HOME_MASK = 0xffff;
 
-/** The first table grows at the one, the last at the other: so they do not all grow at once. */
+/** Maximum load factors of the first and last table. They differ so that tables grow one by one. */
 const FILLED_PART_FIRST = 0.73;
 const FILLED_PART_LAST = 0.8;
 /**
- * Tables of one size lie in one array. By itself each would leave a hole when it grows, too small
- * for anything else; and what says where so many arrays are would fill the processor's caches.
+ * Tables of equal size share one buffer (a shelf). Separate buffers would fragment memory as they
+ * grow, and their metadata would fill the CPU caches.
  */
 const SHELF_TABLES = 8;
 const SHELF_BUCKETS_MIN = 1024;
-/** Buckets that one step makes before there are keys; more only by its last table. */
+/** Buckets that one `reserve` step allocates. The step's last table may exceed this. */
 const RESERVED_PER_STEP_MAX = 8192;
 
 interface Table {
   readonly shelf: DataView;
-  /** Where on the shelf it begins. */
+  /** Byte offset of the table within its shelf. */
   readonly start: number;
-  /** Of its buckets, which are a power of two. */
+  /** The number of buckets, a power of two, minus 1. */
   readonly mask: number;
-  /** Keys that it takes before it grows. */
+  /** Number of further keys that fit before the table grows. */
   room: number;
 }
 
-/** As every table begins. */
+/** The shared empty table that is used until the first insert. */
 const noTable: Table = {
   shelf: new DataView(new ArrayBuffer(BUCKET_BYTES)),
   start: 0,
@@ -60,16 +60,16 @@ export class KeyIndex {
   size = 0;
   private readonly pages: Pages;
   private readonly tables: Table[] = Array.from({ length: TABLES }, () => noTable);
-  /** Tables that `reserve` has made. */
+  /** Number of tables that `reserve` has allocated. */
   private reserved = 0;
-  /** The last table on each shelf that has room for more, by their buckets. */
+  /** By bucket count: the last table on a shelf that still has space for another table. */
   private readonly open: Map<number, Table> = new Map();
 
   constructor(pages: Pages) {
     this.pages = pages;
   }
 
-  /** The record of a key with this hash; NONE when there is none. */
+  /** Returns the key's record, or NONE. */
   find(hash: number, bytes: Uint8Array, keyStart: number, keyEnd: number): number {
     const { mask, shelf, start } = this.tables[hash >>> TABLE_SHIFT]!;
     const home = homeOf(hash);
@@ -86,7 +86,7 @@ export class KeyIndex {
     return NONE;
   }
 
-  /** Reads both ends of the home of each hash (see prefetch.ts). */
+  /** Loads each hash's home bucket into the CPU cache (see prefetch.ts). */
   read(hashes: Int32Array, count: number): number {
     let read = 0;
     for (let at = 0; at < count; at++) {
@@ -98,7 +98,7 @@ export class KeyIndex {
     return read;
   }
 
-  /** Lists records that most likely have keys with these hashes; returns how many. */
+  /** Fills `found` with the records that probably match these hashes, and returns their number. */
   guess(hashes: Int32Array, found: Int32Array, count: number): number {
     let known = 0;
     for (let at = 0; at < count; at++) {
@@ -113,9 +113,8 @@ export class KeyIndex {
   }
 
   /**
-   * One step of making room for so many keys, before the first of them; returns whether it was the
-   * last. Writing to memory for the first time is most of it: left to the first keys, which are
-   * everywhere, it would make them slow.
+   * Does one step of presizing an empty index, and returns true when finished. Most of the cost is
+   * page faults on first write, which would otherwise slow down the first inserts.
    */
   reserve(keys: number): boolean {
     let buckets = 1;
@@ -134,7 +133,7 @@ export class KeyIndex {
     this.size++;
   }
 
-  /** The record must be here, under this hash. */
+  /** The record must be in the index under this hash. */
   remove(hash: number, record: number): void {
     const table = this.tables[hash >>> TABLE_SHIFT]!;
     const { mask, shelf, start } = table;
@@ -167,13 +166,13 @@ export class KeyIndex {
     return table;
   }
 
-  /** An empty table in the place of the one with this number. */
+  /** Replaces table `number` with an empty one. */
   private begin(number: number, buckets: number): Table {
     const bytes = buckets * BUCKET_BYTES;
     const before = this.open.get(buckets);
     const shelf = before?.shelf ?? newShelf(buckets);
     const start = before === undefined ? 0 : before.start + bytes;
-    // Memory that is read before it was ever written costs the system twice.
+    // Write first: reading untouched memory before writing it causes two page faults.
     new Uint8Array(shelf.buffer, start, bytes).fill(0);
     const room = (buckets * PLACES * filledPartMax(number)) | 0;
     const table = { shelf, start, mask: buckets - 1, room };
@@ -214,7 +213,7 @@ const homeOf = (hash: number): number => (hash >>> MARK_BITS) & HOME_MASK;
 
 const markOf = (hash: number): number => (hash & 0xff) | TAKEN;
 
-/** The places of a bucket that have the mark: bit 8 n for place n, 8 n + 4 for place n + 4. */
+/** Returns the positions with this mark as a bit set: bit 8n is position n, 8n + 4 is n + 4. */
 const marked = (shelf: DataView, bucket: number, mark: number): number => {
   const four = Math.imul(mark, 0x01010101);
   const first = zeroBytes(shelf.getInt32(bucket + MARKS, true) ^ four);
@@ -222,11 +221,11 @@ const marked = (shelf: DataView, bucket: number, mark: number): number => {
   return (first >>> 7) | (second >>> 3);
 };
 
-/** The highest bit of each byte that is 0. */
+/** Sets the top bit of each byte that is zero, and clears all other bits. */
 const zeroBytes = (word: number): number =>
   ~(((word & 0x7f7f7f7f) + 0x7f7f7f7f) | word | 0x7f7f7f7f);
 
-/** The place that the lowest bit stands for. */
+/** Returns the position of the lowest set bit in a result of `marked`. */
 const firstOf = (places: number): number => {
   const bit = 31 - Math.clz32(places & -places);
   return (bit >>> 3) | (bit & 4);

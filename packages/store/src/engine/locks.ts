@@ -32,7 +32,7 @@ export class Locks {
   private readonly capacity: Capacity;
   private readonly byRecord: Map<number, HeldLock> = new Map();
   private readonly byHolder: Map<number, LockUsage> = new Map();
-  /** The holders of the copies that a snapshot in progress keeps of changed locks. */
+  /** The holders recorded in pre-images of locks, for a snapshot in progress. */
   private readonly ghosts: Map<number, number> = new Map();
 
   constructor(capacity: Capacity) {
@@ -57,7 +57,7 @@ export class Locks {
     return [...this.byRecord.keys()];
   }
 
-  /** Returns undefined if the record, which may be a ghost, is not a lock. */
+  /** Returns undefined if the record, which may be a pre-image, is not a lock. */
   holderOf(record: number): number | undefined {
     if (this.size === 0 && this.ghosts.size === 0) return undefined;
     return this.byRecord.get(record)?.holder ?? this.ghosts.get(record);

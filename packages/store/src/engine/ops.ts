@@ -1,6 +1,6 @@
 /**
- * What each op does to the records of a group, or shows of them: made of what the engine can do. An
- * op that has no case here does not compile.
+ * Implements each op on top of the engine's primitives. The switches are exhaustive, so a new op
+ * does not compile until it has a case here.
  */
 import {
   allocate,
@@ -50,7 +50,7 @@ export function executeWrite(engine: Engine, op: DecodedOp): Code {
   }
 }
 
-/** The keys were read, in this order (R18). */
+/** Applies recency hints: marks the keys as used, in order. */
 export function useAll(engine: Engine, keys: readonly KeySpan[]): void {
   for (let at = 0, prefetched = 0; at < keys.length; at++) {
     if (at === prefetched) prefetched = engine.prefetch.next(keys, at, true);
@@ -58,7 +58,7 @@ export function useAll(engine: Engine, keys: readonly KeySpan[]): void {
   }
 }
 
-/** Writes the next count as the key's value; nothing when that is out of bounds. */
+/** Stores the new counter as the key's value, unless it would be out of bounds. */
 function increment(engine: Engine, op: DecodedOp): Code {
   const count = sumOf(engine, op);
   if (count === undefined) return Code.INVALID_ARGUMENT;
@@ -66,7 +66,7 @@ function increment(engine: Engine, op: DecodedOp): Code {
   return engine.set(countWrite(engine, op, count));
 }
 
-/** What an increment writes. */
+/** Builds the write that stores an increment's result. */
 export function countWrite(engine: Engine, op: DecodedOp, count: Count): Write {
   const { bytes, keyStart, keyEnd, noTtl, ttlMs } = op;
   const text = String(count);
@@ -90,7 +90,7 @@ export function countWrite(engine: Engine, op: DecodedOp, count: Count): Write {
   };
 }
 
-/** What an increment comes to; undefined: the value is no number. */
+/** Returns the increment's result, or undefined if the current value is not a counter. */
 export function sumOf(engine: Engine, op: DecodedOp): Count | 'outOfBounds' | undefined {
   const step = decodeStep(op.value);
   const old = step && countIn(engine, engine.find(op, engine.nowMs), step);
@@ -99,13 +99,15 @@ export function sumOf(engine: Engine, op: DecodedOp): Count | 'outOfBounds' | un
   return sum >= step.min && sum <= step.max ? sum : 'outOfBounds';
 }
 
-/** undefined: the value is no number, or one that only steps of 64 bits know. */
+/**
+ * Returns undefined if the value is not an integer, or needs 64 bits and the op has not opted in.
+ */
 function countIn(engine: Engine, record: number, step: Step): Count | undefined {
   const count = record === NONE ? step.initial : countOf(engine.pages.valueOf(record));
   return typeof count === 'bigint' && !isWide(step) ? undefined : count;
 }
 
-/** What an increment is answered with, once it was tried. */
+/** Returns the counter and remaining TTL to report after an increment was attempted. */
 export function countedBy(engine: Engine, op: DecodedOp): Counted | undefined {
   const step = decodeStep(op.value);
   const record = engine.find(op, engine.nowMs);
@@ -115,7 +117,7 @@ export function countedBy(engine: Engine, op: DecodedOp): Counted | undefined {
   return { count, ttlMs: expireAtMs === 0 ? undefined : expireAtMs - engine.nowMs };
 }
 
-/** Whether the key is as the op wants it. */
+/** Whether the op's condition holds. */
 function holds(engine: Engine, op: DecodedOp): boolean {
   const { ifAbsent, ifPresent, ifRevision } = op;
   if (!ifAbsent && !ifPresent && ifRevision === 0) return true;
@@ -124,13 +126,13 @@ function holds(engine: Engine, op: DecodedOp): boolean {
   return ifAbsent ? revision === 0 : revision > 0;
 }
 
-/** Of the write that wrote the key's value; 0: there is no such key. */
+/** Returns the revision of the key's value, or 0 if the key does not exist. */
 export function revisionOf(engine: Engine, op: DecodedOp | undefined): number {
   const record = op === undefined ? NONE : engine.find(op, engine.nowMs);
   return record === NONE ? 0 : engine.records.counter(record, Counter.revision);
 }
 
-/** What is due at `atMs` is absent. */
+/** Serves a read. Keys that have expired by `atMs` count as missing. */
 export function serveRead(
   engine: Engine,
   op: DecodedOp,
@@ -185,7 +187,7 @@ function ttlOf(engine: Engine, record: number, atMs: number): number | undefined
   return expireAtMs === 0 ? undefined : expireAtMs - atMs;
 }
 
-/** The value of the answer is a page. */
+/** The result's value is an encoded scan page. */
 function scanned(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   const range = decoded(() => decodeScanRange(op.value));
   if (range === undefined) return notARange;
@@ -202,7 +204,7 @@ function counted(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   return page === undefined ? notInOrder : { ...present, value: encodeCountPage(page) };
 }
 
-/** Names keys with the revisions of their values, as long as those are from before it began. */
+/** Serves one page of a clear: lists the keys written before it began, with their revisions. */
 function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   const range = decoded(() => decodeClearRange(op.value));
   if (range === undefined) return notARange;
@@ -216,7 +218,7 @@ function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   return { ...present, revision: before, value: encodeScanPage({ ...page, keys }) };
 }
 
-/** Reads are never logged: what is wrong inside this one is its caller's. */
+/** Reads are never logged, so a malformed range is a client error and not corruption. */
 function decoded<Range>(decode: () => Range): Range | undefined {
   try {
     return decode();
@@ -226,9 +228,9 @@ function decoded<Range>(decode: () => Range): Range | undefined {
   }
 }
 
-/** The decoder lets no read into a batch of writes, and no transaction into another one. */
+/** Unreachable: the decoder allows no read in a write batch and no nested transaction. */
 function rejectRead(kind: ReadKind | 'transaction'): never {
-  throw new StateMachineError(`a ${kind} is no single write`);
+  throw new StateMachineError(`a ${kind} cannot be executed as a single write`);
 }
 
 function rejectWrite(_kind: WriteKind): ReadResult {
@@ -246,10 +248,10 @@ const miss: ReadResult = Object.freeze({
   message: '',
 });
 const present: ReadResult = Object.freeze({ ...miss, found: true });
-const notARead: ReadResult = refusal(Code.INVALID_ARGUMENT, 'the op is no read');
-const notAlone: ReadResult = refusal(Code.INVALID_ARGUMENT, 'changes are read in their own batch');
-const notARange: ReadResult = refusal(Code.INVALID_ARGUMENT, 'the range of the scan is no message');
-const notInOrder: ReadResult = refusal(Code.RETRY, 'this node has not put its keys in order yet');
+const notARead: ReadResult = refusal(Code.INVALID_ARGUMENT, 'the op is not a read');
+const notAlone: ReadResult = refusal(Code.INVALID_ARGUMENT, 'a changes op needs its own batch');
+const notARange: ReadResult = refusal(Code.INVALID_ARGUMENT, 'malformed scan range');
+const notInOrder: ReadResult = refusal(Code.RETRY, 'this node is still building its scan index');
 
 function refusal(code: Code, message: string): ReadResult {
   return Object.freeze({ ...miss, code, message });

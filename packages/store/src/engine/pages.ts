@@ -1,14 +1,14 @@
 /**
- * Keys and values as bytes in pages (R21, R51). An item that replaces one of its size is written
- * over it, and a page that was given up is filled again: fresh memory costs more than all else that
- * a write does. Both never where somebody may still look: small values are read as copies, and a
- * page of which a view was handed out is written no more and left to the collector; while there
- * are ghosts of a seal, nothing is written over. Once too little lives in all pages together,
- * `clean` empties the sparsest one in bounded steps and moves what lives there to the current page.
- * Where something lies is no part of the replicated state.
+ * A log-structured allocator that stores keys and values in large pages. Fresh memory costs more
+ * than the rest of a write, so an item of unchanged size is overwritten in place and empty pages
+ * are reused. Readers never observe either: small values are returned as copies, a page that has
+ * handed out a view is never overwritten or reused, and nothing is overwritten while a snapshot has
+ * pre-images. When too much of the memory is dead, `clean` compacts the sparsest page incrementally
+ * by moving its live items to the current page. Addresses are not replicated state. See
+ * docs/internals.md#memory-layout.
  *
- * An item: two words with the record's number (0 once the record has given it up) and both
- * lengths, the key, the value; behind each up to three bytes, so that what follows begins a word.
+ * Item layout: two header words with the record number (0 once released) and both lengths, then the
+ * key, then the value. Key and value are each padded to a multiple of four bytes.
  */
 import { allocate, type KeySpan } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
@@ -16,29 +16,31 @@ import { StateMachineError } from '../error.js';
 import { Copies } from './copies.js';
 import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.js';
 
-/** With what `malloc` adds a page is as large as the kernel's huge pages, and begins with one. */
+/** Leaves space for the `malloc` header, so that a page occupies exactly one kernel huge page. */
 const PAGE_BYTES: number = PAGE_BYTES_MAX - 4096;
-/** What is larger has a page of its own: so at most a part in 32 of a shared page stays empty. */
+/** Larger items get a dedicated page, so at most 1/32 of a shared page is wasted. */
 const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 32;
 const ITEM_HEADER_BYTES = 8;
-/** Of a line of the processor's cache. */
+/** Words per CPU cache line. */
 const LINE_WORDS = 16;
 /**
- * The part of all pages that lives, at least, once they are cleaned. With keys overwritten at
- * random the sparsest page is then two thirds full: two bytes are copied for each one freed.
+ * Compaction keeps at least this fraction of page memory live. Under random overwrites the sparsest
+ * page is then two thirds full, so two bytes are copied for each byte freed.
  */
 const LIVE_PART_MIN = 0.8;
-/** So much may be empty or dead in any case: the current page, and what dies by itself soon. */
+/**
+ * Dead or empty bytes that never trigger compaction: the current page and soon-to-be-empty ones.
+ */
 const SPARE_BYTES: number = 2 * PAGE_BYTES;
-/** Pages that were given up and wait to be filled again; what exceeds them goes. */
+/** Maximum number of empty pages kept for reuse; the rest are left to the GC. */
 const EMPTY_PAGES_MAX = 2;
-/** Up to here a value is read as a copy. */
+/** Values up to this size are returned as copies, larger ones as views. */
 const COPIED_BYTES_MAX = 1024;
-/** Up to here a loop beats the native copy, which needs a view of its own. */
+/** Up to this size a loop beats the native copy, which needs a view to be allocated. */
 const LOOP_COPY_BYTES_MAX = 256;
-/** Cleaning counts an item as one unit of work, and one more for so many bytes. */
+/** Moving an item costs one unit of compaction work, plus one per this many bytes. */
 const BYTES_PER_UNIT = 256;
-/** Units for each one given up: more than it takes to empty pages as fast as they get sparse. */
+/** Compaction work earned per unit released; enough to keep up with fragmentation. */
 const UNITS_PER_RELEASED = 4;
 
 interface Page {
@@ -47,40 +49,40 @@ interface Page {
   readonly words: Int32Array;
   readonly view: DataView;
   used: number;
-  /** Bytes of the items whose record is live and still has them here. */
+  /** Bytes of the live items in this page. */
   live: number;
-  /** Somebody may hold a view of it. */
+  /** A view of this page has been handed out, so its contents must never be overwritten. */
   isShown: boolean;
 }
 
-/** A key with its value. */
+/** The location of a key and its value. */
 export interface Item extends KeySpan {
   readonly valueStart: number;
   readonly valueEnd: number;
 }
 
 export class Pages {
-  /** Bytes of all pages, full or not. */
+  /** Total size of all pages. */
   allocated = 0;
   private readonly records: Records;
-  /** Number 0 stands for none. */
+  /** Indexed by page number; 0 means no page. */
   private readonly pages: (Page | undefined)[] = [undefined];
   private readonly freeNumbers: number[] = [];
   private current: number;
   /** Bytes of live items. */
   private live = 0;
-  /** The page that is being emptied, and up to where it is; 0: none. */
+  /** The page being compacted (0 if none), and the byte offset reached in it. */
   private cleaning = 0;
   private cleanedTo = 0;
-  /** Seals whose pre-images may lie in pages that were given up. */
+  /** Number of snapshots whose pre-images may still point into freed pages. */
   private holders = 0;
-  /** Units of the items given up since the last cleaning. */
+  /** Work units of the items released since the last call of `clean`. */
   private released = 0;
   private readonly held: number[] = [];
   private readonly empty: Page[] = [];
   private readonly copies: Copies = new Copies();
   private heldBytes = 0;
-  /** What was copied from last, with a view of it: the ops of a batch have it in common. */
+  /** The last source buffer and a DataView of it, cached because a batch's ops share one buffer. */
   private source: Uint8Array = new Uint8Array(0);
   private sourceView: DataView = new DataView(this.source.buffer);
 
@@ -90,8 +92,8 @@ export class Pages {
   }
 
   /**
-   * Copies key and value in, in the place of what the record had before; `hash` goes on over the
-   * value on the way.
+   * Stores the key and value, replacing the record's previous item. Feeds the value to `hash` while
+   * copying it.
    */
   place(record: number, item: Item, hash: Hash64): void {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = item;
@@ -100,7 +102,7 @@ export class Pages {
     const old = this.rewritable(record, size);
     const page = old ?? this.reserve(record, size);
     const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
-    // Keys have up to 1,024 bytes, values less than 2^24: of 34 bits two are beside the record.
+    // Key length needs 10 bits and value length 24, so two key bits go into the record's word.
     const keyBits = keyEnd - keyStart - 1;
     const { view, words } = page;
     words[at] = (record << 2) | (keyBits & 3);
@@ -114,7 +116,7 @@ export class Pages {
     hash.copy(source, valueStart, valueEnd, view, (to + 3) & ~3);
   }
 
-  /** The record gives its item up; returns the bytes of its key and value. */
+  /** Frees the record's item and returns the size of its key and value. */
   release(record: number): number {
     const number = this.records.pageOf(record);
     const page = this.page(number);
@@ -131,26 +133,26 @@ export class Pages {
     return keyBytes + valueBytes;
   }
 
-  /** Of key and value. */
+  /** Returns the size of the record's key and value. */
   dataBytes(record: number): number {
     const { words } = this.page(this.records.pageOf(record));
     const at = this.records.offsetOf(record);
     return keyBytesAt(words, at) + valueBytesAt(words, at);
   }
 
-  /** Bytes of a page that the record's item takes. */
+  /** Returns the size of the record's item, including header and padding. */
   itemBytes(record: number): number {
     const { words } = this.page(this.records.pageOf(record));
     return sizeAt(words, this.records.offsetOf(record));
   }
 
-  /** Where the record's key and value are, for as long as somebody wants to look. */
+  /** Returns the location of the record's key and value, which stays valid indefinitely. */
   itemOf(record: number): Item {
     this.page(this.records.pageOf(record)).isShown = true;
     return this.peek(record);
   }
 
-  /** As `itemOf`, for who is done with it before anything changes. */
+  /** Like `itemOf`, but valid only until the next write, so the page remains reusable. */
   peek(record: number): Item {
     const { bytes, words } = this.page(this.records.pageOf(record));
     const at = this.records.offsetOf(record);
@@ -161,7 +163,7 @@ export class Pages {
     return { bytes, keyStart, keyEnd, valueStart, valueEnd };
   }
 
-  /** Bytes that nobody changes, also after the record. */
+  /** Returns the value as bytes that never change, even after the record does. */
   valueOf(record: number): Uint8Array {
     const page = this.page(this.records.pageOf(record));
     const at = this.records.offsetOf(record);
@@ -172,7 +174,7 @@ export class Pages {
     return page.bytes.subarray(valueStart, valueStart + length);
   }
 
-  /** Copies of the records' keys, side by side. */
+  /** Copies the records' keys into one buffer. */
   keysOf(records: Int32Array): KeySpan[] {
     let size = 0;
     for (let at = 0; at < records.length; at++) {
@@ -189,7 +191,7 @@ export class Pages {
     return keys;
   }
 
-  /** Reads where items begin and end (see prefetch.ts). */
+  /** Loads the first two cache lines of each item into the CPU cache (see prefetch.ts). */
   read(pages: Int32Array, offsets: Int32Array, count: number): number {
     let read = 0;
     for (let at = 0; at < count; at++) {
@@ -212,7 +214,7 @@ export class Pages {
     return true;
   }
 
-  /** Below 0: the record's key comes before this one in the order of bytes; 0: it is the same. */
+  /** Compares the record's key with the given key bytewise, like `memcmp`. */
   compareKey(record: number, { bytes, keyStart, keyEnd }: KeySpan): number {
     const page = this.page(this.records.pageOf(record));
     const offset = this.records.offsetOf(record);
@@ -226,7 +228,7 @@ export class Pages {
     return end - at - (keyEnd - from);
   }
 
-  /** From now on pages that are given up stay, for the pre-images of a seal. */
+  /** Retains freed pages until `unhold`, because a snapshot's pre-images may point into them. */
   hold(): void {
     this.holders++;
   }
@@ -240,8 +242,8 @@ export class Pages {
   }
 
   /**
-   * Moves what lives in the sparsest pages, for about `unitsBeside` items and as many as it takes
-   * to keep up with what was given up since the last call.
+   * Compacts the sparsest pages. Does about `unitsBeside` units of work, plus enough to keep up
+   * with the items released since the last call.
    */
   clean(unitsBeside: number): void {
     const unitsMax = unitsBeside + UNITS_PER_RELEASED * this.released;
@@ -258,7 +260,7 @@ export class Pages {
     }
   }
 
-  /** Live bytes by page; for checks only. */
+  /** Returns the live bytes of each page; for invariant checks only. */
   liveBytes(): ReadonlyMap<number, number> {
     const live = new Map<number, number>();
     for (const [number, page] of this.pages.entries()) {
@@ -290,8 +292,8 @@ export class Pages {
   }
 
   /**
-   * The record's page, when an item of this size may be written over the one it has there; else it
-   * has none any more.
+   * Returns the record's page if an item of this size may overwrite its current item in place.
+   * Otherwise releases the current item and returns undefined.
    */
   private rewritable(record: number, size: number): Page | undefined {
     const number = this.records.pageOf(record);
@@ -303,7 +305,7 @@ export class Pages {
     return undefined;
   }
 
-  /** Room for an item of the record at the end of a page, which the record then says. */
+  /** Allocates space for an item at the end of a page and points the record at it. */
   private reserve(record: number, size: number): Page {
     const number = size > SHARED_ITEM_BYTES_MAX ? this.open(size) : this.roomFor(size);
     const page = this.page(number);
@@ -325,7 +327,7 @@ export class Pages {
 
   private open(size: number): number {
     const number = this.freeNumbers.pop() ?? this.pages.length;
-    // With the smallest values that have pages of their own that is at 128 GiB.
+    // Reached at 128 GiB at the earliest, if every value is just large enough for a dedicated page.
     if (number > PAGE_NUMBER_MAX) throw new StateMachineError('a group has too many large values');
     this.pages[number] = (size === PAGE_BYTES ? this.empty.pop() : undefined) ?? newPage(size);
     this.allocated += size;
@@ -342,7 +344,7 @@ export class Pages {
     let live = PAGE_BYTES;
     for (let number = 1; number < this.pages.length; number++) {
       const page = this.pages[number];
-      // Those with nothing alive are held.
+      // A page without live items is only being retained for a snapshot.
       if (page === undefined || page.live === 0 || page.live >= live) continue;
       if (number === this.current || page.bytes.length !== PAGE_BYTES) continue;
       sparsest = number;

@@ -1,8 +1,8 @@
 /**
- * Brings what the ops of a batch will read into the processor's caches, for many at a time. With
- * millions of keys nearly every look-up waits for memory, several times, each time for an address
- * that it has just read. Of different keys these waits overlap, once nothing stands between them.
- * It changes nothing, and whether it guesses right only matters for speed.
+ * Software prefetching: loads the memory that a batch's ops will read into the CPU caches. With
+ * millions of keys, nearly every lookup has several dependent cache misses. Doing each level of the
+ * lookup for many keys in one tight loop lets those misses overlap. This changes no state, and a
+ * wrong guess only costs time.
  */
 import type { KeySpan } from '@cashe/codec';
 import { type KeyHashes, REMEMBERED_MAX } from './key-hashes.js';
@@ -10,17 +10,17 @@ import type { KeyIndex } from './key-index.js';
 import type { Pages } from './pages.js';
 import type { Records } from './records.js';
 
-/** Keys at a time: all that is read for them fits into the second-level cache. */
+/** Keys per round, chosen so that their data fits in the L2 cache. */
 const PREFETCHED_MAX = REMEMBERED_MAX;
-/** For fewer keys it is not worth its own cost. */
+/** Prefetching fewer keys costs more than it saves. */
 const PREFETCHED_MIN = 4;
-/** What fewer entries need stays in the caches, also beside a dozen other groups. */
+/** A smaller group stays in the CPU caches anyway, even with a dozen other groups on the node. */
 const ENTRIES_MIN = 64;
-/** New keys have no record to be read: after a round of hardly any others, so many do not look. */
+/** After a round of mostly new keys, which have no records, skip records for this many rounds. */
 const UNKNOWN_ROUNDS = 7;
 
 export class Prefetch {
-  /** What was read last; kept, so that no compiler leaves the reads out. */
+  /** Accumulates the loaded values, so that the compiler cannot optimize the loads away. */
   read = 0;
   private readonly hashes: KeyHashes;
   private readonly index: KeyIndex;
@@ -39,8 +39,8 @@ export class Prefetch {
   }
 
   /**
-   * For keys from `first` on, which are to be found or also moved; returns the first one that is
-   * not among them.
+   * Prefetches keys from index `first` on, and returns the index of the first key not covered. With
+   * `isMoved`, also prefetches their neighbours in the LRU list.
    */
   next(keys: readonly (KeySpan | undefined)[], first: number, isMoved: boolean): number {
     const { found, index, offsets, places, records } = this;
@@ -48,7 +48,7 @@ export class Prefetch {
     if (end - first < PREFETCHED_MIN || index.size < ENTRIES_MIN) return end;
     const count = this.hashes.remember(keys, first, end);
     const hashes = this.hashes.remembered;
-    // A loop for each level: a branch on what is not there yet would make the next keys wait.
+    // One loop per level: branching on a pending load would stall the loads for later keys.
     this.read ^= index.read(hashes, count);
     if (isMoved && this.unknownRounds > 0) {
       this.unknownRounds--;

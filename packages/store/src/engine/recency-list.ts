@@ -1,28 +1,29 @@
 /**
- * Records in order of last use, which can be sealed in O(1) and scanned as they were at the seal
- * while they go on changing (R18, R21).
+ * The LRU list of records, with copy-on-write snapshots: `seal` fixes a snapshot point in O(1), and
+ * the list can then be scanned as of that point while writes continue.
  *
- * Every record carries the stamp of its last move; stamps only grow, so list order is stamp order
- * and `scanned < stamp <= boundary` says in O(1) that a record belongs to the seal and was not
- * scanned yet. Before such a record changes, moves or goes, a copy of it, its ghost, takes its
- * place in the list and never changes again. The scan goes from the cold end to the boundary,
- * returns ghosts and live records and drops ghosts as it passes. A record that is put back right
- * behind its ghost has the ghost's stamp: only the first of a stamp is returned.
+ * Every record has a stamp, a sequence number assigned when it last moved, so the list is sorted by
+ * stamp. `scanned < stamp <= boundary` therefore identifies the records that belong to the snapshot
+ * and have not been scanned yet. Before such a record is changed, moved or removed, an immutable
+ * copy (its pre-image) takes its place in the list. The scan runs from the cold end to the
+ * boundary, returns both pre-images and live records, and drops pre-images as it passes them. A
+ * record reinserted directly after its pre-image has the same stamp, and only the first of the two
+ * is returned.
  *
- * Ghosts left over when a seal is given up belong to no later one; `sweep` drops them in bounded
- * steps, and a later scan passes over those it meets.
+ * An aborted snapshot leaves pre-images behind. `sweep` drops them incrementally, and a later scan
+ * skips any that remain.
  */
 import type { Leases } from './expiries.js';
 import type { Locks } from './locks.js';
 import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';
 
-/** No record, and not the end of the list either. */
+/** The value of `copyCursor` while no migration is running; NONE means the end of the list. */
 const IDLE = -1;
 const { prev: PREV, next: NEXT } = Word;
 
 export class RecencyList {
-  /** The latest stamp given. */
+  /** The most recently assigned stamp. */
   moves = 0;
   ghostCount = 0;
   private readonly records: Records;
@@ -37,16 +38,16 @@ export class RecencyList {
    */
   private coldestCursor: number = NONE;
   private sealing = false;
-  /** Begins anew once there are no ghosts. */
+  /** Identifies the current snapshot. Restarts at 1 whenever no pre-images remain. */
   private sealNumber = 0;
   private boundary = 0;
   private scanned = 0;
   /** The next record of the scan, or of the sweep after `unseal`. */
   private scanCursor: number = NONE;
-  /** What the scan returned last, when it is a ghost: dropped by the next call. */
+  /** The pre-image that the scan returned last, if any. The next call drops it. */
   private returnedGhost: number = NONE;
   private walkCursor: number = NONE;
-  /** At the end it waits for what comes. */
+  /** The slot migration's cursor. At the end of the list it picks up the next appended record. */
   private copyCursor: number = IDLE;
 
   constructor(records: Records, leases: Leases, tags: Tags, locks: Locks) {
@@ -82,7 +83,9 @@ export class RecencyList {
     this.link(record, ++this.moves);
   }
 
-  /** Links a record of a snapshot, with the stamp that it had. */
+  /**
+   * Links a record from a snapshot with its original stamp. Returns false if that is out of order.
+   */
   appendRestored(record: number, stamp: number): boolean {
     if (stamp > this.moves) return false;
     if (this.tail !== NONE && stamp <= this.stampOf(this.tail)) return false;
@@ -90,20 +93,20 @@ export class RecencyList {
     return true;
   }
 
-  /** Whether the seal has still to show the record as it is now. */
+  /** Whether the snapshot in progress still has to write the record's current state. */
   isPreImage(record: number): boolean {
     if (!this.sealing) return false;
     const stamp = this.stampOf(record);
     return stamp <= this.boundary && stamp > this.scanned;
   }
 
-  /** Takes a record out, to change it, move it or let it go; of a pre-image the ghost stays. */
+  /** Unlinks a record before it changes, leaving a pre-image if the snapshot still needs it. */
   detach(record: number): void {
     if (this.isPreImage(record)) this.leaveGhost(record);
     else this.unlink(record);
   }
 
-  /** Puts a record back in the place of its ghost, with its stamp. */
+  /** Reinserts a record directly after its pre-image, keeping its stamp. */
   insertBehind(ghost: number, record: number): void {
     const { records } = this;
     const next = records.word(ghost, NEXT);
@@ -112,17 +115,17 @@ export class RecencyList {
     records.join(record, next);
   }
 
-  /** A second cursor, for the owner's own bounded walks from the cold end. */
+  /** Starts the cursor with which a TTL restart walks the list from the cold end. */
   startWalk(): void {
     this.walkCursor = this.head;
   }
 
-  /** For a restored list: the walk goes on at the first record this is called with. */
+  /** After a restore, resumes the walk at the first record that this is called with. */
   continueWalk(record: number): void {
     if (this.walkCursor === NONE) this.walkCursor = record;
   }
 
-  /** The walk's next live record with a stamp up to `stampMax`; NONE when there is none. */
+  /** Returns the walk's next live record with a stamp up to `stampMax`, or NONE. */
   nextWalk(stampMax: number): number {
     const record = this.liveFrom(this.walkCursor);
     const isFound = record !== NONE && this.stampOf(record) <= stampMax;
@@ -130,7 +133,7 @@ export class RecencyList {
     return isFound ? record : NONE;
   }
 
-  /** A third cursor, which also meets what comes to the hot end while it goes. */
+  /** Starts the slot migration's cursor, which also visits records appended while it runs. */
   startCopy(): void {
     this.copyCursor = this.head;
   }
@@ -143,7 +146,7 @@ export class RecencyList {
     return this.copyCursor === NONE;
   }
 
-  /** The next live record; NONE while there is none. */
+  /** Returns the migration's next live record, or NONE if it has caught up. */
   nextCopied(): number {
     const record = this.liveFrom(this.copyCursor);
     this.copyCursor = record === NONE ? NONE : this.next(record);
@@ -151,7 +154,7 @@ export class RecencyList {
   }
 
   seal(): void {
-    // So many seals were given up, one after the other, and never were all of their ghosts gone.
+    // So many aborted snapshots left pre-images that the numbers have run out: drop them all now.
     if (this.sealNumber === SEAL_NUMBER_MAX) this.sweep(Number.POSITIVE_INFINITY);
     this.sealNumber = this.ghostCount === 0 ? 1 : this.sealNumber + 1;
     this.sealing = true;
@@ -160,7 +163,7 @@ export class RecencyList {
     this.scanCursor = this.head;
   }
 
-  /** The next record of the sealed state, cold to hot, valid until the next call; NONE: the end. */
+  /** Returns the snapshot's next record, coldest first, or NONE. Valid until the next call. */
   nextSealed(): number {
     this.dropReturned();
     let record = this.scanCursor;
@@ -187,7 +190,7 @@ export class RecencyList {
     this.sealing = false;
   }
 
-  /** Visits at most `visitsMax` records to drop the ghosts of a seal that was given up. */
+  /** Drops the pre-images of an aborted snapshot, visiting at most `visitsMax` records. */
   sweep(visitsMax: number): void {
     if (this.sealing || this.scanCursor === NONE) return;
     let record = this.scanCursor;
@@ -209,7 +212,7 @@ export class RecencyList {
     return record;
   }
 
-  /** The record is out of the list, and its ghost in its place. */
+  /** Replaces the record in the list with a pre-image, and returns the pre-image. */
   leaveGhost(record: number): number {
     const { records } = this;
     const ghost = records.allocate();
@@ -244,7 +247,7 @@ export class RecencyList {
     if (lease !== NONE) this.leases.release(lease);
     this.tags.forget(ghost);
     this.locks.forgetGhost(ghost);
-    // It stays a ghost's until it is given out again: see `isLive`.
+    // The record keeps its seal number until it is reused, so that `isLive` stays false.
     this.records.release(ghost);
     this.ghostCount--;
   }

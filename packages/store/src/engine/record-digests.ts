@@ -5,7 +5,7 @@ import type { Locks } from './locks.js';
 import { NONE, type Records } from './records.js';
 import type { Tags } from './tags.js';
 
-/** The running sum of the digests of all records (R12). */
+/** The running sum of all records' digests, which replicas compare to detect divergence. */
 export class RecordDigests {
   readonly sum: DigestSum = new DigestSum();
   private readonly records: Records;
@@ -21,7 +21,7 @@ export class RecordDigests {
     this.locks = locks;
   }
 
-  /** Of one record, in 64 bits. Valid until the next call. */
+  /** Returns one record's digest. The result is valid until the next call. */
   of(record: number): Hash64 {
     const { hash, records } = this;
     records.hashInto(record, hash);

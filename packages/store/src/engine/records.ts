@@ -1,8 +1,8 @@
 /**
- * What the engine keeps per record beside key and value: 40 bytes, and four more where keys expire
- * or have tags, in chunks of typed arrays, so that growing copies nothing and the garbage collector
- * has nothing to visit. Records are numbered from 1; who holds a number owns the record. Counters
- * have 48 bits: at a million changes a second they last for eight years.
+ * Per-key metadata: 40 bytes per record, plus four each for a TTL id and a tag link where those are
+ * used. Records live in chunks of typed arrays, so growing copies nothing and the GC has nothing to
+ * trace. They are identified by number, starting at 1. Counters have 48 bits, which lasts eight
+ * years at a million changes per second.
  */
 import type { Hash64 } from '../digest/hash.js';
 
@@ -12,12 +12,12 @@ const CHUNK_MASK: number = CHUNK_RECORDS - 1;
 const WORDS = 10;
 const WORD_RANGE = 0x1_0000_0000;
 
-/** No record. */
+/** The null record number. */
 export const NONE = 0;
 
-/** 32-bit fields. */
+/** Word offsets of a record's 32-bit fields. */
 export const Word = {
-  /** Neighbours in the order of last use. */
+  /** Neighbours in the LRU list. */
   prev: 0,
   next: 1,
   /** Hash of key and value. */
@@ -26,29 +26,29 @@ export const Word = {
 } as const;
 type Word = (typeof Word)[keyof typeof Word];
 
-/** Counters: the lower word here, the upper 16 bits behind the words. */
+/** Word offsets of the low 32 bits of the 48-bit counters. See UPPERS for the high 16 bits. */
 export const Counter = {
-  /** When it was last moved; strictly grows from the cold end of the list to the hot end. */
+  /** Sequence number of the last use; strictly increasing from the cold end of the LRU list. */
   stamp: 5,
   revision: 6,
   version: 7,
 } as const;
 type Counter = (typeof Counter)[keyof typeof Counter];
 
-// Hot methods name fields by these: what a module exports is looked up each time.
+// Local aliases for hot methods, because V8 looks up a module's exports on every access.
 const { prev: PREV, next: NEXT } = Word;
 const { contentHigh: CONTENT_HIGH, contentLow: CONTENT_LOW } = Word;
 const { stamp: STAMP, revision: REVISION, version: VERSION } = Counter;
 
-/** The upper 16 bits of stamp and revision; those of the version begin the last word. */
+/**
+ * UPPERS holds the high 16 bits of stamp and revision. LAST holds those of the version in bits
+ * 0-15, the seal number in bits 16-23 and the high page bits in 24-31.
+ */
 const UPPERS = 8;
 const LAST = 9;
 const UPPER_MASK = 0xffff;
 
-/**
- * Where key and value lie: the word in the page below the lower bits of the page's number, whose
- * upper ones are above the seal's number in the last word.
- */
+/** The item's address. Bits 0-18: word offset in the page. Bits 19-31: low page number bits. */
 const PLACE = 4;
 const OFFSET_BITS = 19;
 const OFFSET_MASK: number = (1 << OFFSET_BITS) - 1;
@@ -57,29 +57,28 @@ const SEAL_SHIFT = 16;
 const SEAL_BITS = 8;
 const UPPER_PAGE_SHIFT: number = SEAL_SHIFT + SEAL_BITS;
 const SEAL_MASK: number = (1 << SEAL_BITS) - 1;
-/** Seals have numbers from 1 to this. */
+/** Snapshots in progress are numbered from 1 to this. */
 export const SEAL_NUMBER_MAX: number = SEAL_MASK;
-/** Pages have numbers up to this. */
 export const PAGE_NUMBER_MAX: number = (1 << (PAGE_BITS + 32 - UPPER_PAGE_SHIFT)) - 1;
-/** Bytes of a page that records can name. */
+/** The largest page that a record's offset field can address. */
 export const PAGE_BYTES_MAX: number = 4 << OFFSET_BITS;
 
 export class Records {
   /** Records in use. */
   count = 0;
-  /** None ever had a lease or a tag. */
+  /** True until any record gets a TTL or a tag, which enables fast paths. */
   arePlain = true;
   private readonly words: Int32Array[] = [];
-  /** Of each record; a chunk in which none expires has no array. */
+  /** Each record's TTL id. A chunk's array is allocated on first use. */
   private readonly leases: (Int32Array | undefined)[] = [];
-  /** First tag of each record; a chunk in which none has one has no array. */
+  /** Each record's first tag link. A chunk's array is allocated on first use. */
   private readonly tags: (Int32Array | undefined)[] = [];
-  /** First of the released records, which are linked by `next`. */
+  /** Head of the free list, which is linked through `next`. */
   private released: number = NONE;
-  /** Numbers below this were given out before. */
+  /** The lowest record number that has never been allocated. */
   private fresh = 1;
 
-  /** A record of which nothing is known but its number. */
+  /** Allocates an uninitialized record. */
   allocate(): number {
     this.count++;
     const record = this.released;
@@ -97,7 +96,7 @@ export class Records {
     this.tags.push(undefined);
   }
 
-  /** A record without item, version and lease; its links and all else are yet to be written. */
+  /** Allocates a record with no item, no TTL and version 0. Its other fields are uninitialized. */
   create(): number {
     const record = this.allocate();
     const words = this.words[record >>> CHUNK_BITS]!;
@@ -116,12 +115,12 @@ export class Records {
     this.released = record;
   }
 
-  /** Records from here on were never given out. */
+  /** One past the highest record number ever allocated. */
   get end(): number {
     return this.fresh;
   }
 
-  /** Whether it is a key's record: neither released nor a ghost. */
+  /** Whether the record holds a current key: it is neither released nor a pre-image. */
   isLive(record: number): boolean {
     return this.pageOf(record) !== 0 && this.sealOf(record) === 0;
   }
@@ -142,7 +141,9 @@ export class Records {
     return upper === 0 ? lower : upper * WORD_RANGE + lower;
   }
 
-  /** Links a record behind the last one, which may be NONE, with a stamp higher than its last. */
+  /**
+   * Links a record after the list's tail `last`, which may be NONE, and gives it a higher stamp.
+   */
   append(last: number, record: number, stamp: number): void {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
@@ -153,13 +154,15 @@ export class Records {
     this.setWord(last, NEXT, record);
   }
 
-  /** Makes two records neighbours. Either may be NONE, which has links that nobody reads. */
+  /** Links two records as neighbours. Either may be NONE, whose links are never read. */
   join(prev: number, next: number): void {
     this.words[prev >>> CHUNK_BITS]![(prev & CHUNK_MASK) * WORDS + NEXT] = next;
     this.words[next >>> CHUNK_BITS]![(next & CHUNK_MASK) * WORDS + PREV] = prev;
   }
 
-  /** The record got its next version, with this content and a revision no lower than its last. */
+  /**
+   * Increments the version and stores the new content hash and revision, which must not decrease.
+   */
   renew(record: number, revision: number, contentHigh: number, contentLow: number): void {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
@@ -172,7 +175,7 @@ export class Records {
     if (revision >= WORD_RANGE) this.setCounter(record, REVISION, revision);
   }
 
-  /** Hashes content and counters, these as `hash.integer` would. */
+  /** Starts `hash` from the content hash and adds the counters, exactly as `hash.integer` would. */
   hashInto(record: number, hash: Hash64): void {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
@@ -197,7 +200,7 @@ export class Records {
     words[upperAt] = (words[upperAt]! & ~(UPPER_MASK << shift)) | (upper << shift);
   }
 
-  /** Number of the lease; NONE: the key does not expire. */
+  /** Returns the record's TTL id, or NONE if the key does not expire. */
   leaseOf(record: number): number {
     const chunk = this.leases[record >>> CHUNK_BITS];
     return chunk === undefined ? NONE : chunk[record & CHUNK_MASK]!;
@@ -214,7 +217,7 @@ export class Records {
     chunk[record & CHUNK_MASK] = lease;
   }
 
-  /** The first link of its tags; NONE: it has none. */
+  /** Returns the record's first tag link, or NONE if it has no tags. */
   tagOf(record: number): number {
     const chunk = this.tags[record >>> CHUNK_BITS];
     return chunk === undefined ? NONE : chunk[record & CHUNK_MASK]!;
@@ -229,7 +232,7 @@ export class Records {
     this.arePlain = false;
   }
 
-  /** 0: live; else the number of the seal that keeps it as it was. */
+  /** Returns 0 for a live record, or for a pre-image the number of the snapshot it belongs to. */
   sealOf(record: number): number {
     const last = this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + LAST]!;
     return (last >>> SEAL_SHIFT) & SEAL_MASK;
@@ -241,7 +244,7 @@ export class Records {
     words[at] = (words[at]! & ~(SEAL_MASK << SEAL_SHIFT)) | (seal << SEAL_SHIFT);
   }
 
-  /** The page of the record's item; 0: it has none. */
+  /** Returns the page that holds the record's item, or 0 if it has no item. */
   pageOf(record: number): number {
     const words = this.words[record >>> CHUNK_BITS]!;
     const at = (record & CHUNK_MASK) * WORDS;
@@ -249,7 +252,7 @@ export class Records {
     return (upper << PAGE_BITS) | (words[at + PLACE]! >>> OFFSET_BITS);
   }
 
-  /** The word of its page with which the record's item begins. */
+  /** Returns the word offset of the record's item within its page. */
   offsetOf(record: number): number {
     return this.words[record >>> CHUNK_BITS]![(record & CHUNK_MASK) * WORDS + PLACE]! & OFFSET_MASK;
   }
@@ -263,8 +266,8 @@ export class Records {
   }
 
   /**
-   * Tells where the records' items lie (see prefetch.ts). Reads their beginnings,
-   * too, which may be in another line of the cache.
+   * Looks up the addresses of the records' items (see prefetch.ts). Also loads each record's first
+   * word, which may be in a different cache line.
    */
   places(found: Int32Array, pages: Int32Array, offsets: Int32Array, count: number): number {
     let read = 0;
@@ -277,7 +280,7 @@ export class Records {
     return read;
   }
 
-  /** Reads the records' neighbours, whose links change when a record is moved. */
+  /** Prefetches the records' LRU neighbours, whose links change when a record moves. */
   readNeighbours(found: Int32Array, count: number): number {
     let read = 0;
     for (let at = 0; at < count; at++) {

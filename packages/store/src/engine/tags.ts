@@ -1,11 +1,10 @@
 /**
- * Which records have which tags, and which tags were invalidated. A record that was written before
- * one of its tags was is gone at once, however many there are; its memory is given back in portions
- * (`nextInvalid`). The records of a tag are linked in the order of last use, which snapshots have
- * too: so every replica gives back the same ones. Since nothing uses a record that is gone, those
- * are at the beginning.
+ * Invalidation tags. A record counts as deleted if one of its tags was invalidated after it was
+ * written, so invalidating takes O(1); memory is reclaimed incrementally (`nextInvalid`). Each tag
+ * lists its records in LRU order, which snapshots preserve, so every replica reclaims the same
+ * records. Deleted records are never used again and therefore stay at the front.
  *
- * A link has five words. Records without tags have none, and cost nothing.
+ * Each (record, tag) pair is a link of five words. Records without tags cost nothing.
  */
 import { TAGS_FORMAT, utf8Bytes } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
@@ -17,17 +16,17 @@ import { Counter, NONE, type Records } from './records.js';
 const LINK_WORDS = 5;
 const RECORD = 0;
 const TAG = 1;
-/** The next tag of the same record. */
+/** The link for the same record's next tag. */
 const BESIDE = 2;
 const PREV = 3;
 const NEXT = 4;
 
-/** What a link takes, with the record's word for the first one. */
+/** Bytes charged per link: its five words, plus the record's pointer to its first link. */
 export const LINK_BYTES = 24;
-/** What a tag takes beside its name and its links; measured. */
+/** Measured overhead per tag, excluding its name and links. */
 const TAG_BYTES = 150;
 
-/** Of a snapshot: what was written before this revision and has the tag is gone. */
+/** An invalidation in a snapshot: records with this tag and a lower revision are deleted. */
 export interface InvalidTag {
   readonly name: string;
   readonly invalidBefore: number;
@@ -40,12 +39,12 @@ interface Tag {
   readonly low: number;
   first: number;
   last: number;
-  /** 0: all that has the tag counts. */
+  /** Records with this tag and a lower revision are deleted; 0 if there are none. */
   invalidBefore: number;
 }
 
 export class Tags {
-  /** Of those that are invalid while records that are gone may be left. */
+  /** Digest of the invalidations whose records may not all have been reclaimed yet. */
   readonly sum: DigestSum = new DigestSum();
   private readonly records: Records;
   private readonly capacity: Capacity;
@@ -53,22 +52,22 @@ export class Tags {
   private readonly byNumber: (Tag | undefined)[] = [];
   private readonly freeNumbers: number[] = [];
   private readonly links: ChunkedInts = new ChunkedInts();
-  /** First of the released links. */
+  /** Head of the free list of links. */
   private released: number = NONE;
-  /** Invalid ones, in the order in which they are worked off; a Set keeps it. */
+  /** Invalidated tags, in the order in which their records are reclaimed (insertion order). */
   private readonly invalid: Set<Tag> = new Set();
-  /** Of the ghosts of a seal, which are in no list. */
+  /** The tags of pre-images, which are not linked into the tags' lists. */
   private readonly ghosts: Map<number, readonly string[]> = new Map();
   private readonly hash: Hash64 = new Hash64();
 
   constructor(records: Records, capacity: Capacity) {
     this.records = records;
     this.capacity = capacity;
-    // Number 0 stands for no link.
+    // Reserve link 0 as the null link.
     for (let word = 0; word < LINK_WORDS; word++) this.links.set(word, NONE);
   }
 
-  /** The oldest format of snapshots that has them. */
+  /** The oldest snapshot format that can hold the current tags. */
   get format(): number {
     return this.tags.size > 0 ? TAGS_FORMAT : 1;
   }
@@ -77,7 +76,7 @@ export class Tags {
     return this.invalid.size > 0;
   }
 
-  /** Whether the record is gone. */
+  /** Whether one of the record's tags was invalidated after the record was written. */
   isInvalid(record: number): boolean {
     if (this.invalid.size === 0) return false;
     const revision = this.records.counter(record, Counter.revision);
@@ -87,19 +86,19 @@ export class Tags {
     return false;
   }
 
-  /** What has these tags and an older revision is gone. */
+  /** Returns the revision below which a record with these tags counts as deleted. */
   invalidBefore(names: readonly string[]): number {
     if (this.invalid.size === 0) return 0;
     return names.reduce((most, name) => Math.max(most, this.tags.get(name)?.invalidBefore ?? 0), 0);
   }
 
-  /** Whatever has the tag and was written before this revision is gone. */
+  /** Logically deletes every record that has the tag and was written before `revision`. */
   invalidate(name: string, revision: number): void {
     const tag = this.tags.get(name);
     if (tag !== undefined) this.setInvalid(tag, revision);
   }
 
-  /** A record that is gone; NONE: there is none left. */
+  /** Returns the next invalidated record to reclaim, or NONE. */
   nextInvalid(): number {
     for (const tag of this.invalid) {
       const record = tag.first === NONE ? NONE : this.get(tag.first, RECORD);
@@ -112,8 +111,8 @@ export class Tags {
   }
 
   /**
-   * The record, which is the one used last, has these tags from now on, each of them once;
-   * undefined: as before.
+   * Sets the tags of the record that was just written. `names` must be distinct; undefined keeps
+   * the current tags.
    */
   replace(record: number, names: readonly string[] | undefined): void {
     if (names === undefined) {
@@ -121,11 +120,11 @@ export class Tags {
       return;
     }
     if (this.records.tagOf(record) !== NONE) this.release(record);
-    // The first one comes first again.
+    // `add` prepends, so iterate backwards to preserve the order.
     for (let at = names.length - 1; at >= 0; at--) this.add(record, names[at]!);
   }
 
-  /** The record is the one used last. */
+  /** Moves a record that was just used to the end of each of its tags' lists. */
   moved(record: number): void {
     for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, BESIDE)) {
       const tag = this.tagOf(link);
@@ -134,7 +133,7 @@ export class Tags {
     }
   }
 
-  /** The record gives its tags up. */
+  /** Removes all of the record's tags. */
   release(record: number): void {
     let link = this.records.tagOf(record);
     this.records.setTag(record, NONE);
@@ -151,7 +150,7 @@ export class Tags {
     }
   }
 
-  /** In the order in which they were given. */
+  /** Returns the record's tags in the order in which they were specified. */
   namesOf(record: number): readonly string[] {
     const kept = this.ghosts.get(record);
     if (kept !== undefined) return kept;
@@ -162,7 +161,7 @@ export class Tags {
     return names;
   }
 
-  /** The ghost has the tags that the record has now. */
+  /** Copies the record's current tags to its pre-image. */
   leave(record: number, ghost: number): void {
     if (this.records.tagOf(record) !== NONE) this.ghosts.set(ghost, this.namesOf(record));
   }
@@ -171,14 +170,14 @@ export class Tags {
     if (this.ghosts.size > 0) this.ghosts.delete(ghost);
   }
 
-  /** What tags count, if nothing else has them. */
+  /** Returns the bytes charged for these tags, assuming that no other record shares them. */
   bytesOf(names: readonly string[]): number {
     let bytes = 0;
     for (let at = 0; at < names.length; at++) bytes += LINK_BYTES + tagBytes(names[at]!);
     return bytes;
   }
 
-  /** What the tags of a record count, if nothing else has them. */
+  /** Like `bytesOf`, for a record's current tags. */
   bytesOfRecord(record: number): number {
     return this.records.tagOf(record) === NONE ? 0 : this.bytesOf(this.namesOf(record));
   }
@@ -191,17 +190,17 @@ export class Tags {
     }
   }
 
-  /** For snapshots; a copy. */
+  /** Returns a copy of the pending invalidations, for a snapshot. */
   invalidTags(): readonly InvalidTag[] {
     return Array.from(this.invalid, ({ invalidBefore, name }) => ({ name, invalidBefore }));
   }
 
-  /** Of a snapshot, before its records. */
+  /** Restores an invalidation from a snapshot. Called before the records are restored. */
   restore({ name, invalidBefore }: InvalidTag): void {
     this.setInvalid(this.tags.get(name) ?? this.create(name), invalidBefore);
   }
 
-  /** The records of each, in order; for checks only. */
+  /** Yields each tag's records in order; for invariant checks only. */
   *lists(): IterableIterator<readonly [name: string, records: readonly number[]]> {
     for (const tag of this.tags.values()) {
       const records: number[] = [];

@@ -1,7 +1,7 @@
 /**
- * Several ops as one change, if what they depend on holds. Whether one of them would be refused is
- * found out before the first is done, so there is never anything to take back: every key is written
- * once at most, and what its op finds there is what is there now.
+ * Executes a transaction atomically. All ops are checked before the first one runs, so no rollback
+ * is ever needed. Checking against the current state is enough, because a transaction writes each
+ * key at most once.
  */
 import {
   Code,
@@ -25,7 +25,7 @@ import { countedBy, countWrite, executeWrite, serveRead, sumOf } from './ops.js'
 import { Counter, NONE } from './records.js';
 import type { Write } from './written.js';
 
-/** Of one op among others. */
+/** A per-op result without its index in the batch. */
 export type OpResponse = Omit<OpException, 'index'>;
 
 interface Refusal {
@@ -40,7 +40,7 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   const ops = succeeded ? transaction.ops : transaction.elseOps;
   const refusal = rejectionIn(engine, ops);
   if (refusal !== undefined) return refused(succeeded, refusal);
-  // What is only read must not be more recent than what is written: that could go instead.
+  // Touch the keys that are read first, so that eviction cannot pick a written key before them.
   for (const step of ops) if (step.kind === 'get') engine.use(step);
   const results: StepResult[] = [];
   engine.asOne(() => {
@@ -69,10 +69,10 @@ function holds(engine: Engine, { exists, key, revision, value, version }: KeyCon
   return isThere && isSame(engine.pages.valueOf(record), value);
 }
 
-/** The first op that would be refused, when all before it were done. */
+/** Dry run: returns the first op that would fail if all ops before it had been executed. */
 function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undefined {
   const changes: Change[] = [];
-  /** Bytes of the values written so far. */
+  /** The size of the value written to each key so far. */
   const written = new Map<string, number>();
   let answered = 0;
   for (const [index, op] of ops.entries()) {
@@ -92,7 +92,7 @@ function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undef
   return withoutRoom(engine, changes);
 }
 
-/** What the key of a write counts before and after it; 0: it is not there. */
+/** The bytes charged for a key before and after a write; 0 if the key does not exist. */
 interface Change {
   readonly index: number;
   readonly before: number;
@@ -102,7 +102,7 @@ interface Change {
 function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'index'> {
   const { capacity, pages, records, tags } = engine;
   const record = engine.find(write, engine.nowMs);
-  // What a set does not find may still take memory, which it gives back.
+  // An expired record still occupies memory, which overwriting it frees.
   const old = kind === 'set' || kind === 'increment' ? engine.stored(write) : record;
   const sizeOf = (dataBytes: number, hasTtl: boolean): number =>
     recordBytes(capacity.settings, dataBytes, hasTtl);
@@ -111,7 +111,7 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
   if (kind === 'delete' || old === NONE) {
     if (kind === 'delete' || kind === 'touch') return { before, after: 0 };
   } else if (kind === 'touch') {
-    // Where nothing is evicted a touch always finds room.
+    // Under `noeviction` a touch is never rejected for lack of space.
     return { before, after: capacity.isEvicting ? sizeOf(oldBytes, write.ttlMs > 0) : before };
   }
   const { keyStart, keyEnd, valueStart, valueEnd } = write;
@@ -120,8 +120,8 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
 }
 
 /**
- * What is written has to fit: where entries are evicted, all of it beside the locks; where none
- * are, beside what stays. What leaves no more than there was always does.
+ * Checks that the writes fit. With eviction, they must all fit in addition to the locks. Without
+ * it, they must fit in addition to all other keys, unless they do not increase usage.
  */
 function withoutRoom({ capacity }: Engine, changes: readonly Change[]): Refusal | undefined {
   const { bytesMax, entriesMax } = capacity.settings;
@@ -152,12 +152,12 @@ export function valueBytesOf(engine: Engine, key: KeySpan): number {
   return record === NONE ? 0 : engine.pages.dataBytes(record) - (key.keyEnd - key.keyStart);
 }
 
-/** Nothing is refused any more. */
+/** The dry run has passed, so the op cannot fail. */
 function execute(engine: Engine, op: DecodedOp): StepResult {
   if (op.kind === 'get') return { ...serveRead(engine, op, engine.nowMs), count: undefined };
   const code = executeWrite(engine, op);
   if (code !== Code.OK && code !== Code.NOT_FOUND) {
-    throw new StateMachineError(`a transaction was begun although its ${op.kind} is refused`);
+    throw new StateMachineError(`a transaction's ${op.kind} failed after passing the dry run`);
   }
   const { count, ttlMs } = (op.kind === 'increment' && countedBy(engine, op)) || noCount;
   return { ...noValue, found: code === Code.OK, ttlMs, count };

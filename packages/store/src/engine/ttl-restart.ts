@@ -1,11 +1,13 @@
 /**
- * Lease restart (R16). After the clock fallback every lease starts again at its full length, at
- * once, however many there are. Three numbers do it: every record with a lease and a stamp in
- * (walked, boundary] expires at atMs + ttlMs, whatever its own expireAtMs says. Every touch of
- * such a record writes that value into it (and gives it a stamp above the boundary); a walk from
- * the cold end does the same for the others, LEASES_PER_ENTRY_MAX records per entry, and moves
- * `walked` up. The three numbers are replicated state, so a replica restored half way goes on
- * exactly there. The heap holds only leases whose own value counts: the restart starts it empty.
+ * Restarts every TTL at its full length in O(1), after a restart of all nodes has made cluster time
+ * unreliable. A record with a TTL and a stamp in (walked, boundary] expires at atMs + ttlMs,
+ * regardless of its stored expiry. Using such a record stores the new expiry and moves its stamp
+ * above the boundary. For the other records, each log entry walks LEASES_PER_ENTRY_MAX records from
+ * the cold end, stores their expiry and advances `walked`.
+ *
+ * The three numbers are replicated state, so a replica restored from a snapshot resumes at the same
+ * point. The expiry heap is cleared at the start and holds only updated TTLs. See
+ * docs/internals.md#cluster-time-and-expiry.
  */
 import { LEASES_PER_ENTRY_MAX } from '../limits.js';
 import type { Leases } from './expiries.js';
@@ -16,7 +18,7 @@ import { Counter, NONE, type Records } from './records.js';
 export class TtlRestart {
   atMs = 0;
   walked = 0;
-  /** 0 while no restart is under way. */
+  /** 0 while no restart is in progress. */
   boundary = 0;
   private readonly records: Records;
   private readonly leases: Leases;
@@ -42,14 +44,14 @@ export class TtlRestart {
     this.list.startWalk();
   }
 
-  /** Whether the expiry in the record's lease is still the one from before. */
+  /** Whether the restart has yet to update the record's stored expiry. */
   awaits(record: number): boolean {
     if (this.boundary === 0) return false;
     const stamp = this.records.counter(record, Counter.stamp);
     return stamp > this.walked && stamp <= this.boundary;
   }
 
-  /** Cluster time at which a record expires; 0: never. */
+  /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */
   expiryOf(record: number): number {
     const lease = this.records.leaseOf(record);
     if (lease === NONE) return 0;
@@ -57,7 +59,7 @@ export class TtlRestart {
     return later(this.atMs, this.leases.ttlMs(lease));
   }
 
-  /** Writes the restarted expiry into the record's lease, when it has one. */
+  /** Stores the restarted expiry, if the record has a TTL. */
   settle(record: number): void {
     const lease = this.records.leaseOf(record);
     if (lease === NONE) return;
@@ -66,7 +68,7 @@ export class TtlRestart {
     this.leases.put(lease);
   }
 
-  /** The part of one entry. */
+  /** Does one log entry's share of the restart. */
   walk(): void {
     for (let visits = 0; visits < LEASES_PER_ENTRY_MAX; visits++) {
       const record = this.list.nextWalk(this.boundary);

@@ -1,7 +1,7 @@
 /**
- * Where the index has the keys that are evicted next. A full cache evicts for each new key, and
- * each time it would wait for memory that nobody has looked at for the longest time; for many at
- * once these waits overlap (see prefetch.ts).
+ * Prefetches the index buckets of the next eviction victims. A full cache evicts for every new key,
+ * and a victim's memory is never in the CPU cache. Looking ahead lets those cache misses overlap
+ * (see prefetch.ts).
  */
 import type { KeyHashes } from './key-hashes.js';
 import type { KeyIndex } from './key-index.js';
@@ -13,13 +13,13 @@ const { stamp: STAMP } = Counter;
 const { next: NEXT } = Word;
 
 export class Victims {
-  /** What was read last; kept, so that no compiler leaves the reads out. */
+  /** Accumulates the loaded values, so that the compiler cannot optimize the loads away. */
   read = 0;
   private readonly hashes: KeyHashes;
   private readonly index: KeyIndex;
   private readonly records: Records;
   private readonly pages: Pages;
-  /** From the cold end on. No two keys ever have the same stamp, so none of these can be wrong. */
+  /** The victims' stamps, coldest first. Stamps are unique, so a match identifies the key. */
   private readonly stamps: Float64Array = new Float64Array(VICTIMS_MAX);
   private readonly known: Int32Array = new Int32Array(VICTIMS_MAX);
   private count = 0;
@@ -32,10 +32,10 @@ export class Victims {
     this.pages = pages;
   }
 
-  /** Of the coldest live record, as `KeyHashes.at` tells it. */
+  /** Returns the index hash of the record about to be evicted. */
   hashOf(record: number): number {
     const stamp = this.records.counter(record, STAMP);
-    // Those before it were used or removed meanwhile.
+    // Skip prefetched victims that have since been used or removed.
     while (this.next < this.count) {
       const at = this.next++;
       if (this.stamps[at] === stamp) return this.known[at]!;

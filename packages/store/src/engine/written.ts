@@ -1,20 +1,20 @@
-/** What the engine is given to write. */
+/** Input types of the engine's write methods. */
 import type { Item } from './pages.js';
 
-/** What a set asks for. */
+/** The arguments of a set. */
 export interface Write extends Item {
-  /** 0: no lease of its own. */
+  /** 0 if the write specifies no TTL. */
   readonly ttlMs: number;
   readonly keepTtl: boolean;
-  /** No lease either by default. */
+  /** Do not apply the default TTL either. */
   readonly noTtl: boolean;
   /** The record becomes a lock; any other write makes it an ordinary entry. */
   readonly lock: boolean;
-  /** undefined: those that the key has. */
+  /** Undefined keeps the key's current tags. */
   readonly tags: readonly string[] | undefined;
 }
 
-/** A record of a snapshot. */
+/** A record from a snapshot or a slot migration. */
 export interface RestoredRecord extends Item {
   readonly revision: number;
   readonly version: number;

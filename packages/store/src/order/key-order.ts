@@ -1,11 +1,10 @@
 /**
- * The keys of a group in order (R52): built when somebody first scans, in bounded steps between
- * which the group goes on changing. It belongs to this replica: no entry reads it, and a state that
- * was restored begins without it.
+ * The sorted index that scans use. The first scan builds it incrementally while writes continue. It
+ * is local to the replica: `apply` never reads it, and snapshots do not contain it.
  *
- * Who writes hardly pays for it. A new key is only noted, and put in its place by the next scan; a
- * removed one leaves its place without a look at other keys. An order that nobody scans any more is
- * given up once as many new keys were noted as there are: building it again costs no more.
+ * It costs writes very little. A new key is only queued, and the next scan inserts it; removing a
+ * key usually needs no key comparison. If scans stop, the index is dropped once the queue is longer
+ * than the number of keys, since rebuilding it is then no more expensive.
  */
 import { ChunkedInts } from '../engine/chunked-ints.js';
 import type { Pages } from '../engine/pages.js';
@@ -17,12 +16,12 @@ export class KeyOrder {
   private readonly records: Records;
   private readonly pages: Pages;
   private tree: KeyTree | undefined = undefined;
-  /** The first step notes all records there are, by these two numbers. */
+  /** The range of record numbers that the initial build has yet to visit. */
   private walked = 0;
   private walkEnd = 0;
-  /** Records that got a key since; some may have lost it, or be here twice. */
+  /** Records created since the build began. May contain duplicates and deleted records. */
   private noted: ChunkedInts = new ChunkedInts();
-  /** How many of them the last step left. */
+  /** The length of the queue after the previous step. */
   private left = 0;
 
   constructor(records: Records, pages: Pages) {
@@ -30,12 +29,12 @@ export class KeyOrder {
     this.pages = pages;
   }
 
-  /** Keys that have their place; undefined: nobody scans. For checks only. */
+  /** The possibly incomplete tree; undefined if there is no index. For invariant checks only. */
   get partial(): KeyTree | undefined {
     return this.tree;
   }
 
-  /** Records that wait for their place; for checks only. */
+  /** Returns the records not yet inserted into the tree; for invariant checks only. */
   waiting(): ReadonlySet<number> {
     const waiting = new Set<number>();
     for (let record = this.walked; record < this.walkEnd; record++) waiting.add(record);
@@ -43,7 +42,7 @@ export class KeyOrder {
     return waiting;
   }
 
-  /** Does one step, if there is something to do. All keys in order; undefined: not yet. */
+  /** Does one step of pending work. Returns the tree if it is now complete, otherwise undefined. */
   complete(): KeyTree | undefined {
     const tree = this.tree ?? this.begin();
     const arrived = Math.min(this.noted.length - this.left, ARRIVED_PER_STEP_MAX);
@@ -55,7 +54,7 @@ export class KeyOrder {
     return this.isDone ? tree : undefined;
   }
 
-  /** The record has a new key. */
+  /** Called after a record has been created for a new key. */
   added(record: number): void {
     if (this.tree === undefined) return;
     const { noted } = this;
@@ -66,7 +65,7 @@ export class KeyOrder {
     this.left = 0;
   }
 
-  /** The record is about to give up its key. */
+  /** Called before a record is removed. */
   forget(record: number): void {
     if (this.tree?.has(record)) this.tree.remove(record);
   }

@@ -1,9 +1,8 @@
 /**
- * Records in the order of their keys' bytes: a B+ tree of record numbers (R52). Leaves hold records
- * and are linked from left to right; a row above holds, for each row beneath, its first record and
- * its number. So a tree has no keys of its own: it compares with those in the pages, and a record
- * must leave it before it gives up its item. Every row but the topmost is at least half full, which
- * bounds what a key takes.
+ * A B+ tree of record numbers, sorted by key bytes. Tree nodes are called rows. Leaves hold records
+ * and are linked left to right; an inner row holds each child's first record and row number. The
+ * tree stores no keys and compares those in the pages, so a record must be removed before its item
+ * is released. Every row except the root is at least half full, which bounds the memory per key.
  */
 import type { KeySpan } from '@cashe/codec';
 import type { Pages } from '../engine/pages.js';
@@ -11,12 +10,12 @@ import { NONE } from '../engine/records.js';
 import { LeafNumbers } from './leaf-numbers.js';
 import { NO_ROW, placesOf, Rows } from './rows.js';
 
-/** Words of a place: in a leaf the record, above the first record and the row. */
+/** Words per element: a record in a leaf; the child's first record and row in an inner row. */
 const LEAF_WIDTH = 1;
 const UPPER_WIDTH = 2;
 const LEAF_RECORDS_MIN: number = placesOf(LEAF_WIDTH) >> 1;
 
-/** Where a record stands, until the next change. */
+/** A position in the tree, valid until the next modification. */
 export interface Place {
   leaf: number;
   at: number;
@@ -39,7 +38,7 @@ export class KeyTree {
     return this.leaves.get(record) !== NO_ROW;
   }
 
-  /** Neither the record nor its key may be here. */
+  /** The tree must not already contain the record or its key. */
   insert(record: number): void {
     const right = this.insertInto(this.top, this.height, record, this.pages.peek(record));
     this.size++;
@@ -51,14 +50,14 @@ export class KeyTree {
     this.put(this.top, 1, right);
   }
 
-  /** The record must be here, and still have its item. */
+  /** The record must be in the tree, and its key must still be readable. */
   remove(record: number): void {
     const { rows } = this;
     const leaf = this.leaves.get(record);
     this.leaves.set(record, NO_ROW);
     this.size--;
     const at = rows.find(leaf, record);
-    // Nearly always nobody but the leaf has to know, and no key is compared.
+    // Fast path: usually only the leaf changes, and no key needs to be compared.
     if (at > 0 && rows.count(leaf) > LEAF_RECORDS_MIN) {
       rows.close(leaf, at, LEAF_WIDTH);
       return;
@@ -77,7 +76,7 @@ export class KeyTree {
     return { leaf: row, at: 0 };
   }
 
-  /** Where the first record is whose key is not before this one. */
+  /** Returns the position of the first record whose key is not less than `key`. */
   placeOf(key: KeySpan): Place {
     const { rows } = this;
     let row = this.top;
@@ -87,7 +86,7 @@ export class KeyTree {
     return { leaf: row, at: this.countBefore(row, LEAF_WIDTH, key) };
   }
 
-  /** The record at a place, which goes on to the next leaf at the end of one; NONE: the end. */
+  /** Returns the record at `place`, advancing to the next leaf if needed, or NONE at the end. */
   recordAt(place: Place): number {
     const { rows } = this;
     if (place.at >= rows.count(place.leaf)) {
@@ -99,12 +98,12 @@ export class KeyTree {
     return rows.word(place.leaf, place.at);
   }
 
-  /** Whether every row is as it must be; for checks only. */
+  /** Verifies the tree's structure; for invariant checks only. */
   isWhole(): boolean {
     return this.isRowWhole(this.top, this.height);
   }
 
-  /** Returns the row that is new to the right of this one, if it had to be split. */
+  /** Returns the new right sibling if the row was split, otherwise NO_ROW. */
   private insertInto(row: number, level: number, record: number, key: KeySpan): number {
     const { rows } = this;
     if (level === 0) return this.insertIntoLeaf(row, record, key);
@@ -150,7 +149,9 @@ export class KeyTree {
     else rows.setWord(row, at * UPPER_WIDTH, rows.word(beneath, 0));
   }
 
-  /** A row beneath has too few places taken: it and a neighbour become one, or share evenly. */
+  /**
+   * Rebalances an underfull child by merging it with a sibling or redistributing their elements.
+   */
   private fill(row: number, at: number, width: number): void {
     const { rows } = this;
     const leftAt = Math.max(0, at - 1);
@@ -204,12 +205,12 @@ export class KeyTree {
     rows.setWord(row, at * UPPER_WIDTH + 1, beneath);
   }
 
-  /** Of the row beneath to which a key belongs that is not here. */
+  /** Returns the index of the child to descend into when searching for `key`. */
   private placeBeneath(row: number, key: KeySpan): number {
     return Math.max(0, this.countBefore(row, UPPER_WIDTH, key) - 1);
   }
 
-  /** How many of the row's records come before the key. */
+  /** Binary search: returns how many of the row's records have a smaller key. */
   private countBefore(row: number, width: number, key: KeySpan): number {
     const { pages, rows } = this;
     let low = 0;

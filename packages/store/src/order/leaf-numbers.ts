@@ -1,4 +1,4 @@
-/** In which leaf each record is, so that it is found there without looking at keys. */
+/** Maps each record to its B+ tree leaf, so that it can be removed without comparing keys. */
 import { NO_ROW } from './rows.js';
 
 const CHUNK_BITS = 14;
@@ -6,10 +6,10 @@ const CHUNK_RECORDS: number = 1 << CHUNK_BITS;
 const CHUNK_MASK: number = CHUNK_RECORDS - 1;
 
 export class LeafNumbers {
-  /** By record number; chunks come as they are needed. */
+  /** Indexed by record number; chunks are allocated on demand. */
   private readonly chunks: (Int32Array | undefined)[] = [];
 
-  /** NO_ROW: in none. */
+  /** Returns NO_ROW if the record is not in the tree. */
   get(record: number): number {
     const chunk = this.chunks[record >>> CHUNK_BITS];
     return chunk === undefined ? NO_ROW : chunk[record & CHUNK_MASK]!;
@@ -22,7 +22,7 @@ export class LeafNumbers {
       chunk[record & CHUNK_MASK] = leaf;
       return;
     }
-    // No holes: an array with some is slower, and most records will be here.
+    // Fill the gap, because V8 is slower on arrays with holes.
     while (this.chunks.length < at) this.chunks.push(undefined);
     const added = new Int32Array(CHUNK_RECORDS);
     added[record & CHUNK_MASK] = leaf;

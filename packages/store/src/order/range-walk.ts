@@ -1,4 +1,4 @@
-/** Goes over the keys of a range that are present, in order, and knows where it stands (R22). */
+/** Iterates over the live keys of a range in order, with a work limit and a resumable cursor. */
 import type { KeySpan } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { NONE } from '../engine/records.js';
@@ -6,20 +6,20 @@ import { EXAMINED_PER_PAGE_MAX } from '../limits.js';
 import type { KeyRange } from '../types.js';
 import type { KeyTree, Place } from './key-tree.js';
 
-/** A search through the tree takes as long as a look at so many keys that follow one another. */
+/** One tree search costs about as much as visiting this many consecutive keys. */
 const KEYS_PER_JUMP = 4;
 
 export class RangeWalk {
   private readonly engine: Engine;
   private readonly tree: KeyTree;
-  /** What is due then is absent. */
+  /** Keys that have expired by this time are skipped. */
   private readonly atMs: number;
-  /** The first key behind the range; undefined: the range has no end. */
+  /** The exclusive upper bound; undefined if the range is unbounded. */
   private readonly end: KeySpan | undefined;
   private place: Place;
-  /** Keys that the caller still lets it examine. */
+  /** Keys left to examine under the client's `limit`. */
   private left: number;
-  /** Keys that a page may still cost: to pass many at once costs as much as some. */
+  /** Work left for this page, in keys. Skipping a folder costs KEYS_PER_JUMP. */
   private budget: number;
 
   constructor(
@@ -42,7 +42,7 @@ export class RangeWalk {
     this.budget = examinedMax;
   }
 
-  /** The record where the walk stands; NONE: the range ends, or enough was examined. */
+  /** Returns the current live record, or NONE at the end of the range or of the page's budget. */
   record(): number {
     for (; this.left > 0 && this.budget > 0; this.pass()) {
       const record = this.here();
@@ -57,21 +57,21 @@ export class RangeWalk {
     return engine.isForeign?.(engine.pages.peek(record)) === true;
   }
 
-  /** Goes on to the next key. */
+  /** Advances to the next key. */
   pass(): void {
     this.place.at++;
     this.left--;
     this.budget--;
   }
 
-  /** Goes on to the first key that does not begin like this. */
+  /** Skips all keys with this prefix. */
   passAll(prefix: Uint8Array): void {
     this.place = this.tree.placeOf(spanOf(beyond(prefix)));
     this.left--;
     this.budget -= KEYS_PER_JUMP;
   }
 
-  /** The key where the walk stands, whether it is present or not; undefined: the range ends. */
+  /** Returns the current key, even if it has expired, or undefined at the end of the range. */
   cursor(): Uint8Array | undefined {
     const record = this.here();
     if (record === NONE) return undefined;
@@ -86,9 +86,9 @@ export class RangeWalk {
   }
 }
 
-/** What comes right behind all keys that begin like this: no byte of UTF-8 is the largest. */
+/** Returns the exclusive upper bound of a prefix. UTF-8 has no 0xff, so there is never a carry. */
 function beyond(prefix: Uint8Array): Uint8Array {
-  // Not by `slice`, which for a Buffer copies nothing.
+  // `slice` would not copy a Buffer.
   const end = new Uint8Array(prefix);
   if (end.length > 0) end[end.length - 1]!++;
   return end;

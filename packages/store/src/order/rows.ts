@@ -1,10 +1,10 @@
 /**
- * Rows of places in chunks of typed arrays, of which the tree of keys is made: growing copies
- * nothing, and the garbage collector has nothing to visit. A place is one word or two, and the
- * first word is a record.
+ * Storage for the B+ tree's nodes (rows) in chunks of typed arrays, so growing copies nothing and
+ * the GC has nothing to trace. Each element (place) of a row is one or two words, of which the
+ * first is a record number.
  */
 
-/** One says how many places are taken, one links rows. */
+/** A row starts with its element count and a link to the next row. */
 const HEADER_WORDS = 2;
 const ROW_BITS = 7;
 const ROW_WORDS: number = 1 << ROW_BITS;
@@ -12,17 +12,17 @@ const CHUNK_BITS = 8;
 const CHUNK_ROWS: number = 1 << CHUNK_BITS;
 const CHUNK_MASK: number = CHUNK_ROWS - 1;
 
-/** No row. */
+/** The null row number. */
 export const NO_ROW = 0;
 
 export class Rows {
   private readonly chunks: Int32Array[] = [];
-  /** First of the released rows, which are linked. */
+  /** Head of the free list of rows. */
   private released: number = NO_ROW;
-  /** Numbers below this were given out before. */
+  /** The lowest row number that has never been allocated. */
   private fresh = 1;
 
-  /** An empty row. */
+  /** Allocates an empty row. */
   allocate(): number {
     const row = this.released;
     if (row !== NO_ROW) {
@@ -42,7 +42,7 @@ export class Rows {
     this.released = row;
   }
 
-  /** Places that are taken. */
+  /** Returns the number of elements in the row. */
   count(row: number): number {
     return this.chunkOf(row)[startOf(row)]!;
   }
@@ -63,13 +63,13 @@ export class Rows {
     this.chunkOf(row)[startOf(row) + HEADER_WORDS + at] = value;
   }
 
-  /** The place, of one word, that has this record; it must be there. */
+  /** Returns the index of a record in a leaf, which must contain it. */
   find(row: number, record: number): number {
     const first = startOf(row) + HEADER_WORDS;
     return this.chunkOf(row).indexOf(record, first) - first;
   }
 
-  /** Makes room for one place of `width` words before place `at`. */
+  /** Inserts a gap of one element, `width` words wide, at index `at`. */
   open(row: number, at: number, width: number): void {
     const chunk = this.chunkOf(row);
     const start = startOf(row);
@@ -79,7 +79,7 @@ export class Rows {
     chunk[start]!++;
   }
 
-  /** Takes place `at` out. */
+  /** Removes the element at index `at`. */
   close(row: number, at: number, width: number): void {
     const chunk = this.chunkOf(row);
     const start = startOf(row);
@@ -89,7 +89,7 @@ export class Rows {
     chunk[start]!--;
   }
 
-  /** Moves the last places of one row to the beginning of the one behind it. */
+  /** Moves a row's last elements to the start of its right sibling. */
   moveRight(from: number, to: number, places: number, width: number): void {
     const words = places * width;
     const target = this.chunkOf(to);
@@ -101,7 +101,7 @@ export class Rows {
     this.setCount(to, this.count(to) + places);
   }
 
-  /** Moves the first places of one row to the end of the one before it. */
+  /** Moves a row's first elements to the end of its left sibling. */
   moveLeft(from: number, to: number, places: number, width: number): void {
     const words = places * width;
     const source = this.chunkOf(from);
@@ -122,7 +122,7 @@ export class Rows {
   }
 }
 
-/** Places of this many words that a row has. */
+/** Returns how many elements of `width` words fit in a row. */
 export function placesOf(width: number): number {
   return Math.trunc((ROW_WORDS - HEADER_WORDS) / width);
 }

@@ -1,4 +1,4 @@
-/** Pages of a scan and of a count: what a walk over their range meets (R22). */
+/** Builds the pages of scans and counts. */
 import type { CountPage, KeySpan, ScannedKey, ScanPage } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
 import { Counter, NONE } from '../engine/records.js';
@@ -8,7 +8,10 @@ import { RangeWalk } from './range-walk.js';
 
 const nothing = { value: new Uint8Array(0), revision: 0, version: 0, ttlMs: undefined };
 
-/** What is due at `atMs` is absent. Undefined: the keys are not in order yet; does a step of it. */
+/**
+ * Skips keys that have expired by `atMs`. If the scan index is incomplete, does one step of
+ * building it and returns undefined.
+ */
 export function scan(engine: Engine, query: ScanQuery, atMs: number): ScanPage | undefined {
   const tree = engine.order.complete();
   if (tree === undefined) return undefined;
@@ -27,7 +30,7 @@ export function scan(engine: Engine, query: ScanQuery, atMs: number): ScanPage |
   return { keys, cursor: walk.cursor() };
 }
 
-/** As `scan`. */
+/** Like `scan`, but only counts the keys. */
 export function count(engine: Engine, range: KeyRange, atMs: number): CountPage | undefined {
   const tree = engine.order.complete();
   if (tree === undefined) return undefined;
@@ -51,7 +54,7 @@ function shownKey(engine: Engine, record: number, atMs: number, keysOnly: boolea
   };
 }
 
-/** The folder in which the key is; undefined: it is in none. */
+/** Returns the folder that the key collapses into, or undefined if it has no delimiter. */
 function folderOf(key: KeySpan, { delimiter, prefix }: ScanQuery): ScannedKey | undefined {
   if (delimiter.length === 0) return undefined;
   const { bytes, keyEnd, keyStart } = key;

@@ -1,13 +1,13 @@
 import type { BatchResponse } from '../types.js';
 
-/** Logical cost of a session beside its owner's name; constants, as for records (R14, R18). */
+/** Bytes charged per session, excluding its owner's name. Fixed, so that all replicas agree. */
 export const SESSION_OVERHEAD_BYTES = 128;
 const RESPONSE_OVERHEAD_BYTES = 48;
 const EXCEPTION_OVERHEAD_BYTES = 16;
 const COUNTED_BYTES = 32;
 const PREVIOUS_OVERHEAD_BYTES = 96;
 
-/** Logical bytes of a remembered answer. */
+/** Returns the bytes charged for a cached response. */
 export function answerBytes(answer: BatchResponse): number {
   let bytes = RESPONSE_OVERHEAD_BYTES;
   for (const exception of answer.exceptions) {
@@ -20,7 +20,7 @@ export function answerBytes(answer: BatchResponse): number {
   return bytes;
 }
 
-/** What sessions may remember, of so much, while values are added that writes found. */
+/** Returns the cache usage from which writes that return the previous value are rejected. */
 export function mostWithPrevious(sessionBytesMax: number): number {
   return sessionBytesMax * 0.75;
 }

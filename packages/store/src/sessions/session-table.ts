@@ -1,36 +1,36 @@
 /**
- * Exactly-once (R14). For a batch with sequence s and firstOutstanding f against a session with
- * firstOutstanding F and highest executed sequence A, let G = max(F, f). The first rule that
- * matches decides; only the last two have an effect, and only the last executes:
+ * The session table, which deduplicates retried batches so that writes execute exactly once.
  *
- *   no such session                    SESSION_UNKNOWN
- *   principal is not the owner         SESSION_CONFLICT
- *   f > s or s < G                     STALE: the client itself calls s settled
- *   s <= A, same CRC                   the remembered answer; G becomes F
- *   s <= A, other CRC                  SESSION_CONFLICT
- *   s >= G + window                    TOO_MANY
- *   s > max(A + 1, G)                  OUT_OF_ORDER: something between is missing and not settled
- *   no room for one more answer        RESOURCE_EXHAUSTED
- *   else                               executed; G becomes F, s becomes A, the answer is remembered
+ * Take a batch with sequence s and firstOutstanding f, and a session with firstOutstanding F and
+ * highest executed sequence A. Let G = max(F, f). The first matching rule applies:
  *
- * Invariant: the sequences from F to A are all remembered. It holds for a new session (F = 1,
- * A = 0). Raising F drops from the front. Executing s needs s <= max(A + 1, G): if s = A + 1 the
- * run grows by one at its end; if s = G > A + 1 everything below G was settled by the client and
- * is dropped, and the run is s alone. So `s <= A` after `s >= G` means remembered: a number that
- * was skipped is below F for ever and is STALE, and no number can be executed twice.
+ *   no such session              SESSION_UNKNOWN
+ *   principal is not the owner   SESSION_CONFLICT
+ *   f > s or s < G               STALE: the client has already acknowledged s
+ *   s <= A, same CRC             return the cached response; set F = G
+ *   s <= A, different CRC        SESSION_CONFLICT
+ *   s >= G + window              TOO_MANY
+ *   s > max(A + 1, G)            OUT_OF_ORDER: an earlier unsettled batch is missing
+ *   response cache is full       RESOURCE_EXHAUSTED
+ *   otherwise                    execute and cache the response; set F = G and A = s
  *
- * A refused batch changes nothing of its session, not even lastUsedMs and F: a conflicting one may
- * be forged and a reordered one old, and what they say is repeated by the next one executed.
+ * Invariant: the responses for all sequences from F to A are cached. This holds for a new session
+ * (F = 1, A = 0), and raising F drops responses from the front. Executing s requires s <= max(A +
+ * 1, G). If s = A + 1, the cached run grows by one. If s = G > A + 1, the client has settled
+ * everything below G, so the run becomes s alone. Hence G <= s <= A implies that s is cached, a
+ * skipped sequence stays below F and is STALE, and no sequence executes twice.
  *
- * Bounds. Idle means: no batch executed or answered again for sessionIdleMs of cluster time. Only
- * idle sessions are evicted, longest idle first, and only to make room; else opening is refused.
- * When the remembered bytes have reached sessionBytesMax, a batch is refused unless what its
- * own f frees or the eviction of idle sessions makes room; so the table exceeds the bound by at
- * most one answer, and it forgets nothing that a live client may still ask for. Values that
- * were there before a write take no more than three quarters of it and one value: other writes
- * find room beside them. It can stay full only as long as its sessions are in use:
- * acknowledging, closing or falling idle frees it. The same goes for limits that were lowered:
- * above sessionsMax idle sessions go with every entry, the others stay while they are in use.
+ * A rejected batch does not change its session, not even lastUsedMs or F: a conflicting batch may
+ * be forged and a reordered one outdated, and the next executed batch carries the same information.
+ *
+ * Limits: a session is idle after sessionIdleMs of cluster time without an executed or replayed
+ * batch. Only idle sessions are evicted, longest idle first, and only when space is needed; if none
+ * is idle, opening a session fails. At sessionBytesMax, a batch is rejected unless its own f or the
+ * eviction of idle sessions frees space. The table thus exceeds the limit by at most one response
+ * and never forgets a response that a live client may still retry. Previous values may fill only
+ * three quarters of the limit (plus one value), which leaves space for other writes. After
+ * sessionsMax is lowered, each log entry evicts idle sessions until the limit is met. See
+ * docs/internals.md#exactly-once-writes.
  */
 import {
   type BatchEnvelope,
@@ -59,13 +59,13 @@ export class SessionTable {
   readonly list: SealableList<Session> = new SealableList(0);
   private readonly sessions = new Map<number, Session>();
   settings: Settings;
-  /** Remembered answers that older releases do not know: unmet conditions, numbers, and more. */
+  /** Counts of cached results that need a newer snapshot format, by feature. */
   private conditional = 0;
   private counted = 0;
   private wideCounts = 0;
   private transactions = 0;
   private previous = 0;
-  /** Hears what sessions hold; nothing here depends on it. */
+  /** Observes the sessions' memory use. It cannot affect replicated state. */
   private watcher: SessionWatcher | undefined = undefined;
   private readonly hash: Hash64 = new Hash64();
 
@@ -77,7 +77,7 @@ export class SessionTable {
     return this.sessions.size;
   }
 
-  /** The oldest format of snapshots that has what is remembered (R12). */
+  /** The oldest snapshot format that can hold the cached responses. */
   get format(): number {
     if (this.wideCounts > 0) return WIDE_COUNTS_FORMAT;
     if (this.previous > 0) return PREVIOUS_FORMAT;
@@ -97,7 +97,7 @@ export class SessionTable {
     return { appliedSequence, firstOutstanding };
   }
 
-  /** Tells of every session now, and of each change from now on; undefined: of none any more. */
+  /** Reports all existing sessions to the watcher, then every change. Undefined unsubscribes. */
   watch(watcher: SessionWatcher | undefined): void {
     this.watcher = watcher;
     if (watcher === undefined) return;
@@ -107,19 +107,19 @@ export class SessionTable {
     }
   }
 
-  /** Bytes of answers that the client would settle by saying that `first` is outstanding. */
+  /** Returns the cached bytes that are freed if the client advances firstOutstanding to `first`. */
   settledBytes(id: number, first: number): number {
     const session = this.sessions.get(id);
     return session === undefined ? 0 : bytesBelow(session, first);
   }
 
-  /** Whether an admitted batch may be answered with a value that was there before a write. */
+  /** Whether the response cache has space for this batch to return previous values. */
   hasRoomForPrevious({ firstOutstanding, session }: BatchEnvelope): boolean {
     const held = this.bytes - this.settledBytes(session, firstOutstanding);
     return held < mostWithPrevious(this.settings.sessionBytesMax);
   }
 
-  /** Sessions that could be evicted now, longest idle first. */
+  /** Returns the sessions that could be evicted now, longest idle first. */
   idle(nowMs: number, countMax: number): readonly Session[] {
     const found: Session[] = [];
     let session = this.list.coldest();
@@ -148,7 +148,7 @@ export class SessionTable {
     return Code.OK;
   }
 
-  /** After sessionsMax was lowered: idle sessions go until it holds, so many per entry. */
+  /** Evicts a bounded number of idle sessions while the table exceeds a lowered `sessionsMax`. */
   trim(nowMs: number): void {
     for (let evicted = 0; evicted < SESSIONS_EVICTED_PER_STEP_MAX; evicted++) {
       if (this.sessions.size <= this.settings.sessionsMax) return;
@@ -165,15 +165,15 @@ export class SessionTable {
   }
 
   /**
-   * What is certain of a batch without executing it: the answer that is remembered, or why it will
-   * never be executed in this session; undefined: neither.
+   * Returns the batch's cached response, or the error if this session can never execute it. Returns
+   * undefined if the outcome is still open.
    */
   settled(envelope: NumberedBatch): BatchResponse | undefined {
     const session = this.sessions.get(envelope.session);
     return session === undefined ? rejectionOf(Code.SESSION_UNKNOWN) : settledIn(session, envelope);
   }
 
-  /** The answer to a batch that is not to be executed; undefined: execute, then `remember`. */
+  /** Returns a cached response or a rejection. If undefined, execute the batch, then `remember`. */
   admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding } = envelope;
     const session = this.sessions.get(envelope.session);
@@ -189,7 +189,7 @@ export class SessionTable {
     return this.makeRoom(session, first, nowMs) ? undefined : rejectionOf(Code.RESOURCE_EXHAUSTED);
   }
 
-  /** Records that an admitted batch was executed. */
+  /** Caches the response of a batch that was admitted and executed. */
   remember(envelope: BatchEnvelope, answer: BatchResponse, nowMs: number): void {
     const found = this.sessions.get(envelope.session);
     if (found === undefined) throw new StateMachineError('an executed batch has no session');
@@ -202,7 +202,7 @@ export class SessionTable {
     this.tellGrowth(session, bytesBefore);
   }
 
-  /** Adds a batch of a snapshot, or of `remember`, to the end of the session's run. */
+  /** Appends a response to the session's cache. Also used when restoring a snapshot. */
   addBatch(session: Session, sequence: number, crc: number, answer: BatchResponse): void {
     const bytes = answerBytes(answer);
     const { high, low } = this.hashBatch(session.id, sequence, crc, answer);
@@ -213,7 +213,7 @@ export class SessionTable {
     this.sum.add(termOf(batch));
   }
 
-  /** Adds a session of a snapshot, still without its batches; false when it cannot be. */
+  /** Adds a session from a snapshot, without its batches. False if duplicate or out of order. */
   restore(session: Session): boolean {
     if (this.sessions.has(session.id) || !this.list.appendRestored(session)) return false;
     this.sessions.set(session.id, session);
@@ -222,7 +222,7 @@ export class SessionTable {
     return true;
   }
 
-  /** The digest of one session without its batches. Valid until the next call. */
+  /** Returns a session's digest, excluding its batches. The result is valid until the next call. */
   digestOf(session: Session): Hash64 {
     const { hash } = this;
     hash.start(1);
@@ -261,7 +261,7 @@ export class SessionTable {
     return true;
   }
 
-  /** The list is in order of last use: its coldest session is the longest idle one. */
+  /** The list is in LRU order, so only its coldest session needs to be checked. */
   private evictIdle(nowMs: number, spared: Session | undefined): boolean {
     const coldest = this.list.coldest();
     const isSpared = coldest !== undefined && coldest === spared;
@@ -286,7 +286,10 @@ export class SessionTable {
     else this.list.unlink(session);
   }
 
-  /** Takes a session out of list and digest to change it; of a pre-image the ghost stays. */
+  /**
+   * Removes a session from the list and the digest before it is modified. If a snapshot still needs
+   * it, leaves it as a pre-image and returns a clone.
+   */
   private take(session: Session): Session {
     this.sum.subtract(this.digestOf(session));
     if (!this.list.isPreImage(session)) {
@@ -360,7 +363,7 @@ export class SessionTable {
   }
 }
 
-/** The rules of the header from the owner to the other CRC. */
+/** Applies the rules in the file header from the owner check to the CRC comparison. */
 function settledIn(session: Session, envelope: NumberedBatch): BatchResponse | undefined {
   const { sequence, firstOutstanding, crc, principal } = envelope;
   if (session.owner !== principal) return rejectionOf(Code.SESSION_CONFLICT);
@@ -369,7 +372,7 @@ function settledIn(session: Session, envelope: NumberedBatch): BatchResponse | u
   if (sequence > session.appliedSequence) return undefined;
   const offset = sequence - (session.appliedSequence - session.batches.length + 1);
   const batch = session.batches[offset];
-  if (batch === undefined) throw new StateMachineError('an executed batch is not remembered');
+  if (batch === undefined) throw new StateMachineError('an executed batch has no cached response');
   return batch.crc === crc ? batch.answer : rejectionOf(Code.SESSION_CONFLICT);
 }
 
@@ -377,7 +380,7 @@ function termOf(batch: CachedBatch): Hashed {
   return { high: batch.digestHigh, low: batch.digestLow };
 }
 
-/** What the answers below `first` cost to remember. */
+/** Returns the bytes charged for the cached responses with a sequence below `first`. */
 function bytesBelow({ firstOutstanding, batches }: Session, first: number): number {
   const below = Math.min(first - firstOutstanding, batches.length);
   let bytes = 0;

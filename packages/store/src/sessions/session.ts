@@ -1,31 +1,31 @@
 import type { Linked } from '../sealable-list.js';
 import type { BatchResponse } from '../types.js';
 
-/** What is kept of one executed batch until its answer is acknowledged (R14). Never changed. */
+/** The immutable cached response of an executed batch, kept until the client acknowledges it. */
 export interface CachedBatch {
   readonly crc: number;
   readonly answer: BatchResponse;
-  /** Logical bytes. */
+  /** Bytes charged against `sessionBytesMax`. */
   readonly bytes: number;
   readonly digestHigh: number;
   readonly digestLow: number;
 }
 
-/** One client's numbered sequence of write batches in this group (R14). */
+/** One client's numbered sequence of write batches in this group, used to deduplicate retries. */
 export class Session implements Linked<Session> {
-  /** Index of the entry that opened it. */
+  /** The index of the log entry that opened the session. */
   readonly id: number;
   readonly owner: string;
   readonly ownerBytes: number;
   firstOutstanding = 1;
-  /** Highest executed sequence; 0: none yet. */
+  /** The highest executed sequence; 0 if there is none yet. */
   appliedSequence = 0;
   /**
-   * Invariant: one per sequence from firstOutstanding to appliedSequence, in order, without gaps
-   * (see the header of session-table.ts).
+   * Invariant: one element per sequence from firstOutstanding to appliedSequence, in order and
+   * without gaps (see the header of session-table.ts).
    */
   batches: CachedBatch[] = [];
-  /** Cluster time of the last batch that was executed or answered again. */
+  /** Cluster time at which a batch was last executed or replayed from the cache. */
   lastUsedMs = 0;
   stamp = 0;
   ghostOf = 0;
@@ -38,7 +38,7 @@ export class Session implements Linked<Session> {
     this.ownerBytes = ownerBytes;
   }
 
-  /** What lives on when this one becomes a ghost; not linked anywhere. */
+  /** Returns an unlinked copy, which replaces this session when it becomes a pre-image. */
   clone(): Session {
     const clone = new Session(this.id, this.owner, this.ownerBytes);
     clone.firstOutstanding = this.firstOutstanding;

@@ -1,7 +1,7 @@
 /**
- * A way through the keys of some slots, from the one that was not used for the longest time, which
- * meets each as it is in the end (R41): what is written or used meanwhile is met again, since it
- * is the hottest then, and what goes is noted. It belongs to this replica; no entry knows of it.
+ * Reads the keys of migrating slots in LRU order while writes continue. A key that is written or
+ * used moves to the hot end and is visited again, and deletions are recorded, so the walk ends with
+ * every key's final state. The walk is local to this replica and is not replicated.
  */
 import { type KeyPlace, MovedKeysWriter, slotOfKeyAt } from '@cashe/codec';
 import type { Engine } from '../engine/engine.js';
@@ -22,11 +22,11 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   #gone: KeyPlace[] = [];
   #writer: MovedKeysWriter | undefined;
 
-  /** The engine has one at a time. */
+  /** An engine supports only one walk at a time. */
   constructor(engine: Engine, options: KeyWalkOptions) {
     this.#engine = engine;
     this.#options = options;
-    if (engine.walk !== undefined) throw new StateMachineError('keys are walked already');
+    if (engine.walk !== undefined) throw new StateMachineError('a key walk is already in progress');
     engine.walk = this;
     engine.list.startCopy();
   }
@@ -35,7 +35,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     return this.#gone.length === 0 && !this.#awaitsTags && this.#engine.list.isCopied;
   }
 
-  /** Keys that were let go by a tag are told of when they give their memory back. */
+  /** Keys deleted by a tag invalidation are reported only when reclaimed, so the walk must wait. */
   get #awaitsTags(): boolean {
     return this.#engine.tags.areInvalid && !this.#options.keysOnly;
   }
@@ -47,7 +47,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     engine.list.endCopy();
   }
 
-  /** A key is deleted, or expired, or was evicted. */
+  /** Called when a key is deleted, expires or is evicted. */
   removed(key: KeyPlace): void {
     const { isWanted, keysOnly } = this.#options;
     const { bytes, keyEnd, keyStart } = key;
@@ -61,15 +61,16 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   /**
-   * One bounded step. What went since the last one ends the portion, and the next begins with it:
-   * so a key that came again is behind its end. `nowMs`: cluster time.
+   * Does one bounded step. New deletions end the current chunk and start the next one, so a key
+   * that was recreated always follows its deletion. `nowMs` is cluster time.
    */
   next(nowMs: number, visitsMax: number = VISITS_PER_STEP_MAX): Uint8Array | 'more' | 'end' {
     if (this.#gone.length > 0 && this.#writer !== undefined)
       return this.#finish(this.#writer, nowMs);
     const writer = this.#writer ?? new MovedKeysWriter(MIGRATION_CHUNK_BYTES);
     this.#writer = writer;
-    // All of them go before a key is looked at: it may be one that came again.
+    // Write all pending deletions before visiting keys, since a deleted key may have been
+    // recreated.
     let told = 0;
     while (told < this.#gone.length && writer.length < MIGRATION_CHUNK_BYTES) {
       writer.gone(this.#gone[told++]!);

@@ -1,7 +1,7 @@
 /**
- * Finds removals that no watch hears of while a slot migrates. A key that expires, is evicted or is
- * invalidated while neither group serves its slot has no place in either group's change order, so
- * its watchers get a gap. This state is local to a replica and is not replicated.
+ * Detects removals that watchers would miss during a slot migration. A key that expires, is evicted
+ * or is invalidated while neither group serves its slot appears in neither group's changes, so its
+ * watchers get a gap. This state is local to a replica and is not replicated.
  */
 import { decodeMovedKeys, type KeySpan } from '@cashe/codec';
 import type { ChangeObserver } from '../types.js';

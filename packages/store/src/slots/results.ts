@@ -1,4 +1,4 @@
-/** What a group that was split, or came by a split, does with keys and answers of others (R41). */
+/** Imports migrated keys and builds the responses that report slot ownership after a split. */
 import {
   Code,
   decodeCountPage,
@@ -21,7 +21,9 @@ import type { SlotTable } from './slot-table.js';
 
 type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
 
-/** A portion of the attempt under way; without one, keys whose slots are another group's go. */
+/**
+ * Imports the next chunk of the current attempt. With attempt 0, deletes keys of disowned slots.
+ */
 export function moveKeys(
   { engine, slots }: { readonly engine: Engine; readonly slots: SlotTable },
   { attempt, keys: encoded, portion }: MoveKeys,
@@ -38,18 +40,18 @@ export function moveKeys(
   return commandDone;
 }
 
-/** The key as it is here; `sourceMs`: the time of the group that it comes from. */
+/** Converts a migrated key to a local record. `sourceMs` is the source group's cluster time. */
 function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecord {
   const { bytes, keyEnd, keyStart, tags, ttlMs, valueEnd, valueStart, version } = key;
   const leftMs = Math.max(1, key.expireAtMs - sourceMs);
-  // Written out: there are many, and a spread takes longer than all the rest.
+  // This runs for every key, and an object spread would dominate the cost.
   return {
     bytes,
     keyStart,
     keyEnd,
     valueStart,
     valueEnd,
-    // What was invalidated here has nothing to do with it, and revisions are those of a group.
+    // Revisions are per group, so raise this one above earlier local invalidations of its tags.
     revision: Math.max(key.revision, engine.tags.invalidBefore(tags)),
     version,
     stamp: ++engine.list.moves,
@@ -62,20 +64,22 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
 
 const notUnderWay: CommandResponse = {
   code: Code.ABORTED,
-  message: 'the keys do not follow on what was moved before',
+  message: 'the chunk is out of sequence for the slot migration',
 };
 
-/** The key's slot is that group's. */
+/** Builds the WRONG_GROUP result that redirects a read to `group`. */
 export function elsewhere(group: number): ReadResult {
   return { ...nothing, code: Code.WRONG_GROUP, message: '', revision: group };
 }
 
-/** What a write for all groups is answered with: a page that only says whose the slots are. */
+/** Builds the result of a broadcast write: an empty scan page that carries the slot map. */
 export function slotsPayload({ state }: Pick<SlotTable, 'state'>): Uint8Array {
   return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(state.map) });
 }
 
-/** A page tells whose the slots are, so that the pages of all groups can be seen to be whole. */
+/**
+ * Adds the slot map to a page, so the client can check that all pages together cover every slot.
+ */
 export function withSlots(
   kind: OpKind,
   result: ReadResult,

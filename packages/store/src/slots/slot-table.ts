@@ -1,14 +1,15 @@
 /**
- * Which slots a group has, as its own log says, and what is under way with them (R41). Whoever does
- * not have a key's slot executes nothing for it. The state is replaced, never changed, so whoever
- * holds it (a seal) keeps what it was.
+ * The slots that a group owns according to its own log, and the state of any slot migration. A
+ * group executes no op for a slot it does not own. The state is immutable and is replaced on
+ * change, so a snapshot in progress keeps a consistent view.
  *
- *   gets them:   take ─► portions of keys ─► open          has them:   give ─► gone ─► clean
- *                   └──────► drop ─► clean                                └──► keep
+ *   target:  take ─► chunks of keys ─► open        source:  give ─► gone ─► clean
+ *              └──────► drop ─► clean                         └──► keep
  *
- * `open` needs every portion of its attempt, and `give` names an attempt that is under way, which
- * its leader sees in the other's log. `keep` may follow only on `drop` there: so at no moment two
- * groups have a slot. What is left of an attempt has to go before the next one begins.
+ * `open` requires every chunk of its attempt. `give` names an attempt that the migrating leader has
+ * seen in the target's log, and `keep` may follow only after the target's `drop`, so two groups
+ * never own a slot at the same time. An attempt's leftover keys must be deleted before the next
+ * attempt starts. See docs/internals.md#shards-and-slots.
  */
 import {
   Code,
@@ -27,7 +28,7 @@ import type { SlotState, SlotsView } from './types.js';
 type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 
 export class SlotTable implements SlotsView {
-  /** Nothing ever moved here. */
+  /** True until the first migration step is applied in this group. */
   isAsFounded = true;
   readonly #own: number;
   readonly #isNew: boolean;
@@ -45,7 +46,7 @@ export class SlotTable implements SlotsView {
     return this.#state;
   }
 
-  /** Whether keys may come that are not for this group; before that nobody has to look. */
+  /** Whether ops may arrive for slots of other groups. Until then, ownership checks are skipped. */
   get isPartial(): boolean {
     return !this.isAsFounded || this.#isNew;
   }
@@ -62,7 +63,7 @@ export class SlotTable implements SlotsView {
     return this.groupOf(key) === this.#own;
   }
 
-  /** Whether the key's slot is one that the group is about to get. */
+  /** Whether the key's slot is being imported by this group. */
   takes({ bytes, keyStart, keyEnd }: KeyPlace): boolean {
     const { taking } = this.#state;
     const slot = slotOfKeyAt(bytes, keyStart, keyEnd);
@@ -81,7 +82,7 @@ export class SlotTable implements SlotsView {
     this.#state = state;
   }
 
-  /** False when the portion is not the next one of the attempt under way. */
+  /** Counts an imported chunk. Returns false unless it is the next one of the current attempt. */
   countPortion(attempt: number, portion: number): boolean {
     const { taking } = this.#state;
     if (taking?.attempt !== attempt || taking.portions !== portion) return false;
@@ -89,11 +90,11 @@ export class SlotTable implements SlotsView {
     return true;
   }
 
-  /** `index` is the entry's. */
+  /** `index` is the command's log index. */
   apply(command: MoveSlots, index: number): CommandResponse {
     const state = this.#after(command, index);
     if (state === undefined) {
-      return { code: Code.ABORTED, message: `${command.step} does not follow on what was before` };
+      return { code: Code.ABORTED, message: `migration step ${command.step} is out of sequence` };
     }
     this.restore(state);
     return commandDone;

@@ -1,7 +1,7 @@
-/** What others are told of slots, and of groups that have them (R41). */
+/** Public types for slot ownership, slot migration and group splits. */
 import type { KeyPlace, SlotMap } from '@cashe/codec';
 
-/** Slots on their way; `group`: the other one. */
+/** A migration of the slots from `first` up to `end`. `group` is the other group involved. */
 export interface SlotMove {
   readonly attempt: number;
   readonly group: number;
@@ -10,54 +10,54 @@ export interface SlotMove {
 }
 
 export interface SlotState {
-  /** Of slots that others have: who did when this group heard last. */
+  /** For slots of other groups, this is the last owner known to this group and may be stale. */
   readonly map: SlotMap;
   readonly taking: (SlotMove & { readonly portions: number }) | undefined;
   readonly giving: SlotMove | undefined;
-  /** There may be keys of slots that the group does not have. */
+  /** The group may still hold keys in slots that it does not own. */
   readonly hasStrays: boolean;
-  /** Slots whose keys the group has room for (R48). */
+  /** The number of slots for which the group is given a share of the node's capacity. */
   readonly room: number;
 }
 
-/** What a group has, and what is under way with it. */
+/** A read-only view of a group's slots and migration state. */
 export interface SlotsView {
   readonly state: SlotState;
   readonly count: number;
-  /** Whether keys may come that are not for this group. */
+  /** Whether ops may arrive for slots of other groups. */
   readonly isPartial: boolean;
 }
 
 export interface KeyWalkOptions {
   readonly isWanted: (slot: number) => boolean;
-  /** Only which keys there are, to delete them. */
+  /** List only the keys, without values, in order to delete them. */
   readonly keysOnly: boolean;
 }
 
-/** A way through the keys of some slots while others write them. */
+/** Reads the keys of some slots for a migration while writes continue. */
 export interface KeyWalk {
-  /** It missed something, and cannot be gone on with. */
+  /** The walk has missed changes and must be restarted. */
   readonly isBroken: boolean;
-  /** Whether it has met all that there is now. */
+  /** Whether the walk has caught up with all writes so far. */
   readonly isAtEnd: boolean;
-  /** The next portion, once it is whole; 'more': it is not; 'end': there is nothing now. */
+  /** Returns the next full chunk, 'more' if another step is needed, or 'end' if caught up. */
   next(nowMs: number, visitsMax?: number): Uint8Array | 'more' | 'end';
   stop(): void;
 }
 
-/** Hears of keys that go, and that times to live begin anew. */
+/** The engine reports removed keys here, and sets `isBroken` when all TTLs restart. */
 export interface KeyWatcher {
   isBroken: boolean;
   removed(key: KeyPlace): void;
 }
 
-/** A group that came later, and the replicas with which it began. */
+/** A group created by a split, with the ids of its initial replicas. */
 export interface NewGroup {
   readonly group: number;
   readonly voters: readonly number[];
 }
 
-/** Slots that are to go to a group. */
+/** A range of slots that a split assigns to a new group. */
 export interface SlotPart {
   readonly group: number;
   readonly first: number;
@@ -65,13 +65,13 @@ export interface SlotPart {
 }
 
 export interface Split {
-  /** Who has the slots at first. */
+  /** The group being split. */
   readonly group: number;
   readonly parts: readonly SlotPart[];
 }
 
 export interface GroupsState {
-  /** Group 0 included. */
+  /** Includes group 0. */
   readonly count: number;
   readonly slots: SlotMap;
   readonly later: readonly NewGroup[];

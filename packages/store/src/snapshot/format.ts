@@ -1,15 +1,17 @@
 /**
- * Bytes of a sealed state: protobuf fields, one message after the other, so that a reader needs no
- * more than one of them at a time. First the header (1), then the access policy (6), every node
- * (2), every session (3) each followed by its remembered batches (4), and every record (5),
- * sessions and records in order of last use. Where there are several groups, the places of their
- * replicas (8) follow the nodes. Barred ids (7) follow the nodes, and are the reason for format 2:
- * without them the bytes are those of format 1. Nodes that have a zone or are cordoned are the
- * reason for format 10 in the same way, and for format 11 tags and slots that moved: those of
- * records, with those that were invalidated (14), which come first, and slots-format.ts. Counts of
- * 64 bits in remembered batches are the reason for format 14, and locks for format 15. The
- * header's counts tell when it is complete; its digest must be what the restored state adds up to.
- * A change of any of this raises FORMAT_VERSION (R11).
+ * The snapshot format: a stream of protobuf messages, so a reader needs only one in memory at a
+ * time. In order, with their field numbers:
+ *
+ * - header (1) and access policy (6)
+ * - nodes (2), banned node ids (7) and shard replicas (8)
+ * - invalidated tags (14), slot state (12) and groups (13)
+ * - sessions (3) in LRU order, each followed by its cached responses (4)
+ * - records (5) in LRU order
+ *
+ * A snapshot declares the oldest format that can hold its contents: bans need format 2, zones and
+ * cordons 10, tags and splits 11, 64-bit counters 14 and locks 15. The header's counts show whether
+ * it is complete, and the restored state must match the header's digest. Any change here requires a
+ * new FORMAT_VERSION. See docs/internals.md#on-disk-formats.
  */
 import {
   type AccessPolicy,
@@ -50,15 +52,15 @@ export const SnapshotField = {
   invalidTag: 14,
 } as const;
 
-/** About what a record takes beside key and value. */
+/** Approximate encoded size of a record, excluding its key and value. */
 const RECORD_FRAMING_BYTES = 16;
-/** Of records. */
+/** Field numbers within a record message. */
 const TAG_FIELD = 17;
 const LOCK_HOLDER_FIELD = 18;
 const noTags: readonly string[] = [];
 const codes: ReadonlySet<number> = new Set(Object.values(Code));
 
-/** A session of a snapshot, before its batches. */
+/** A session read from a snapshot, before its cached responses have been read. */
 export interface RestoredSession {
   readonly session: Session;
   readonly batchCount: number;
@@ -237,7 +239,7 @@ export function writeRecord(
   writer.end();
 }
 
-/** Its key and value are where the message is. */
+/** The record's key and value point into the message's buffer. */
 export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredRecord {
   const reader = createReader(bytes, start, end);
   let keyStart = 0;
@@ -267,7 +269,7 @@ export function readRecord({ bytes, start, end }: SnapshotMessage): RestoredReco
     else if (tag === 8 * LOCK_HOLDER_FIELD) lockHolder = reader.uint();
     else throw unknownField('record', tag);
   }
-  if (!isUtf8(bytes, keyStart, keyEnd)) throw new CodecError('snapshot record: no UTF-8 key');
+  if (!isUtf8(bytes, keyStart, keyEnd)) throw new CodecError('snapshot record: key is not UTF-8');
   return {
     bytes,
     keyStart,
@@ -319,7 +321,7 @@ function readException(reader: Reader): OpException {
 
 function readCode(reader: Reader): Code {
   const value = reader.uint32();
-  if (!isCode(value)) throw new CodecError(`snapshot: ${value} is no code`);
+  if (!isCode(value)) throw new CodecError(`snapshot: ${value} is not a known status code`);
   return value;
 }
 

@@ -13,7 +13,7 @@ import {
 import type { StoreGenesis } from '../types.js';
 import { SnapshotField, unknownField, type Writer } from './format.js';
 
-/** Everything of a sealed state that is a single value. */
+/** The scalar values and settings of a snapshot. */
 export interface SnapshotHeader {
   readonly formatVersion: number;
   readonly groupId: number;
@@ -23,7 +23,7 @@ export interface SnapshotHeader {
   readonly revision: number;
   readonly evictions: number;
   readonly expiries: number;
-  /** Latest stamps of records and sessions. */
+  /** The most recently assigned LRU stamps of records and of sessions. */
   readonly moves: number;
   readonly sessionMoves: number;
   readonly restartAtMs: number;
@@ -36,7 +36,7 @@ export interface SnapshotHeader {
   readonly digestLow: number;
   readonly settingsRevision: number;
   readonly accessRevision: number;
-  /** 0: one, as in the snapshots of releases that knew no more. */
+  /** 0 means one group, as in snapshots from releases that supported only one. */
   readonly groupCount: number;
   readonly settings: Settings;
 }
@@ -111,22 +111,22 @@ export function readHeader(body: Uint8Array): SnapshotHeader {
   return { ...values, settings: settingsFrom(numbers) };
 }
 
-/** The first choice of a setting is 0 here, and 1 in messages. */
+/** Choices are numbered from 0 in snapshots but from 1 in wire messages. */
 function firstNumber(name: SettingName): number {
   return settingRules[name].kind === 'choice' ? 1 : 0;
 }
 
-/** The genesis a restored group goes on from; its nodes and policy follow in the snapshot. */
+/** Builds the initial state for a restore. Nodes and the access policy are read later. */
 export function genesisOf(header: SnapshotHeader): StoreGenesis {
   const { groupId, hashSeed, settings } = header;
   const groupCount = Math.max(1, header.groupCount);
   return { groupId, groupCount, hashSeed, settings, nodes: [], access: openPolicy };
 }
 
-/** The version is the first field: nothing is read of a format that is not known (R11). */
+/** The version is the first field, so an unknown format is rejected before anything is misread. */
 function checkFormat(version: number): void {
   if (version < 1 || version > FORMAT_VERSION) {
-    throw new CodecError(`snapshot format ${version} is not one this release reads`);
+    throw new CodecError(`snapshot format ${version} is not supported by this release`);
   }
 }
 

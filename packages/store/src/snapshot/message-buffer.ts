@@ -6,7 +6,7 @@ const LENGTH_BYTES_MAX = 4;
 
 export interface SnapshotMessage {
   readonly field: number;
-  /** The message is a part of these, which may be a piece that was pushed. */
+  /** The buffer that contains the message, which may be a chunk passed to `push`. */
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
@@ -16,29 +16,29 @@ export function bodyOf({ bytes, start, end }: SnapshotMessage): Uint8Array {
   return bytes.subarray(start, end);
 }
 
-/** Cuts a byte stream that comes in arbitrary pieces into its top-level messages. */
+/** Splits a byte stream that arrives in arbitrary chunks into its top-level messages. */
 export class MessageBuffer {
-  /** Invariant: the sum of the pieces' lengths, minus `offset`. */
+  /** Unread bytes: the total length of the chunks minus `offset`. */
   bytes = 0;
   private readonly pieces: Uint8Array[] = [];
-  /** Bytes of the first piece that are used up. */
+  /** Bytes already consumed from the first chunk. */
   private offset = 0;
 
   push(piece: Uint8Array): void {
     if (this.bytes + piece.length > RESTORE_BUFFER_BYTES_MAX) {
-      throw new StateMachineError('snapshot bytes are pushed faster than stepped in');
+      throw new StateMachineError('the snapshot restore buffer is full: call step() first');
     }
     if (piece.length === 0) return;
     this.pieces.push(piece);
     this.bytes += piece.length;
   }
 
-  /** The next message, if all of it is here. */
+  /** Returns the next message, or undefined if it has not arrived completely. */
   take(): SnapshotMessage | undefined {
     const tag = this.byteAt(0);
     if (tag === undefined) return undefined;
     if (tag % 8 !== LENGTH_DELIMITED || tag >= 0x80) {
-      throw new StateMachineError(`snapshot: ${tag} begins no message`);
+      throw new StateMachineError(`snapshot: byte ${tag} is not the start of a message`);
     }
     let length = 0;
     for (let at = 1; ; at++) {
@@ -78,7 +78,7 @@ export class MessageBuffer {
     return undefined;
   }
 
-  /** Bytes that end the first piece or go on in others. */
+  /** Copies out bytes that reach the end of the first chunk or span several chunks. */
   private gather(length: number): Uint8Array {
     const whole = new Uint8Array(length);
     let filled = 0;

@@ -19,9 +19,9 @@ import { genesisOf, readHeader, type SnapshotHeader } from './header.js';
 import { bodyOf, MessageBuffer, type SnapshotMessage } from './message-buffer.js';
 import { readGroups, readSlots } from './slots-format.js';
 
-/** Records that are put in together, so that the engine waits for memory once for all of them. */
+/** Records are inserted in batches of this size, so that their cache misses overlap. */
 const RECORDS_TOGETHER_MAX = 64;
-/** Room is made for so many at most before they are seen: a header may be damaged. */
+/** Limit on presizing the index, in case the header's key count is corrupt. */
 const EXPECTED_MAX = 20_000_000;
 
 export function createRestorer(): Restorer {
@@ -32,11 +32,11 @@ class SnapshotRestorer implements Restorer {
   private readonly buffer = new MessageBuffer();
   private header: SnapshotHeader | undefined = undefined;
   private store: Store | undefined = undefined;
-  /** The session whose batches follow. */
+  /** The session whose cached responses are being read. */
   private session: RestoredSession | undefined = undefined;
-  /** Between the header and what follows. */
+  /** True while the index is being presized, right after the header. */
   private isPreparing = false;
-  /** Read, and not yet put in; none between two steps. */
+  /** Records that are decoded but not yet inserted. Empty between steps. */
   private readonly records: RestoredRecord[] = [];
 
   push(bytes: Uint8Array): void {
@@ -67,7 +67,7 @@ class SnapshotRestorer implements Restorer {
     if (this.buffer.bytes > 0) throw damaged('it ends inside a message');
     this.checkBatches();
     if (header.appliedIndex !== appliedIndex) {
-      throw damaged(`it was sealed at index ${header.appliedIndex}, not ${appliedIndex}`);
+      throw damaged(`it was taken at index ${header.appliedIndex}, not ${appliedIndex}`);
     }
     check('records', store.engine.entries, header.entries);
     check('sessions', store.sessions.size, header.sessions);
@@ -75,7 +75,7 @@ class SnapshotRestorer implements Restorer {
     store.finishRestore(appliedIndex);
     const { high, low } = store.digest();
     if (high !== header.digestHigh || low !== header.digestLow) {
-      throw damaged('its contents do not add up to its digest');
+      throw damaged('its contents do not match its digest');
     }
     return store;
   }
@@ -142,9 +142,11 @@ class SnapshotRestorer implements Restorer {
     if (this.header !== undefined) throw damaged('it has two headers');
     const header = readHeader(body);
     const genesis = genesisOf(header);
-    // Without the places of their replicas (R44) all of them would be deleted.
+    // Such a snapshot has no placement table, so restoring it would delete every shard replica.
     if (header.groupId === 0 && header.formatVersion < formatOfGroups(genesis.groupCount)) {
-      throw damaged('it is of a release that had every group on every node: go on with that one');
+      throw damaged(
+        'it is from a release that had every group on every node: keep using that release',
+      );
     }
     const store = new Store(genesis);
     const { accessTable, engine, sessions, settingsTable } = store;
@@ -174,7 +176,7 @@ class SnapshotRestorer implements Restorer {
     if (store === undefined || records.length === 0) return;
     store.engine.prefetch.next(records, 0, false);
     for (const record of records) {
-      if (!store.engine.restore(record)) throw damaged('a record is out of place');
+      if (!store.engine.restore(record)) throw damaged('a record is a duplicate or out of order');
     }
     records.length = 0;
   }
@@ -185,9 +187,9 @@ class SnapshotRestorer implements Restorer {
     const { session, batchCount } = restored;
     const { appliedSequence, firstOutstanding } = session;
     if (batchCount !== appliedSequence - firstOutstanding + 1) {
-      throw damaged('a session does not remember what it must');
+      throw damaged('a session has the wrong number of cached responses');
     }
-    if (!store.sessions.restore(session)) throw damaged('a session is out of place');
+    if (!store.sessions.restore(session)) throw damaged('a session is a duplicate or out of order');
     this.session = restored;
   }
 
@@ -201,7 +203,7 @@ class SnapshotRestorer implements Restorer {
     store.sessions.addBatch(session, sequence, crc, answer);
   }
 
-  /** Every session has its batches right behind it. */
+  /** A session's cached responses must all directly follow it. */
   private checkBatches(): void {
     if (this.session === undefined) return;
     const { session, batchCount } = this.session;

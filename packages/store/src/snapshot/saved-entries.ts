@@ -1,4 +1,4 @@
-/** The entries in a snapshot's bytes, for whoever wants those and no state machine. */
+/** Streams the cache entries out of a snapshot without building a state machine, for backups. */
 import type { RestoredRecord } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import { SlotTable } from '../slots/slot-table.js';
@@ -10,7 +10,7 @@ import { readSlots } from './slots-format.js';
 export interface SavedEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Left at the time of the backup; undefined: it does not expire. */
+  /** The remaining TTL at the time of the backup; undefined if the key does not expire. */
   readonly ttlMs: number | undefined;
   readonly tags: readonly string[];
   readonly lock: boolean;
@@ -18,16 +18,16 @@ export interface SavedEntry {
 
 export interface SavedState {
   readonly revision: number;
-  /** Expired ones included. */
+  /** Includes expired entries. */
   readonly entries: number;
 }
 
 export class SavedEntries {
   private readonly buffer = new MessageBuffer();
   private header: SnapshotHeader | undefined = undefined;
-  /** By name; what is older and has the tag is gone. */
+  /** By tag name: records with the tag and a lower revision are deleted. */
   private readonly invalidTags = new Map<string, number>();
-  /** Where slots moved, others may have keys that are still here (R41). */
+  /** After a migration, the snapshot may still contain keys of slots that other groups own. */
   private slots: SlotTable | undefined = undefined;
 
   private readonly atMs: number;
@@ -37,12 +37,12 @@ export class SavedEntries {
     this.atMs = atMs;
   }
 
-  /** What the snapshot says of itself; undefined until its first bytes are here. */
+  /** The snapshot's revision and entry count; undefined until its header has been read. */
   get state(): SavedState | undefined {
     return this.header;
   }
 
-  /** Takes the next bytes; returns the entries that are whole with them and have not expired. */
+  /** Consumes the next chunk and returns the live entries that it completes. */
   push(bytes: Uint8Array): SavedEntry[] {
     this.buffer.push(bytes);
     const found: SavedEntry[] = [];
@@ -78,7 +78,7 @@ export class SavedEntries {
   }
 }
 
-/** As the engine has it while leases restart (R16). */
+/** Returns the record's effective expiry, allowing for a TTL restart in progress. */
 function expiryOf(header: SnapshotHeader, record: RestoredRecord): number {
   const { restartAtMs, restartWalked, restartBoundary } = header;
   const { expireAtMs, stamp, ttlMs } = record;

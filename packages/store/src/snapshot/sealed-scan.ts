@@ -33,7 +33,7 @@ import { writeGroups, writeSlots } from './slots-format.js';
 
 const FRAMING_BYTES = 4096;
 
-/** The state machine as a seal sees it; engine and sessions are sealed already. */
+/** The parts of the store that a snapshot reads. Engine and sessions must already be sealed. */
 interface SealSource {
   readonly genesis: StoreGenesis;
   readonly appliedIndex: number;
@@ -51,14 +51,14 @@ interface SealSource {
   sum(): Hashed;
 }
 
-/** Writes out a sealed state piece by piece. Created at the seal, when it costs O(1). */
+/** Serializes a snapshot chunk by chunk. The constructor captures the snapshot point cheaply. */
 export class SealedScan {
   private readonly header: SnapshotHeader;
   private readonly nodes: readonly NodeRecord[];
   private readonly barred: readonly string[];
   private readonly placement: readonly PlacedReplica[];
   private readonly invalidTags: readonly InvalidTag[];
-  /** Undefined: as founded. */
+  /** Undefined if no split has changed them since bootstrap. */
   private readonly groups: GroupsState | undefined;
   private readonly slots: SlotState | undefined;
   private readonly access: AccessPolicy;
@@ -66,7 +66,7 @@ export class SealedScan {
   private readonly engine: Engine;
   private started = false;
   private sessionsDone = false;
-  /** What is left of the session being written; a list of its own, since sessions change. */
+  /** A copy of the current session's cached responses, as the session may change between chunks. */
   private batches: readonly CachedBatch[] = [];
   private batchOffset = 0;
 
@@ -84,7 +84,9 @@ export class SealedScan {
     this.header = headerOf(source);
   }
 
-  /** About `bytesMax` bytes, more only by the last message; undefined when all is written. */
+  /**
+   * Returns the next chunk, which exceeds `bytesMax` by at most one message; undefined at the end.
+   */
   next(bytesMax: number): Uint8Array | undefined {
     const writer = createWriter(bytesMax + FRAMING_BYTES);
     if (!this.started) {
@@ -134,7 +136,7 @@ function headerOf(source: SealSource): SnapshotHeader {
   const { high, low } = source.sum();
   const settings = source.settings();
   return {
-    // The oldest that has what is written: members of an older release take it, too (R12).
+    // Declare the oldest sufficient format, so that nodes on an older release can read it too.
     formatVersion: Math.max(
       source.barred().length > 0 ? 2 : 1,
       formatOfSettings(settingsInUse(settings)),

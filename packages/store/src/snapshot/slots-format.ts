@@ -1,6 +1,6 @@
 /**
- * Of groups that were split, the reason for format 11: which slots a group has (12) and, of group
- * 0, which groups there are (13). Without them the bytes are those of before.
+ * The snapshot messages that format 11 added for splits: a group's slot state (field 12) and group
+ * 0's table of groups (field 13). Both are omitted until a split happens.
  */
 import { CodecError, createReader, packSlots, unpackSlots } from '@cashe/codec';
 import type {

@@ -1,4 +1,4 @@
-/** R8, R25: nodes as group 0 records them. */
+/** Group 0's membership table. */
 import { Code, type EntryCommand, encodeEntry, openPolicy } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { BANNED_MAX, createStore, NODES_MAX } from '../../src/index.js';
@@ -31,12 +31,12 @@ function update(nodeUid: string, fields = {}): EntryCommand {
 
 const bar = (nodeId: string, barred = true): EntryCommand => ({ kind: 'barNode', nodeId, barred });
 
-describe('ids of removed nodes (R25)', () => {
-  it('are refused to new directories until they are readmitted', () => {
+describe('banned node ids', () => {
+  it('cannot be used by a new node until they are readmitted', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     expect(driver.entry({ command: bar('n1') })).toMatchObject({ metaChanged: true });
-    // Whoever is a member stays one, and may move.
+    // A current member stays a member and may change its address.
     expect(driver.command(add('n1', 'u1', { raftAddress: 'x:2' })).code).toBe(Code.OK);
     driver.command({ kind: 'removeNode', nodeUid: 'u1' });
     expect(driver.command(add('n1', 'u1'))).toEqual({
@@ -48,7 +48,7 @@ describe('ids of removed nodes (R25)', () => {
     expect(driver.machine.barred()).toEqual([]);
   });
 
-  it('are part of the digest and of snapshots, which keep the old format without them', () => {
+  it('are in the digest and snapshots, whose format is unchanged without bans', () => {
     const driver = new Driver({ entryBytes: 0 });
     expect(formatOf(sealed(driver.machine))).toBe(1);
     driver.command(bar('n1'));
@@ -66,7 +66,7 @@ describe('ids of removed nodes (R25)', () => {
     expect(other.machine.digest()).not.toEqual(driver.machine.digest());
   });
 
-  it('are bounded in number', () => {
+  it('are limited in number', () => {
     const driver = new Driver();
     for (let at = 0; at < BANNED_MAX; at++) driver.command(bar(`n${at}`));
     expect(driver.command(bar('more'))).toMatchObject({ code: Code.RESOURCE_EXHAUSTED });
@@ -76,16 +76,16 @@ describe('ids of removed nodes (R25)', () => {
   });
 });
 
-/** Of a snapshot: its header is the first message, and its format the first field. */
+/** Reads a snapshot's format version, the first field of its first message. */
 function formatOf(bytes: Buffer): number | undefined {
   const start = 1 + (bytes[1]! >= 0x80 ? 2 : 1);
   return bytes[start] === 0x08 ? bytes[start + 1] : undefined;
 }
 
-describe('where a node stands, and whether it is cordoned (R46)', () => {
+describe('a node’s zone and cordon', () => {
   const hasZone = add('n1', 'u1', { zone: 'west', formatVersionMax: 10 });
 
-  it('is changed by what is stated alone, and can be taken back', () => {
+  it('change only when specified, and can be cleared', () => {
     const driver = new Driver();
     driver.command(hasZone);
     const found = (command: EntryCommand): unknown => {
@@ -101,7 +101,7 @@ describe('where a node stands, and whether it is cordoned (R46)', () => {
     expect(found(update('u1', { cordoned: false }))).toEqual(['west', false]);
   });
 
-  it('is part of the digest and of snapshots, which are as before without it', () => {
+  it('are in the digest and snapshots, which are unchanged without them', () => {
     const digests = [update('u1'), update('u1', { cordoned: true }), update('u1', { zone: 'a' })];
     const found = digests.map((command) => {
       const driver = new Driver({ entryBytes: 0 });
@@ -116,7 +116,7 @@ describe('where a node stands, and whether it is cordoned (R46)', () => {
     });
     expect(found.map(([format]) => format)).toEqual([1, 10, 10]);
     expect(new Set(found.map(String)).size).toBe(3);
-    // What releases before format 10 computed for the same node.
+    // The digest that releases before format 10 computed for the same node.
     expect(found[0]).toEqual([1, 649070942, 2471956083]);
   });
 });
@@ -142,14 +142,14 @@ describe('nodes', () => {
     ]);
   });
 
-  it('that ask again keep their replica id and may have moved', () => {
+  it('that retry keep their replica id and may change their address', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     expect(driver.command(add('n1', 'u1', { clientAddress: 'moved:1' })).code).toBe(Code.OK);
     expect(driver.machine.nodes()).toMatchObject([{ clientAddress: 'moved:1', replicaId: 1 }]);
   });
 
-  it('under a known id with another uid are refused with the way out', () => {
+  it('with a known id but another uid are rejected with a remedy', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     const { command, metaChanged } = driver.entry({ command: add('n1', 'u2') });
@@ -165,7 +165,7 @@ describe('nodes', () => {
     expect(driver.machine.nodes()).toMatchObject([{ nodeUid: 'u2', replicaId: 4 }]);
   });
 
-  it('of a known uid under another id are refused', () => {
+  it('with a known uid but another id are rejected', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     expect(driver.command(add('n2', 'u1'))).toMatchObject({
@@ -174,12 +174,12 @@ describe('nodes', () => {
     });
   });
 
-  it('of an older binary cannot join (R12)', () => {
+  it('on an older release cannot join', () => {
     const answer = new Driver().command(add('n1', 'u1', { formatVersionMax: 0 }));
     expect(answer).toMatchObject({ code: Code.INVALID_ARGUMENT });
   });
 
-  it('are updated by what is given; leaving stays', () => {
+  it('update only the given fields, and cannot undo leaving', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     driver.command(add('n2', 'u2'));
@@ -189,7 +189,7 @@ describe('nodes', () => {
     expect(driver.machine.nodes()[0]).toMatchObject({ ...record, leaving: true });
   });
 
-  it('cannot all leave: the last one that stays is refused', () => {
+  it('cannot all leave: the last member is rejected', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1'));
     driver.command(add('n2', 'u2'));
@@ -198,7 +198,7 @@ describe('nodes', () => {
     expect(driver.machine.nodes().map((node) => node.leaving)).toEqual([true, false]);
   });
 
-  it('get no id that a founder has', () => {
+  it('never get the replica id of an initial member', () => {
     const founder = { nodeId: 'f', nodeUid: 'uf', clientAddress: 'f:1', raftAddress: 'f:2' };
     const state = { leaving: false, cordoned: false, zone: '' };
     const nodes = [{ ...founder, replicaId: 2, formatVersionMax: 1, ...state }];
@@ -222,7 +222,7 @@ describe('nodes', () => {
     expect(driver.command({ kind: 'removeNode', nodeUid: 'u1' }).code).toBe(Code.NOT_FOUND);
   });
 
-  it('are bounded in number', () => {
+  it('are limited in number', () => {
     const driver = new Driver();
     for (let at = 0; at < NODES_MAX; at++) driver.command(add(`n${at}`, `u${at}`));
     expect(driver.command(add('one', 'more')).code).toBe(Code.RESOURCE_EXHAUSTED);
@@ -234,7 +234,7 @@ describe('nodes', () => {
     expect(driver.machine.nodes()).toEqual([]);
   });
 
-  it('are sealed as they were', () => {
+  it('appear in a snapshot as of its start', () => {
     const driver = new Driver();
     driver.command(add('n1', 'u1', { nodeId: 'n1' }));
     const { machine } = driver;

@@ -1,4 +1,4 @@
-/** R43, R44: where replicas of groups of keys are, as group 0 records it. */
+/** Group 0's table of shard replicas. */
 import { Code, type EntryCommand, formatOfGroups } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Driver, restore, sealed } from '../support/driver.js';
@@ -15,7 +15,7 @@ const node = (nodeId: string, replicaId: number) => ({
   zone: '',
 });
 
-/** Two founders of a cluster with two groups of keys. */
+/** A cluster with two initial members and two shards. */
 function founded(): Driver {
   return new Driver({}, { groupCount: 3, nodes: [node('a', 1), node('b', 2)] });
 }
@@ -32,14 +32,14 @@ function join(driver: Driver, nodeId: string): void {
   driver.command({ kind: 'addNode', nodeId, nodeUid: `u${nodeId}`, zone: '', ...addresses });
 }
 
-describe('the places of replicas', () => {
-  it('begin with every group on every founder', () => {
+describe('replica placements', () => {
+  it('start with every shard on every initial member', () => {
     const placed = founded().machine.placement();
     const places = placed.map((one) => `${one.group} ${one.nodeUid} ${one.replicaId}`);
     expect(places).toEqual(['1 ua 1', '1 ub 2', '2 ua 1', '2 ub 2']);
   });
 
-  it('are not taken for none where a snapshot of an older release does not tell them', () => {
+  it('missing from an older release’s snapshot make the restore fail', () => {
     const { machine } = founded();
     const bytes = sealed(machine);
     const format = formatOfGroups(3);
@@ -61,7 +61,7 @@ describe('the places of replicas', () => {
     ]);
   });
 
-  it('end only for a replica that was asked to leave', () => {
+  it('can be dropped only for a leaving replica', () => {
     const driver = founded();
     expect(driver.command(drop(1, 2))).toMatchObject({
       code: Code.INVALID_ARGUMENT,
@@ -72,10 +72,10 @@ describe('the places of replicas', () => {
     expect(driver.command(drop(1, 2)).code).toBe(Code.NOT_FOUND);
   });
 
-  it('keep the record of their node', () => {
+  it('prevent the removal of their node', () => {
     const driver = founded();
     const remove = { kind: 'removeNode', nodeUid: 'ub' } as const;
-    const message = 'node b still has replicas of groups of keys';
+    const message = 'node b still hosts shard replicas';
     expect(driver.command(remove)).toEqual({ code: Code.INVALID_ARGUMENT, message });
     for (const group of [1, 2]) {
       driver.command(place(group, '', 2));
@@ -85,13 +85,13 @@ describe('the places of replicas', () => {
   });
 
   it.each([
-    [place(3, 'ua'), 'there is no group 3 of keys'],
-    [place(0, 'ua'), 'there is no group 0 of keys'],
-    [place(1, ''), 'nothing is to be placed or to leave'],
-    [place(1, 'ua'), 'node a has a replica of group 1'],
+    [place(3, 'ua'), 'there is no shard 3'],
+    [place(0, 'ua'), 'there is no shard 0'],
+    [place(1, ''), 'the command neither adds nor removes a replica'],
+    [place(1, 'ua'), 'node a already has a replica of group 1'],
     [place(1, 'ux'), 'no node has the uid ux'],
     [place(1, '', 9), 'group 1 has no replica 9'],
-  ])('are refused: %j', (command, message) => {
+  ])('are rejected: %j', (command, message) => {
     const driver = founded();
     const before = driver.machine.placement();
     expect(driver.command(command).message).toBe(message);

@@ -1,5 +1,5 @@
-// Settings and access policy as replicated state (R11, R18, R34, R40): changed by entries, in the
-// digest and in snapshots; a lowered limit is reached in portions that entries of any kind take.
+// Settings and the access policy as replicated state: log entries change them, digests and
+// snapshots include them, and a lowered limit is reached incrementally.
 import {
   type AccessPolicy,
   Code,
@@ -36,7 +36,7 @@ const policy: AccessPolicy = {
   tokens: [{ name: 'ci', sha256: '0'.repeat(64) }],
 };
 
-describe('settings of the releases before', () => {
+describe('settings of earlier releases', () => {
   const settings = {
     ...initialSettings,
     entriesMax: 5,
@@ -52,14 +52,14 @@ describe('settings of the releases before', () => {
   };
   const inHeader = 'f2011d080510838080808020180520802028073009380b4081808080';
 
-  it('have the digest that those computed', () => {
+  it('have the digest that those releases computed', () => {
     const { hash } = new SettingsTable({ ...settings, eviction: 'noeviction' });
     expect([hash.high, hash.low]).toEqual([-609548904, -1264917761]);
     const { hash: other } = new SettingsTable({ ...settings, eviction: 'lru' });
     expect([other.high, other.low]).toEqual([-279753653, 667710619]);
   });
 
-  it('have their bytes in a snapshot, and a third eviction is none of the two', () => {
+  it('keep their snapshot bytes; an unknown eviction policy is rejected', () => {
     const driver = new Driver({ ...settings, eviction: 'noeviction' });
     const snapshot = sealed(driver.machine).toString('hex');
     expect(snapshot).toContain(`${inHeader}20f00101`);
@@ -71,7 +71,7 @@ describe('settings of the releases before', () => {
 });
 
 describe('settings', () => {
-  it('change by an entry, those that are stated, and count their revisions', () => {
+  it('change only the specified values, and count revisions', () => {
     const driver = new Driver({ entriesMax: 5, replicationFactor: 3 });
     const hash = driver.machine.settingsHash();
     expect(change(driver, { replicationFactor: 5, sessionIdleMs: 9 })).toBe(Code.OK);
@@ -86,7 +86,7 @@ describe('settings', () => {
     expect(driver.machine.settingsRevision()).toBe(2);
   });
 
-  it('out of range are refused and change nothing', () => {
+  it('out of range are rejected and change nothing', () => {
     const driver = new Driver();
     const before = driver.machine.settings();
     const command = { kind: 'changeSettings', changes: { bytesMax: 0 }, revision: 0 } as const;
@@ -117,10 +117,10 @@ describe('settings', () => {
     expect(restored.settingsRevision()).toBe(2);
   });
 
-  it('that came later make a snapshot of their format, while they are in use (R12)', () => {
+  it('added later raise the snapshot format only while in use', () => {
     const driver = new Driver({ entryBytes: 0 });
     const hash = driver.machine.settingsHash();
-    // Header, its length, and its first field.
+    // Skips the header's tag and length to read its first field.
     const firstOf = () => [...sealed(driver.machine).subarray(2, 4)];
     expect(firstOf()).toEqual([0x08, 1]);
     change(driver, { defaultTtlMs: 5 });
@@ -136,7 +136,7 @@ describe('settings', () => {
 });
 
 describe('a lowered limit', () => {
-  it('is reached in portions, coldest first, by entries that carry nothing', () => {
+  it('is reached incrementally, coldest first, even by empty entries', () => {
     const count = 2 * EVICTIONS_PER_ENTRY_MAX + 500;
     const driver = filled(count);
     change(driver, { entriesMax: 100 });
@@ -154,7 +154,7 @@ describe('a lowered limit', () => {
     expect(driver.get(`k${count - 100}`)).toBe('v');
   });
 
-  it('in bytes likewise; sets meanwhile evict no more than what they add', () => {
+  it('on bytes is too, while sets evict no more than they add', () => {
     const count = EVICTIONS_PER_ENTRY_MAX + 600;
     const driver = filled(count);
     const each = counted(2, 1);
@@ -169,12 +169,12 @@ describe('a lowered limit', () => {
     expect(driver.get('new')).toBe('v');
   });
 
-  it('is what entries that count for more make of the one there is', () => {
+  it('also results from a higher per-entry overhead', () => {
     const count = EVICTIONS_PER_ENTRY_MAX + 500;
     const bytesMax = count * 64 + count * 'k0000v'.length;
     const driver = filled(count, new Driver({ bytesMax, entryBytes: 0 }));
     expect(driver.machine.stats()).toMatchObject({ entries: count, evictions: 0 });
-    // The same entry goes on with a write, which must not make up for all of it.
+    // The same log entry continues with a write, which must not evict the whole excess.
     driver.command({ kind: 'changeSettings', changes: { entryBytes: 1024 }, revision: 0 });
     driver.set('new', 'v');
     expect(driver.machine.stats().entries).toBe(count - EVICTIONS_PER_ENTRY_MAX);
@@ -185,7 +185,7 @@ describe('a lowered limit', () => {
     expect(entries).toBeGreaterThan(100);
   });
 
-  it('goes on alike on a replica that was restored half way', () => {
+  it('is reached identically on a replica restored half way', () => {
     const driver = filled(2 * EVICTIONS_PER_ENTRY_MAX + 500);
     change(driver, { entriesMax: 10 });
     driver.clock(0);
@@ -200,7 +200,7 @@ describe('a lowered limit', () => {
     expect(restored.stats().entries).toBe(10);
   });
 
-  it('under noeviction removes nothing and refuses what needs room, until lru is back', () => {
+  it('under noeviction evicts nothing and rejects growth until lru is back', () => {
     const driver = filled(20, new Driver({ eviction: 'noeviction' }));
     change(driver, { entriesMax: 5 });
     driver.clock(0);
@@ -214,7 +214,7 @@ describe('a lowered limit', () => {
     expect(driver.get('k1')).toBe('w');
   });
 
-  it('is given up when it is raised again', () => {
+  it('stops evicting when it is raised again', () => {
     const driver = filled(2 * EVICTIONS_PER_ENTRY_MAX);
     change(driver, { entriesMax: 10 });
     driver.clock(0);
@@ -225,7 +225,7 @@ describe('a lowered limit', () => {
     expect(entries).toBeGreaterThan(0);
   });
 
-  it('of sessions closes idle ones, so many per entry, and none that is in use', () => {
+  it('on sessions evicts only idle ones, a bounded number per entry', () => {
     const count = SESSIONS_EVICTED_PER_STEP_MAX + 50;
     const driver = new Driver({ sessionsMax: 1000, sessionIdleMs: 100 });
     for (let at = 0; at < count; at++) driver.open();
@@ -247,7 +247,7 @@ describe('the access policy', () => {
   const set = (driver: Driver, next: AccessPolicy, expectedRevision: number): Code =>
     driver.command({ kind: 'setAccess', policy: next, expectedRevision }).code;
 
-  it('is replaced by compare-and-set; the same again right after is done already', () => {
+  it('is replaced by compare-and-set; an immediate retry succeeds', () => {
     const driver = new Driver();
     expect(driver.machine.access()).toBe(openPolicy);
     expect(set(driver, policy, 1)).toBe(Code.OK);
@@ -261,14 +261,14 @@ describe('the access policy', () => {
     expect(driver.machine.accessRevision()).toBe(3);
   });
 
-  it('that breaks a rule is refused', () => {
+  it('is rejected if invalid', () => {
     const driver = new Driver();
     const bindings = [{ principal: 'client/app', role: 'none' }];
     expect(set(driver, { ...openPolicy, bindings }, 1)).toBe(Code.INVALID_ARGUMENT);
     expect(driver.machine.accessRevision()).toBe(1);
   });
 
-  it('is told as a change of the meta records, in every group', () => {
+  it('change is reported as a metadata change in every group', () => {
     const driver = new Driver();
     const command = { kind: 'setAccess', policy, expectedRevision: 1 } as const;
     expect(driver.entry({ command }).metaChanged).toBe(true);

@@ -8,14 +8,14 @@ function sumOf({ machine }: Driver): readonly number[] {
 }
 
 describe('the digest of records', () => {
-  it('is the same number in every release that writes this format', () => {
+  it('is the same in every release that writes this format', () => {
     const driver = new Driver();
     driver.write([setOp('a', '1'), setOp('b', 'three'), setOp('c', 'x'.repeat(300), 5_000)]);
     driver.write([setOp('a', '', 0, true), setOp('ключ', 'value'), setOp('🔑', '')]);
     expect(sumOf(driver)).toEqual([1_034_004_840, -792_053_866]);
   });
 
-  it('is so once counters are beyond 32 bits, too', () => {
+  it('is also stable when counters exceed 32 bits', () => {
     const driver = new Driver();
     if (!(driver.machine instanceof Store)) throw new Error('not a store');
     driver.machine.engine.revision = 2 ** 33;

@@ -12,9 +12,9 @@ function hashed(run: (hash: Hash64) => void): readonly number[] {
   return [hash.high, hash.low];
 }
 
-describe('a hash that copies', () => {
+describe('Hash64.copy', () => {
   it.each([0, 1, 4, 15, 16, 63, 1_023, 1_024, 1_025, 1_026, 1_027, 5_000])(
-    'hashes %i bytes as one that does not, and copies them and nothing else',
+    'hashes %i bytes like Hash64.bytes, and copies only those',
     (length) => {
       const bytes = Uint8Array.from({ length: offset + length + 5 }, (_, at) => (at * 37) % 251);
       const taken = (length + 3) >>> 2;
@@ -32,13 +32,13 @@ describe('a hash that copies', () => {
   );
 });
 
-it.each(['k', 'plain:key', 'é', 'a€b', 'x😀'])('hashes the bytes of %s as its text', (key) => {
+it.each(['k', 'plain:key', 'é', 'a€b', 'x😀'])('hashes the UTF-8 of %s like the string', (key) => {
   const bytes = Buffer.from(`..${key}`);
   const ofText = hashed((hash) => hash.text(key));
   expect(hashed((hash) => hash.key(7, bytes, 2, bytes.length))).toEqual(ofText);
 });
 
-it('adds and subtracts digests as numbers of 64 bits', () => {
+it('adds and subtracts digests as 64-bit numbers', () => {
   const term = fc.record({ high: fc.integer(), low: fc.integer() });
   const big = ({ high, low }: Hashed): bigint => (BigInt(high) << 32n) + BigInt(low >>> 0);
   const property = fc.property(term, term, term, (first, second, third) => {

@@ -1,7 +1,8 @@
 /**
- * Goal: who watches hears every change once, in order, with what it replaced (R23). Method: random
- * logs against the naive model; what was told, done again to an empty map, must be that state after
- * every entry, and its places must be the same on a replica that begins to tell in the middle.
+ * An observer must receive every change once, in order, with the previous value. Runs random logs
+ * against the naive model: replaying the reported changes on an empty map must give the model's
+ * state after every entry, and a replica that starts observing midway must report the same
+ * positions.
  */
 import { type Change, ofClear, opFor, type Settings, tagged } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -78,12 +79,12 @@ function check(settings: Partial<Settings>, steps: readonly Step[], from: number
   const count = (kind: Change['kind']): number =>
     told.changes.filter((change) => change.kind === kind).length;
   expect(count('evict')).toBe(evictions);
-  // Keys whose tag was invalidated give their memory back with the expired ones.
+  // Keys deleted by a tag invalidation count as expiries.
   expect(count('expire') + count('invalidate')).toBe(expiries);
   compareReplica(driver, told.changes, from);
 }
 
-/** Another replica tells the same from the entry on from which somebody watches there. */
+/** Checks that another replica reports the same changes once its observer is attached. */
 function compareReplica(driver: Driver, changes: readonly Change[], from: number): void {
   const replica = createStore(driver.genesis);
   const told = listener();
@@ -95,7 +96,7 @@ function compareReplica(driver: Driver, changes: readonly Change[], from: number
   replica.watchChanges(undefined);
 }
 
-it('changes say why a key went (R23)', () => {
+it('changes report why a key was removed', () => {
   const driver = new Driver({ entriesMax: 3 });
   const told = listener();
   driver.machine.watchChanges(told.observer);
@@ -116,7 +117,7 @@ it('changes say why a key went (R23)', () => {
 
 const steps = fc.array(stepArbitrary, { minLength: 1, maxLength: 40 });
 
-describe('changes, done again (R23)', () => {
+describe('replayed changes', () => {
   it.each<[string, Partial<Settings>]>([
     ['without limits', {}],
     ['with evictions', { entriesMax: 4 }],

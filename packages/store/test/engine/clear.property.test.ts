@@ -1,5 +1,5 @@
-// Goal: clearing removes exactly what was there when it began, however its portions meet other
-// writes (R52). Method: the real state machine, with writes at random between the portions.
+// A clear must remove exactly the keys that existed when it began. Runs the real state machine with
+// random writes between the clear's pages.
 import {
   DecodedOp,
   decodeScanPage,
@@ -27,7 +27,7 @@ function portion(driver: Driver, before: number, start: Uint8Array): ReadResult 
   });
 }
 
-it('removes what was there, and spares what is written meanwhile', () => {
+it('removes existing keys and keeps those written meanwhile', () => {
   holds(
     fc.property(keys, fc.array(keys, { maxLength: 6 }), (there, written) => {
       const driver = new Driver();
@@ -38,7 +38,7 @@ it('removes what was there, and spares what is written meanwhile', () => {
       for (let at = 0; start !== undefined; at++) {
         const { revision, value } = portion(driver, before, start);
         const page = decodeScanPage(value);
-        // Others write between the answer and the removals, too.
+        // Other clients also write between the listing and the deletes.
         for (const name of written[at] ?? []) {
           driver.write([setOp(name, `new ${at}`)]);
           expected.set(name, `new ${at}`);

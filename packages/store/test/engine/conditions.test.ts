@@ -1,5 +1,5 @@
-// Goal: a write with a condition changes nothing when it does not hold, says what is there, and
-// says the same when it is asked again (R13, R14).
+// A conditional write that fails must change nothing, report the key's current revision, and return
+// the same response when retried.
 import { CONDITIONS_FORMAT, Code, formatOf, opFor, provided } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Driver, restore, sealed, setOp } from '../support/driver.js';
@@ -9,7 +9,7 @@ const unmet = (index: number, revision: number) => {
 };
 
 describe('a set', () => {
-  it('if absent is done once', () => {
+  it('with ifAbsent succeeds once', () => {
     const driver = new Driver();
     const op = provided(setOp('a', 'one'), { ifAbsent: true });
     expect(driver.write([op]).exceptions).toEqual([]);
@@ -20,7 +20,7 @@ describe('a set', () => {
     expect(driver.read('a')).toMatchObject({ revision, version: 1 });
   });
 
-  it('if present is done when there is a value, and not once it expired', () => {
+  it('with ifPresent succeeds only on a key that has not expired', () => {
     const driver = new Driver();
     const op = provided(setOp('a', 'two'), { ifPresent: true });
     expect(driver.write([op]).exceptions).toEqual([unmet(0, 0)]);
@@ -31,7 +31,7 @@ describe('a set', () => {
     expect(driver.write([op]).exceptions).toEqual([unmet(0, 0)]);
   });
 
-  it('if at a revision is done over that value alone, also within a batch', () => {
+  it('with ifRevision overwrites only that revision, also within a batch', () => {
     const driver = new Driver();
     driver.set('a', 'one');
     const { revision } = driver.read('a');
@@ -42,14 +42,14 @@ describe('a set', () => {
     ).toEqual([unmet(0, revision + 1)]);
   });
 
-  it('is refused by members of an older release, which would write all the same (R12)', () => {
+  it('needs a newer format, since old nodes would ignore the condition', () => {
     expect(formatOf(provided(setOp('a', 'x'), { ifAbsent: true }))).toBe(CONDITIONS_FORMAT);
     expect(formatOf(setOp('a', 'x'))).toBe(1);
   });
 });
 
-describe('what a session remembers of a condition', () => {
-  it('is in snapshots, which then are of the format that has it', () => {
+describe('a cached CONDITION_FAILED response', () => {
+  it('is included in snapshots and raises their format', () => {
     const driver = new Driver();
     driver.write([provided(setOp('a', 'two'), { ifPresent: true })]);
     const { appliedIndex } = driver.machine;

@@ -1,4 +1,4 @@
-/** The engine's contract where no entry reaches it yet, and its physical side. */
+/** Tests the engine directly: snapshot pre-images, page management and prefetching. */
 import { DecodedOp, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Engine } from '../../src/engine/engine.js';
@@ -28,7 +28,7 @@ function contentOf({ pages }: Engine, record: number): string {
   return Buffer.from(pages.valueOf(record)).toString();
 }
 
-/** What is left of the seal, by `show`. */
+/** Scans the rest of the snapshot, mapping each record with `show`. */
 function sealed<T>(engine: Engine, show: (engine: Engine, record: number) => T): T[] {
   const shown: T[] = [];
   const { list } = engine;
@@ -38,7 +38,7 @@ function sealed<T>(engine: Engine, show: (engine: Engine, record: number) => T):
   return shown;
 }
 
-describe('ghosts of a seal that is given up', () => {
+describe('pre-images of an aborted snapshot', () => {
   it('are dropped in bounded steps', () => {
     const keys = Array.from({ length: 20_000 }, (_, at) => `k${at}`);
     const engine = engineOf(keys);
@@ -53,7 +53,7 @@ describe('ghosts of a seal that is given up', () => {
     expect(engine.list.ghostCount).toBe(0);
   });
 
-  it('are not shown by the next one', () => {
+  it('do not appear in the next snapshot', () => {
     const engine = engineOf(['a', 'b']);
     engine.seal();
     put(engine, 'a', 'w');
@@ -65,8 +65,8 @@ describe('ghosts of a seal that is given up', () => {
   });
 });
 
-describe('seals that are given up one after the other', () => {
-  it('never show the ghosts of another one, however many there were', () => {
+describe('repeatedly aborted snapshots', () => {
+  it('never return the pre-images of another snapshot', () => {
     const engine = engineOf(['a', 'b', 'c']);
     for (let seals = 0; seals < 1000; seals++) {
       engine.seal();
@@ -80,8 +80,8 @@ describe('seals that are given up one after the other', () => {
   });
 });
 
-describe('a restart of leases during a seal', () => {
-  it('leaves the sealed leases and the order alone', () => {
+describe('a TTL restart during a snapshot', () => {
+  it('does not affect the snapshot’s TTLs or order', () => {
     const engine = engineOf(['a', 'b', 'c']);
     engine.seal();
     engine.nowMs = 40;
@@ -96,8 +96,8 @@ describe('a restart of leases during a seal', () => {
   });
 });
 
-describe('many keys due at once (R34)', () => {
-  it('go in portions of the size asked for', () => {
+describe('many keys expiring at once', () => {
+  it('are removed in batches of the requested size', () => {
     const count = 100_000;
     const portion = 2000;
     const engine = new Engine(defaultSettings, 1);
@@ -115,8 +115,8 @@ describe('many keys due at once (R34)', () => {
   });
 });
 
-describe('pages (R21, R51)', () => {
-  it('are written over by values of the same size', () => {
+describe('pages', () => {
+  it('are overwritten in place by values of the same size', () => {
     const engine = new Engine(defaultSettings, 1);
     put(engine, 'a', 'old');
     const { allocated } = engine.pages;
@@ -132,7 +132,7 @@ describe('pages (R21, R51)', () => {
   it.each([
     ['small', 3],
     ['larger', 3000],
-  ])('are not changed where somebody still looks: %s values', (_, length) => {
+  ])('never change under a reader: %s values', (_, length) => {
     const engine = new Engine(defaultSettings, 1);
     put(engine, 'a', 'o'.repeat(length));
     const value = engine.pages.valueOf(find(engine, 'a'));
@@ -142,7 +142,7 @@ describe('pages (R21, R51)', () => {
     expect(Buffer.from(value).toString()).toBe('o'.repeat(length));
   });
 
-  it('are not written over under a seal, which may show a key that was only used since', () => {
+  it('are not overwritten while a snapshot may still need the old value', () => {
     const engine = engineOf(['a']);
     engine.seal();
     engine.use(DecodedOp.of(opFor.get('a')));
@@ -150,7 +150,7 @@ describe('pages (R21, R51)', () => {
     expect(sealed(engine, contentOf)).toEqual(['v']);
   });
 
-  it('move what is left of sparse ones, and keep every value', () => {
+  it('are compacted when sparse, keeping every value', () => {
     const engine = new Engine(defaultSettings, 1);
     const count = 100_000;
     for (let at = 0; at < count; at++) put(engine, `k${at}`, `value${at}`.repeat(20));
@@ -166,7 +166,7 @@ describe('pages (R21, R51)', () => {
     }
   });
 
-  it('stay for the ghosts of a seal, and go with them', () => {
+  it('are retained for a snapshot’s pre-images, and freed with them', () => {
     const engine = new Engine(defaultSettings, 1);
     const count = 60_000;
     for (let at = 0; at < count; at++) put(engine, `k${at}`, `value${at}`.padEnd(200));
@@ -186,7 +186,7 @@ describe('pages (R21, R51)', () => {
   it.each([
     ['small values, thousands in an entry', 20_000, 100, 8000],
     ['large ones, one in an entry', 2000, 5000, 1],
-  ])('take little more than what lives: %s', (_, keys, valueBytes, perEntry) => {
+  ])('use little more memory than the live data: %s', (_, keys, valueBytes, perEntry) => {
     const engine = new Engine(defaultSettings, 1);
     const value = new Uint8Array(valueBytes);
     const random = xorshift();
@@ -195,13 +195,13 @@ describe('pages (R21, R51)', () => {
       if (sets % perEntry === 0) engine.maintain();
     }
     const live = [...engine.pages.liveBytes().values()].reduce((sum, bytes) => sum + bytes);
-    // A page is filled while another one is emptied, and two may be spare.
+    // One page is being filled, one is being compacted, and two may be spare.
     expect(engine.pages.allocated).toBeLessThan(live / 0.8 + 8 * 1024 * 1024);
   });
 });
 
 describe('prefetching', () => {
-  it('takes some keys at a time, known ones, new ones and gaps, and changes nothing', () => {
+  it('handles existing keys, new keys and gaps, and changes nothing', () => {
     const engine = engineOf(Array.from({ length: 20_000 }, (_, at) => `k${at}`));
     const keys = Array.from({ length: 150 }, (_, at) => {
       return at % 10 === 0 ? undefined : DecodedOp.of(opFor.get(`k${at * 200}`));
@@ -225,7 +225,7 @@ describe('prefetching', () => {
   });
 });
 
-/** The same numbers in every run. */
+/** A deterministic random number generator. */
 function xorshift(): () => number {
   let state = 1;
   return () => {

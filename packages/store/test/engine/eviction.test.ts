@@ -1,4 +1,4 @@
-/** R18: capacity and recency. */
+/** Capacity limits, eviction and LRU order. */
 import { Code, DecodedOp, keySpanOf, keyText, opFor, RECENCY_HINTS_MAX } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
@@ -8,8 +8,8 @@ import { holds } from '../support/holds.js';
 
 const getOp = (key: string): DecodedOp => DecodedOp.of(opFor.get(key));
 
-describe('lru (R18)', () => {
-  it('evicts the coldest key after each op that goes over the limit of entries', () => {
+describe('lru', () => {
+  it('evicts the coldest key after each op that exceeds the entry limit', () => {
     const driver = new Driver({ entriesMax: 2 });
     const answer = driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
     expect(answer).toEqual({ code: Code.OK, firstRevision: 1, exceptions: [] });
@@ -44,7 +44,7 @@ describe('lru (R18)', () => {
     expect(['a', 'b', 'c'].map((key) => driver.get(key))).toEqual(['1', undefined, '1']);
   });
 
-  it('never evicts what a touch renewed: there must be room for its time to live', () => {
+  it('never evicts a touched key: its TTL overhead must fit', () => {
     const driver = new Driver({ bytesMax: counted(1, 100) + counted(1, 1) });
     driver.set('a', 'x'.repeat(100));
     driver.set('b', '1');
@@ -61,7 +61,7 @@ describe('lru (R18)', () => {
     expect(full.machine.stats()).toMatchObject({ evictions: 0, revision: 2 });
   });
 
-  it('takes keys that are due before the coldest', () => {
+  it('reclaims expired keys before evicting the coldest', () => {
     const due = 2 * EXPIRE_PER_ENTRY_MAX;
     const bytesMax = counted(4, 1) + due * counted(5, 1, true);
     const driver = new Driver({ bytesMax });
@@ -70,7 +70,7 @@ describe('lru (R18)', () => {
       driver.write(Array.from({ length: 1000 }, (_, k) => setOp(`k${1000 + at + k}`, 'v', 10)));
     }
     driver.clusterTimeMs = 10;
-    // One portion goes first; this needs the room of ten more records.
+    // The entry first removes one batch of expired keys; this value needs ten more to go.
     driver.set('large', 'x'.repeat((EXPIRE_PER_ENTRY_MAX + 10) * counted(5, 1, true)));
     expect(driver.get('cold')).toBe('1');
     expect(driver.machine.stats()).toMatchObject({
@@ -80,7 +80,7 @@ describe('lru (R18)', () => {
     checkInvariants(driver.machine);
   });
 
-  it('refuses a record that could never fit, without any effect', () => {
+  it('rejects a record that could never fit, without any effect', () => {
     const driver = new Driver({ bytesMax: counted(1, 10) });
     driver.set('a', 'old');
     const before = driver.machine.stats();
@@ -91,7 +91,7 @@ describe('lru (R18)', () => {
   });
 });
 
-describe('noeviction (R18)', () => {
+describe('noeviction', () => {
   const limits = { eviction: 'noeviction', bytesMax: 3 * counted(1, 1) } as const;
 
   function full(): Driver {
@@ -100,7 +100,7 @@ describe('noeviction (R18)', () => {
     return driver;
   }
 
-  it('refuses each op that would exceed, and only it', () => {
+  it('rejects only the ops that would exceed a limit', () => {
     const driver = full();
     const answer = driver.write([
       setOp('d', '1'),
@@ -121,8 +121,8 @@ describe('noeviction (R18)', () => {
   });
 });
 
-describe('recency (R18)', () => {
-  it('moves by hints, in their order, before the ops of the entry', () => {
+describe('LRU order', () => {
+  it('follows hints, in order, before the entry’s ops', () => {
     const driver = new Driver({ entriesMax: 3 });
     driver.write([setOp('a', '1'), setOp('b', '1'), setOp('c', '1')]);
     driver.write([setOp('d', '1')], { recencyHints: ['none', 'b', 'a'].map(keySpanOf) });
@@ -132,7 +132,7 @@ describe('recency (R18)', () => {
     expect(driver.get('a')).toBe('1');
   });
 
-  it('with one caller whose hits are reported is exact LRU', () => {
+  it('is exact for a single client whose hits are reported', () => {
     const driver = new Driver({ entriesMax: 50 });
     const hints = new RecencyHints();
     const model = new Map<string, string>();
@@ -163,7 +163,7 @@ describe('recency (R18)', () => {
   });
 });
 
-describe('recency hints of the leader (R18)', () => {
+describe('the leader’s recency hints', () => {
   it('are the most recent distinct keys in order of last read', () => {
     const driver = new Driver({ entriesMax: 10_000 });
     const all = Array.from({ length: 3000 }, (_, at) => String(at));
@@ -185,13 +185,13 @@ describe('recency hints of the leader (R18)', () => {
     );
   });
 
-  it('leave out what was written, removed or evicted since', () => {
+  it('omit keys written, removed or evicted since', () => {
     const driver = new Driver({ entriesMax: 4 });
     driver.write(['a', 'b', 'c', 'd'].map((key) => setOp(key, '1')));
     const hints = new RecencyHints();
     for (const key of ['a', 'b', 'c', 'd', 'none']) driver.machine.read(getOp(key), 0, hints);
     driver.write([opFor.delete('b'), setOp('c', '2')]);
-    // The records of b and of a, which is evicted, are those of others now.
+    // Other keys now reuse the record numbers of b and of the evicted a.
     driver.write([setOp('e', '1'), setOp('f', '1')]);
     expect(driver.machine.keysRead(hints).map(keyText)).toEqual(['d']);
   });

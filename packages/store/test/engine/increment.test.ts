@@ -1,5 +1,5 @@
-// Goal: an increment counts in place, stops at its bounds, and is answered the same way again
-// (R13, R14).
+// An increment must update its counter atomically, respect its bounds, and return the same response
+// when retried.
 import { COUNT_MAX, COUNT_MIN, Code, formatOf, type IncrementInput, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { batchOf, Driver, restore, sealed, setOp } from '../support/driver.js';
@@ -12,7 +12,7 @@ function count(driver: Driver, step: IncrementInput = {}, ttlMs?: number | null)
 }
 
 describe('an increment', () => {
-  it('adds to what is there, as text', () => {
+  it('adds to the current value, stored as text', () => {
     const driver = new Driver();
     expect(count(driver)).toEqual([Code.OK, 1, undefined]);
     expect(count(driver, { by: 41 })).toEqual([Code.OK, 42, undefined]);
@@ -23,13 +23,13 @@ describe('an increment', () => {
     expect(count(driver)).toEqual([Code.OK, 8, undefined]);
   });
 
-  it('begins where it is told to', () => {
+  it('starts from the given initial value', () => {
     const driver = new Driver();
     expect(count(driver, { by: 5, initial: 100 })).toEqual([Code.OK, 105, undefined]);
     expect(count(driver, { by: 5, initial: 100 })).toEqual([Code.OK, 110, undefined]);
   });
 
-  it('changes nothing out of bounds, and beyond what can be counted', () => {
+  it('changes nothing if the result is out of bounds or range', () => {
     const driver = new Driver();
     const failed = Code.CONDITION_FAILED;
     expect(count(driver, { by: 3, max: 2 })).toEqual([failed, 0, undefined]);
@@ -41,7 +41,7 @@ describe('an increment', () => {
     expect(driver.read('n')).toMatchObject({ revision: 1, version: 1 });
   });
 
-  it('keeps the time to live of a key that exists, unless it is told to renew it', () => {
+  it('keeps an existing key’s TTL unless renewTtl is set', () => {
     const driver = new Driver();
     expect(count(driver, {}, 100)).toEqual([Code.OK, 1, 100]);
     driver.clusterTimeMs += 40;
@@ -56,7 +56,7 @@ describe('an increment', () => {
     expect(count(driver, {}, 100)).toEqual([Code.OK, 1, 100]);
   });
 
-  it('refuses a value that is no integer', () => {
+  it('rejects a value that is not an integer', () => {
     const driver = new Driver();
     driver.set('n', 'seven');
     const { exceptions } = driver.write([opFor.increment('n', {})]);
@@ -75,7 +75,7 @@ describe('an increment', () => {
     expect(driver.write([opFor.increment('n', {})]).firstRevision).toBe(4);
   });
 
-  it('is refused by members of an older release, and remembered in snapshots (R12)', () => {
+  it('needs a newer format, and its response survives a snapshot', () => {
     expect(formatOf(opFor.increment('n', {}))).toBe(9);
     const driver = new Driver();
     count(driver, {}, 100);
@@ -85,11 +85,11 @@ describe('an increment', () => {
   });
 });
 
-describe('an increment in 64 bits', () => {
+describe('a 64-bit increment', () => {
   const beyond = 2n ** 53n;
   const [done, failed] = [Code.OK, Code.CONDITION_FAILED];
 
-  it('is exact on both sides of what numbers are exact to', () => {
+  it('is exact on both sides of the safe integer limit', () => {
     const driver = new Driver();
     driver.set('n', '9007199254740990');
     expect(count(driver, { by: 1, max: COUNT_MAX })).toEqual([done, 2 ** 53 - 1, undefined]);
@@ -99,7 +99,7 @@ describe('an increment in 64 bits', () => {
     expect(count(driver, { by: -(2n ** 54n) })).toEqual([done, -beyond - 2n, undefined]);
   });
 
-  it('stops at its bounds and at the ends of 64 bits, and tells the count as it is', () => {
+  it('stops at its bounds and the int64 range, returning the current count', () => {
     const driver = new Driver();
     expect(count(driver, { initial: COUNT_MAX, by: 0 })).toEqual([done, COUNT_MAX, undefined]);
     expect(count(driver, { max: COUNT_MAX })).toEqual([failed, COUNT_MAX, undefined]);
@@ -112,7 +112,7 @@ describe('an increment in 64 bits', () => {
     expect(driver.read('n')).toMatchObject({ revision: 3, version: 3 });
   });
 
-  it('is the only one that knows such counts: others answer as older releases do (R12)', () => {
+  it('is required for large counters; others behave as in older releases', () => {
     const driver = new Driver();
     driver.set('n', String(2 ** 53 - 1));
     expect(count(driver)).toEqual([failed, 2 ** 53 - 1, undefined]);
@@ -123,7 +123,7 @@ describe('an increment in 64 bits', () => {
     expect(count(driver, { by: COUNT_MIN })[0]).toBe(Code.INVALID_ARGUMENT);
   });
 
-  it('is answered the same when it is sent again, also by who restored a snapshot (R14)', () => {
+  it('returns the same response on retry, also after a restore', () => {
     const driver = new Driver();
     const first = driver.write([opFor.increment('n', { by: beyond + 1n })]);
     expect(first.exceptions).toMatchObject([{ code: done, counted: { count: beyond + 1n } }]);

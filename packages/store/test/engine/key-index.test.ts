@@ -1,4 +1,4 @@
-/** The index beside a Map, with hashes that collide in table, home and mark as no real ones do. */
+/** Compares the index with a Map, using hashes that collide far more often than real ones. */
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Hash64 } from '../../src/digest/hash.js';
@@ -13,7 +13,7 @@ const hash = fc
 const hashes = fc.array(hash, { minLength: KEYS, maxLength: KEYS });
 const toggled = fc.array(fc.nat(KEYS - 1), { maxLength: 300, size: 'max' });
 
-it('finds the keys that it has and no others, however they collide', () => {
+it('finds exactly the keys it holds, despite collisions', () => {
   const records = new Records();
   const pages = new Pages(records);
   const bytes = Uint8Array.from({ length: KEYS }, (_, key) => key);

@@ -1,6 +1,6 @@
 /**
- * R18, R51: what `bytesMax` counts is the memory that keys take, within a tenth. Array buffers hold
- * nearly all of it, and what the platform tells of them is exact.
+ * The bytes charged against `bytesMax` must be within 10 % of the memory that keys really use.
+ * Nearly all of that is in ArrayBuffers, whose sizes can be measured exactly.
  */
 import { initialSettings, type Settings } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -28,7 +28,7 @@ class Filled {
     }
   }
 
-  /** Bytes of the arrays in which all of it lies, each buffer once. */
+  /** Total size of the underlying buffers, counting each once. */
   get taken(): number {
     const buffers = new Set<ArrayBufferLike>();
     const visited = new Set<object>();
@@ -44,11 +44,11 @@ class Filled {
   }
 }
 
-describe('the bytes that are counted', () => {
+describe('the charged bytes', () => {
   it.each([
     ['tiny values', 1, 0],
     ['small values that expire', 64, 60_000],
-  ])('are what is taken: %s', (_name, valueBytes, ttlMs) => {
+  ])('match real memory use: %s', (_name, valueBytes, ttlMs) => {
     const filled = new Filled(valueBytes, ttlMs);
     const parts: number[] = [];
     let set = 0;
@@ -62,7 +62,7 @@ describe('the bytes that are counted', () => {
     expect(Math.max(...parts)).toBeLessThan(1.1);
   });
 
-  it('leave out the order of keys, which scans make: up to 13 bytes for each (R52)', () => {
+  it('exclude the scan index, which takes up to 13 bytes per key', () => {
     const filled = new Filled(1, 0);
     filled.set(0, 300_000);
     const before = filled.taken;

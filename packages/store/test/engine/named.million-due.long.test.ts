@@ -1,5 +1,5 @@
-// Goal: a million keys due at one instant cost no step more than its bound (R17, R34).
-// Method: the state machine's own counts, entry by entry; reads and writes go on between them.
+// When a million keys expire at the same instant, no log entry may exceed its work limit. Checks
+// the store's counters after each entry, with reads and writes in between.
 import { describe, expect, it } from '@jest/globals';
 import { EXPIRE_PER_ENTRY_MAX } from '../../src/index.js';
 import { Driver, setOp } from '../support/driver.js';
@@ -8,8 +8,8 @@ const count = 1_000_000;
 const perEntry = 1_000;
 const dueMs = 60_000;
 
-describe('a million keys due at one instant', () => {
-  it('go in portions of the bound, are gone at once for callers, and nothing else goes', () => {
+describe('a million keys expiring at once', () => {
+  it('vanish immediately and are reclaimed in bounded batches', () => {
     const driver = new Driver();
     driver.set('stays', 'kept');
     for (let at = 0; at < count; at += perEntry) {
@@ -20,15 +20,15 @@ describe('a million keys due at one instant', () => {
 
     driver.clock(dueMs);
     expect(driver.machine.stats().expiries).toBe(EXPIRE_PER_ENTRY_MAX);
-    // Whichever portion a key is in: callers do not find it.
+    // Reads miss whether or not the key has been reclaimed yet.
     const probes = [0, 1, count / 2, count - 1].map((at) => driver.read(`due-${at}`).found);
     expect(probes).toEqual([false, false, false, false]);
-    // A write to one whose portion has not come is the key's first.
+    // Writing a key that has not been reclaimed yet creates it anew.
     driver.set(`due-${count - 1}`, 'again');
     expect(driver.read(`due-${count - 1}`)).toMatchObject({ found: true, version: 1 });
 
     const portions = new Set<number>();
-    let entries = 2; // The clock entry and the set have done a portion each.
+    let entries = 2; // The clock entry and the set have each removed one batch.
     for (let before = -1; before !== driver.machine.stats().expiries; entries += 1) {
       before = driver.machine.stats().expiries;
       driver.entry({});

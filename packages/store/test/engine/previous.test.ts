@@ -1,6 +1,5 @@
-// Goal: a write tells what it found, once and for all, and what sessions remember of that stays
-// within a bound that other writes do not suffer from (R13, R14, R19). Method: the real state
-// machine, with values as large as they may be.
+// A write that returns the previous value must return the same value on every retry, and caching
+// such values must leave space for other writes. Uses values of the maximum size.
 import {
   BATCH_OPS_MAX,
   Code,
@@ -25,8 +24,8 @@ function told(value: string, revision: number): object {
   return { previous: { value: text(value), revision } };
 }
 
-describe('a write that returns what was there', () => {
-  it('tells the value and its revision, and nothing where there was none', () => {
+describe('a write that returns the previous value', () => {
+  it('returns the value and its revision, or nothing for a new key', () => {
     const driver = new Driver();
     const set = (value: string) => returningPrevious(setOp('a', value));
     const { exceptions, firstRevision } = driver.write([set('one'), set('two'), take('a')]);
@@ -34,7 +33,7 @@ describe('a write that returns what was there', () => {
     expect(driver.write([take('a')]).exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
   });
 
-  it('tells what is there when its condition does not hold', () => {
+  it('returns the current value when its condition fails', () => {
     const driver = new Driver();
     const revision = driver.set('a', 'one').firstRevision;
     const op = returningPrevious(provided(setOp('a', 'two'), { ifAbsent: true }));
@@ -44,7 +43,7 @@ describe('a write that returns what was there', () => {
     expect(driver.get('a')).toBe('one');
   });
 
-  it('gives a value to one of two who take it, and to that one again when it asks again', () => {
+  it('gives the value to only one of two deletes, also on retry', () => {
     const driver = new Driver();
     driver.set('a', 'job');
     const taken = driver.write([take('a')]);
@@ -54,19 +53,19 @@ describe('a write that returns what was there', () => {
     expect(driver.write([take('a')]).exceptions).toMatchObject([{ code: Code.NOT_FOUND }]);
   });
 
-  it('does not keep the memory that the value was in', () => {
+  it('does not pin the page that held the value', () => {
     const driver = new Driver();
     driver.set('a', 'x'.repeat(40_000));
     const [exception] = driver.write([take('a')]).exceptions;
     expect(exception?.previous?.value.buffer.byteLength).toBe(40_000);
   });
 
-  it('is refused by members of an older release (R12)', () => {
+  it('needs a newer log format', () => {
     expect(formatOf(take('a'))).toBe(PREVIOUS_FORMAT);
     expect(formatOf(opFor.delete('a'))).toBe(1);
   });
 
-  it('is in snapshots with what it told', () => {
+  it('keeps its response across a snapshot', () => {
     const driver = new Driver();
     driver.set('a', 'one');
     driver.write([take('a')]);
@@ -77,8 +76,8 @@ describe('a write that returns what was there', () => {
   });
 });
 
-describe('the bound of what is told', () => {
-  it('is that of a message: a batch asks for no more values than fit, however large', () => {
+describe('the limit on previous values', () => {
+  it('keeps a batch’s response within one message', () => {
     const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
     const decode = (count: number) =>
       decodeOps(batchOf(Array(count).fill(take('a'))), { kind: 'write', limits });
@@ -88,7 +87,7 @@ describe('the bound of what is told', () => {
     expect(answered).toBeLessThan(limits.messageBytesMax);
   });
 
-  it('is reached before other writes have no room, and passes once answers are settled', () => {
+  it('leaves space for other writes, and clears on acknowledgement', () => {
     const driver = new Driver({ sessionBytesMax: 4 * MIB });
     const session = driver.open();
     const write = (sequence: number, op: ReturnType<typeof take>, firstOutstanding = 1) => {

@@ -1,4 +1,4 @@
-/** Counters beyond 32 bits, which no other test lives to see, share words with other fields. */
+/** The high bits of counters share words with other fields, and no other test reaches them. */
 import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Hash64 } from '../../src/digest/hash.js';
@@ -22,7 +22,7 @@ const fields = fc.record({
   seal: fc.nat(SEAL_NUMBER_MAX),
 });
 
-it('keeps and hashes every field of a record, whatever its number had before', () => {
+it('stores and hashes every field, also when a record is reused', () => {
   const records = new Records();
   const property = fc.property(fields, (given) => {
     const record = records.create();

@@ -1,5 +1,5 @@
-// Goal: one write lets all keys with a tag go at once, however many; what they took comes back in
-// portions, the same on all replicas (R17, R18, R34).
+// One write must delete all keys with a tag at once, and their memory must be reclaimed
+// incrementally and identically on all replicas.
 import {
   Code,
   DecodedOp,
@@ -20,8 +20,8 @@ const invalidate = (driver: Driver, tag: string) => driver.write([opFor.invalida
 const found = (driver: Driver, ...keys: string[]): string[] =>
   keys.filter((key) => driver.read(key).found);
 
-describe('a tag that is invalidated (R60)', () => {
-  it('lets the keys go that have it then, for every verb', () => {
+describe('an invalidated tag', () => {
+  it('hides its current keys from every kind of op', () => {
     const driver = new Driver();
     set(driver, '{t}a', 'x', 'y');
     set(driver, '{t}b', 'y');
@@ -55,7 +55,7 @@ describe('a tag that is invalidated (R60)', () => {
     expect(driver.read('{t}a')).toMatchObject({ version: 1, value: text('1') });
   });
 
-  it('means nothing to keys that get it later, nor to those that had it before', () => {
+  it('does not affect keys that get it later or had it earlier', () => {
     const driver = new Driver();
     set(driver, 'a', 'x');
     set(driver, 'b', 'x');
@@ -69,7 +69,7 @@ describe('a tag that is invalidated (R60)', () => {
     expect(driver.machine.nextExpiryMs()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('stays with a key that is counted, touched or read', () => {
+  it('stays on a key that is incremented, touched or read', () => {
     const driver = new Driver();
     for (const key of ['a', 'b', 'c']) driver.write([tagged(setOp(key, '1'), ['x'])]);
     driver.write([opFor.increment('a', {}), opFor.touch('b', 50)]);
@@ -78,7 +78,7 @@ describe('a tag that is invalidated (R60)', () => {
     expect(found(driver, 'a', 'b', 'c')).toEqual([]);
   });
 
-  it('gives memory back in portions, and what is gone first where room is needed', () => {
+  it('frees memory incrementally, and before anything is evicted', () => {
     const driver = new Driver({ entriesMax: 5000 });
     for (let at = 0; at < 5; at++) {
       const names = Array.from({ length: 1000 }, (_, key) => `${at}.${key}`);
@@ -102,7 +102,7 @@ describe('a tag that is invalidated (R60)', () => {
     checkInvariants(machine);
   });
 
-  it('leaves its keys out of what is taken from a snapshot', () => {
+  it('omits its keys from a backup', () => {
     const driver = new Driver();
     set(driver, 'a', 'x');
     set(driver, 'b', 'y');

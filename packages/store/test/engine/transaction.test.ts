@@ -1,5 +1,5 @@
-// Goal: a transaction takes effect as one or not at all, answers for each of its ops, and says the
-// same when it is asked again (R13, R14, R19).
+// A transaction must be atomic, return a result for each op, and return the same response when
+// retried.
 import {
   Code,
   decodeTransactionResult,
@@ -35,7 +35,7 @@ function run(driver: Driver, asked: Asked): TransactionResult & { code: Code; me
 }
 
 describe('a transaction', () => {
-  it('does all its ops under one revision, and answers for each', () => {
+  it('runs all ops under one revision, with a result for each', () => {
     const driver = new Driver();
     driver.set('{t}old', 'was', 50);
     driver.set('{t}gone', 'x');
@@ -94,7 +94,7 @@ describe('a transaction', () => {
     });
   });
 
-  it('changes nothing when one of its ops is refused, and says which', () => {
+  it('changes nothing when an op is rejected, and names that op', () => {
     const driver = new Driver();
     driver.set('{t}word', 'seven');
     const ops = [setOp('{t}a', 'x'), increment('{t}word', {})];
@@ -110,7 +110,7 @@ describe('a transaction', () => {
     expect([driver.get('{t}a'), driver.machine.stats().revision]).toEqual([undefined, 1]);
   });
 
-  it('evicts for all that it writes, never a part of that', () => {
+  it('evicts other keys to fit its writes, never its own', () => {
     const driver = new Driver({ entriesMax: 3 });
     for (const key of ['{t}a', '{t}b', '{t}c']) driver.set(key, key);
     run(driver, { ops: [get('{t}a'), setOp('{t}d', 'd'), setOp('{t}e', 'e'), get('{t}b')] });
@@ -125,7 +125,7 @@ describe('a transaction', () => {
     expect(driver.machine.stats().entries).toBe(3);
   });
 
-  it('finds room for what it frees itself where nothing is evicted', () => {
+  it('can reuse space that it frees under noeviction', () => {
     const size = counted(4, 10);
     const driver = new Driver({ eviction: 'noeviction', bytesMax: 2 * size });
     const value = '0123456789';
@@ -137,7 +137,7 @@ describe('a transaction', () => {
     expect([driver.get('{t}a'), driver.get('{t}c')]).toEqual([undefined, value]);
   });
 
-  it('answers with a bounded number of bytes', () => {
+  it('has a size limit on the values it returns', () => {
     const driver = new Driver();
     const value = 'v'.repeat(TRANSACTION_VALUE_BYTES_MAX / 2);
     for (const key of ['{t}a', '{t}b']) driver.set(key, value);
@@ -150,14 +150,14 @@ describe('a transaction', () => {
     });
   });
 
-  it('lets keys that it wrote expire in one order on all replicas', () => {
+  it('expires its keys in the same order on all replicas', () => {
     const driver = new Driver();
     const names = Array.from({ length: 100 }, (_, at) => `{t}${(at * 37) % 100}`);
     for (let round = 0; round < 25; round++) {
       run(driver, { ops: names.map((name) => setOp(`${name}.${round}`, 'x', 9)) });
     }
     const { appliedIndex } = driver.machine;
-    // Its leases are put into the heap in the order of last use, not in that of the writes.
+    // A restore inserts TTLs into the heap in LRU order, not in write order.
     const hints = names.map((name) => `${name}.24`).toReversed();
     driver.entry({ recencyHints: hints.map(keySpanOf) });
     const restored = restore([sealed(driver.machine)], appliedIndex + 1);
@@ -167,7 +167,7 @@ describe('a transaction', () => {
     expect(restored.digest()).toEqual(driver.machine.digest());
   });
 
-  it('is remembered with its answer, also in snapshots', () => {
+  it('has its response cached, also in snapshots', () => {
     const driver = new Driver();
     driver.set('{t}a', 'one');
     const answer = run(driver, { ops: [get('{t}a'), setOp('{t}a', 'two')] });

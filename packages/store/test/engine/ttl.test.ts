@@ -12,8 +12,8 @@ function fill(driver: Driver, count: number, ttlMs: number): void {
   }
 }
 
-describe('expiry (R17)', () => {
-  it('is logical at once when cluster time reaches it', () => {
+describe('expiry', () => {
+  it('takes effect as soon as cluster time reaches it', () => {
     const driver = new Driver();
     driver.set('a', '1', 100);
     driver.clock(99);
@@ -23,14 +23,14 @@ describe('expiry (R17)', () => {
     expect(driver.machine.stats()).toMatchObject({ expiries: 1, entries: 0 });
   });
 
-  it('counts from the stamp of the entry', () => {
+  it('counts from the cluster time of the log entry', () => {
     const driver = new Driver();
     driver.clock(1000);
     driver.set('a', '1', 100);
     expect(driver.machine.nextExpiryMs()).toBe(1100);
   });
 
-  it('is by default what the settings say, from the change on', () => {
+  it('follows the default TTL setting for later writes', () => {
     const driver = new Driver();
     driver.set('before', '1');
     const changes = { defaultTtlMs: 100 };
@@ -69,7 +69,7 @@ describe('expiry (R17)', () => {
     expect(driver.machine.nextExpiryMs()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('is given anew by a touch, which leaves the value with its revision and version', () => {
+  it('is renewed by a touch, which keeps revision and version', () => {
     const driver = new Driver({ defaultTtlMs: 100 });
     const touch = (key: string, ttlMs: number) => driver.write([opFor.touch(key, ttlMs)]);
     driver.set('a', '1');
@@ -87,12 +87,12 @@ describe('expiry (R17)', () => {
     checkInvariants(driver.machine);
   });
 
-  it('cannot be put off by a touch once it has come, removed or not', () => {
+  it('cannot be postponed by a touch once reached', () => {
     const driver = new Driver();
     const count = EXPIRE_PER_ENTRY_MAX + 1;
     fill(driver, count, 100);
     driver.clusterTimeMs = 100;
-    // One portion goes first; the last key is due and still there.
+    // The entry removes one batch first; the last key has expired but is still stored.
     const answer = driver.write([opFor.touch(`k${count - 1}`, 100), opFor.touch('none', 0)]);
     expect(driver.machine.stats().entries).toBe(1);
     expect(answer).toMatchObject({
@@ -104,14 +104,14 @@ describe('expiry (R17)', () => {
     });
   });
 
-  it('of a ttl beyond all time never comes', () => {
+  it('never happens with a huge TTL', () => {
     const driver = new Driver();
     driver.clock(1000);
     driver.set('a', '1', Number.MAX_SAFE_INTEGER);
     expect(driver.machine.nextExpiryMs()).toBe(Number.MAX_SAFE_INTEGER);
   });
 
-  it('never comes back when the leader of an entry is behind', () => {
+  it('is not undone by an entry with an earlier cluster time', () => {
     const driver = new Driver();
     driver.set('a', '1', 100);
     driver.clock(100);
@@ -132,7 +132,7 @@ describe('expiry (R17)', () => {
     expect(driver.machine.isDue(DecodedOp.of(opFor.get('a')), 100)).toBe(false);
   });
 
-  it('keeps the clock in the log while a lease or a session exists (R16)', () => {
+  it('needs clock entries while a TTL or a session exists', () => {
     const driver = new Driver();
     expect(driver.machine.needsClock()).toBe(false);
     const session = driver.open();
@@ -146,8 +146,10 @@ describe('expiry (R17)', () => {
   });
 });
 
-describe('a key that is due but not removed yet (R17)', () => {
-  /** More keys are due than one entry removes; the last ones by revision stay for now. */
+describe('an expired key that has not been reclaimed', () => {
+  /**
+   * Expires more keys than one entry removes, so those with the highest revisions remain stored.
+   */
   function overdue(extra: number): Driver {
     const driver = new Driver();
     fill(driver, EXPIRE_PER_ENTRY_MAX + extra, 100);
@@ -156,7 +158,7 @@ describe('a key that is due but not removed yet (R17)', () => {
   }
   const last = `k${EXPIRE_PER_ENTRY_MAX}`;
 
-  it('is created anew by a set, with version 1 and without its old lease', () => {
+  it('is recreated by a set, with version 1 and without its old TTL', () => {
     const driver = overdue(1);
     const { revision } = driver.machine.stats();
     expect(driver.set(last, 'new', 0, true).firstRevision).toBe(revision + 2);
@@ -176,7 +178,7 @@ describe('a key that is due but not removed yet (R17)', () => {
     expect(driver.machine.stats().entries).toBe(0);
   });
 
-  it('is removed in bounded portions of one revision each, however many are due (R34)', () => {
+  it('is removed in bounded batches of one revision each', () => {
     const driver = overdue(2 * EXPIRE_PER_ENTRY_MAX + 1);
     const { revision } = driver.machine.stats();
     const left: number[] = [];
@@ -192,7 +194,7 @@ describe('a key that is due but not removed yet (R17)', () => {
     });
   });
 
-  it('goes in order of expiry, then of revision', () => {
+  it('is removed in order of expiry, then of revision', () => {
     const driver = new Driver();
     fill(driver, EXPIRE_PER_ENTRY_MAX - 1, 50);
     driver.set('late', 'v', 70);
@@ -205,9 +207,9 @@ describe('a key that is due but not removed yet (R17)', () => {
   });
 });
 
-describe('restart of leases (R16)', () => {
+describe('a TTL restart', () => {
   const count = 2 * LEASES_PER_ENTRY_MAX + 500;
-  /** Where the walk stands after the entry that restarts the leases, and after the next one. */
+  /** The walk's position after the entry that restarts the TTLs, and after the next entry. */
   const next = `k${LEASES_PER_ENTRY_MAX}`;
   const afterNext = `k${2 * LEASES_PER_ENTRY_MAX}`;
 
@@ -220,7 +222,7 @@ describe('restart of leases (R16)', () => {
     return driver;
   }
 
-  it('gives every lease its full length at once', () => {
+  it('resets every TTL to its full length at once', () => {
     const driver = restarted();
     for (const key of ['k0', `k${LEASES_PER_ENTRY_MAX}`, `k${count - 1}`]) {
       expect(driver.read(key)).toMatchObject({ found: true, ttlMs: 1000 });
@@ -267,14 +269,14 @@ describe('restart of leases (R16)', () => {
     checkInvariants(driver.machine);
   });
 
-  it('costs nothing where there are no leases', () => {
+  it('costs nothing when no key has a TTL', () => {
     const driver = new Driver();
     driver.set('a', '1');
     driver.entry({ restartLeases: true });
     expect(driver.machine.nextExpiryMs()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('goes on in a replica restored in the middle of it', () => {
+  it('continues on a replica restored half way', () => {
     const driver = restarted();
     const { machine } = driver;
     machine.seal();

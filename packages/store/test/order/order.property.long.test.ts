@@ -1,8 +1,8 @@
 /**
- * Goal: scans and counts say what there is, in order, whatever happened before and happens between
- * their pages (R22, R52). Method: random logs of sets, deletes, evictions, expiry, lease restarts,
- * seals and restores beside a model that filters and sorts. Few keys that share beginnings find
- * what is wrong with ranges and folders; thousands find what is wrong with the tree.
+ * Scans and counts must return the live keys in order, whatever happens before or between pages.
+ * Compares random logs of sets, deletes, evictions, expiry, TTL restarts, snapshots and restores
+ * with a model that filters and sorts. A few keys with common prefixes exercise ranges and folders;
+ * thousands of keys exercise the B+ tree.
  */
 import { mergeScanPages, type Op, opFor, type ScanPage } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -42,7 +42,7 @@ interface Step {
   readonly elapsedMs: number;
   readonly restartLeases: boolean;
   readonly ops: readonly PlainOp[];
-  /** What is done beside: the replica seals, scans a piece, gives up, or is replaced. */
+  /** A concurrent snapshot action: start, write a chunk, abort, or restore. */
   readonly beside: 'nothing' | 'seal' | 'piece' | 'unseal' | 'restore';
 }
 
@@ -117,8 +117,8 @@ function checkPages(replica: Replica, query: Asked): void {
   expect(count).toBe(listed(model, { ...query, delimiter: '' }).length);
 }
 
-describe('scans against a sorted model (R22, R52)', () => {
-  it('show each range, folder by folder, after every entry', () => {
+describe('scans against a sorted model', () => {
+  it('return each range and its folders after every entry', () => {
     const log = fc.array(fc.tuple(step, asked), { minLength: 1, maxLength: 30 });
     const run = (entriesMax: number, steps: readonly [Step, Asked][]): void => {
       const replica = new Replica(entriesMax);
@@ -130,7 +130,7 @@ describe('scans against a sorted model (R22, R52)', () => {
     holds(fc.property(fc.constantFrom(0, 6), log, run), { numRuns: 40 });
   });
 
-  it('show what is there all the time exactly once, while entries go on', () => {
+  it('return a stable key exactly once during concurrent writes', () => {
     const steps = fc.array(step, { minLength: 12, maxLength: 40 });
     const run = (log: readonly Step[], query: Asked): void => {
       const replica = new Replica(0);
@@ -156,7 +156,7 @@ describe('scans against a sorted model (R22, R52)', () => {
     holds(fc.property(steps, plain, run), { numRuns: 40 });
   });
 
-  it('of several groups make one, whose pages leave nothing out and repeat nothing', () => {
+  it('of several shards merge without omissions or duplicates', () => {
     const logs = fc.array(fc.array(step, { minLength: 1, maxLength: 6 }), {
       minLength: 2,
       maxLength: 3,
@@ -190,7 +190,7 @@ describe('scans against a sorted model (R22, R52)', () => {
     holds(fc.property(logs, asked, fc.constantFrom(0, 10), run), { numRuns: 50 });
   });
 
-  it('find thousands of keys that come and go while they are put in order', () => {
+  it('handle thousands of keys changing while the index is built', () => {
     const wave = fc.record({
       isAdded: fc.boolean(),
       first: fc.nat(9999),
@@ -215,7 +215,7 @@ describe('scans against a sorted model (R22, R52)', () => {
   });
 });
 
-/** Any way to deal keys out does. */
+/** Any assignment of keys to groups will do. */
 function groupOf(name: string, groupCount: number): number {
   return Buffer.from(name).reduce((sum, byte) => sum + byte, 0) % groupCount;
 }
@@ -225,7 +225,7 @@ interface Wave {
   readonly first: number;
   readonly count: number;
   readonly stride: number;
-  /** Calls that put keys in order before the next wave. */
+  /** The number of index build steps before the next wave of writes. */
   readonly stepsMax: number;
 }
 

@@ -1,4 +1,4 @@
-/** R22, R52: what a scan shows, and what the order of keys costs and does not touch. */
+/** Scan results, and the cost and isolation of the scan index. */
 import { opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Engine } from '../../src/engine/engine.js';
@@ -28,8 +28,8 @@ function filled(keys: number): Driver {
   return driver;
 }
 
-describe('a scan (R22)', () => {
-  it('shows a key as a read would', () => {
+describe('a scan', () => {
+  it('returns a key as a read would', () => {
     const driver = new Driver();
     driver.set('a', '1', 100);
     driver.set('b', '2');
@@ -51,7 +51,7 @@ describe('a scan (R22)', () => {
     expect(bare.keys.map(({ value }) => value.length)).toEqual([0, 0]);
   });
 
-  it('hides what is due, and goes on behind it also when a page shows nothing', () => {
+  it('skips expired keys, and continues after an empty page', () => {
     const driver = new Driver();
     driver.write(['a', 'b', 'c'].map((key) => setOp(key, '', 100)));
     driver.set('d', '');
@@ -63,7 +63,7 @@ describe('a scan (R22)', () => {
     expect(driver.machine.count(rangeOf({}), 100)).toEqual({ count: 1, cursor: undefined });
   });
 
-  it('passes a folder in one step, however much is in it', () => {
+  it('skips a folder of any size in one step', () => {
     const driver = filled(5000);
     driver.write([setOp('a', ''), setOp('z', '')]);
     const query = queryOf({ delimiter: '/', limit: 3 });
@@ -72,7 +72,7 @@ describe('a scan (R22)', () => {
     expect(page.keys.map(nameOf)).toEqual(['a', 'k/ …', 'z']);
   });
 
-  it('examines a bounded number of keys for a page, whatever is asked for', () => {
+  it('examines a bounded number of keys per page, whatever the limit', () => {
     const driver = filled(COUNTED_PER_PAGE_MAX + 1);
     const asked = { limit: 1_000_000 };
     const { keys } = once(() => driver.machine.scan(queryOf(asked), 0));
@@ -81,7 +81,7 @@ describe('a scan (R22)', () => {
     expect(count).toBe(COUNTED_PER_PAGE_MAX);
   });
 
-  it('shows a value that alone is larger than a page may be', () => {
+  it('returns a single value that exceeds the page size', () => {
     const driver = new Driver();
     driver.write(['a', 'b'].map((key) => setOp(key, 'x'.repeat(100))));
     const pages = scanAllPages(() => driver.machine, queryOf({ bytesMax: 50 }));
@@ -89,8 +89,8 @@ describe('a scan (R22)', () => {
   });
 });
 
-describe('the order of keys (R52)', () => {
-  it('is made in steps, while everything else is served', () => {
+describe('the scan index', () => {
+  it('is built incrementally while other ops are served', () => {
     const steps = 5;
     const driver = filled(steps * ORDERED_PER_STEP_MAX - 1);
     for (let step = 1; step < steps; step++) {
@@ -100,7 +100,7 @@ describe('the order of keys (R52)', () => {
     expect(driver.machine.scan(queryOf({}), 0)).toBeDefined();
   });
 
-  it('is no part of the replicated state', () => {
+  it('is not replicated state', () => {
     const [scanned, twin] = [filled(3000), filled(3000)];
     scanAllPages(() => scanned.machine, queryOf({}));
     for (const driver of [scanned, twin]) driver.write([setOp('a', '1'), opFor.delete('k/000007')]);
@@ -109,7 +109,7 @@ describe('the order of keys (R52)', () => {
     expect(sealed(scanned.machine).equals(sealed(twin.machine))).toBe(true);
   });
 
-  it('is made again after a restore, and a cursor counts there, too', () => {
+  it('is rebuilt after a restore, and cursors remain valid', () => {
     const driver = filled(3000);
     const query = queryOf({ limit: 2 });
     const { cursor } = once(() => driver.machine.scan(query, 0));
@@ -120,7 +120,7 @@ describe('the order of keys (R52)', () => {
     expect(keys.map(nameOf)).toEqual(['k/000002', 'k/000003']);
   });
 
-  it('is given up when as many new keys as there are came and nobody scanned', () => {
+  it('is dropped when many new keys arrive without a scan', () => {
     const engine = new Engine(defaultSettings, 1);
     const key = { bytes: text('key'), keyStart: 0, keyEnd: 3 };
     const set = (): void => {

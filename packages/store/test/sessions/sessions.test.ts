@@ -1,4 +1,4 @@
-/** R14, one test per rule of the header of session-table.ts, and the bounds. */
+/** One test for each rule in the header of session-table.ts, and for the table's limits. */
 import { type BatchEnvelope, Code, type Op } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { type BatchResponse, checkInvariants } from '../../src/index.js';
@@ -25,20 +25,20 @@ function send(
   return answer;
 }
 
-/** Executed 1..count, nothing acknowledged. */
+/** A session that has executed batches 1 to `count` and acknowledged none. */
 function withBatches(count: number): Driver {
   const driver = fresh();
   for (let sequence = 1; sequence <= count; sequence++) send(driver, sequence, 1);
   return driver;
 }
 
-/** Everything a refusal must leave alone. */
+/** The state that a rejected batch must not change. */
 function observed(driver: Driver): unknown {
   const { clusterTimeMs, ...stats } = driver.machine.stats();
   return { stats, session: driver.machine.session(driver.session) };
 }
 
-describe('a batch of a session (thesis 6.3, R14)', () => {
+describe('a batch of a session (thesis 6.3)', () => {
   it('is executed in sequence and moves the applied sequence', () => {
     const driver = withBatches(3);
     expect(driver.machine.session(driver.session)).toEqual({
@@ -48,7 +48,7 @@ describe('a batch of a session (thesis 6.3, R14)', () => {
     expect(driver.get('key3')).toBe('v');
   });
 
-  it('that is sent again is answered as before and not executed', () => {
+  it('that is retried gets the cached response and is not executed', () => {
     const driver = fresh();
     const ops = [setOp('a', '1'), setOp('big', 'x'), setOp('b', '2')];
     const verdicts = [{ index: 1, code: Code.TOO_LARGE }];
@@ -59,14 +59,14 @@ describe('a batch of a session (thesis 6.3, R14)', () => {
     expect(driver.machine.stats().revision).toBe(revision);
   });
 
-  it('that is sent again may acknowledge earlier ones', () => {
+  it('that is retried may acknowledge earlier batches', () => {
     const driver = withBatches(3);
     expect(send(driver, 3, 3).code).toBe(Code.OK);
     expect(driver.machine.session(driver.session)?.firstOutstanding).toBe(3);
     expect(send(driver, 2, 2).code).toBe(Code.STALE);
   });
 
-  it('may begin beyond a gap that its client has settled', () => {
+  it('may skip sequences that its client has settled', () => {
     const driver = withBatches(2);
     expect(send(driver, 7, 7).code).toBe(Code.OK);
     expect(driver.machine.session(driver.session)).toEqual({
@@ -76,14 +76,14 @@ describe('a batch of a session (thesis 6.3, R14)', () => {
     expect(send(driver, 8, 7).code).toBe(Code.OK);
   });
 
-  it('from inside such a gap is never executed later', () => {
+  it('with a skipped sequence is never executed later', () => {
     const driver = withBatches(2);
     send(driver, 7, 7);
     for (const sequence of [1, 2, 3, 6]) expect(send(driver, sequence, 1).code).toBe(Code.STALE);
     expect(driver.get('key6')).toBeUndefined();
   });
 
-  it('of the last place in the window is executed', () => {
+  it('at the end of the window is executed', () => {
     const driver = withBatches(window);
     expect(driver.machine.session(driver.session)?.appliedSequence).toBe(window);
   });
@@ -101,7 +101,7 @@ describe('a batch of a session (thesis 6.3, R14)', () => {
     ['a gap that is settled only in part', 5, 4, {}, Code.OUT_OF_ORDER],
     ['a sequence beyond the window', 1 + window, 1, {}, Code.TOO_MANY],
     ['a sequence beyond the raised window', 2 + window, 2, {}, Code.TOO_MANY],
-  ])('with %s is refused without any effect', (_name, sequence, first, fields, code) => {
+  ])('with %s is rejected without any effect', (_name, sequence, first, fields, code) => {
     const driver = withBatches(2);
     driver.clusterTimeMs = 1000;
     const before = observed(driver);
@@ -115,20 +115,20 @@ describe('a batch of a session (thesis 6.3, R14)', () => {
     expect(send(driver, 3, 1).code).toBe(Code.OK);
   });
 
-  it('below firstOutstanding is refused as stale', () => {
+  it('below firstOutstanding is rejected as stale', () => {
     const driver = withBatches(2);
     send(driver, 3, 3);
     expect(send(driver, 2, 2).code).toBe(Code.STALE);
   });
 
-  it('refused as out of order is executed once the gap is filled', () => {
+  it('rejected as out of order is executed once the gap is filled', () => {
     const driver = withBatches(1);
     expect(send(driver, 3, 1).code).toBe(Code.OUT_OF_ORDER);
     expect(send(driver, 2, 1).code).toBe(Code.OK);
     expect(send(driver, 3, 1).code).toBe(Code.OK);
   });
 
-  it('is remembered across a lookalike in the same entry', () => {
+  it('is deduplicated within a single log entry', () => {
     const driver = fresh();
     const envelope = driver.envelope({ sequence: 1, firstOutstanding: 1 });
     const batch = batchOf([setOp('a', '1')]);
@@ -138,7 +138,7 @@ describe('a batch of a session (thesis 6.3, R14)', () => {
   });
 });
 
-describe('opening and closing (R14)', () => {
+describe('opening and closing', () => {
   it('gives the session the index of its entry', () => {
     const driver = new Driver();
     const id = driver.open();
@@ -160,7 +160,7 @@ describe('opening and closing (R14)', () => {
   });
 });
 
-describe('bounds of the session table (R14)', () => {
+describe('limits of the session table', () => {
   const open = (driver: Driver) => driver.command({ kind: 'openSession', owner: 'alice' }).code;
 
   it('evicts the longest idle session to open one', () => {
@@ -177,7 +177,7 @@ describe('bounds of the session table (R14)', () => {
     checkInvariants(driver.machine);
   });
 
-  it('refuses to open while no session is idle', () => {
+  it('fails to open a session while none is idle', () => {
     const driver = fresh({ sessionsMax: 1, sessionIdleMs: 100 });
     driver.clusterTimeMs = 99;
     expect(open(driver)).toBe(Code.RESOURCE_EXHAUSTED);
@@ -185,12 +185,12 @@ describe('bounds of the session table (R14)', () => {
     expect(open(driver)).toBe(Code.OK);
   });
 
-  it('refuses to open beyond the bytes', () => {
+  it('fails to open a session beyond the byte limit', () => {
     const driver = fresh({ sessionBytesMax: 200 });
     expect(open(driver)).toBe(Code.RESOURCE_EXHAUSTED);
   });
 
-  it('refuses batches at the bound of bytes and takes them again once answers are freed', () => {
+  it('rejects batches at the byte limit until responses are freed', () => {
     const driver = fresh({ sessionBytesMax: 250 });
     expect(send(driver, 1, 1).code).toBe(Code.OK);
     expect(send(driver, 2, 1).code).toBe(Code.OK);
@@ -202,7 +202,7 @@ describe('bounds of the session table (R14)', () => {
     expect(send(driver, 4, 2).code).toBe(Code.OK);
   });
 
-  it('makes room for a batch by the eviction of idle sessions, but never of its own', () => {
+  it('evicts idle sessions for a batch, but never the batch’s own', () => {
     const driver = fresh({ sessionBytesMax: 400, sessionIdleMs: 100 });
     driver.clusterTimeMs = 1;
     const idle = driver.open();
@@ -214,7 +214,7 @@ describe('bounds of the session table (R14)', () => {
     expect(driver.machine.session(driver.session)).toBeDefined();
   });
 
-  it('passes over the session that asks, even when it was idle for longest', () => {
+  it('spares the requesting session even if it was idle longest', () => {
     const driver = fresh({ sessionBytesMax: 400, sessionIdleMs: 100 });
     driver.clusterTimeMs = 1;
     const session = driver.open();

@@ -1,9 +1,8 @@
 /**
- * Goal: slots that go from one group to another take all along that their keys are, whatever is
- * written, read, deleted, evicted or expires meanwhile, and no moment has two groups that serve
- * them (R41). Method: two state machines, a random script between the steps of the copy, and the
- * state of the one at the moment when it gives the slots away against that of the other when it
- * opens them.
+ * A slot migration must transfer the keys' final state despite concurrent writes, reads, deletes,
+ * evictions and expiry, and two groups must never serve a slot at the same time. Runs a random
+ * script between the copy steps, then compares the source's state at `give` with the target's state
+ * at `open`.
  */
 import { Code, DecodedOp, keySpanOf, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -32,7 +31,7 @@ const action: fc.Arbitrary<Action> = fc.oneof(
   }),
 );
 
-/** Two groups, and the way of the slots between them. */
+/** A source group, a target group and a migration between them. */
 class Pair {
   readonly from: Driver;
   readonly to: Driver;
@@ -69,7 +68,7 @@ class Pair {
     expect(this.from.command({ ...command, attempt: this.#attempt }).code).toBe(Code.OK);
   }
 
-  /** False once nothing was left. */
+  /** Returns false once nothing is left to copy. */
   copy(visitsMax: number): boolean {
     const keys = this.#walk?.next(this.from.clusterTimeMs, visitsMax) ?? 'end';
     if (typeof keys === 'string') return keys === 'more';
@@ -87,7 +86,7 @@ class Pair {
     else if (step.do === 'copy') this.copy(step.amount);
     else if (step.do === 'wait') {
       from.clock(from.clusterTimeMs + step.amount);
-      // Clocks of groups have nothing to do with one another but that time passes in both.
+      // The groups' clocks are unrelated, except that they advance at the same rate.
       to.clock(to.clusterTimeMs + step.amount);
     } else if (step.do === 'scan') {
       if (this.#isSealed) this.#isSealed = from.machine.scanSealed(20) !== undefined;
@@ -97,7 +96,7 @@ class Pair {
     }
   }
 
-  /** Deletes what is left of slots that the group does not have. */
+  /** Deletes leftover keys in slots that the group does not own. */
   sweep(driver: Driver): void {
     const { machine } = driver;
     const own = driver === this.from ? 0 : 1;
@@ -158,13 +157,13 @@ function movesAll(script: readonly Action[], isGivenUp: boolean, entriesMax: num
   }
 }
 
-describe('slots on their way to another group (R41)', () => {
-  it('take their keys along as they are in the end', () => {
+describe('migrating slots', () => {
+  it('arrive with the final state of their keys', () => {
     const scripts = fc.array(action, { minLength: 4, maxLength: 60 });
     holds(fc.property(scripts, fc.boolean(), fc.constantFrom(0, 5), movesAll), { numRuns: 150 });
   });
 
-  it('are opened by nobody who lacks a portion, or after the attempt was given up', () => {
+  it('cannot be opened with a chunk missing or after an abort', () => {
     const pair = new Pair(0);
     pair.begin();
     pair.from.set(MOVED[0]!, 'x');

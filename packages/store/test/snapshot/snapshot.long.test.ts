@@ -1,4 +1,4 @@
-/** R38, R34: sealing, scanning and restoring one state. */
+/** Taking and restoring snapshots. */
 import { DecodedOp, keySpanOf, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import {
@@ -18,8 +18,8 @@ function filled(count: number, settings = {}): Driver {
   return driver;
 }
 
-describe('a seal', () => {
-  it('shows the state it was taken of, whatever is done meanwhile', () => {
+describe('a snapshot', () => {
+  it('contains the state at its start, despite concurrent writes', () => {
     const driver = filled(3000, { entriesMax: 3000 });
     const { machine } = driver;
     const { appliedIndex } = machine;
@@ -40,7 +40,7 @@ describe('a seal', () => {
     expect(textOf(copy.read(DecodedOp.of(opFor.get('k2999')), 0))).toBe('v2000');
   });
 
-  it('shows the answers of a session that are acknowledged while it is written out', () => {
+  it('includes cached responses acknowledged while it is written', () => {
     const driver = new Driver();
     driver.session = driver.open();
     for (const sequence of [1, 2, 3, 4]) {
@@ -57,7 +57,7 @@ describe('a seal', () => {
     expect(restore(pieces, appliedIndex).digest()).toEqual(machine.digestAt(appliedIndex));
   });
 
-  it('is held once at a time and can be given up', () => {
+  it('runs one at a time and can be aborted', () => {
     const driver = filled(10);
     const { machine } = driver;
     expect(() => machine.scanSealed(100)).toThrow(StateMachineError);
@@ -70,7 +70,7 @@ describe('a seal', () => {
     checkInvariants(machine);
   });
 
-  it('is scanned in pieces of about the size asked for', () => {
+  it('is written in chunks of about the requested size', () => {
     const driver = filled(2000);
     driver.machine.seal();
     const pieces = scanAll(driver.machine, 4096);
@@ -80,7 +80,7 @@ describe('a seal', () => {
 });
 
 describe('a restore', () => {
-  it('takes pieces cut anywhere', () => {
+  it('accepts chunks split at any byte', () => {
     const driver = filled(50);
     driver.set('big', 'x'.repeat(20_000));
     const { machine } = driver;
@@ -94,11 +94,11 @@ describe('a restore', () => {
     }
   });
 
-  it('does a bounded number of records per step (R34)', () => {
+  it('inserts a bounded number of records per step', () => {
     const driver = filled(2 * RESTORE_PER_STEP_MAX);
     const restorer = createRestorer();
     restorer.push(sealed(driver.machine));
-    // The header, and room for what it tells of, have steps of their own.
+    // Reading the header and presizing the index take separate steps.
     const steps = Array.from({ length: 5 }, () => restorer.step());
     expect(steps).toEqual([false, false, false, false, true]);
     expect(restorer.finish(driver.machine.appliedIndex).stats()).toEqual(driver.machine.stats());
@@ -139,19 +139,19 @@ describe('a restore', () => {
     ['with no message', (bytes) => Buffer.concat([bytes, Buffer.from([0x08, 1])])],
     ['without a beginning', (bytes) => bytes.subarray(bytes.indexOf('k0') - 4)],
     ['of nothing', () => new Uint8Array(0)],
-  ])('refuses a snapshot %s', (_name, damage) => {
+  ])('rejects a snapshot %s', (_name, damage) => {
     const { machine } = filled(10);
     const bytes = damage(sealed(machine));
     expect(() => restore([bytes], machine.appliedIndex)).toThrow(StateMachineError);
   });
 
-  it('refuses another index than the sealed one', () => {
+  it('rejects an index other than the snapshot’s', () => {
     const { machine } = filled(1);
     const bytes = sealed(machine);
     expect(() => restore([bytes], machine.appliedIndex + 1)).toThrow(StateMachineError);
   });
 
-  it('refuses bytes pushed faster than they are stepped in (R35)', () => {
+  it('rejects input that overflows its buffer', () => {
     const restorer = createRestorer();
     const piece = new Uint8Array(16 << 20);
     for (let at = 0; at < 4; at++) restorer.push(piece);

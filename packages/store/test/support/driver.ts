@@ -36,7 +36,7 @@ export const defaultSettings: Settings = {
   ttlAfterRestart: 'reset',
 };
 
-/** What a record of these lengths counts. */
+/** Returns the bytes charged for a record of these lengths. */
 export function counted(keyBytes: number, valueBytes: number, hasTtl = false): number {
   return recordBytes(defaultSettings, keyBytes + valueBytes, hasTtl);
 }
@@ -81,7 +81,7 @@ export function payloadOf(
   return { header: headerOf(fields), batches };
 }
 
-/** Feeds a state machine as a log would, and keeps that log. */
+/** Applies generated log entries to a state machine and records them. */
 export class Driver {
   readonly genesis: StoreGenesis;
   readonly log: Uint8Array[] = [];
@@ -116,7 +116,7 @@ export class Driver {
     return answer;
   }
 
-  /** Its id. */
+  /** Opens a session and returns its id. */
   open(owner = 'alice'): number {
     const index = this.machine.appliedIndex + 1;
     this.command({ kind: 'openSession', owner });
@@ -137,7 +137,7 @@ export class Driver {
     };
   }
 
-  /** One entry with one acknowledged batch in the driver's own session. */
+  /** Applies an entry with one batch in the driver's own session. */
   write(
     ops: readonly Op[],
     fields: Partial<EntryHeader> & { readonly verdicts?: readonly Verdict[] } = {},
@@ -157,7 +157,7 @@ export class Driver {
     return this.write([opFor.delete(key)]);
   }
 
-  /** An entry that carries nothing but the time. */
+  /** Applies an entry that only advances cluster time. */
   clock(clusterTimeMs: number): void {
     this.clusterTimeMs = clusterTimeMs;
     this.entry({});

@@ -1,7 +1,6 @@
 import * as fc from 'fast-check';
 
-/** fc.assert for synchronous properties: its type tells linters that no promise is left behind. */
+/** `fc.assert` for synchronous properties, typed so that the linter sees no floating promise. */
 export function holds<T>(property: fc.IProperty<T>, parameters?: fc.Parameters<T>): void {
-  // The overload for synchronous properties returns nothing to wait for.
   void fc.assert(property, parameters);
 }

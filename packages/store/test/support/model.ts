@@ -14,7 +14,7 @@ export type ModelOp =
   | (PlainOp & Telling)
   | {
       readonly kind: 'transaction';
-      /** Done only if these keys are there, or are not. */
+      /** Each key must exist or not exist, as specified. */
       conditions: readonly { readonly key: string; readonly exists: boolean }[];
       ops: readonly ModelStep[];
       elseOps: readonly ModelStep[];
@@ -32,7 +32,7 @@ export type PlainOp =
       tags?: readonly string[];
     }
   | { readonly kind: 'delete'; key: string }
-  /** Its key is a tag. */
+  /** `key` is the tag to invalidate. */
   | { readonly kind: 'invalidateTag'; key: string }
   /** 0: no TTL. */
   | { readonly kind: 'touch'; key: string; ttlMs: number }
@@ -40,19 +40,19 @@ export type PlainOp =
 
 interface Telling {
   readonly returnPrevious?: boolean;
-  /** At most one. */
+  /** At most one condition is set. */
   readonly condition?: Pick<ProvidedFields, 'ifAbsent' | 'ifPresent' | 'ifRevision'> | undefined;
 }
 
 const linkBytes = 24;
 const tagBytes = (tag: string): number => 150 + tag.length;
 
-/** The obvious implementation: one Map in order of last use, everything else looked up in it. */
+/** A naive reference implementation of the store: a single Map in LRU order. */
 export class Model {
   readonly records = new Map<string, ModelRecord>();
   nowMs = 0;
   revision = 0;
-  /** What is older and has the tag is gone; in the order of invalidation. */
+  /** By tag, in invalidation order: records with the tag and a lower revision are deleted. */
   private readonly invalid = new Map<string, number>();
   private readonly settings: Settings;
 
@@ -104,7 +104,7 @@ export class Model {
     return isInvalid ? undefined : record;
   }
 
-  /** A tag that several keys have counts once. */
+  /** A tag shared by several keys is charged once. */
   bytes(): number {
     let bytes = 0;
     const tags = new Set<string>();
@@ -181,7 +181,7 @@ export class Model {
     return this.set({ kind: 'set', key, value: String(sum), tags, ...terms });
   }
 
-  /** Tried where there is room for everything; what comes of that is taken over if it fits. */
+  /** Runs the transaction on a copy without limits, and adopts the result if it fits. */
   private transaction(asked: Extract<ModelOp, { kind: 'transaction' }>): Code {
     const { conditions, elseOps, ops } = asked;
     const holds = conditions.every(({ key, exists }) => exists === (this.find(key) !== undefined));
@@ -216,7 +216,7 @@ export class Model {
     const keys = list.filter(({ kind }) => kinds.includes(kind)).map(({ key }) => key);
     const [old, now] = [this, after].map((model) =>
       keys.flatMap((key) => {
-        // What is gone is not made room for; it still takes some where nothing is evicted.
+        // Expired records need no space under lru, but still occupy it under noeviction.
         const record = eviction === 'lru' ? model.find(key) : model.records.get(key);
         return record === undefined ? [] : [this.bytesOf(key, record)];
       }),

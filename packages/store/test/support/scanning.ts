@@ -3,7 +3,7 @@ import type { KeyRange, StateMachine } from '../../src/index.js';
 import type { ScanQuery } from '../../src/types.js';
 import type { Model } from './model.js';
 
-/** What a test asks for, in strings; what is not stated is not limited. */
+/** A scan range as strings. Omitted fields do not restrict the scan. */
 export interface Asked {
   readonly prefix?: string;
   readonly start?: string;
@@ -17,7 +17,7 @@ export function rangeOf({ end = '', limit = 1000, prefix = '', start = '' }: Ask
   return { prefix: received(prefix), start: received(start), end: received(end), limit };
 }
 
-/** As sockets bring it: of a Buffer `slice` is a view. */
+/** Returns a Buffer, as sockets do; its `slice` returns a view instead of a copy. */
 function received(value: string): Uint8Array {
   return Buffer.from(value);
 }
@@ -27,7 +27,7 @@ export function queryOf(asked: Asked): ScanQuery {
   return { ...rangeOf(asked), bytesMax, keysOnly: false, delimiter: received(delimiter) };
 }
 
-/** Calls until the replica has its keys in order. */
+/** Retries until the replica has built its scan index. */
 export function once<Page>(step: () => Page | undefined): Page {
   for (let steps = 0; steps < 1000; steps++) {
     const page = step();
@@ -36,7 +36,7 @@ export function once<Page>(step: () => Page | undefined): Page {
   throw new Error('the order is never complete');
 }
 
-/** Every page, from the machine there is by then; `between` runs before each further one. */
+/** Fetches all pages, each from the current machine. `between` runs between pages. */
 export function scanAllPages(
   machineNow: () => StateMachine,
   query: ScanQuery,
@@ -57,7 +57,7 @@ export function nameOf({ key, isFolder }: ScannedKey): string {
   return Buffer.from(key).toString() + (isFolder ? ' …' : '');
 }
 
-/** The obvious scan: filter and sort. */
+/** The reference scan: filter and sort. */
 export function listed(model: Model, asked: Asked): string[] {
   const { delimiter = '', end = '', prefix = '', start = '' } = asked;
   const keys = [...model.records.keys()]

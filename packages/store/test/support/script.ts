@@ -20,7 +20,7 @@ export interface Step {
   readonly ops: readonly ModelOp[];
 }
 
-/** In one slot, so that transactions may have any of them. */
+/** All in one slot, so that a transaction may use any of them. */
 export const keys: readonly string[] = keysOfOneSlot(12);
 const key = fc.constantFrom(...keys);
 const value = fc.integer({ min: 0, max: 40 }).map((size) => 'v'.repeat(size));
@@ -68,7 +68,7 @@ const transaction = fc.record({
   ops: steps,
   elseOps: steps,
 });
-/** Revisions are low at first, so that some are those of values. */
+/** Uses low revisions, so that some conditions match. */
 const condition = fc.oneof(
   { weight: 6, arbitrary: fc.constant(undefined) },
   fc.constant({ ifAbsent: true }),
@@ -117,7 +117,7 @@ function keysOfOneSlot(count: number): string[] {
   return found;
 }
 
-/** Whether the op asks for what was there, and may. */
+/** Whether the op requests the previous value and its kind supports that. */
 export function isTelling(modelOp: ModelOp): boolean {
   const isAsking = 'returnPrevious' in modelOp && modelOp.returnPrevious === true;
   return isAsking && ['set', 'delete', 'touch'].includes(modelOp.kind);

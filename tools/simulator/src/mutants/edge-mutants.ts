@@ -14,7 +14,7 @@ export const edgeMutants: readonly Mutant[] = [
     name: 'sessions-without-room',
     breaks: 'an operator may leave sessions so few bytes that no write is taken any more',
     standsFor: 'I16, R11',
-    test: 'is refused where it would stop writes',
+    test: 'is rejected if it would block writes',
     find: 'const problem = rangeError(name, value, askedMin, askedMax);',
     put: 'const problem = rangeError(name, value, Math.min(min, askedMin), askedMax);',
   },

@@ -169,7 +169,7 @@ describe('bad arguments', () => {
 
   it.each([
     ['a key that is not UTF-8', [0x0a, 2, 0xc3, 0x28], 'a string is not UTF-8'],
-    ['a request that is cut off', [0x0a, 9, 0x61], 'a length exceeds what follows it'],
+    ['a request that is cut off', [0x0a, 9, 0x61], 'a length prefix exceeds the remaining bytes'],
     ['an unknown consistency', [0x0a, 1, 0x61, 0x10, 9], 'consistency 9 is unknown'],
   ])('%s is INVALID_ARGUMENT', async (_, bytes, details) => {
     const error = await failure((done) =>
