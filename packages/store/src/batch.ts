@@ -41,7 +41,7 @@ export function executeBatch(
   let exceptions: OpException[] | undefined;
   let firstRevision = 0;
   let verdictAt = 0;
-  let isTelling: boolean | undefined;
+  let canReturnPrevious: boolean | undefined;
   for (let index = 0; index < ops.length; index++) {
     if (index === prefetched) prefetched = engine.prefetch.next(ops, index, true);
     const op = ops[index];
@@ -51,20 +51,20 @@ export function executeBatch(
       continue;
     }
     if (op === undefined) throw new StateMachineError('an op that was not rejected is missing');
-    const inPart = slots.isPartial ? answerInPart(state, op) : undefined;
-    if (inPart !== undefined || op.kind === 'transaction') {
-      const answer = inPart ?? executeTransaction(engine, op);
-      if (answer.code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
+    const routed = slots.isPartial ? routeAfterSplit(state, op) : undefined;
+    if (routed !== undefined || op.kind === 'transaction') {
+      const response = routed ?? executeTransaction(engine, op);
+      if (response.code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
       exceptions ??= [];
-      exceptions.push({ index, ...answer });
+      exceptions.push({ index, ...response });
       continue;
     }
     const previous = op.returnPrevious ? previousOf(engine, op) : undefined;
     if (previous !== undefined) {
-      isTelling ??= sessions.hasRoomForPrevious(envelope);
-      if (!isTelling) {
+      canReturnPrevious ??= sessions.hasRoomForPrevious(envelope);
+      if (!canReturnPrevious) {
         exceptions ??= [];
-        exceptions.push(untold(index));
+        exceptions.push(previousRejected(index));
         continue;
       }
     }
@@ -72,7 +72,7 @@ export function executeBatch(
     if (code === Code.OK && firstRevision === 0) firstRevision = engine.revision;
     if (code === Code.OK && op.kind !== 'increment' && previous === undefined) continue;
     exceptions ??= [];
-    exceptions.push(toldOf(engine, op, exceptionFor(engine, op, index, code), previous));
+    exceptions.push(withPayload(engine, op, exceptionFor(engine, op, index, code), previous));
   }
   return { code: Code.OK, firstRevision, exceptions: exceptions ?? noExceptions };
 }
@@ -81,7 +81,7 @@ export function executeBatch(
  * After a split, returns WRONG_GROUP if another group owns the op's slot. Broadcast ops run and
  * report which slots this group owns.
  */
-function answerInPart({ engine, slots }: BatchState, op: DecodedOp): OpResponse | undefined {
+function routeAfterSplit({ engine, slots }: BatchState, op: DecodedOp): OpResponse | undefined {
   if (opRule(op.kind).isForAll === true) {
     return {
       code: executeWrite(engine, op),
@@ -106,7 +106,7 @@ function previousOf(engine: Engine, op: DecodedOp): Previous | undefined {
   };
 }
 
-function untold(index: number): OpException {
+function previousRejected(index: number): OpException {
   const exception = exceptionOf(index, Code.RESOURCE_EXHAUSTED, 0);
   return { ...exception, message: noRoomForPrevious };
 }
@@ -123,7 +123,7 @@ function exceptionFor(engine: Engine, op: DecodedOp, index: number, code: Code):
 /**
  * Adds the counter or previous value, unless the op failed for a reason other than its condition.
  */
-function toldOf(
+function withPayload(
   engine: Engine,
   op: DecodedOp,
   exception: OpException,

@@ -12,7 +12,7 @@ import { LINK_BYTES } from './engine/tags.js';
 import { StateMachineError } from './error.js';
 import { TTL_BYTES } from './record-bytes.js';
 import type { Linked, SealableList } from './sealable-list.js';
-import { answerBytes, SESSION_OVERHEAD_BYTES } from './sessions/response-bytes.js';
+import { responseBytes, SESSION_OVERHEAD_BYTES } from './sessions/response-bytes.js';
 import type { Session } from './sessions/session.js';
 import type { SessionTable } from './sessions/session-table.js';
 import { Store } from './store.js';
@@ -24,11 +24,11 @@ export function checkInvariants(machine: StateMachine): void {
     throw new StateMachineError('not a state machine of this package');
   const settings = machine.settings();
   // A lowered limit is reached gradually, so usage may exceed the limits after a settings change.
-  const isAsFounded = machine.settingsRevision() === 1;
+  const hasInitialSettings = machine.settingsRevision() === 1;
   checkRecords(machine.engine, machine.genesis.hashSeed);
   const isKept = settings.eviction === 'lru' && !machine.engine.capacity.isShrinking;
-  if (isAsFounded || isKept) checkLimits(machine.engine.capacity, settings);
-  checkSessions(machine.sessions, isAsFounded ? settings : undefined);
+  if (hasInitialSettings || isKept) checkLimits(machine.engine.capacity, settings);
+  checkSessions(machine.sessions, hasInitialSettings ? settings : undefined);
   checkSlots(machine);
   const { nodeId, nodeUid } = { nodeId: new Set<string>(), nodeUid: new Set<string>() };
   for (const node of machine.nodes()) {
@@ -50,7 +50,7 @@ function checkSlots({ engine, slots }: Store): void {
 }
 
 function checkRecords(engine: Engine, hashSeed: number): void {
-  const { leases, list, pages, records } = engine;
+  const { ttlTable, list, pages, records } = engine;
   const live = liveRecords(engine);
   const sum = new DigestSum();
   const pageBytes = new Map<number, number>();
@@ -59,23 +59,23 @@ function checkRecords(engine: Engine, hashSeed: number): void {
     checkRecord(engine, record, hashSeed);
     sum.add(engine.digests.of(record));
     dataBytes += pages.dataBytes(record);
-    if (records.leaseOf(record) !== NONE) ttls++;
+    if (records.ttlIdOf(record) !== NONE) ttls++;
     const page = records.pageOf(record);
     pageBytes.set(page, (pageBytes.get(page) ?? 0) + pages.itemBytes(record));
-    if (leases.has(records.leaseOf(record))) heaped++;
+    if (ttlTable.has(records.ttlIdOf(record))) heaped++;
   }
   for (const [page, found] of pages.liveBytes()) {
     equal(`live bytes of page ${page}`, found, pageBytes.get(page) ?? 0);
   }
   equal('entries', engine.entries, live.length);
-  equal('records', records.count, live.length + list.ghostCount);
+  equal('records', records.count, live.length + list.preImageCount);
   equal('charged entries', engine.capacity.entries, live.length);
   equal('bytes of keys and values', engine.capacity.dataBytes, dataBytes);
   equal('times to live', engine.capacity.ttls, ttls);
-  equal('TTLs in the heap', leases.size, heaped);
+  equal('TTLs in the heap', ttlTable.size, heaped);
   checkTags(engine, live);
   checkLocks(engine, live);
-  holds('the heap is ordered', leases.isOrdered());
+  holds('the heap is ordered', ttlTable.isOrdered());
   holds('the digest is the sum of the records', sum.equals(engine.sum));
   checkOrder(engine, live);
 }
@@ -85,7 +85,7 @@ function checkLocks(engine: Engine, live: readonly number[]): void {
   const held = live.filter((record) => locks.has(record));
   let dataBytes = 0;
   for (const record of held) {
-    holds('a lock has a TTL', records.leaseOf(record) !== NONE);
+    holds('a lock has a TTL', records.ttlIdOf(record) !== NONE);
     dataBytes += pages.dataBytes(record) + tags.bytesOfRecord(record);
   }
   equal('locks', locks.size, held.length);
@@ -143,22 +143,22 @@ function checkOrder({ order, pages }: Engine, live: readonly number[]): void {
 /** Returns the live records, coldest first, after checking the LRU list's links and order. */
 function liveRecords({ list, locks, records }: Engine): number[] {
   const live: number[] = [];
-  let ghosts = 0;
+  let preImages = 0;
   let before = NONE;
   for (let record = list.first(); record !== NONE; record = list.next(record)) {
     equal('links go both ways', records.word(record, Word.prev), before);
     const stamp = records.counter(record, Counter.stamp);
     if (before !== NONE) {
       const stampBefore = records.counter(before, Counter.stamp);
-      const isBehindGhost = records.sealOf(before) !== 0 && stamp === stampBefore;
-      holds('stamps ascend', stamp > stampBefore || isBehindGhost);
+      const followsPreImage = records.sealOf(before) !== 0 && stamp === stampBefore;
+      holds('stamps ascend', stamp > stampBefore || followsPreImage);
     }
     holds('no stamp exceeds the latest one', stamp <= list.moves);
     if (records.sealOf(record) === 0) live.push(record);
-    else ghosts++;
+    else preImages++;
     before = record;
   }
-  equal('pre-images', list.ghostCount, ghosts);
+  equal('pre-images', list.preImageCount, preImages);
   const evictable = live.find((record) => !locks.has(record));
   equal('the coldest is the first evictable record', list.coldest(), evictable ?? NONE);
   return live;
@@ -174,7 +174,7 @@ function checkLimits(capacity: Capacity, settings: Settings): void {
 }
 
 function checkRecord(engine: Engine, record: number, hashSeed: number): void {
-  const { leases, pages, records } = engine;
+  const { ttlTable, pages, records } = engine;
   const item = pages.itemOf(record);
   const name = `record ${record}`;
   const [revision, version, stamp] = [Counter.revision, Counter.version, Counter.stamp].map(
@@ -188,11 +188,11 @@ function checkRecord(engine: Engine, record: number, hashSeed: number): void {
   hash.bytes(item.bytes, item.valueStart, item.valueEnd);
   equal(`hash of ${name}`, records.word(record, Word.contentHigh), hash.high);
   equal(`hash of ${name}`, records.word(record, Word.contentLow), hash.low);
-  const lease = records.leaseOf(record);
-  if (lease === NONE) return;
-  holds(`${name} has a valid TTL`, leases.ttlMs(lease) > 0 && leases.expireAtMs(lease) > 0);
+  const ttlId = records.ttlIdOf(record);
+  if (ttlId === NONE) return;
+  holds(`${name} has a valid TTL`, ttlTable.ttlMs(ttlId) > 0 && ttlTable.expireAtMs(ttlId) > 0);
   const waits = stamp > engine.restart.walked && stamp <= engine.restart.boundary;
-  holds(`${name} is in the heap unless its TTL awaits a restart`, leases.has(lease) !== waits);
+  holds(`${name} is in the heap unless its TTL awaits a restart`, ttlTable.has(ttlId) !== waits);
 }
 
 /** `settings` is undefined if the table may still exceed limits that were lowered. */
@@ -228,7 +228,7 @@ function checkSession(table: SessionTable, session: Session, windowMax: number):
   holds(`session ${id} stays within its window`, batches.length <= windowMax);
   let bytes = SESSION_OVERHEAD_BYTES + session.ownerBytes;
   for (const batch of batches) {
-    equal(`response bytes of session ${id}`, batch.bytes, answerBytes(batch.answer));
+    equal(`response bytes of session ${id}`, batch.bytes, responseBytes(batch.answer));
     bytes += batch.bytes;
   }
   return bytes;
@@ -237,19 +237,19 @@ function checkSession(table: SessionTable, session: Session, windowMax: number):
 /** Returns the live nodes, coldest first, after checking the list's links and order. */
 function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
   const live: N[] = [];
-  let ghosts = 0;
+  let preImages = 0;
   let before: N | undefined;
   for (let node = list.first(); node !== undefined; node = node.next) {
     holds('links go both ways', node.prev === before);
     if (before !== undefined) {
-      const isClone = before.ghostOf !== 0 && node.stamp === before.stamp;
+      const isClone = before.preImageOf !== 0 && node.stamp === before.stamp;
       holds('stamps ascend', node.stamp > before.stamp || isClone);
     }
-    if (node.ghostOf === 0) live.push(node);
-    else ghosts++;
+    if (node.preImageOf === 0) live.push(node);
+    else preImages++;
     before = node;
   }
-  equal('pre-images', list.ghostCount, ghosts);
+  equal('pre-images', list.preImageCount, preImages);
   holds('no stamp exceeds the latest one', before === undefined || before.stamp <= list.moves);
   holds('the coldest is the first live node', list.coldest() === live[0]);
   return live;

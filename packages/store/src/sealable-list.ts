@@ -19,7 +19,7 @@ export interface Linked<N> {
   /** Strictly increasing from the cold end, except that a pre-image and its clone may be equal. */
   stamp: number;
   /** 0 for a live node; for a pre-image, the number of the snapshot it belongs to. */
-  ghostOf: number;
+  preImageOf: number;
 }
 
 export class SealableList<N extends Linked<N>> {
@@ -36,14 +36,14 @@ export class SealableList<N extends Linked<N>> {
   /** The next node of the scan, or of the sweep after `unseal`. */
   private scanCursor: N | undefined = undefined;
   private walkCursor: N | undefined = undefined;
-  private ghosts = 0;
+  private preImages = 0;
 
   constructor(moves: number) {
     this.moves = moves;
   }
 
-  get ghostCount(): number {
-    return this.ghosts;
+  get preImageCount(): number {
+    return this.preImages;
   }
 
   get isSealed(): boolean {
@@ -57,14 +57,14 @@ export class SealableList<N extends Linked<N>> {
   /** Returns the least recently used live node. */
   coldest(): N | undefined {
     let node = this.coldestCursor;
-    while (node !== undefined && node.ghostOf !== 0) node = node.next;
+    while (node !== undefined && node.preImageOf !== 0) node = node.next;
     this.coldestCursor = node;
     return node;
   }
 
   liveAfter(node: N): N | undefined {
     let { next } = node;
-    while (next !== undefined && next.ghostOf !== 0) next = next.next;
+    while (next !== undefined && next.preImageOf !== 0) next = next.next;
     return next;
   }
 
@@ -98,22 +98,22 @@ export class SealableList<N extends Linked<N>> {
   }
 
   /** Whether the snapshot in progress still needs the node, so it must be left as a pre-image. */
-  isPreImage(node: N): boolean {
+  needsPreImage(node: N): boolean {
     return this.sealing && node.stamp <= this.boundary && node.stamp > this.scanned;
   }
 
-  leaveGhost(node: N): void {
-    node.ghostOf = this.sealNumber;
-    this.ghosts++;
+  leavePreImage(node: N): void {
+    node.preImageOf = this.sealNumber;
+    this.preImages++;
   }
 
   /** Inserts a clone directly after its pre-image, with the same stamp. */
-  insertBehind(ghost: N, clone: N): void {
-    const { next } = ghost;
-    clone.stamp = ghost.stamp;
-    clone.prev = ghost;
+  insertAfter(preImage: N, clone: N): void {
+    const { next } = preImage;
+    clone.stamp = preImage.stamp;
+    clone.prev = preImage;
     clone.next = next;
-    ghost.next = clone;
+    preImage.next = clone;
     if (next === undefined) this.tail = clone;
     else next.prev = clone;
   }
@@ -131,7 +131,7 @@ export class SealableList<N extends Linked<N>> {
   /** Returns the walk's next live node with a stamp up to `stampMax`, or undefined. */
   nextWalk(stampMax: number): N | undefined {
     let node = this.walkCursor;
-    while (node !== undefined && node.ghostOf !== 0) node = node.next;
+    while (node !== undefined && node.preImageOf !== 0) node = node.next;
     const found = node !== undefined && node.stamp <= stampMax;
     this.walkCursor = found ? node?.next : node;
     return found ? node : undefined;
@@ -149,10 +149,10 @@ export class SealableList<N extends Linked<N>> {
   nextSealed(): N | undefined {
     let node = this.scanCursor;
     while (this.sealing && node !== undefined && node.stamp <= this.boundary) {
-      const { ghostOf, stamp, next } = node;
+      const { preImageOf, stamp, next } = node;
       this.scanCursor = next;
-      if (ghostOf !== 0) this.dropGhost(node);
-      if (stamp > this.scanned && (ghostOf === 0 || ghostOf === this.sealNumber)) {
+      if (preImageOf !== 0) this.dropPreImage(node);
+      if (stamp > this.scanned && (preImageOf === 0 || preImageOf === this.sealNumber)) {
         this.scanned = stamp;
         return node;
       }
@@ -171,17 +171,17 @@ export class SealableList<N extends Linked<N>> {
   sweep(visitsMax: number): void {
     if (this.sealing || this.scanCursor === undefined) return;
     let node: N | undefined = this.scanCursor;
-    for (let visits = 0; visits < visitsMax && node !== undefined && this.ghosts > 0; visits++) {
+    for (let visits = 0; visits < visitsMax && node !== undefined && this.preImages > 0; visits++) {
       const next: N | undefined = node.next;
-      if (node.ghostOf !== 0) this.dropGhost(node);
+      if (node.preImageOf !== 0) this.dropPreImage(node);
       node = next;
     }
-    this.scanCursor = this.ghosts > 0 ? node : undefined;
+    this.scanCursor = this.preImages > 0 ? node : undefined;
   }
 
-  private dropGhost(node: N): void {
+  private dropPreImage(node: N): void {
     this.unlink(node);
-    this.ghosts--;
+    this.preImages--;
   }
 
   private link(node: N): void {

@@ -115,8 +115,8 @@ export class Store implements StateMachine {
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
     if (header.restartLeases) engine.restartLeases();
     engine.maintain();
-    engine.expirePortion(EXPIRE_PER_ENTRY_MAX);
-    engine.shrinkPortion(EVICTIONS_PER_ENTRY_MAX);
+    engine.expireBatch(EXPIRE_PER_ENTRY_MAX);
+    engine.shrinkBatch(EVICTIONS_PER_ENTRY_MAX);
     this.sessions.trim(engine.nowMs);
     useAll(engine, header.recencyHints);
     const { command } = header;
@@ -173,7 +173,7 @@ export class Store implements StateMachine {
   }
 
   needsClock(): boolean {
-    return this.engine.hasLeases || this.sessions.size > 0;
+    return this.engine.hasTtls || this.sessions.size > 0;
   }
 
   session(id: number): SessionPosition | undefined {
@@ -330,7 +330,7 @@ export class Store implements StateMachine {
     sum.add(this.settingsTable.hash);
     sum.add(this.accessTable.hash);
     sum.add(this.hashOfNodes);
-    if (!this.slots.isAsFounded) sum.add(this.slots.hash());
+    if (!this.slots.isInitial) sum.add(this.slots.hash());
     return sum;
   }
 

@@ -49,10 +49,10 @@ function isCount(value: Count | undefined): boolean {
  */
 export function isWide(step: IncrementInput): boolean {
   const { by = 0, initial = 0, max = 0, min = 0 } = step;
-  return isBeyond(by) || isBeyond(initial) || isBeyond(max) || isBeyond(min);
+  return isUnsafe(by) || isUnsafe(initial) || isUnsafe(max) || isUnsafe(min);
 }
 
-function isBeyond(value: Count): boolean {
+function isUnsafe(value: Count): boolean {
   return value > INTEGER_MAX || value < -INTEGER_MAX;
 }
 
@@ -86,11 +86,11 @@ export function encodeStep(step: IncrementInput): Uint8Array {
  * arguments. Returns undefined otherwise.
  */
 export function decodeStep(bytes: Uint8Array): Step | undefined {
-  const stated = readIfStep(bytes);
-  if (stated === undefined || stepError(stated) !== undefined) return undefined;
-  if (!isSame(encodeStep(stated), bytes)) return undefined;
-  const { by = 1, initial = 0, renewTtl = false } = stated;
-  return { by, initial, min: minOf(stated), max: maxOf(stated), renewTtl };
+  const input = readIfStep(bytes);
+  if (input === undefined || stepError(input) !== undefined) return undefined;
+  if (!isSame(encodeStep(input), bytes)) return undefined;
+  const { by = 1, initial = 0, renewTtl = false } = input;
+  return { by, initial, min: minOf(input), max: maxOf(input), renewTtl };
 }
 
 function readIfStep(bytes: Uint8Array): IncrementInput | undefined {
@@ -104,15 +104,15 @@ function readIfStep(bytes: Uint8Array): IncrementInput | undefined {
 
 /** Reads arguments from a client, accepting any valid protobuf encoding. */
 export function readStep(bytes: Uint8Array): IncrementInput {
-  const stated: { -readonly [Field in keyof IncrementInput]: IncrementInput[Field] } = {};
+  const input: { -readonly [Field in keyof IncrementInput]: IncrementInput[Field] } = {};
   const reader = new WireReader(bytes);
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const name = tag % 8 === 0 ? numbers[(tag >>> 3) - 1] : undefined;
-    if (name !== undefined) stated[name] = reader.int64();
-    else if (tag === 8 * RENEW_TTL) stated.renewTtl = reader.bool();
+    if (name !== undefined) input[name] = reader.int64();
+    else if (tag === 8 * RENEW_TTL) input.renewTtl = reader.bool();
     else reader.skip(tag);
   }
-  return stated;
+  return input;
 }
 
 /** Parses a stored value as a decimal int64. Returns undefined if it is not one. */

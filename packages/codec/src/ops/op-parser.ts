@@ -90,12 +90,12 @@ export class OpParser implements Cursor {
 
   /** Returns the op, or undefined after setting `refusal`. Leaves `pos` unspecified. */
   parse(start: number, end: number): DecodedOp | undefined {
-    if (start === end) return this.#refuse('the op is empty');
+    if (start === end) return this.#reject('the op is empty');
     const layout = layouts[this.bytes[start]!];
     this.pos = start + 1;
     const length = readLength(this, end);
-    if (length < 0) return this.#refuse('the op is cut off');
-    if (this.pos + length !== end) return this.#refuse('the op has more than one field');
+    if (length < 0) return this.#reject('the op is cut off');
+    if (this.pos + length !== end) return this.#reject('the op has more than one field');
     if (layout === undefined) {
       this.#failUnknown('this op');
       return undefined;
@@ -146,10 +146,10 @@ export class OpParser implements Cursor {
         return this.#readTags(op, end);
       case 'ttlMs':
         op.ttlMs = readVarint(this, end);
-        return op.ttlMs >= 1 || this.#failNoInteger(field);
+        return op.ttlMs >= 1 || this.#failNotInteger(field);
       case 'ifRevision':
         op.ifRevision = readVarint(this, end);
-        return op.ifRevision >= 1 || this.#failNoInteger(field);
+        return op.ifRevision >= 1 || this.#failNotInteger(field);
       case 'keepTtl':
       case 'noTtl':
       case 'ifAbsent':
@@ -207,7 +207,7 @@ export class OpParser implements Cursor {
     return true;
   }
 
-  #refuse(message: string): undefined {
+  #reject(message: string): undefined {
     this.refusal = { code: Code.INVALID_ARGUMENT, message };
     return undefined;
   }
@@ -217,7 +217,7 @@ export class OpParser implements Cursor {
     return false;
   }
 
-  #failNoInteger(field: OpField): false {
+  #failNotInteger(field: OpField): false {
     return this.#fail(`${opFields[field].name} must be an integer from 1 to ${INTEGER_MAX}`);
   }
 

@@ -15,7 +15,7 @@ const onlyValue: readonly OpField[] = ['value'];
 const none: readonly OpField[] = [];
 
 /** Whether the op sets any field except key and value. Most do not and skip the per-field loop. */
-function statesOptions(op: Op): boolean {
+function hasOptions(op: Op): boolean {
   if (op.ttlMs !== 0 || op.ifRevision !== 0 || op.tags.length > 0 || op.lock) return true;
   return op.keepTtl || op.noTtl || op.ifAbsent || op.ifPresent || op.returnPrevious || op.clearing;
 }
@@ -121,7 +121,7 @@ export class OpsEncoder {
   #tryAdd(op: Op, keyBytes: number): boolean | undefined {
     const { key } = op;
     const rule = opRule(op.kind);
-    const takes = statesOptions(op) ? rule.takes : rule.takes[0] === 'value' ? onlyValue : none;
+    const takes = hasOptions(op) ? rule.takes : rule.takes[0] === 'value' ? onlyValue : none;
     const request = requestBytes(op, takes, keyBytes);
     const size = 1 + varintBytes(request) + request;
     const needed = this.#pos + varintBytes(size) + size;

@@ -211,7 +211,7 @@ export function formatOf(op: Op): number {
   const { takes, format = 1 } = opRules[op.kind] as OpRule;
   return takes.reduce((oldest, field) => {
     const { format: since = 1 } = opFields[field];
-    return since > oldest && isStated(op, field) ? since : oldest;
+    return since > oldest && isSet(op, field) ? since : oldest;
   }, format);
 }
 
@@ -226,11 +226,11 @@ export function conflictIn(op: Op): string | undefined {
     return 'if_absent, if_present and if_revision are mutually exclusive';
   }
   if (op.lock && ttlMs === 0) return 'lock needs ttl_ms';
-  const statesTtl = ttlMs > 0 || keepTtl || noTtl;
-  return !statesTtl && opRule(kind).needsTtl ? `${kind} needs ttl_ms or no_ttl` : undefined;
+  const specifiesTtl = ttlMs > 0 || keepTtl || noTtl;
+  return !specifiesTtl && opRule(kind).needsTtl ? `${kind} needs ttl_ms or no_ttl` : undefined;
 }
 
-function isStated(op: Op, field: OpField): boolean {
+function isSet(op: Op, field: OpField): boolean {
   return field === 'value' || field === 'tags' ? op[field].length > 0 : Boolean(op[field]);
 }
 

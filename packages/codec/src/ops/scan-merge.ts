@@ -27,7 +27,7 @@ export function mergeScanPages(pages: readonly ScanPage[], limit: number): ScanP
   }
   const last = keys.at(-1);
   const isInside = cursor !== undefined && last?.isFolder && startsWith(cursor, last.key);
-  return { keys, cursor: isInside ? behind(last.key) : cursor };
+  return { keys, cursor: isInside ? prefixEnd(last.key) : cursor };
 }
 
 /** Compares byte strings lexicographically, like `memcmp`. */
@@ -49,12 +49,12 @@ function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
 }
 
 /** Returns the smallest string above all strings with this prefix, or undefined if none exists. */
-function behind(prefix: Uint8Array): Uint8Array | undefined {
+function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   const points = Array.from(protobuf.util.utf8.read(prefix, 0, prefix.length));
   for (let last = points.pop(); last !== undefined; last = points.pop()) {
     const point = last.codePointAt(0)!;
     if (point === LAST_POINT) continue;
-    const next = point === LAST_BEFORE_SURROGATES ? FIRST_BEHIND_SURROGATES : point + 1;
+    const next = point === LAST_BEFORE_SURROGATES ? FIRST_AFTER_SURROGATES : point + 1;
     const text = points.join('') + String.fromCodePoint(next);
     const bytes = new Uint8Array(utf8Bytes(text));
     writeUtf8(text, bytes, 0);
@@ -65,4 +65,4 @@ function behind(prefix: Uint8Array): Uint8Array | undefined {
 
 const LAST_POINT = 0x10ffff;
 const LAST_BEFORE_SURROGATES = 0xd7ff;
-const FIRST_BEHIND_SURROGATES = 0xe000;
+const FIRST_AFTER_SURROGATES = 0xe000;

@@ -21,22 +21,22 @@ import type { WireWriter } from '../wire/wire-writer.js';
 const RESPONSE_BASE_BYTES_MAX = 64;
 const EXCEPTION_BASE_BYTES_MAX = 80;
 
-export function writeResponseBytesMax(answer: WriteAnswer): number {
-  let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(answer.message);
-  for (const { message, previous, result } of answer.exceptions) {
+export function writeResponseBytesMax(response: WriteAnswer): number {
+  let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(response.message);
+  for (const { message, previous, result } of response.exceptions) {
     const payloadBytes = (previous?.value.length ?? 0) + (result?.length ?? 0);
     bytes += EXCEPTION_BASE_BYTES_MAX + utf8Bytes(message) + payloadBytes;
   }
   return bytes;
 }
 
-export function writeWriteAnswer(writer: WireWriter, answer: WriteAnswer): void {
-  writer.uint(1, answer.transmission);
-  writer.uint(2, answer.code);
-  writer.uint(3, answer.outcome);
-  writer.string(4, answer.message);
-  writer.uint(5, answer.firstRevision);
-  for (const exception of answer.exceptions) writeException(writer, 6, exception);
+export function writeWriteAnswer(writer: WireWriter, response: WriteAnswer): void {
+  writer.uint(1, response.transmission);
+  writer.uint(2, response.code);
+  writer.uint(3, response.outcome);
+  writer.string(4, response.message);
+  writer.uint(5, response.firstRevision);
+  for (const exception of response.exceptions) writeException(writer, 6, exception);
 }
 
 /** Writes a per-op result. Snapshots use the same encoding for cached responses. */
@@ -127,8 +127,8 @@ export function telling(
   }: { readonly [Name in keyof OpPayload]: OpPayload[Name] | undefined },
 ): OpException {
   if (counted === undefined && previous === undefined && result === undefined) return exception;
-  const told = { ...(counted && { counted }), ...(previous && { previous }) };
-  return { ...exception, ...told, ...(result && { result }) };
+  const payload = { ...(counted && { counted }), ...(previous && { previous }) };
+  return { ...exception, ...payload, ...(result && { result }) };
 }
 
 /**
@@ -149,19 +149,19 @@ function resultBytes(result: ReadResult): number {
 
 const RESULT_FRAMING_BYTES_MAX = 6;
 
-export function readAnswerBytesMax(answer: ReadAnswer): number {
-  let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(answer.message);
-  for (const result of answer.results) bytes += RESULT_FRAMING_BYTES_MAX + resultBytes(result);
+export function readAnswerBytesMax(response: ReadAnswer): number {
+  let bytes = RESPONSE_BASE_BYTES_MAX + utf8Bytes(response.message);
+  for (const result of response.results) bytes += RESULT_FRAMING_BYTES_MAX + resultBytes(result);
   return bytes;
 }
 
-export function writeReadAnswer(writer: WireWriter, answer: ReadAnswer): void {
-  writer.uint(1, answer.transmission);
-  writer.uint(2, answer.code);
-  writer.string(3, answer.message);
-  writer.uint(4, answer.revision);
-  writer.uint(5, answer.ageMs);
-  for (const result of answer.results) writeResult(writer, result);
+export function writeReadAnswer(writer: WireWriter, response: ReadAnswer): void {
+  writer.uint(1, response.transmission);
+  writer.uint(2, response.code);
+  writer.string(3, response.message);
+  writer.uint(4, response.revision);
+  writer.uint(5, response.ageMs);
+  for (const result of response.results) writeResult(writer, result);
 }
 
 function writeResult(writer: WireWriter, result: ReadResult): void {
@@ -222,11 +222,11 @@ function readResult(reader: WireReader, count: number): ReadResult {
   return { found, value, revision, version, ttlMs, code, message };
 }
 
-export function writeSessionAnswer(writer: WireWriter, answer: SessionAnswer): void {
-  writer.uint(1, answer.transmission);
-  writer.uint(2, answer.code);
-  writer.string(3, answer.message);
-  writer.uint(4, answer.session);
+export function writeSessionAnswer(writer: WireWriter, response: SessionAnswer): void {
+  writer.uint(1, response.transmission);
+  writer.uint(2, response.code);
+  writer.string(3, response.message);
+  writer.uint(4, response.session);
 }
 
 export function readSessionAnswer(reader: WireReader): SessionAnswer {

@@ -20,9 +20,9 @@ export function slotBudget(settings: Settings, groupCount: number, slots: number
 
 /** Returns the most slots that any one node hosts. `groupCount` is the count at bootstrap. */
 export function slotsPerNode(settings: Settings, groupCount: number): number {
-  const founded = keyGroupCount(groupCount);
-  const groups = settings.groupsPerNode || founded;
-  return settings.slotsPerNode || Math.ceil((SLOT_COUNT * groups) / founded);
+  const initialShards = keyGroupCount(groupCount);
+  const groups = settings.groupsPerNode || initialShards;
+  return settings.slotsPerNode || Math.ceil((SLOT_COUNT * groups) / initialShards);
 }
 
 function partOf(settings: Settings, share: (total: number) => number): Settings {

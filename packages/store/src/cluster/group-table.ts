@@ -22,7 +22,7 @@ export class GroupTable {
     this.state = { count: groupCount, slots, later: [], split: undefined };
   }
 
-  get isAsFounded(): boolean {
+  get isInitial(): boolean {
     return this.state.count === this.#initialCount;
   }
 
@@ -33,21 +33,21 @@ export class GroupTable {
     nodes: readonly NodeRecord[],
   ): readonly PlacedReplica[] | CommandResponse {
     const { count, later, slots, split } = this.state;
-    if (split !== undefined) return refused(`group ${split.group} is still being split`);
+    if (split !== undefined) return rejected(`group ${split.group} is still being split`);
     const first = slots.indexOf(group);
     const end = slots.lastIndexOf(group) + 1;
     if (into < 2 || end - first < into) {
-      return refused(`group ${group} has ${end - first} slots, not enough for ${into} groups`);
+      return rejected(`group ${group} has ${end - first} slots, not enough for ${into} groups`);
     }
     const isThere = (uid: string): boolean =>
       nodes.some(({ leaving, nodeUid }) => nodeUid === uid && !leaving);
     if (nodeUids.length === 0 || !nodeUids.every(isThere)) {
-      return refused('a node chosen for a new group is not a member or is leaving');
+      return rejected('a node chosen for a new group is not a member or is leaving');
     }
     // When group 0 splits it keeps no slots and becomes a pure metadata group.
     const kept = group === 0 ? 0 : 1;
     if (count + into - kept > GROUPS_MAX) {
-      return refused(`there would be more than ${GROUPS_MAX} groups`);
+      return rejected(`there would be more than ${GROUPS_MAX} groups`);
     }
     const edge = (part: number): number => first + Math.floor(((end - first) * part) / into);
     const parts = Array.from({ length: into - kept }, (_, at): SlotPart => {
@@ -70,7 +70,7 @@ export class GroupTable {
 
   end(group: number): CommandResponse {
     const { slots, split } = this.state;
-    if (split?.group !== group) return refused(`group ${group} is not being split`);
+    if (split?.group !== group) return rejected(`group ${group} is not being split`);
     const map = slots.slice();
     for (const part of split.parts) map.fill(part.group, part.first, part.end);
     this.state = { ...this.state, slots: map, split: undefined };
@@ -78,7 +78,7 @@ export class GroupTable {
   }
 
   addTo(hash: Hash64): void {
-    if (this.isAsFounded) return;
+    if (this.isInitial) return;
     const { count, later, slots, split } = this.state;
     hash.word(count);
     for (const number of packSlots(slots)) hash.word(number);
@@ -93,6 +93,6 @@ export class GroupTable {
   }
 }
 
-function refused(message: string): CommandResponse {
+function rejected(message: string): CommandResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }

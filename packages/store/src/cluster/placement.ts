@@ -53,9 +53,9 @@ export class PlacementTable {
     { groups, records: nodes }: Cluster,
   ): CommandResponse {
     const { count, later } = groups.state;
-    if (group < 1 || group >= count) return refused(`there is no shard ${group}`);
+    if (group < 1 || group >= count) return rejected(`there is no shard ${group}`);
     if (nodeUid === '' && leaves === 0)
-      return refused('the command neither adds nor removes a replica');
+      return rejected('the command neither adds nor removes a replica');
     const inGroup = this.replicas.filter((one) => one.group === group);
     const leaving = inGroup.find((one) => one.replicaId === leaves);
     if (leaves !== 0 && leaving === undefined) return unknownReplica(group, leaves);
@@ -67,9 +67,9 @@ export class PlacementTable {
     const node = nodes.find((one) => one.nodeUid === nodeUid);
     if (node === undefined)
       return { code: Code.NOT_FOUND, message: `no node has the uid ${nodeUid}` };
-    if (node.leaving) return refused(`node ${node.nodeId} is leaving`);
+    if (node.leaving) return rejected(`node ${node.nodeId} is leaving`);
     if (inGroup.some((one) => one.nodeUid === nodeUid)) {
-      return refused(`node ${node.nodeId} already has a replica of group ${group}`);
+      return rejected(`node ${node.nodeId} already has a replica of group ${group}`);
     }
     // Never reuse a replica id. Initial members have ids 1 to n, and a group created by a split has
     // ids counting up from the split's log index, so `index` may still be taken.
@@ -87,13 +87,13 @@ export class PlacementTable {
   private drop({ group, replicaId }: DropReplica): CommandResponse {
     const known = this.replicas.find((one) => one.group === group && one.replicaId === replicaId);
     if (known === undefined) return unknownReplica(group, replicaId);
-    if (!known.leaving) return refused(`replica ${replicaId} of group ${group} is not leaving`);
+    if (!known.leaving) return rejected(`replica ${replicaId} of group ${group} is not leaving`);
     this.replicas = this.replicas.filter((one) => one !== known);
     return commandDone;
   }
 }
 
-function refused(message: string): CommandResponse {
+function rejected(message: string): CommandResponse {
   return { code: Code.INVALID_ARGUMENT, message };
 }
 

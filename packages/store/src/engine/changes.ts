@@ -38,7 +38,7 @@ export class Changes {
     if (wanted === 'nothing') return;
     const { bytes, valueEnd, valueStart } = write;
     const version = old === NONE ? 0 : this.engine.records.counter(old, Counter.version);
-    this.tell('set', write, ordinal, old, wanted === 'withPrevious', {
+    this.emit('set', write, ordinal, old, wanted === 'withPrevious', {
       value: copyOf(bytes, valueStart, valueEnd),
       version: version + 1,
       ttlMs: ttlMs === 0 ? undefined : ttlMs,
@@ -53,7 +53,7 @@ export class Changes {
     if (kind !== 'delete' && this.engine.isForeign?.(key)) this.lostCopies.removed(key);
     const wanted = this.wants(key);
     if (wanted === 'nothing') return;
-    this.tell(kind, key, ordinal, record, wanted === 'withPrevious', noValue);
+    this.emit(kind, key, ordinal, record, wanted === 'withPrevious', noValue);
   }
 
   /** Changes to keys in slots that another group owns are not reported. */
@@ -61,7 +61,7 @@ export class Changes {
     return this.engine.isForeign?.(key) ? 'nothing' : this.observer.wants(key);
   }
 
-  private tell(
+  private emit(
     kind: ChangeKind,
     { bytes, keyEnd, keyStart }: KeySpan,
     ordinal: number,

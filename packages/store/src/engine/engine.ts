@@ -14,7 +14,7 @@ import { recordBytes } from '../record-bytes.js';
 import type { KeyWatcher } from '../slots/types.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
-import { Leases } from './expiries.js';
+import { TtlTable } from './expiries.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
@@ -41,7 +41,7 @@ export class Engine {
   readonly capacity: Capacity;
   readonly records: Records = new Records();
   readonly pages: Pages = new Pages(this.records);
-  readonly leases: Leases = new Leases(this.records, this.pages);
+  readonly ttlTable: TtlTable = new TtlTable(this.records, this.pages);
   readonly tags: Tags;
   readonly locks: Locks;
   readonly digests: RecordDigests;
@@ -56,7 +56,7 @@ export class Engine {
   private readonly victims: Victims;
   private readonly hash: Hash64 = new Hash64();
   /** True during a transaction, whose changes share one revision. */
-  private isOne = false;
+  private inTransaction = false;
   walk: KeyWatcher | undefined = undefined;
   /** Whether another group owns the key's slot. Undefined until the cluster is split. */
   isForeign: ((key: KeySpan) => boolean) | undefined = undefined;
@@ -67,9 +67,9 @@ export class Engine {
     this.capacity = new Capacity(settings);
     this.tags = new Tags(this.records, this.capacity);
     this.locks = new Locks(this.capacity);
-    this.digests = new RecordDigests(this.records, this.leases, this.tags, this.locks);
-    this.list = new RecencyList(this.records, this.leases, this.tags, this.locks);
-    this.restart = new TtlRestart(this.records, this.leases, this.list, this.digests);
+    this.digests = new RecordDigests(this.records, this.ttlTable, this.tags, this.locks);
+    this.list = new RecencyList(this.records, this.ttlTable, this.tags, this.locks);
+    this.restart = new TtlRestart(this.records, this.ttlTable, this.list, this.digests);
     this.hashes = new KeyHashes(seed);
     this.prefetch = new Prefetch(this.hashes, this.index, this.records, this.pages);
     this.victims = new Victims(this.hashes, this.index, this.records, this.pages);
@@ -83,8 +83,8 @@ export class Engine {
     return this.digests.sum;
   }
 
-  get hasLeases(): boolean {
-    return this.leases.size > 0 || this.restart.isUnderWay;
+  get hasTtls(): boolean {
+    return this.ttlTable.size > 0 || this.restart.isInProgress;
   }
 
   /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */
@@ -96,7 +96,7 @@ export class Engine {
   isExpired(record: number, atMs: number): boolean {
     if (this.records.arePlain) return false;
     if (this.tags.isInvalid(record)) return true;
-    if (this.records.leaseOf(record) === NONE) return false;
+    if (this.records.ttlIdOf(record) === NONE) return false;
     return this.expiryOf(record) <= atMs;
   }
 
@@ -114,8 +114,8 @@ export class Engine {
   /** Returns the current time while incremental work is pending, as only new entries advance it. */
   nextExpiryMs(): number {
     const isShrinking = this.capacity.isShrinking || this.tags.areInvalid;
-    if (this.restart.isUnderWay || isShrinking) return this.nowMs;
-    const first = this.leases.first();
+    if (this.restart.isInProgress || isShrinking) return this.nowMs;
+    const first = this.ttlTable.first();
     return first === NONE ? Number.POSITIVE_INFINITY : this.expiryOf(first);
   }
 
@@ -132,7 +132,7 @@ export class Engine {
     const isAdmitted = capacity.isEvicting
       ? write.lock || capacity.keeps(countedBytes, hasTtl)
       : capacity.admits(countedBytes, hasTtl, old === NONE ? 0 : this.bytesOf(old));
-    if (!isAdmitted && !this.isOne) return Code.RESOURCE_EXHAUSTED;
+    if (!isAdmitted && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     if (isDue) {
       this.expire(old);
@@ -190,7 +190,7 @@ export class Engine {
       ttlMs === 0 ||
       this.locks.has(record) ||
       this.capacity.keeps(this.pages.dataBytes(record), true);
-    if (!isKept && !this.isOne) return Code.RESOURCE_EXHAUSTED;
+    if (!isKept && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     this.renew(record, ttlMs);
     this.makeRoom();
@@ -201,26 +201,26 @@ export class Engine {
    * Runs `change` atomically under one revision and evicts afterwards. The caller has checked that
    * the writes fit.
    */
-  asOne(change: () => void): void {
+  atomically(change: () => void): void {
     this.revision++;
-    this.isOne = true;
+    this.inTransaction = true;
     change();
-    this.isOne = false;
+    this.inTransaction = false;
     this.makeRoom();
   }
 
   /** Returns the next logically deleted record to reclaim, earliest expiry first, or NONE. */
-  private nextGone(): number {
-    const record = this.leases.first();
+  private nextExpired(): number {
+    const record = this.ttlTable.first();
     if (record !== NONE && this.expiryOf(record) <= this.nowMs) return record;
     return this.tags.areInvalid ? this.tags.nextInvalid() : NONE;
   }
 
   /** Removes up to `recordsMax` expired records in order, all under one new revision. */
-  expirePortion(recordsMax: number): void {
+  expireBatch(recordsMax: number): void {
     let removed = 0;
     for (; removed < recordsMax; removed++) {
-      const record = this.nextGone();
+      const record = this.nextExpired();
       if (record === NONE) break;
       if (removed === 0) this.revision++;
       this.expire(record);
@@ -231,7 +231,7 @@ export class Engine {
    * Called once per log entry, before its ops. Evicts up to `recordsMax` records towards a lowered
    * limit, under one new revision, so that no single entry or op has unbounded work.
    */
-  shrinkPortion(recordsMax: number): void {
+  shrinkBatch(recordsMax: number): void {
     let removed = 0;
     for (; removed < recordsMax && this.capacity.isShrinking; removed++) {
       if (removed === 0) this.revision++;
@@ -263,26 +263,26 @@ export class Engine {
       this.restartLocks();
       return;
     }
-    if (!this.hasLeases) return;
+    if (!this.hasTtls) return;
     if (this.walk !== undefined) this.walk.isBroken = true;
     this.restart.begin(this.nowMs);
   }
 
   private restartLocks(): void {
-    const { leases, records } = this;
+    const { ttlTable, records } = this;
     const stampOf = (record: number): number => records.counter(record, Counter.stamp);
     const locks = this.locks.records().filter((record) => !this.tags.isInvalid(record));
     // In recency order, which unlike record numbers is the same on every replica.
     for (const record of locks.sort((a, b) => stampOf(a) - stampOf(b))) {
-      this.renew(record, leases.ttlMs(records.leaseOf(record)));
+      this.renew(record, ttlTable.ttlMs(records.ttlIdOf(record)));
     }
   }
 
   /** Incremental housekeeping, of which every log entry does a bounded amount. */
   maintain(): void {
-    if (this.restart.isUnderWay) this.restart.walk();
+    if (this.restart.isInProgress) this.restart.walk();
     this.list.sweep(PRE_IMAGES_PER_ENTRY_MAX);
-    if (this.isHolding && !this.list.isSealed && this.list.ghostCount === 0) {
+    if (this.isHolding && !this.list.isSealed && this.list.preImageCount === 0) {
       this.isHolding = false;
       this.pages.unhold();
     }
@@ -307,7 +307,7 @@ export class Engine {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = restored;
     const keyHash = this.hashes.of(restored);
     if (this.index.find(keyHash, bytes, keyStart, keyEnd) !== NONE) return false;
-    const { records, leases } = this;
+    const { records, ttlTable } = this;
     const record = records.create();
     records.setCounter(record, Counter.version, restored.version - 1);
     if (!this.list.appendRestored(record, restored.stamp)) return false;
@@ -317,9 +317,9 @@ export class Engine {
     const dataBytes = keyEnd - keyStart + valueEnd - valueStart;
     this.capacity.add(dataBytes, restored.expireAtMs !== 0);
     if (restored.expireAtMs !== 0) {
-      const lease = leases.create(record, restored.ttlMs, restored.expireAtMs);
-      records.setLease(record, lease);
-      if (!this.restart.awaits(record)) leases.put(lease);
+      const ttlId = ttlTable.create(record, restored.ttlMs, restored.expireAtMs);
+      records.setTtlId(record, ttlId);
+      if (!this.restart.awaits(record)) ttlTable.put(ttlId);
     }
     if (this.restart.awaits(record)) this.list.continueWalk(record);
     this.tags.replace(record, restored.tags);
@@ -339,24 +339,24 @@ export class Engine {
       this.discount(record);
       // A lock that never expired would use the quota permanently.
       if (ttlMs === 0) this.locks.remove(record);
-      this.lease(record, ttlMs, 0);
+      this.setTtl(record, ttlMs, 0);
       this.capacity.add(this.pages.dataBytes(record), ttlMs > 0);
     } else if (awaited) this.restart.settle(record);
     this.digests.add(record);
   }
 
   private beginChange(): void {
-    if (!this.isOne) this.revision++;
+    if (!this.inTransaction) this.revision++;
   }
 
   private makeRoom(): void {
-    while (!this.isOne && this.capacity.isExceeded) this.evictOne();
+    while (!this.inTransaction && this.capacity.isExceeded) this.evictOne();
   }
 
   private overwrite(record: number, write: Write): void {
-    const lease = this.records.leaseOf(record);
-    const isKept = write.keepTtl && lease !== NONE;
-    const ttlMs = isKept ? this.leases.ttlMs(lease) : write.keepTtl ? 0 : this.ttlOf(write);
+    const ttlId = this.records.ttlIdOf(record);
+    const isKept = write.keepTtl && ttlId !== NONE;
+    const ttlMs = isKept ? this.ttlTable.ttlMs(ttlId) : write.keepTtl ? 0 : this.ttlOf(write);
     const keptExpireAtMs = isKept ? this.expiryOf(record) : 0;
     this.digests.subtract(record);
     this.discount(record);
@@ -383,7 +383,7 @@ export class Engine {
   }
 
   private hasTtl(record: number): boolean {
-    return this.records.leaseOf(record) !== NONE;
+    return this.records.ttlIdOf(record) !== NONE;
   }
 
   /** Returns the TTL of a write without `keepTtl`: its own or the default. 0 means no expiry. */
@@ -401,7 +401,7 @@ export class Engine {
     this.list.append(record);
     if (!this.records.arePlain || ttlMs > 0 || write.tags?.length !== 0) {
       this.tags.replace(record, write.tags);
-      this.lease(record, ttlMs, keptExpireAtMs);
+      this.setTtl(record, ttlMs, keptExpireAtMs);
       if (write.lock) this.addLock(record, this.session);
     }
     this.digests.add(record);
@@ -412,23 +412,23 @@ export class Engine {
   }
 
   /** Sets or removes the record's TTL, which counts from now unless `keptExpireAtMs` is set. */
-  private lease(record: number, ttlMs: number, keptExpireAtMs: number): void {
-    const { leases, records } = this;
+  private setTtl(record: number, ttlMs: number, keptExpireAtMs: number): void {
+    const { ttlTable, records } = this;
     const expireAtMs = ttlMs === 0 ? 0 : keptExpireAtMs || later(this.nowMs, ttlMs);
-    let lease = records.leaseOf(record);
+    let ttlId = records.ttlIdOf(record);
     if (expireAtMs === 0) {
-      if (lease === NONE) return;
-      leases.release(lease);
-      records.setLease(record, NONE);
+      if (ttlId === NONE) return;
+      ttlTable.release(ttlId);
+      records.setTtlId(record, NONE);
       return;
     }
-    if (lease === NONE) {
-      lease = leases.create(record, ttlMs, expireAtMs);
-      records.setLease(record, lease);
+    if (ttlId === NONE) {
+      ttlId = ttlTable.create(record, ttlMs, expireAtMs);
+      records.setTtlId(record, ttlId);
     } else {
-      leases.change(lease, ttlMs, expireAtMs);
+      ttlTable.change(ttlId, ttlMs, expireAtMs);
     }
-    leases.put(lease);
+    ttlTable.put(ttlId);
   }
 
   /**
@@ -438,7 +438,7 @@ export class Engine {
    * limit of a log entry also bounds this work.
    */
   private evictOne(): void {
-    const gone = this.nextGone();
+    const gone = this.nextExpired();
     if (gone !== NONE) {
       this.expire(gone);
       return;
@@ -467,11 +467,11 @@ export class Engine {
     this.index.remove(keyHash, record);
     this.list.detach(record);
     const { arePlain } = this.records;
-    const lease = arePlain ? NONE : this.records.leaseOf(record);
-    if (lease !== NONE) this.leases.release(lease);
-    if (lease !== NONE) this.locks.remove(record);
+    const ttlId = arePlain ? NONE : this.records.ttlIdOf(record);
+    if (ttlId !== NONE) this.ttlTable.release(ttlId);
+    if (ttlId !== NONE) this.locks.remove(record);
     if (!arePlain) this.tags.release(record);
-    this.capacity.remove(this.pages.release(record), lease !== NONE);
+    this.capacity.remove(this.pages.release(record), ttlId !== NONE);
     this.records.release(record);
   }
 

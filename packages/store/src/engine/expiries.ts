@@ -11,7 +11,7 @@ const CHUNK_BITS = 13;
 const CHUNK_MASK: number = (1 << CHUNK_BITS) - 1;
 const CHILDREN = 4;
 
-export class Leases {
+export class TtlTable {
   private readonly records: Records;
   private readonly pages: Pages;
   private readonly ttls: Float64Array[] = [];
@@ -37,42 +37,42 @@ export class Leases {
 
   /** Allocates a TTL and returns its id, without adding it to the heap. */
   create(record: number, ttlMs: number, expireAtMs: number): number {
-    let lease = this.released;
-    if (lease === NONE) lease = this.owners.length;
-    else this.released = this.owners.get(lease);
-    const chunk = lease >>> CHUNK_BITS;
+    let ttlId = this.released;
+    if (ttlId === NONE) ttlId = this.owners.length;
+    else this.released = this.owners.get(ttlId);
+    const chunk = ttlId >>> CHUNK_BITS;
     if (chunk === this.ttls.length) {
       this.ttls.push(new Float64Array(CHUNK_MASK + 1));
       this.expiries.push(new Float64Array(CHUNK_MASK + 1));
     }
-    this.owners.set(lease, record);
-    this.places.set(lease, -1);
-    this.change(lease, ttlMs, expireAtMs);
-    return lease;
+    this.owners.set(ttlId, record);
+    this.places.set(ttlId, -1);
+    this.change(ttlId, ttlMs, expireAtMs);
+    return ttlId;
   }
 
   /** Copies a TTL for a pre-image. The copy stays outside the heap. */
-  copy(lease: number, ghost: number): number {
-    return this.create(ghost, this.ttlMs(lease), this.expireAtMs(lease));
+  copy(ttlId: number, preImage: number): number {
+    return this.create(preImage, this.ttlMs(ttlId), this.expireAtMs(ttlId));
   }
 
-  release(lease: number): void {
-    this.remove(lease);
-    this.owners.set(lease, this.released);
-    this.released = lease;
+  release(ttlId: number): void {
+    this.remove(ttlId);
+    this.owners.set(ttlId, this.released);
+    this.released = ttlId;
   }
 
-  change(lease: number, ttlMs: number, expireAtMs: number): void {
-    this.ttls[lease >>> CHUNK_BITS]![lease & CHUNK_MASK] = ttlMs;
-    this.expiries[lease >>> CHUNK_BITS]![lease & CHUNK_MASK] = expireAtMs;
+  change(ttlId: number, ttlMs: number, expireAtMs: number): void {
+    this.ttls[ttlId >>> CHUNK_BITS]![ttlId & CHUNK_MASK] = ttlMs;
+    this.expiries[ttlId >>> CHUNK_BITS]![ttlId & CHUNK_MASK] = expireAtMs;
   }
 
-  ttlMs(lease: number): number {
-    return this.ttls[lease >>> CHUNK_BITS]![lease & CHUNK_MASK]!;
+  ttlMs(ttlId: number): number {
+    return this.ttls[ttlId >>> CHUNK_BITS]![ttlId & CHUNK_MASK]!;
   }
 
-  expireAtMs(lease: number): number {
-    return this.expiries[lease >>> CHUNK_BITS]![lease & CHUNK_MASK]!;
+  expireAtMs(ttlId: number): number {
+    return this.expiries[ttlId >>> CHUNK_BITS]![ttlId & CHUNK_MASK]!;
   }
 
   /** Returns the record that expires first, or NONE if the heap is empty. */
@@ -80,24 +80,24 @@ export class Leases {
     return this.heap.length === 0 ? NONE : this.owners.get(this.heap.get(0));
   }
 
-  has(lease: number): boolean {
-    const place = this.places.get(lease);
-    return place >= 0 && place < this.heap.length && this.heap.get(place) === lease;
+  has(ttlId: number): boolean {
+    const place = this.places.get(ttlId);
+    return place >= 0 && place < this.heap.length && this.heap.get(place) === ttlId;
   }
 
   /** Adds the TTL to the heap, or repositions it after its expiry or revision has changed. */
-  put(lease: number): void {
-    if (!this.has(lease)) this.move(lease, this.heap.length);
-    this.siftDown(lease, this.siftUp(lease, this.places.get(lease)));
+  put(ttlId: number): void {
+    if (!this.has(ttlId)) this.move(ttlId, this.heap.length);
+    this.siftDown(ttlId, this.siftUp(ttlId, this.places.get(ttlId)));
   }
 
-  remove(lease: number): void {
-    if (!this.has(lease)) return;
-    const place = this.places.get(lease);
+  remove(ttlId: number): void {
+    if (!this.has(ttlId)) return;
+    const place = this.places.get(ttlId);
     const last = this.heap.get(this.heap.length - 1);
     this.heap.pop();
-    this.places.set(lease, -1);
-    if (last !== lease) {
+    this.places.set(ttlId, -1);
+    if (last !== ttlId) {
       this.move(last, place);
       this.siftDown(last, this.siftUp(last, place));
     }
@@ -110,37 +110,37 @@ export class Leases {
   /** Verifies the heap order; for invariant checks only. */
   isOrdered(): boolean {
     for (let place = 1; place < this.heap.length; place++) {
-      const lease = this.heap.get(place);
-      if (this.places.get(lease) !== place) return false;
-      if (!this.isBefore(this.heap.get((place - 1) >> 2), lease)) return false;
+      const ttlId = this.heap.get(place);
+      if (this.places.get(ttlId) !== place) return false;
+      if (!this.isBefore(this.heap.get((place - 1) >> 2), ttlId)) return false;
     }
     return true;
   }
 
-  private siftUp(lease: number, from: number): number {
+  private siftUp(ttlId: number, from: number): number {
     let place = from;
     while (place > 0) {
       const parentPlace = (place - 1) >> 2;
       const parent = this.heap.get(parentPlace);
-      if (!this.isBefore(lease, parent)) break;
+      if (!this.isBefore(ttlId, parent)) break;
       this.move(parent, place);
       place = parentPlace;
     }
-    this.move(lease, place);
+    this.move(ttlId, place);
     return place;
   }
 
-  private siftDown(lease: number, from: number): void {
+  private siftDown(ttlId: number, from: number): void {
     let place = from;
     for (;;) {
       const leastPlace = this.leastChild(place);
       if (leastPlace < 0) break;
       const least = this.heap.get(leastPlace);
-      if (!this.isBefore(least, lease)) break;
+      if (!this.isBefore(least, ttlId)) break;
       this.move(least, place);
       place = leastPlace;
     }
-    this.move(lease, place);
+    this.move(ttlId, place);
   }
 
   private leastChild(place: number): number {
@@ -154,9 +154,9 @@ export class Leases {
     return least;
   }
 
-  private move(lease: number, place: number): void {
-    this.heap.set(place, lease);
-    this.places.set(lease, place);
+  private move(ttlId: number, place: number): void {
+    this.heap.set(place, ttlId);
+    this.places.set(ttlId, place);
   }
 
   private isBefore(a: number, b: number): boolean {

@@ -6,7 +6,7 @@ import type { KeySpan } from '@cashe/codec';
 import { Hash64 } from '../digest/hash.js';
 
 /** Maximum number of cached hashes. */
-export const REMEMBERED_MAX = 64;
+export const CACHED_MAX = 64;
 
 const noKeys: readonly KeySpan[] = [];
 
@@ -17,12 +17,12 @@ export class KeyHashes {
   private readonly seed: number;
   private readonly hash: Hash64 = new Hash64();
   /** The cached index hashes, as returned by `of`. */
-  readonly remembered: Int32Array = new Int32Array(REMEMBERED_MAX);
+  readonly cached: Int32Array = new Int32Array(CACHED_MAX);
   /** The caller's array, cached from `first` on. A copy would cost a V8 write barrier per key. */
   private keys: readonly (KeySpan | undefined)[] = noKeys;
   private first = 0;
-  private readonly highs: Int32Array = new Int32Array(REMEMBERED_MAX);
-  private readonly lows: Int32Array = new Int32Array(REMEMBERED_MAX);
+  private readonly highs: Int32Array = new Int32Array(CACHED_MAX);
+  private readonly lows: Int32Array = new Int32Array(CACHED_MAX);
   private count = 0;
   private next = 0;
 
@@ -37,7 +37,7 @@ export class KeyHashes {
       if (++this.next === this.count) this.keys = noKeys;
       this.high = this.highs[at]!;
       this.low = this.lows[at]!;
-      return this.remembered[at]!;
+      return this.cached[at]!;
     }
     return this.at(key.bytes, key.keyStart, key.keyEnd);
   }
@@ -56,7 +56,7 @@ export class KeyHashes {
    * first undefined key and returns the number cached. The caller must not modify `keys` until the
    * last of them has been looked up.
    */
-  remember(keys: readonly (KeySpan | undefined)[], first: number, end: number): number {
+  cache(keys: readonly (KeySpan | undefined)[], first: number, end: number): number {
     let count = 0;
     for (let at = first | 0; at < end; at++) {
       const key = keys[at];
@@ -64,7 +64,7 @@ export class KeyHashes {
       const spread = this.at(key.bytes, key.keyStart, key.keyEnd);
       this.highs[count] = this.high;
       this.lows[count] = this.low;
-      this.remembered[count++] = spread;
+      this.cached[count++] = spread;
     }
     this.keys = keys;
     this.first = first;

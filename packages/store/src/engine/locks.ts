@@ -33,7 +33,7 @@ export class Locks {
   private readonly byRecord: Map<number, HeldLock> = new Map();
   private readonly byHolder: Map<number, LockUsage> = new Map();
   /** The holders recorded in pre-images of locks, for a snapshot in progress. */
-  private readonly ghosts: Map<number, number> = new Map();
+  private readonly preImages: Map<number, number> = new Map();
 
   constructor(capacity: Capacity) {
     this.capacity = capacity;
@@ -59,8 +59,8 @@ export class Locks {
 
   /** Returns undefined if the record, which may be a pre-image, is not a lock. */
   holderOf(record: number): number | undefined {
-    if (this.size === 0 && this.ghosts.size === 0) return undefined;
-    return this.byRecord.get(record)?.holder ?? this.ghosts.get(record);
+    if (this.size === 0 && this.preImages.size === 0) return undefined;
+    return this.byRecord.get(record)?.holder ?? this.preImages.get(record);
   }
 
   /**
@@ -101,13 +101,13 @@ export class Locks {
     this.count(lock, -1);
   }
 
-  copyToGhost(record: number, ghost: number): void {
+  copyToPreImage(record: number, preImage: number): void {
     const holder = this.holderOf(record);
-    if (holder !== undefined) this.ghosts.set(ghost, holder);
+    if (holder !== undefined) this.preImages.set(preImage, holder);
   }
 
-  forgetGhost(ghost: number): void {
-    if (this.ghosts.size > 0) this.ghosts.delete(ghost);
+  forgetPreImage(preImage: number): void {
+    if (this.preImages.size > 0) this.preImages.delete(preImage);
   }
 
   private count({ holder, dataBytes }: HeldLock, sign: 1 | -1): void {

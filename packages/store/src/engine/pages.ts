@@ -52,7 +52,7 @@ interface Page {
   /** Bytes of the live items in this page. */
   live: number;
   /** A view of this page has been handed out, so its contents must never be overwritten. */
-  isShown: boolean;
+  hasViews: boolean;
 }
 
 /** The location of a key and its value. */
@@ -129,7 +129,7 @@ export class Pages {
     this.released += unitsOf(size);
     this.records.setPlace(record, 0, 0);
     this.live -= size;
-    if (page.live === 0 && number !== this.current && number !== this.cleaning) this.giveUp(number);
+    if (page.live === 0 && number !== this.current && number !== this.cleaning) this.retire(number);
     return keyBytes + valueBytes;
   }
 
@@ -148,7 +148,7 @@ export class Pages {
 
   /** Returns the location of the record's key and value, which stays valid indefinitely. */
   itemOf(record: number): Item {
-    this.page(this.records.pageOf(record)).isShown = true;
+    this.page(this.records.pageOf(record)).hasViews = true;
     return this.peek(record);
   }
 
@@ -170,7 +170,7 @@ export class Pages {
     const length = valueBytesAt(page.words, at);
     const valueStart = 4 * at + sizeOf(keyBytesAt(page.words, at), 0);
     if (length <= COPIED_BYTES_MAX) return this.copies.of(page.words, valueStart >>> 2, length);
-    page.isShown = true;
+    page.hasViews = true;
     return page.bytes.subarray(valueStart, valueStart + length);
   }
 
@@ -242,11 +242,11 @@ export class Pages {
   }
 
   /**
-   * Compacts the sparsest pages. Does about `unitsBeside` units of work, plus enough to keep up
+   * Compacts the sparsest pages. Does about `baseUnits` units of work, plus enough to keep up
    * with the items released since the last call.
    */
-  clean(unitsBeside: number): void {
-    const unitsMax = unitsBeside + UNITS_PER_RELEASED * this.released;
+  clean(baseUnits: number): void {
+    const unitsMax = baseUnits + UNITS_PER_RELEASED * this.released;
     this.released = 0;
     for (let units = 0; units < unitsMax; ) {
       if (this.cleaning === 0 && this.isSparse) this.cleaning = this.sparsest();
@@ -254,7 +254,7 @@ export class Pages {
       const page = this.page(this.cleaning);
       while (units < unitsMax && page.live > 0) units += this.moveNext(page);
       if (page.live > 0) return;
-      this.giveUp(this.cleaning);
+      this.retire(this.cleaning);
       this.cleaning = 0;
       this.cleanedTo = 0;
     }
@@ -300,7 +300,7 @@ export class Pages {
     if (number === 0) return undefined;
     const page = this.page(number);
     const oldSize = sizeAt(page.words, this.records.offsetOf(record));
-    if (oldSize === size && !page.isShown && this.holders === 0) return page;
+    if (oldSize === size && !page.hasViews && this.holders === 0) return page;
     this.release(record);
     return undefined;
   }
@@ -321,7 +321,7 @@ export class Pages {
     const page = this.page(number);
     if (page.used + size <= PAGE_BYTES) return number;
     this.current = this.open(PAGE_BYTES);
-    if (page.live === 0) this.giveUp(number);
+    if (page.live === 0) this.retire(number);
     return this.current;
   }
 
@@ -353,7 +353,7 @@ export class Pages {
     return sparsest;
   }
 
-  private giveUp(number: number): void {
+  private retire(number: number): void {
     if (this.holders > 0) {
       this.held.push(number);
       this.heldBytes += this.page(number).bytes.length;
@@ -367,7 +367,7 @@ export class Pages {
     this.allocated -= page.bytes.length;
     this.pages[number] = undefined;
     this.freeNumbers.push(number);
-    const isKept = !page.isShown && page.bytes.length === PAGE_BYTES;
+    const isKept = !page.hasViews && page.bytes.length === PAGE_BYTES;
     if (!isKept || this.empty.length === EMPTY_PAGES_MAX) return;
     page.used = 0;
     this.empty.push(page);
@@ -383,7 +383,7 @@ export class Pages {
 function newPage(size: number): Page {
   const bytes = new Uint8Array(size);
   const words = new Int32Array(bytes.buffer, bytes.byteOffset, size >> 2);
-  return { bytes, words, view: new DataView(bytes.buffer), used: 0, live: 0, isShown: false };
+  return { bytes, words, view: new DataView(bytes.buffer), used: 0, live: 0, hasViews: false };
 }
 
 const unitsOf = (size: number): number => 1 + ((size / BYTES_PER_UNIT) | 0);

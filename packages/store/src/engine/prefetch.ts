@@ -5,13 +5,13 @@
  * wrong guess only costs time.
  */
 import type { KeySpan } from '@cashe/codec';
-import { type KeyHashes, REMEMBERED_MAX } from './key-hashes.js';
+import { CACHED_MAX, type KeyHashes } from './key-hashes.js';
 import type { KeyIndex } from './key-index.js';
 import type { Pages } from './pages.js';
 import type { Records } from './records.js';
 
 /** Keys per round, chosen so that their data fits in the L2 cache. */
-const PREFETCHED_MAX = REMEMBERED_MAX;
+const PREFETCHED_MAX = CACHED_MAX;
 /** Prefetching fewer keys costs more than it saves. */
 const PREFETCHED_MIN = 4;
 /** A smaller group stays in the CPU caches anyway, even with a dozen other groups on the node. */
@@ -46,8 +46,8 @@ export class Prefetch {
     const { found, index, offsets, places, records } = this;
     const end = Math.min(first + PREFETCHED_MAX, keys.length);
     if (end - first < PREFETCHED_MIN || index.size < ENTRIES_MIN) return end;
-    const count = this.hashes.remember(keys, first, end);
-    const hashes = this.hashes.remembered;
+    const count = this.hashes.cache(keys, first, end);
+    const hashes = this.hashes.cached;
     // One loop per level: branching on a pending load would stall the loads for later keys.
     this.read ^= index.read(hashes, count);
     if (isMoved && this.unknownRounds > 0) {

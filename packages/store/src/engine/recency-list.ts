@@ -13,7 +13,7 @@
  * An aborted snapshot leaves pre-images behind. `sweep` drops them incrementally, and a later scan
  * skips any that remain.
  */
-import type { Leases } from './expiries.js';
+import type { TtlTable } from './expiries.js';
 import type { Locks } from './locks.js';
 import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';
@@ -25,9 +25,9 @@ const { prev: PREV, next: NEXT } = Word;
 export class RecencyList {
   /** The most recently assigned stamp. */
   moves = 0;
-  ghostCount = 0;
+  preImageCount = 0;
   private readonly records: Records;
-  private readonly leases: Leases;
+  private readonly ttlTable: TtlTable;
   private readonly tags: Tags;
   private readonly locks: Locks;
   private head: number = NONE;
@@ -45,14 +45,14 @@ export class RecencyList {
   /** The next record of the scan, or of the sweep after `unseal`. */
   private scanCursor: number = NONE;
   /** The pre-image that the scan returned last, if any. The next call drops it. */
-  private returnedGhost: number = NONE;
+  private returnedPreImage: number = NONE;
   private walkCursor: number = NONE;
   /** The slot migration's cursor. At the end of the list it picks up the next appended record. */
   private copyCursor: number = IDLE;
 
-  constructor(records: Records, leases: Leases, tags: Tags, locks: Locks) {
+  constructor(records: Records, ttlTable: TtlTable, tags: Tags, locks: Locks) {
     this.records = records;
-    this.leases = leases;
+    this.ttlTable = ttlTable;
     this.tags = tags;
     this.locks = locks;
   }
@@ -71,7 +71,7 @@ export class RecencyList {
 
   /** The least recently used live record that is not a lock. */
   coldest(): number {
-    if (this.ghostCount > 0) this.coldestCursor = this.liveFrom(this.coldestCursor);
+    if (this.preImageCount > 0) this.coldestCursor = this.liveFrom(this.coldestCursor);
     while (this.locks.has(this.coldestCursor)) {
       this.coldestCursor = this.liveFrom(this.next(this.coldestCursor));
     }
@@ -94,7 +94,7 @@ export class RecencyList {
   }
 
   /** Whether the snapshot in progress still has to write the record's current state. */
-  isPreImage(record: number): boolean {
+  needsPreImage(record: number): boolean {
     if (!this.sealing) return false;
     const stamp = this.stampOf(record);
     return stamp <= this.boundary && stamp > this.scanned;
@@ -102,16 +102,16 @@ export class RecencyList {
 
   /** Unlinks a record before it changes, leaving a pre-image if the snapshot still needs it. */
   detach(record: number): void {
-    if (this.isPreImage(record)) this.leaveGhost(record);
+    if (this.needsPreImage(record)) this.leavePreImage(record);
     else this.unlink(record);
   }
 
   /** Reinserts a record directly after its pre-image, keeping its stamp. */
-  insertBehind(ghost: number, record: number): void {
+  insertAfter(preImage: number, record: number): void {
     const { records } = this;
-    const next = records.word(ghost, NEXT);
+    const next = records.word(preImage, NEXT);
     if (next === NONE) this.tail = record;
-    records.join(ghost, record);
+    records.join(preImage, record);
     records.join(record, next);
   }
 
@@ -156,7 +156,7 @@ export class RecencyList {
   seal(): void {
     // So many aborted snapshots left pre-images that the numbers have run out: drop them all now.
     if (this.sealNumber === SEAL_NUMBER_MAX) this.sweep(Number.POSITIVE_INFINITY);
-    this.sealNumber = this.ghostCount === 0 ? 1 : this.sealNumber + 1;
+    this.sealNumber = this.preImageCount === 0 ? 1 : this.sealNumber + 1;
     this.sealing = true;
     this.boundary = this.moves;
     this.scanned = 0;
@@ -174,10 +174,10 @@ export class RecencyList {
       this.scanCursor = this.next(record);
       if (stamp > this.scanned && (seal === 0 || seal === this.sealNumber)) {
         this.scanned = stamp;
-        if (seal !== 0) this.returnedGhost = record;
+        if (seal !== 0) this.returnedPreImage = record;
         return record;
       }
-      if (seal !== 0) this.dropGhost(record);
+      if (seal !== 0) this.dropPreImage(record);
       record = this.scanCursor;
     }
     this.sealing = false;
@@ -194,12 +194,16 @@ export class RecencyList {
   sweep(visitsMax: number): void {
     if (this.sealing || this.scanCursor === NONE) return;
     let record = this.scanCursor;
-    for (let visits = 0; visits < visitsMax && record !== NONE && this.ghostCount > 0; visits++) {
+    for (
+      let visits = 0;
+      visits < visitsMax && record !== NONE && this.preImageCount > 0;
+      visits++
+    ) {
       const next = this.next(record);
-      if (this.records.sealOf(record) !== 0) this.dropGhost(record);
+      if (this.records.sealOf(record) !== 0) this.dropPreImage(record);
       record = next;
     }
-    this.scanCursor = this.ghostCount > 0 ? record : NONE;
+    this.scanCursor = this.preImageCount > 0 ? record : NONE;
   }
 
   private stampOf(record: number): number {
@@ -213,43 +217,43 @@ export class RecencyList {
   }
 
   /** Replaces the record in the list with a pre-image, and returns the pre-image. */
-  leaveGhost(record: number): number {
+  leavePreImage(record: number): number {
     const { records } = this;
-    const ghost = records.allocate();
-    records.copy(record, ghost);
-    records.setSeal(ghost, this.sealNumber);
-    const lease = records.leaseOf(record);
-    if (lease !== NONE) records.setLease(ghost, this.leases.copy(lease, ghost));
-    this.tags.leave(record, ghost);
-    this.locks.copyToGhost(record, ghost);
-    this.ghostCount++;
+    const preImage = records.allocate();
+    records.copy(record, preImage);
+    records.setSeal(preImage, this.sealNumber);
+    const ttlId = records.ttlIdOf(record);
+    if (ttlId !== NONE) records.setTtlId(preImage, this.ttlTable.copy(ttlId, preImage));
+    this.tags.leave(record, preImage);
+    this.locks.copyToPreImage(record, preImage);
+    this.preImageCount++;
     const prev = records.word(record, PREV);
     const next = records.word(record, NEXT);
-    if (prev === NONE) this.head = ghost;
-    if (next === NONE) this.tail = ghost;
-    records.join(prev, ghost);
-    records.join(ghost, next);
-    if (record === this.coldestCursor) this.coldestCursor = ghost;
-    if (record === this.scanCursor) this.scanCursor = ghost;
-    if (record === this.walkCursor) this.walkCursor = ghost;
-    if (record === this.copyCursor) this.copyCursor = ghost;
-    return ghost;
+    if (prev === NONE) this.head = preImage;
+    if (next === NONE) this.tail = preImage;
+    records.join(prev, preImage);
+    records.join(preImage, next);
+    if (record === this.coldestCursor) this.coldestCursor = preImage;
+    if (record === this.scanCursor) this.scanCursor = preImage;
+    if (record === this.walkCursor) this.walkCursor = preImage;
+    if (record === this.copyCursor) this.copyCursor = preImage;
+    return preImage;
   }
 
   private dropReturned(): void {
-    if (this.returnedGhost !== NONE) this.dropGhost(this.returnedGhost);
-    this.returnedGhost = NONE;
+    if (this.returnedPreImage !== NONE) this.dropPreImage(this.returnedPreImage);
+    this.returnedPreImage = NONE;
   }
 
-  private dropGhost(ghost: number): void {
-    this.unlink(ghost);
-    const lease = this.records.leaseOf(ghost);
-    if (lease !== NONE) this.leases.release(lease);
-    this.tags.forget(ghost);
-    this.locks.forgetGhost(ghost);
+  private dropPreImage(preImage: number): void {
+    this.unlink(preImage);
+    const ttlId = this.records.ttlIdOf(preImage);
+    if (ttlId !== NONE) this.ttlTable.release(ttlId);
+    this.tags.forget(preImage);
+    this.locks.forgetPreImage(preImage);
     // The record keeps its seal number until it is reused, so that `isLive` stays false.
-    this.records.release(ghost);
-    this.ghostCount--;
+    this.records.release(preImage);
+    this.preImageCount--;
   }
 
   private unlink(record: number): void {

@@ -1,6 +1,6 @@
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
-import type { Leases } from './expiries.js';
+import type { TtlTable } from './expiries.js';
 import type { Locks } from './locks.js';
 import { NONE, type Records } from './records.js';
 import type { Tags } from './tags.js';
@@ -9,14 +9,14 @@ import type { Tags } from './tags.js';
 export class RecordDigests {
   readonly sum: DigestSum = new DigestSum();
   private readonly records: Records;
-  private readonly leases: Leases;
+  private readonly ttlTable: TtlTable;
   private readonly tags: Tags;
   private readonly locks: Locks;
   private readonly hash: Hash64 = new Hash64();
 
-  constructor(records: Records, leases: Leases, tags: Tags, locks: Locks) {
+  constructor(records: Records, ttlTable: TtlTable, tags: Tags, locks: Locks) {
     this.records = records;
-    this.leases = leases;
+    this.ttlTable = ttlTable;
     this.tags = tags;
     this.locks = locks;
   }
@@ -25,7 +25,7 @@ export class RecordDigests {
   of(record: number): Hash64 {
     const { hash, records } = this;
     records.hashInto(record, hash);
-    if (!records.arePlain) this.hashLeaseAndTags(record);
+    if (!records.arePlain) this.hashTtlAndTags(record);
     hash.finish();
     return hash;
   }
@@ -38,12 +38,12 @@ export class RecordDigests {
     this.sum.subtract(this.of(record));
   }
 
-  private hashLeaseAndTags(record: number): void {
-    const { hash, leases } = this;
-    const lease = this.records.leaseOf(record);
-    if (lease !== NONE) {
-      hash.integer(leases.ttlMs(lease));
-      hash.integer(leases.expireAtMs(lease));
+  private hashTtlAndTags(record: number): void {
+    const { hash, ttlTable } = this;
+    const ttlId = this.records.ttlIdOf(record);
+    if (ttlId !== NONE) {
+      hash.integer(ttlTable.ttlMs(ttlId));
+      hash.integer(ttlTable.expireAtMs(ttlId));
       const holder = this.locks.holderOf(record);
       if (holder !== undefined) hash.integer(holder);
     }

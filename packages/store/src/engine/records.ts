@@ -70,7 +70,7 @@ export class Records {
   arePlain = true;
   private readonly words: Int32Array[] = [];
   /** Each record's TTL id. A chunk's array is allocated on first use. */
-  private readonly leases: (Int32Array | undefined)[] = [];
+  private readonly ttlTable: (Int32Array | undefined)[] = [];
   /** Each record's first tag link. A chunk's array is allocated on first use. */
   private readonly tags: (Int32Array | undefined)[] = [];
   /** Head of the free list, which is linked through `next`. */
@@ -92,7 +92,7 @@ export class Records {
 
   private addChunk(): void {
     this.words.push(new Int32Array(CHUNK_RECORDS * WORDS));
-    this.leases.push(undefined);
+    this.ttlTable.push(undefined);
     this.tags.push(undefined);
   }
 
@@ -105,7 +105,7 @@ export class Records {
     words[at + VERSION] = 0;
     words[at + UPPERS] = 0;
     words[at + LAST] = 0;
-    if (!this.arePlain) this.setLease(record, NONE);
+    if (!this.arePlain) this.setTtlId(record, NONE);
     return record;
   }
 
@@ -201,20 +201,20 @@ export class Records {
   }
 
   /** Returns the record's TTL id, or NONE if the key does not expire. */
-  leaseOf(record: number): number {
-    const chunk = this.leases[record >>> CHUNK_BITS];
+  ttlIdOf(record: number): number {
+    const chunk = this.ttlTable[record >>> CHUNK_BITS];
     return chunk === undefined ? NONE : chunk[record & CHUNK_MASK]!;
   }
 
-  setLease(record: number, lease: number): void {
-    let chunk = this.leases[record >>> CHUNK_BITS];
+  setTtlId(record: number, ttlId: number): void {
+    let chunk = this.ttlTable[record >>> CHUNK_BITS];
     if (chunk === undefined) {
-      if (lease === NONE) return;
+      if (ttlId === NONE) return;
       chunk = new Int32Array(CHUNK_RECORDS);
-      this.leases[record >>> CHUNK_BITS] = chunk;
+      this.ttlTable[record >>> CHUNK_BITS] = chunk;
       this.arePlain = false;
     }
-    chunk[record & CHUNK_MASK] = lease;
+    chunk[record & CHUNK_MASK] = ttlId;
   }
 
   /** Returns the record's first tag link, or NONE if it has no tags. */
@@ -296,7 +296,7 @@ export class Records {
     const start = (from & CHUNK_MASK) * WORDS;
     const into = (to & CHUNK_MASK) * WORDS;
     for (let at = 0; at < WORDS; at++) target[into + at] = source[start + at]!;
-    this.setLease(to, this.leaseOf(from));
+    this.setTtlId(to, this.ttlIdOf(from));
   }
 }
 

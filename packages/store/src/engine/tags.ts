@@ -17,7 +17,7 @@ const LINK_WORDS = 5;
 const RECORD = 0;
 const TAG = 1;
 /** The link for the same record's next tag. */
-const BESIDE = 2;
+const SIBLING = 2;
 const PREV = 3;
 const NEXT = 4;
 
@@ -57,7 +57,7 @@ export class Tags {
   /** Invalidated tags, in the order in which their records are reclaimed (insertion order). */
   private readonly invalid: Set<Tag> = new Set();
   /** The tags of pre-images, which are not linked into the tags' lists. */
-  private readonly ghosts: Map<number, readonly string[]> = new Map();
+  private readonly preImages: Map<number, readonly string[]> = new Map();
   private readonly hash: Hash64 = new Hash64();
 
   constructor(records: Records, capacity: Capacity) {
@@ -80,7 +80,7 @@ export class Tags {
   isInvalid(record: number): boolean {
     if (this.invalid.size === 0) return false;
     const revision = this.records.counter(record, Counter.revision);
-    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, BESIDE)) {
+    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, SIBLING)) {
       if (this.tagOf(link).invalidBefore > revision) return true;
     }
     return false;
@@ -126,7 +126,7 @@ export class Tags {
 
   /** Moves a record that was just used to the end of each of its tags' lists. */
   moved(record: number): void {
-    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, BESIDE)) {
+    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, SIBLING)) {
       const tag = this.tagOf(link);
       this.unlink(tag, link);
       this.append(tag, link);
@@ -138,12 +138,12 @@ export class Tags {
     let link = this.records.tagOf(record);
     this.records.setTag(record, NONE);
     while (link !== NONE) {
-      const beside = this.get(link, BESIDE);
+      const beside = this.get(link, SIBLING);
       const tag = this.tagOf(link);
       this.unlink(tag, link);
       this.capacity.tagBytes -= LINK_BYTES;
       if (tag.first === NONE) this.capacity.tagBytes -= tagBytes(tag.name);
-      this.set(link, BESIDE, this.released);
+      this.set(link, SIBLING, this.released);
       this.released = link;
       this.dropUnused(tag);
       link = beside;
@@ -152,22 +152,22 @@ export class Tags {
 
   /** Returns the record's tags in the order in which they were specified. */
   namesOf(record: number): readonly string[] {
-    const kept = this.ghosts.get(record);
+    const kept = this.preImages.get(record);
     if (kept !== undefined) return kept;
     const names: string[] = [];
-    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, BESIDE)) {
+    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, SIBLING)) {
       names.push(this.tagOf(link).name);
     }
     return names;
   }
 
   /** Copies the record's current tags to its pre-image. */
-  leave(record: number, ghost: number): void {
-    if (this.records.tagOf(record) !== NONE) this.ghosts.set(ghost, this.namesOf(record));
+  leave(record: number, preImage: number): void {
+    if (this.records.tagOf(record) !== NONE) this.preImages.set(preImage, this.namesOf(record));
   }
 
-  forget(ghost: number): void {
-    if (this.ghosts.size > 0) this.ghosts.delete(ghost);
+  forget(preImage: number): void {
+    if (this.preImages.size > 0) this.preImages.delete(preImage);
   }
 
   /** Returns the bytes charged for these tags, assuming that no other record shares them. */
@@ -183,7 +183,7 @@ export class Tags {
   }
 
   hashInto(record: number, hash: Hash64): void {
-    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, BESIDE)) {
+    for (let link = this.records.tagOf(record); link !== NONE; link = this.get(link, SIBLING)) {
       const { high, low } = this.tagOf(link);
       hash.word(high);
       hash.word(low);
@@ -232,14 +232,14 @@ export class Tags {
     const tag = this.tags.get(name) ?? this.create(name);
     let link = this.released;
     if (link !== NONE) {
-      this.released = this.get(link, BESIDE);
+      this.released = this.get(link, SIBLING);
     } else {
       link = this.links.length / LINK_WORDS;
       for (let word = 0; word < LINK_WORDS; word++) this.links.set(this.links.length, NONE);
     }
     this.set(link, RECORD, record);
     this.set(link, TAG, tag.number);
-    this.set(link, BESIDE, this.records.tagOf(record));
+    this.set(link, SIBLING, this.records.tagOf(record));
     this.records.setTag(record, link);
     this.capacity.tagBytes += LINK_BYTES;
     if (tag.first === NONE) this.capacity.tagBytes += tagBytes(name);

@@ -39,11 +39,11 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   const succeeded = transaction.conditions.every((condition) => holds(engine, condition));
   const ops = succeeded ? transaction.ops : transaction.elseOps;
   const refusal = rejectionIn(engine, ops);
-  if (refusal !== undefined) return refused(succeeded, refusal);
+  if (refusal !== undefined) return rejected(succeeded, refusal);
   // Touch the keys that are read first, so that eviction cannot pick a written key before them.
   for (const step of ops) if (step.kind === 'get') engine.use(step);
   const results: StepResult[] = [];
-  engine.asOne(() => {
+  engine.atomically(() => {
     for (const step of ops) results.push(execute(engine, step));
   });
   const { revision } = engine;
@@ -51,7 +51,7 @@ export function executeTransaction(engine: Engine, op: DecodedOp): OpResponse {
   return { code: Code.OK, message: '', revision: 0, result };
 }
 
-function refused(succeeded: boolean, { index, code, why }: Refusal): OpResponse {
+function rejected(succeeded: boolean, { index, code, why }: Refusal): OpResponse {
   const name = stepName(!succeeded, index);
   return { code, message: `${name}: ${why}; nothing was changed`, revision: 0 };
 }
@@ -74,11 +74,11 @@ function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undef
   const changes: Change[] = [];
   /** The size of the value written to each key so far. */
   const written = new Map<string, number>();
-  let answered = 0;
+  let returnedBytes = 0;
   for (const [index, op] of ops.entries()) {
     if (op.kind === 'get') {
-      answered += written.get(op.key) ?? valueBytesOf(engine, op);
-      if (answered <= TRANSACTION_VALUE_BYTES_MAX) continue;
+      returnedBytes += written.get(op.key) ?? valueBytesOf(engine, op);
+      if (returnedBytes <= TRANSACTION_VALUE_BYTES_MAX) continue;
       const why = `the values have more than ${TRANSACTION_VALUE_BYTES_MAX} bytes together`;
       return { index, code: Code.RESOURCE_EXHAUSTED, why };
     }
@@ -89,7 +89,7 @@ function rejectionIn(engine: Engine, ops: readonly DecodedOp[]): Refusal | undef
     if (op.kind !== 'touch') written.set(op.key, write.valueEnd - write.valueStart);
     changes.push({ index, ...sizesOf(engine, op.kind, write) });
   }
-  return withoutRoom(engine, changes);
+  return capacityRejection(engine, changes);
 }
 
 /** The bytes charged for a key before and after a write; 0 if the key does not exist. */
@@ -107,7 +107,7 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
   const sizeOf = (dataBytes: number, hasTtl: boolean): number =>
     recordBytes(capacity.settings, dataBytes, hasTtl);
   const oldBytes = old === NONE ? 0 : pages.dataBytes(old) + tags.bytesOfRecord(old);
-  const before = old === NONE ? 0 : sizeOf(oldBytes, records.leaseOf(old) !== NONE);
+  const before = old === NONE ? 0 : sizeOf(oldBytes, records.ttlIdOf(old) !== NONE);
   if (kind === 'delete' || old === NONE) {
     if (kind === 'delete' || kind === 'touch') return { before, after: 0 };
   } else if (kind === 'touch') {
@@ -123,7 +123,7 @@ function sizesOf(engine: Engine, kind: OpKind, write: Write): Omit<Change, 'inde
  * Checks that the writes fit. With eviction, they must all fit in addition to the locks. Without
  * it, they must fit in addition to all other keys, unless they do not increase usage.
  */
-function withoutRoom({ capacity }: Engine, changes: readonly Change[]): Refusal | undefined {
+function capacityRejection({ capacity }: Engine, changes: readonly Change[]): Refusal | undefined {
   const { bytesMax, entriesMax } = capacity.settings;
   const [before, after] = [tallyOf(changes, 'before'), tallyOf(changes, 'after')];
   const grows = after.entries > before.entries || after.bytes > before.bytes;

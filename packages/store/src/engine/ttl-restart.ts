@@ -10,7 +10,7 @@
  * docs/internals.md#cluster-time-and-expiry.
  */
 import { LEASES_PER_ENTRY_MAX } from '../limits.js';
-import type { Leases } from './expiries.js';
+import type { TtlTable } from './expiries.js';
 import type { RecencyList } from './recency-list.js';
 import type { RecordDigests } from './record-digests.js';
 import { Counter, NONE, type Records } from './records.js';
@@ -21,23 +21,23 @@ export class TtlRestart {
   /** 0 while no restart is in progress. */
   boundary = 0;
   private readonly records: Records;
-  private readonly leases: Leases;
+  private readonly ttlTable: TtlTable;
   private readonly list: RecencyList;
   private readonly digests: RecordDigests;
 
-  constructor(records: Records, leases: Leases, list: RecencyList, digests: RecordDigests) {
+  constructor(records: Records, ttlTable: TtlTable, list: RecencyList, digests: RecordDigests) {
     this.records = records;
-    this.leases = leases;
+    this.ttlTable = ttlTable;
     this.list = list;
     this.digests = digests;
   }
 
-  get isUnderWay(): boolean {
+  get isInProgress(): boolean {
     return this.boundary > 0;
   }
 
   begin(nowMs: number): void {
-    this.leases.clearHeap();
+    this.ttlTable.clearHeap();
     this.atMs = nowMs;
     this.walked = 0;
     this.boundary = this.list.moves;
@@ -53,19 +53,19 @@ export class TtlRestart {
 
   /** Returns the cluster time at which a record expires, or 0 if it has no TTL. */
   expiryOf(record: number): number {
-    const lease = this.records.leaseOf(record);
-    if (lease === NONE) return 0;
-    if (!this.awaits(record)) return this.leases.expireAtMs(lease);
-    return later(this.atMs, this.leases.ttlMs(lease));
+    const ttlId = this.records.ttlIdOf(record);
+    if (ttlId === NONE) return 0;
+    if (!this.awaits(record)) return this.ttlTable.expireAtMs(ttlId);
+    return later(this.atMs, this.ttlTable.ttlMs(ttlId));
   }
 
   /** Stores the restarted expiry, if the record has a TTL. */
   settle(record: number): void {
-    const lease = this.records.leaseOf(record);
-    if (lease === NONE) return;
-    const ttlMs = this.leases.ttlMs(lease);
-    this.leases.change(lease, ttlMs, later(this.atMs, ttlMs));
-    this.leases.put(lease);
+    const ttlId = this.records.ttlIdOf(record);
+    if (ttlId === NONE) return;
+    const ttlMs = this.ttlTable.ttlMs(ttlId);
+    this.ttlTable.change(ttlId, ttlMs, later(this.atMs, ttlMs));
+    this.ttlTable.put(ttlId);
   }
 
   /** Does one log entry's share of the restart. */
@@ -78,15 +78,15 @@ export class TtlRestart {
         this.boundary = 0;
         return;
       }
-      if (this.records.leaseOf(record) !== NONE) this.settleInPlace(record);
+      if (this.records.ttlIdOf(record) !== NONE) this.settleInPlace(record);
       this.walked = this.records.counter(record, Counter.stamp);
     }
   }
 
   private settleInPlace(record: number): void {
     this.digests.subtract(record);
-    if (this.list.isPreImage(record)) {
-      this.list.insertBehind(this.list.leaveGhost(record), record);
+    if (this.list.needsPreImage(record)) {
+      this.list.insertAfter(this.list.leavePreImage(record), record);
     }
     this.settle(record);
     this.digests.add(record);

@@ -100,7 +100,7 @@ export class KeyTree {
 
   /** Verifies the tree's structure; for invariant checks only. */
   isWhole(): boolean {
-    return this.isRowWhole(this.top, this.height);
+    return this.isRowValid(this.top, this.height);
   }
 
   /** Returns the new right sibling if the row was split, otherwise NO_ROW. */
@@ -223,7 +223,7 @@ export class KeyTree {
     return low;
   }
 
-  private isRowWhole(row: number, level: number): boolean {
+  private isRowValid(row: number, level: number): boolean {
     const { rows } = this;
     const width = level === 0 ? LEAF_WIDTH : UPPER_WIDTH;
     if (row !== this.top && rows.count(row) < placesOf(width) >> 1) return false;
@@ -234,7 +234,7 @@ export class KeyTree {
         continue;
       }
       const beneath = rows.word(row, at * UPPER_WIDTH + 1);
-      if (record !== rows.word(beneath, 0) || !this.isRowWhole(beneath, level - 1)) return false;
+      if (record !== rows.word(beneath, 0) || !this.isRowValid(beneath, level - 1)) return false;
     }
     return true;
   }

@@ -8,7 +8,7 @@ const COUNTED_BYTES = 32;
 const PREVIOUS_OVERHEAD_BYTES = 96;
 
 /** Returns the bytes charged for a cached response. */
-export function answerBytes(answer: BatchResponse): number {
+export function responseBytes(answer: BatchResponse): number {
   let bytes = RESPONSE_OVERHEAD_BYTES;
   for (const exception of answer.exceptions) {
     bytes += EXCEPTION_OVERHEAD_BYTES + exception.message.length;

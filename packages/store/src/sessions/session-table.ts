@@ -49,7 +49,7 @@ import { StateMachineError } from '../error.js';
 import { SESSIONS_EVICTED_PER_STEP_MAX } from '../limits.js';
 import { SealableList } from '../sealable-list.js';
 import type { BatchResponse, NumberedBatch, SessionPosition, SessionWatcher } from '../types.js';
-import { answerBytes, mostWithPrevious, SESSION_OVERHEAD_BYTES } from './response-bytes.js';
+import { mostWithPrevious, responseBytes, SESSION_OVERHEAD_BYTES } from './response-bytes.js';
 import { rejectionOf } from './results.js';
 import { type CachedBatch, Session } from './session.js';
 
@@ -199,16 +199,16 @@ export class SessionTable {
     session.appliedSequence = envelope.sequence;
     this.addBatch(session, envelope.sequence, envelope.crc, answer);
     this.putBack(session, nowMs);
-    this.tellGrowth(session, bytesBefore);
+    this.reportGrowth(session, bytesBefore);
   }
 
   /** Appends a response to the session's cache. Also used when restoring a snapshot. */
   addBatch(session: Session, sequence: number, crc: number, answer: BatchResponse): void {
-    const bytes = answerBytes(answer);
+    const bytes = responseBytes(answer);
     const { high, low } = this.hashBatch(session.id, sequence, crc, answer);
     const batch = { crc, answer, bytes, digestHigh: high, digestLow: low };
     session.batches.push(batch);
-    this.countNews(answer, 1);
+    this.countFormatFeatures(answer, 1);
     this.bytes += bytes;
     this.sum.add(termOf(batch));
   }
@@ -241,10 +241,10 @@ export class SessionTable {
     const taken = this.take(session);
     this.forgetBelow(taken, Math.max(taken.firstOutstanding, firstOutstanding));
     this.putBack(taken, nowMs);
-    this.tellGrowth(taken, bytesBefore);
+    this.reportGrowth(taken, bytesBefore);
   }
 
-  private tellGrowth({ id, owner }: Session, bytesBefore: number): void {
+  private reportGrowth({ id, owner }: Session, bytesBefore: number): void {
     const bytes = this.bytes - bytesBefore;
     if (bytes !== 0) this.watcher?.grew(id, owner, bytes);
   }
@@ -282,7 +282,7 @@ export class SessionTable {
     this.bytes -= sessionBytes(session);
     this.sessions.delete(session.id);
     this.watcher?.removed(session.id);
-    if (this.list.isPreImage(session)) this.list.leaveGhost(session);
+    if (this.list.needsPreImage(session)) this.list.leavePreImage(session);
     else this.list.unlink(session);
   }
 
@@ -292,12 +292,12 @@ export class SessionTable {
    */
   private take(session: Session): Session {
     this.sum.subtract(this.digestOf(session));
-    if (!this.list.isPreImage(session)) {
+    if (!this.list.needsPreImage(session)) {
       this.list.unlink(session);
       return session;
     }
     const clone = session.clone();
-    this.list.leaveGhost(session);
+    this.list.leavePreImage(session);
     this.sessions.set(clone.id, clone);
     return clone;
   }
@@ -320,11 +320,11 @@ export class SessionTable {
 
   private dropBatch(batch: CachedBatch): void {
     this.bytes -= batch.bytes;
-    this.countNews(batch.answer, -1);
+    this.countFormatFeatures(batch.answer, -1);
     this.sum.subtract(termOf(batch));
   }
 
-  private countNews({ exceptions }: BatchResponse, sign: 1 | -1): void {
+  private countFormatFeatures({ exceptions }: BatchResponse, sign: 1 | -1): void {
     for (const { code, counted, previous, result } of exceptions) {
       if (result !== undefined) this.transactions += sign;
       if (code === Code.CONDITION_FAILED) this.conditional += sign;

@@ -28,7 +28,7 @@ export class Session implements Linked<Session> {
   /** Cluster time at which a batch was last executed or replayed from the cache. */
   lastUsedMs = 0;
   stamp = 0;
-  ghostOf = 0;
+  preImageOf = 0;
   prev: Session | undefined = undefined;
   next: Session | undefined = undefined;
 

@@ -71,11 +71,11 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     this.#writer = writer;
     // Write all pending deletions before visiting keys, since a deleted key may have been
     // recreated.
-    let told = 0;
-    while (told < this.#gone.length && writer.length < MIGRATION_CHUNK_BYTES) {
-      writer.gone(this.#gone[told++]!);
+    let written = 0;
+    while (written < this.#gone.length && writer.length < MIGRATION_CHUNK_BYTES) {
+      writer.gone(this.#gone[written++]!);
     }
-    this.#gone = this.#gone.slice(told);
+    this.#gone = this.#gone.slice(written);
     if (this.#gone.length > 0) return this.#finish(writer, nowMs);
     for (let visits = 0; visits < visitsMax; visits++) {
       if (writer.length >= MIGRATION_CHUNK_BYTES || writer.count >= KEYS_PER_CHUNK_MAX) {
@@ -97,7 +97,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
   }
 
   #visit(record: number, writer: MovedKeysWriter): void {
-    const { leases, locks, pages, records, tags } = this.#engine;
+    const { ttlTable, locks, pages, records, tags } = this.#engine;
     const item = pages.peek(record);
     if (!this.#options.isWanted(slotOfKeyAt(item.bytes, item.keyStart, item.keyEnd))) return;
     if (this.#options.keysOnly) {
@@ -106,7 +106,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
     }
     if (tags.isInvalid(record)) return;
     const { bytes, keyEnd, keyStart, valueEnd, valueStart } = item;
-    const lease = records.leaseOf(record);
+    const ttlId = records.ttlIdOf(record);
     writer.key({
       bytes,
       keyEnd,
@@ -115,8 +115,8 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       valueStart,
       revision: records.counter(record, Counter.revision),
       version: records.counter(record, Counter.version),
-      ttlMs: lease === NONE ? 0 : leases.ttlMs(lease),
-      expireAtMs: lease === NONE ? 0 : this.#engine.expiryOf(record),
+      ttlMs: ttlId === NONE ? 0 : ttlTable.ttlMs(ttlId),
+      expireAtMs: ttlId === NONE ? 0 : this.#engine.expiryOf(record),
       tags: tags.namesOf(record),
       lock: locks.has(record),
     });

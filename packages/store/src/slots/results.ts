@@ -30,11 +30,11 @@ export function moveKeys(
 ): CommandResponse {
   const { gone, keys, nowMs } = decodeMovedKeys(encoded);
   if (attempt === 0) {
-    if (!slots.state.hasStrays) return notUnderWay;
+    if (!slots.state.hasStrays) return outOfSequence;
     for (const key of gone) if (!slots.has(key)) engine.forget(key);
     return commandDone;
   }
-  if (!slots.countPortion(attempt, portion)) return notUnderWay;
+  if (!slots.countChunk(attempt, portion)) return outOfSequence;
   for (const key of gone) if (slots.takes(key)) engine.forget(key);
   for (const key of keys) if (slots.takes(key)) engine.take(arrived(engine, key, nowMs));
   return commandDone;
@@ -62,7 +62,7 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
   };
 }
 
-const notUnderWay: CommandResponse = {
+const outOfSequence: CommandResponse = {
   code: Code.ABORTED,
   message: 'the chunk is out of sequence for the slot migration',
 };

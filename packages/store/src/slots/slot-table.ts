@@ -29,7 +29,7 @@ type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 
 export class SlotTable implements SlotsView {
   /** True until the first migration step is applied in this group. */
-  isAsFounded = true;
+  isInitial = true;
   readonly #own: number;
   readonly #isNew: boolean;
   #state: SlotState;
@@ -48,7 +48,7 @@ export class SlotTable implements SlotsView {
 
   /** Whether ops may arrive for slots of other groups. Until then, ownership checks are skipped. */
   get isPartial(): boolean {
-    return !this.isAsFounded || this.#isNew;
+    return !this.isInitial || this.#isNew;
   }
 
   get count(): number {
@@ -78,12 +78,12 @@ export class SlotTable implements SlotsView {
   }
 
   restore(state: SlotState): void {
-    this.isAsFounded = false;
+    this.isInitial = false;
     this.#state = state;
   }
 
   /** Counts an imported chunk. Returns false unless it is the next one of the current attempt. */
-  countPortion(attempt: number, portion: number): boolean {
+  countChunk(attempt: number, portion: number): boolean {
     const { taking } = this.#state;
     if (taking?.attempt !== attempt || taking.portions !== portion) return false;
     this.#state = { ...this.#state, taking: { ...taking, portions: portion + 1 } };

@@ -218,7 +218,7 @@ export function readBatch(body: Uint8Array): { crc: number; answer: BatchRespons
 
 export function writeRecord(
   writer: Writer,
-  { leases, locks, pages, records, tags }: Engine,
+  { ttlTable, locks, pages, records, tags }: Engine,
   record: number,
 ): void {
   const { bytes, keyStart, keyEnd, valueStart, valueEnd } = pages.peek(record);
@@ -228,10 +228,10 @@ export function writeRecord(
   writer.uint(3, records.counter(record, Counter.revision));
   writer.uint(4, records.counter(record, Counter.version));
   writer.uint(5, records.counter(record, Counter.stamp));
-  const lease = records.leaseOf(record);
-  if (lease !== NONE) {
-    writer.uint(6, leases.ttlMs(lease));
-    writer.uint(7, leases.expireAtMs(lease));
+  const ttlId = records.ttlIdOf(record);
+  if (ttlId !== NONE) {
+    writer.uint(6, ttlTable.ttlMs(ttlId));
+    writer.uint(7, ttlTable.expireAtMs(ttlId));
   }
   for (const name of tags.namesOf(record)) writer.stringAlways(TAG_FIELD, name);
   const holder = locks.holderOf(record);

@@ -20,7 +20,7 @@ import { bodyOf, MessageBuffer, type SnapshotMessage } from './message-buffer.js
 import { readGroups, readSlots } from './slots-format.js';
 
 /** Records are inserted in batches of this size, so that their cache misses overlap. */
-const RECORDS_TOGETHER_MAX = 64;
+const RECORD_BATCH_MAX = 64;
 /** Limit on presizing the index, in case the header's key count is corrupt. */
 const EXPECTED_MAX = 20_000_000;
 
@@ -93,7 +93,7 @@ class SnapshotRestorer implements Restorer {
     const { field } = message;
     if (field === SnapshotField.record && this.store !== undefined) {
       this.records.push(readRecord(message));
-      if (this.records.length === RECORDS_TOGETHER_MAX) this.restoreRecords();
+      if (this.records.length === RECORD_BATCH_MAX) this.restoreRecords();
       return;
     }
     const body = bodyOf(message);

@@ -43,7 +43,7 @@ interface SealSource {
   barred(): readonly string[];
   placement(): readonly PlacedReplica[];
   groups(): GroupsState;
-  readonly slots: Pick<SlotTable, 'state' | 'isAsFounded'>;
+  readonly slots: Pick<SlotTable, 'state' | 'isInitial'>;
   settings(): Settings;
   settingsRevision(): number;
   access(): AccessPolicy;
@@ -79,7 +79,7 @@ export class SealedScan {
     this.invalidTags = source.engine.tags.invalidTags();
     const groups = source.groups();
     this.groups = groups.count === source.genesis.groupCount ? undefined : groups;
-    this.slots = source.slots.isAsFounded ? undefined : source.slots.state;
+    this.slots = source.slots.isInitial ? undefined : source.slots.state;
     this.access = source.access();
     this.header = headerOf(source);
   }
@@ -127,8 +127,8 @@ export class SealedScan {
   }
 }
 
-function isAsFounded(source: SealSource): boolean {
-  return source.slots.isAsFounded && source.groups().count === source.genesis.groupCount;
+function isInitial(source: SealSource): boolean {
+  return source.slots.isInitial && source.groups().count === source.genesis.groupCount;
 }
 
 function headerOf(source: SealSource): SnapshotHeader {
@@ -141,7 +141,7 @@ function headerOf(source: SealSource): SnapshotHeader {
       source.barred().length > 0 ? 2 : 1,
       formatOfSettings(settingsInUse(settings)),
       formatOfGroups(genesis.groupCount),
-      isAsFounded(source) ? 1 : SLOTS_FORMAT,
+      isInitial(source) ? 1 : SLOTS_FORMAT,
       formatOfNodes(source.nodes()),
       sessions.format,
       engine.tags.format,

@@ -44,13 +44,13 @@ describe('pre-images of an aborted snapshot', () => {
     const engine = engineOf(keys);
     engine.seal();
     for (const key of keys) engine.use(DecodedOp.of(opFor.get(key)));
-    expect(engine.list.ghostCount).toBe(20_000);
+    expect(engine.list.preImageCount).toBe(20_000);
     engine.list.unseal();
     engine.maintain();
-    expect(engine.list.ghostCount).toBe(20_000 - 8192);
+    expect(engine.list.preImageCount).toBe(20_000 - 8192);
     engine.maintain();
     engine.maintain();
-    expect(engine.list.ghostCount).toBe(0);
+    expect(engine.list.preImageCount).toBe(0);
   });
 
   it('do not appear in the next snapshot', () => {
@@ -61,7 +61,7 @@ describe('pre-images of an aborted snapshot', () => {
     engine.list.unseal();
     engine.seal();
     expect(sealed(engine, keyOf)).toEqual(['a']);
-    expect(engine.list.ghostCount).toBe(0);
+    expect(engine.list.preImageCount).toBe(0);
   });
 });
 
@@ -76,7 +76,7 @@ describe('repeatedly aborted snapshots', () => {
     engine.seal();
     put(engine, 'b', 'new');
     expect(sealed(engine, contentOf)).toEqual(['v', 'v', 'v999']);
-    expect(engine.list.ghostCount).toBe(0);
+    expect(engine.list.preImageCount).toBe(0);
   });
 });
 
@@ -87,8 +87,8 @@ describe('a TTL restart during a snapshot', () => {
     engine.nowMs = 40;
     engine.restartLeases();
     engine.maintain();
-    const lease = ({ leases, records }: Engine, record: number): number =>
-      leases.expireAtMs(records.leaseOf(record));
+    const lease = ({ ttlTable, records }: Engine, record: number): number =>
+      ttlTable.expireAtMs(records.ttlIdOf(record));
     expect(sealed(engine, lease)).toEqual([100, 100, 100]);
     engine.seal();
     expect(sealed(engine, keyOf)).toEqual(['a', 'b', 'c']);
@@ -105,10 +105,10 @@ describe('many keys expiring at once', () => {
     engine.nowMs = 100;
     const { revision } = engine;
     for (let done = portion; done <= count; done += portion) {
-      engine.expirePortion(portion);
+      engine.expireBatch(portion);
       if (engine.entries !== count - done) throw new Error(`${engine.entries} left after ${done}`);
     }
-    expect(engine).toMatchObject({ entries: 0, expiries: count, hasLeases: false });
+    expect(engine).toMatchObject({ entries: 0, expiries: count, hasTtls: false });
     expect(engine.capacity).toMatchObject({ entries: 0, bytes: 0, ttls: 0 });
     expect(engine.revision).toBe(revision + count / portion);
     expect(engine.sum).toMatchObject({ high: 0, low: 0 });

@@ -47,8 +47,8 @@ export const storeMutants: readonly Mutant[] = [
     breaks: 'who decodes an entry itself removes fewer expired keys than the leader',
     standsFor: 'B48, R11',
     test: 'are equal after the same log, also when restored in the middle of it',
-    find: 'engine.expirePortion(EXPIRE_PER_ENTRY_MAX);',
-    put: 'engine.expirePortion(known === undefined ? 1 : EXPIRE_PER_ENTRY_MAX);',
+    find: 'engine.expireBatch(EXPIRE_PER_ENTRY_MAX);',
+    put: 'engine.expireBatch(known === undefined ? 1 : EXPIRE_PER_ENTRY_MAX);',
   },
   {
     name: 'hints-ignored',
@@ -71,7 +71,7 @@ export const storeMutants: readonly Mutant[] = [
     breaks: 'a record that changes while a snapshot is scanned appears in it as it is now',
     standsFor: 'B31, R21',
     test: 'contains the state at its start, despite concurrent writes',
-    find: 'if (this.isPreImage(record)) this.leaveGhost(record); else this.unlink(record);',
+    find: 'if (this.needsPreImage(record)) this.leavePreImage(record); else this.unlink(record);',
     put: 'this.unlink(record);',
   },
   {
