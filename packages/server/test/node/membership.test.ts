@@ -79,7 +79,7 @@ describe('a leader that stops', () => {
 
   it.each([
     ['connected', [2, 3], false],
-    ['able to serve (R45)', [], true],
+    ['able to serve', [], true],
   ])('does not wait when no voter is %s', async (_, able, connected) => {
     const replica = new Leading();
     replica.able = able;

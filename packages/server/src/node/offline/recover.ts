@@ -231,7 +231,7 @@ async function probeOthers(
   try {
     material = await loadMaterial(options, silent, undefined);
   } catch (error) {
-    const answer = `not asked: ${(error as Error).message}`;
+    const answer = `not probed: ${(error as Error).message}`;
     return members.map(({ nodeId, clientAddress }) => {
       return { nodeId, clientAddress, isAlive: false, groups: [], movedAway: [], answer };
     });

@@ -305,7 +305,7 @@ function entryError(
 ): string | undefined {
   const { currentTerm } = log.hardState;
   const marker = log.snapshot?.meta;
-  if (entry.index !== index) return `entry ${entry.index} is in its place`;
+  if (entry.index !== index) return `found entry ${entry.index} instead`;
   if (entry.term < termBefore) return `term ${entry.term} follows term ${termBefore}`;
   if (entry.term > currentTerm) return `term ${entry.term} is above the current ${currentTerm}`;
   if (marker?.lastIncludedIndex === index && marker.lastIncludedTerm !== entry.term) {
