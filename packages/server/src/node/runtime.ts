@@ -51,7 +51,6 @@ import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { checkSettings } from './bootstrap/settings-check.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
-import { lastWrite } from './last-write.js';
 import { handOver, keepRecordCurrent, leaveCluster } from './membership.js';
 import { warnAtStart } from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
@@ -540,4 +539,19 @@ export class NodeRuntime implements RunningNode {
     await this.#http?.close();
     this.#observation.close();
   }
+}
+
+/** How long shutdown waits for the WAL write in flight. */
+const LAST_WRITE_MS = 5_000;
+
+/** Waits for the WAL write in flight after the host has stopped. Rejects on a timeout. */
+function lastWrite(cluster: Cluster): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const late = new Error(`the disk has not responded for ${LAST_WRITE_MS} ms`);
+    const timer = realScheduler.after(LAST_WRITE_MS, () => reject(late));
+    cluster.host.commit.whenIdle(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
 }

@@ -18,6 +18,7 @@ import type {
   DigestVerdict,
   EntryTrace,
   GroupNotice,
+  ReceivedEntry,
   TracedAppend,
 } from '@cashe/host';
 import { PeerHello } from '@cashe/proto';
@@ -30,10 +31,10 @@ import type {
   HeartbeatRequest,
   HeartbeatResponse,
 } from '@cashe/raft';
+import { decodeForApply } from '@cashe/store';
 import { errorText } from '../net/errors.js';
-import { readDigest, writeDigest } from './digest-codec.js';
+import { checkMembers, configurationCodec } from './configuration-codec.js';
 import { encodeGroupState, readGroupNotice } from './group-state-codec.js';
-import { receivedEntry } from './received-entry.js';
 
 /** The messages sent on the AppendEntries stream. Votes and snapshots use separate RPCs. */
 export type StreamMessage =
@@ -483,4 +484,51 @@ function readDigestMessage(reader: WireReader, head: Head, checked: boolean): St
   const { from, to, term } = head;
   if (!checked) return { kind: 'digestReport', from, to, term, digest };
   return { kind: 'digestVerdict', from, to, term, digest, agreed };
+}
+
+/** Writes a state digest as a nested `StateDigest` message. */
+function writeDigest(writer: WireWriter, digest: Digest): void {
+  writer.begin(1);
+  writer.uint(1, digest.index);
+  writer.fixed32(2, digest.high);
+  writer.fixed32(3, digest.low);
+  writer.end();
+}
+
+function readDigest(reader: WireReader): Digest {
+  const outer = reader.enter();
+  let index = 0;
+  let high = 0;
+  let low = 0;
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag === 8) index = reader.uint();
+    else if (tag === 21) high = reader.fixed32();
+    else if (tag === 29) low = reader.fixed32();
+    else reader.skip(tag);
+  }
+  reader.leave(outer);
+  return { index, high, low };
+}
+
+/**
+ * Validates an entry from a peer, so that an undecodable entry never reaches the log. Throws a
+ * CodecError if it is invalid.
+ */
+function receivedEntry(
+  term: number,
+  index: number,
+  kind: EntryKind,
+  data: Uint8Array,
+): ReceivedEntry {
+  switch (kind) {
+    case 'normal':
+      return { term, index, kind, data, decoded: decodeForApply(data) };
+    case 'configuration':
+      checkMembers(configurationCodec.decode(data));
+      break;
+    case 'noop':
+      if (data.length > 0) throw new CodecError('a no-op entry must have no data');
+      break;
+  }
+  return { term, index, kind, data, decoded: undefined };
 }
