@@ -3,21 +3,21 @@ import { redactAddress } from '@cashe/codec';
 
 export interface HostPort {
   /**
-   * An IP address, without brackets, or a host name. Empty: where to listen is decided by what is
-   * safe (config/listen.ts), and dialled is this machine.
+   * An IP address (without brackets) or a host name. If empty, a listener uses the safe default
+   * from config/listen.ts and a client connects to the local machine.
    */
   readonly host: string;
-  /** 0, only where somebody listens: any free port. */
+  /** 0, allowed only for listening, picks any free port. */
   readonly port: number;
 }
 
-/** Which addresses a place takes. */
+/** What an address is used for, which determines the forms that are valid. */
 export type AddressUse =
-  /** `:PORT` and port 0 are fine. */
+  /** `:PORT` and port 0 are allowed. */
   | 'listen'
-  /** Somebody dials it from this machine: `:PORT` is this machine. */
+  /** A target to connect to; `:PORT` means the local machine. */
   | 'dial'
-  /** Others dial it: it needs a host that means something elsewhere. */
+  /** An address published to other machines, so it needs a real host. */
   | 'advertise';
 
 type ParsedAddress =
@@ -30,7 +30,7 @@ const allowed: Readonly<Record<AddressUse, string>> = {
   advertise: 'HOST:PORT as others reach it, port 1 to 65535',
 };
 
-/** Reads HOST:PORT; an IPv6 host stands in brackets, and comes back without them. */
+/** Parses HOST:PORT. An IPv6 host must be in brackets and is returned without them. */
 export function parseAddress(text: string, use: AddressUse): ParsedAddress {
   const refuse = (reason: string): ParsedAddress => ({
     ok: false,
@@ -67,7 +67,7 @@ function malformed(text: string): string {
   return `${JSON.stringify(text)} is not an address`;
 }
 
-/** DNS names of up to 253 characters (underscores too: containers have them), or IPv4. */
+/** Accepts IPv4, or a DNS name of up to 253 characters. Container names may have underscores. */
 function isHostName(host: string): boolean {
   if (isIPv4(host)) return true;
   const label = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i;
@@ -84,13 +84,13 @@ export function addressText({ host, port }: HostPort): string {
   return formatAddress(host, port);
 }
 
-/** Reachable from this machine only. A host name other than localhost does not count. */
+/** Whether `host` is a loopback address. No host name other than localhost qualifies. */
 export function isLoopback(host: string): boolean {
   if (host.toLowerCase() === 'localhost' || host === '::1') return true;
   return isIPv4(host) && host.startsWith('127.');
 }
 
-/** The wildcard addresses, which mean every interface like an empty host. */
+/** Whether `host` is a wildcard address (0.0.0.0 or ::), meaning every interface. */
 export function isUnspecified(host: string): boolean {
   return host === '0.0.0.0' || (isIPv6(host) && /^[0:]+$/.test(host));
 }

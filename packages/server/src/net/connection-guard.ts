@@ -1,4 +1,4 @@
-/** What an HTTP/2 connection of a grpc-js server may not do for ever: make no request, and live. */
+/** Enforces the first-request timeout and the maximum age of a gRPC server's HTTP/2 connections. */
 import { constants, type Http2Server, type ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { ConnectionLimits } from './limits.js';
@@ -11,11 +11,13 @@ interface ConnectionGuardOptions {
   /** Whether connections have a maximum age. */
   readonly hasAge: boolean;
   readonly onNoRequest: (session: ServerHttp2Session) => void;
-  /** The connection ends now: what would stay open on it is to be ended by its owner. */
+  /**
+   * Called when a connection reaches its maximum age; the owner should end its long-lived streams.
+   */
   readonly onAged: (session: ServerHttp2Session) => void;
 }
 
-/** Between the announcement and the end: what crosses it is still served (RFC 9113, 6.8). */
+/** Requests that were in flight when GOAWAY was sent are accepted for this long (RFC 9113, 6.8). */
 const CROSSING_MS = 1_000;
 const LAST_STREAM_MAX = 2 ** 31 - 1;
 
@@ -29,7 +31,7 @@ export class ConnectionGuard {
   }
 
   watch(server: Http2Server): void {
-    // Node makes the session of a connection while it tells of that.
+    // Node emits 'session' synchronously from 'connection', so this is that session's socket.
     let socket: Socket | undefined;
     server.prependListener('connection', (accepted: Socket) => {
       socket = accepted;
@@ -37,7 +39,7 @@ export class ConnectionGuard {
     server.on('session', (session) => this.#onSession(session, socket));
   }
 
-  /** Sessions that still live are left alone from now on. */
+  /** Cancels all timers; open sessions are no longer monitored. */
   close(): void {
     for (const timers of [this.#timers, this.#firsts]) {
       for (const timer of timers.values()) clearTimeout(timer);
@@ -48,7 +50,7 @@ export class ConnectionGuard {
   #onSession(session: ServerHttp2Session, socket: Socket | undefined): void {
     const { limits, hasAge, onNoRequest } = this.#options;
     const first = setTimeout(() => {
-      // Destroyed and not yet closed: it has no socket any more.
+      // A session that is destroyed but has not emitted 'close' yet has no socket.
       if (session.destroyed) return;
       onNoRequest(session);
       session.destroy();
@@ -65,9 +67,9 @@ export class ConnectionGuard {
   }
 
   /**
-   * Announced first, then closed for new requests, then cut: whoever still waits sees a connection
-   * that is gone, which gRPC clients call UNAVAILABLE. Node would reset some of the streams without
-   * a status, and that is INTERNAL to them.
+   * Sends GOAWAY, then closes the session to new requests, then destroys the socket. gRPC clients
+   * report a lost socket as UNAVAILABLE. Destroying the session instead would reset some streams
+   * without a status, which they report as INTERNAL.
    */
   #end(session: ServerHttp2Session, socket: Socket | undefined): void {
     const { limits, onAged } = this.#options;

@@ -5,28 +5,28 @@ import { formatAddress } from './address.js';
 import { socketOf } from './grpc-js/call-stream.js';
 import { principalOfSocket } from './peer-identity.js';
 
-/** A socket, of which nothing is known once it is closed. */
+/** A socket's remote end. Both fields are undefined once the socket is closed. */
 interface RemoteEnd {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }
 
-/** `address:port`; empty once the connection is over. */
+/** Returns `address:port`, or an empty string if the socket is closed. */
 export function remoteOf(socket: RemoteEnd | undefined): string {
   const { remoteAddress, remotePort } = socket ?? {};
   if (remoteAddress === undefined) return '';
   return formatAddress(remoteAddress, remotePort ?? 0);
 }
 
-/** Where it is not known yet who calls, or does not matter, addresses are told apart. */
+/** An anonymous origin, for quotas that distinguish clients by address only. */
 export function originOfSocket(socket: RemoteEnd): Origin {
   return originAt(ANONYMOUS, remoteOf(socket));
 }
 
-/** Who is at the other end of a socket or an HTTP/2 session, as certificate and address tell. */
+/** Returns the certificate principal and address of a socket or an HTTP/2 session. */
 export type OriginOfConnection = (connection: object) => Origin;
 
-/** Reading a certificate is slow and a connection has one for life: it is looked at once. */
+/** Caches the origin per connection: reading a certificate is slow, and it never changes. */
 export function connectionOrigins(): OriginOfConnection {
   const known = new WeakMap<object, Origin>();
   return (connection) => {

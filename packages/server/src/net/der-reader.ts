@@ -1,15 +1,15 @@
-/** As much of DER (X.690) as reading a signed list takes. */
+/** A minimal DER (X.690) reader, sufficient for certificate revocation lists. */
 
 export interface DerElement {
   readonly tag: number;
-  /** With tag and length. */
+  /** The element including its tag and length. */
   readonly whole: Buffer;
   readonly content: Buffer;
 }
 
 const LENGTH_BYTES_MAX = 4;
 
-/** The element that begins there; throws a RangeError when it does not end within the bytes. */
+/** Reads the element at `start`. Throws a RangeError if it is malformed or truncated. */
 export function derElement(bytes: Buffer, start: number): DerElement {
   const tag = byteAt(bytes, start);
   const first = byteAt(bytes, start + 1);
@@ -18,17 +18,17 @@ export function derElement(bytes: Buffer, start: number): DerElement {
   if (first >= 0x80) {
     const lengthBytes = first - 0x80;
     if (lengthBytes < 1 || lengthBytes > LENGTH_BYTES_MAX)
-      throw new RangeError('a length is wrong');
+      throw new RangeError('invalid DER length');
     length = 0;
     for (let at = 0; at < lengthBytes; at += 1)
       length = length * 256 + byteAt(bytes, contentStart++);
   }
   const end = contentStart + length;
-  if (end > bytes.length) throw new RangeError('it ends too early');
+  if (end > bytes.length) throw new RangeError('truncated DER data');
   return { tag, whole: bytes.subarray(start, end), content: bytes.subarray(contentStart, end) };
 }
 
-/** What a sequence or set holds. */
+/** Returns the elements of a SEQUENCE or SET. */
 export function childrenOf({ content }: DerElement): readonly DerElement[] {
   const children: DerElement[] = [];
   for (let at = 0; at < content.length; ) {
@@ -41,6 +41,6 @@ export function childrenOf({ content }: DerElement): readonly DerElement[] {
 
 function byteAt(bytes: Buffer, at: number): number {
   const byte = bytes[at];
-  if (byte === undefined) throw new RangeError('it ends too early');
+  if (byte === undefined) throw new RangeError('truncated DER data');
   return byte;
 }

@@ -1,4 +1,4 @@
-/** Another process holds the address. */
+/** Another process is listening on the address. */
 export class AddressInUseError extends Error {
   override readonly name = 'AddressInUseError';
   readonly address: string;
@@ -9,7 +9,7 @@ export class AddressInUseError extends Error {
   }
 }
 
-/** The address cannot be bound for another reason. */
+/** Binding failed for a reason other than the address being in use. */
 export class BindError extends Error {
   override readonly name = 'BindError';
   readonly address: string;
@@ -20,7 +20,7 @@ export class BindError extends Error {
   }
 }
 
-/** The text of whatever was thrown; Node's own errors need not be instances of our Error. */
+/** The message of any thrown value. Avoids instanceof, which fails for errors from other realms. */
 export function errorText(error: unknown): string {
   if (typeof error === 'object' && error !== null && 'message' in error) {
     return String(error.message);
@@ -28,7 +28,7 @@ export function errorText(error: unknown): string {
   return String(error);
 }
 
-/** `EADDRINUSE` and the like; undefined where there is none. */
+/** The error's `code`, such as `EADDRINUSE`, or undefined if it has none. */
 export function errorCode(error: unknown): string | undefined {
   if (typeof error !== 'object' || error === null || !('code' in error)) return undefined;
   return typeof error.code === 'string' ? error.code : undefined;

@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 
-/** What a client speaks, as its first bytes tell. */
+/** A client's protocol, as detected from its first bytes. */
 export type FirstWords = 'tls' | 'http2' | 'other';
 
 /**
- * Looks at the first bytes of a connection and leaves them to be read by whoever serves it.
- * `done` is called once; with undefined when nothing came in time or the connection ended.
+ * Detects a connection's protocol without consuming its first bytes. Calls `done` once, with
+ * undefined if the connection closed or sent nothing in time.
  */
 export function peekFirstWords(
   socket: Socket,
@@ -20,7 +20,7 @@ export function peekFirstWords(
   };
   const onReadable = (): void => {
     const bytes: Buffer | null = socket.read();
-    if (bytes === null) return; // The end, which 'close' follows.
+    if (bytes === null) return; // End of stream; 'close' follows.
     socket.unshift(bytes);
     finish(wordsOf(bytes));
   };
@@ -30,7 +30,7 @@ export function peekFirstWords(
   socket.once('close', onClose);
 }
 
-/** A TLS record of type handshake (RFC 8446, 5.1); the preface of HTTP/2 (RFC 9113, 3.4). */
+/** Recognizes a TLS handshake record (RFC 8446, 5.1) and the HTTP/2 preface (RFC 9113, 3.4). */
 function wordsOf(bytes: Buffer): FirstWords {
   if (bytes[0] === 0x16) return 'tls';
   const begin = bytes.toString('latin1', 0, preface.length);

@@ -1,7 +1,7 @@
 /**
- * The connections of a gRPC port, from the accepted socket to the grpc-js server: what they speak,
- * TLS where it is on, who is served, how long. grpc-js's own TLS cannot do these: new certificates
- * break nothing, who is refused is told why, and everything is bounded (R35).
+ * Takes the connections of a gRPC port from the accepted socket to the grpc-js server: protocol
+ * detection, TLS, certificate checks and lifetime limits. grpc-js's own TLS support cannot reload
+ * certificates without disruption, explain a rejection to the client, or limit handshakes.
  */
 import type { ServerHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -18,32 +18,32 @@ import { type PortTls, TlsAcceptor } from './tls-acceptor.js';
 
 export interface ConnectionOptions {
   readonly server: Server;
-  /** undefined: the port speaks plain text. */
+  /** undefined: the port is plaintext. */
   readonly tls: PortTls | undefined;
   readonly limits: ConnectionLimits;
-  /** HTTP/2 receive window of a stream (R32). */
+  /** HTTP/2 receive window per stream. */
   readonly windowBytes: number;
-  /** A connection was not served. */
+  /** Called when a connection is rejected. */
   readonly onRejected: (rejection: Rejection) => void;
-  /** With TLS: a connection has its maximum age; long streams on it are to be ended. */
+  /** TLS only: called when a connection reaches its maximum age, to end its long-lived streams. */
   readonly onAged?: (session: ServerHttp2Session) => void;
 }
 
 export class GrpcConnections {
-  /** False when this grpc-js does not let the receive window be raised. */
+  /** False if the receive window could not be raised with this version of grpc-js. */
   readonly hasLargeWindow: boolean;
   readonly #options: ConnectionOptions;
   readonly #injector: ConnectionInjector;
   readonly #acceptor: TlsAcceptor | undefined;
   readonly #rejections = new RejectionServer();
   readonly #guard: ConnectionGuard;
-  /** Bounded by connectionsMax of each address. */
+  /** Bounded by connectionsMax per listen address. */
   readonly #sockets = new Set<Socket>();
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { server, tls, limits, windowBytes, onRejected, onAged } = options;
-    // TLS is over when a connection gets there.
+    // Insecure credentials, because TLS is terminated before a connection is injected.
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     this.hasLargeWindow = raiseReceiveWindow(server, windowBytes) > 0;
     this.#guard = new ConnectionGuard({
@@ -74,7 +74,7 @@ export class GrpcConnections {
   accept(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    socket.on('error', () => undefined); // The connection ends; whoever has it sees that.
+    socket.on('error', () => undefined); // The socket's owner sees the 'close' that follows.
     const { limits, tls, onRejected } = this.#options;
     const { handshakeTimeoutMs, firstRequestTimeoutMs } = limits;
     const timeoutMs = tls === undefined ? firstRequestTimeoutMs : handshakeTimeoutMs;
@@ -84,18 +84,18 @@ export class GrpcConnections {
         return;
       }
       if (socket.destroyed) return;
-      const detail = `nothing came within ${timeoutMs} ms`;
+      const detail = `no data received within ${timeoutMs} ms`;
       onRejected({ reason: 'noRequest', remote: remoteOf(socket), detail });
       socket.destroy();
     });
   }
 
-  /** No handshake succeeds any more that did not begin yet. */
+  /** Stops following certificate changes, as the port accepts no new connections. */
   close(): void {
     this.#acceptor?.stop();
   }
 
-  /** Ends all connections now. */
+  /** Closes all connections immediately. */
   destroy(): void {
     this.#guard.close();
     this.#rejections.close();
@@ -105,7 +105,7 @@ export class GrpcConnections {
   #route(socket: Socket, words: FirstWords): void {
     const acceptor = this.#acceptor;
     if (acceptor === undefined) {
-      // What is not TLS is for HTTP/2 to judge.
+      // Pass on anything but TLS; the HTTP/2 server rejects what it cannot parse.
       if (words !== 'tls') this.#injector.injectConnection(socket);
       else this.#refuse(socket, 'tlsOnPlain', words);
     } else if (words === 'tls') {

@@ -1,6 +1,6 @@
 /**
- * The TLS handshakes of a port: bounded in number and in time, and counted until they end. Each
- * address has its share, for it is nobody yet who begins one.
+ * Limits the concurrency and rate of a port's TLS handshakes. The quotas are per client address,
+ * because a client is not authenticated until its handshake completes.
  */
 import type { Socket } from 'node:net';
 import type { Origin } from '@cashe/codec';
@@ -15,16 +15,16 @@ type HandshakeLimits = Pick<
 
 interface Begun {
   readonly origin: Origin;
-  /** When another one may take its place. */
+  /** When this handshake stops counting against the rate limit. */
   readonly untilMs: number;
 }
 
 export class Handshakes {
   readonly #inFlight: Quotas;
   readonly #begun: Quotas;
-  /** For how long a handshake counts that began: so many in that time are the rate. */
+  /** Length of the sliding window; handshakesBurstMax per window gives the configured rate. */
   readonly #windowMs: number;
-  /** In the order in which they began; bounded by handshakesBurstMax. */
+  /** Handshakes in the window, oldest first; bounded by handshakesBurstMax. */
   #recent: Begun[] = [];
   /** Bounded by handshakesInFlightMax. */
   readonly #underWay = new Map<string, Origin>();
@@ -36,14 +36,14 @@ export class Handshakes {
     this.#windowMs = (handshakesBurstMax / handshakesPerSecondMax) * 1000;
   }
 
-  /** Handshakes under way. */
+  /** Number of handshakes in progress. */
   get count(): number {
     return this.#inFlight.total;
   }
 
-  /** False when the connection must not begin one: there are too many, or of its address. */
+  /** Returns false if the port or the client's address is over a handshake limit. */
   begin(socket: Socket): boolean {
-    // Already over: nothing tells it from others that are.
+    // The socket is already closed and has no address to identify it by.
     if (socket.remoteAddress === undefined) return false;
     const nowMs = performance.now();
     this.#forget(nowMs);
@@ -60,12 +60,16 @@ export class Handshakes {
     return true;
   }
 
-  /** It succeeded; `socket` is the TLS socket over the one that began. */
+  /**
+   * Records a successful handshake. `socket` is the TLS socket that wraps the one given to `begin`.
+   */
   end(socket: Socket): void {
     this.#leave(endsOf(socket));
   }
 
-  /** Once per connection: at the end of its handshake or its own. */
+  /**
+   * Releases the quota when the handshake completes or the connection closes, whichever is first.
+   */
   #leave(key: string): void {
     const origin = this.#underWay.get(key);
     if (origin === undefined) return;
@@ -80,7 +84,7 @@ export class Handshakes {
   }
 }
 
-/** What tells connections of a port apart, the same for a socket and the TLS socket over it. */
+/** A key that identifies a connection and is the same for a raw socket and its TLS wrapper. */
 function endsOf(socket: Socket): string {
   return `${socket.remoteAddress}/${socket.remotePort}/${socket.localAddress}`;
 }

@@ -1,13 +1,13 @@
 /**
- * Ends the HTTP/2 connections of a server outside of Node's parser. Node closes one that a client
- * says goodbye to (GOAWAY) in the middle of what was read. A request behind it in the same packet
- * is then refused inside the parser, which frees the stream that nghttp2 still uses, and may
- * destroy the session there: nghttp2 before 1.68.1 reads on, and a frame of a wrong length aborts
- * the process (CVE-2026-27135). Closed a moment later, none of that comes about.
+ * Defers closing HTTP/2 sessions until Node's parser has returned, to avoid a remote crash. On a
+ * client's GOAWAY, Node closes the session in the middle of parsing. A request later in the same
+ * packet is then refused inside the parser, which frees a stream that nghttp2 still uses and may
+ * destroy the session. nghttp2 before 1.68.1 keeps reading, and a frame with a wrong length aborts
+ * the process (CVE-2026-27135).
  */
 import type { Http2Server, ServerHttp2Session } from 'node:http2';
 
-/** For connections accepted from now on. */
+/** Applies to connections accepted after this call. */
 export function endOutsideParser(server: Http2Server): void {
   server.on('session', deferEnds);
 }
@@ -18,13 +18,13 @@ function deferEnds(session: ServerHttp2Session): void {
   let isDue = false;
   session.close = (callback) => {
     if (session.closed) return;
-    // Now, and also of one that is destroyed: Node would forget the callback, and grpc-js, which
-    // waits for it when it shuts down, would wait for ever.
+    // Register the callback now, even on a destroyed session. Node would drop it, and grpc-js,
+    // which waits for it on shutdown, would hang.
     if (callback !== undefined) session.once('close', callback);
     if (!session.destroyed) setImmediate(() => closeNow());
   };
   session.destroy = (error, code) => {
-    // An error ends it at once: nothing may be read any more, and the parser heeds that.
+    // On an error, destroy immediately: reading must stop, and the parser handles this case safely.
     if (error instanceof Error) {
       destroyNow(error, code);
       return;

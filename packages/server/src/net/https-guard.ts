@@ -1,6 +1,6 @@
 /**
- * What an HTTPS server of Node.js does not do for its port: bound the handshakes, and tell a client
- * that speaks plain text what is wrong.
+ * Adds two things that Node's HTTPS server lacks: handshake limits, and a readable error for
+ * clients that send plaintext.
  */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
@@ -24,7 +24,7 @@ export class HttpsGuard {
   readonly #options: HttpsGuardOptions;
   readonly #limits: ConnectionLimits;
   readonly #handshakes: Handshakes;
-  /** Those that said nothing yet; bounded by the port's connectionsMax. */
+  /** Connections that have sent nothing yet; bounded by the port's connectionsMax. */
   readonly #silent = new Set<Socket>();
 
   constructor(options: HttpsGuardOptions) {
@@ -39,9 +39,9 @@ export class HttpsGuard {
     });
   }
 
-  /** An accepted connection; it gets to the server if it is to. */
+  /** Passes an accepted connection to the server if it starts TLS within the handshake limits. */
   accept(socket: Socket): void {
-    socket.on('error', () => undefined); // The connection ends; whoever has it sees that.
+    socket.on('error', () => undefined); // The socket's owner sees the 'close' that follows.
     const { server, onRejected } = this.#options;
     const { handshakeTimeoutMs } = this.#limits;
     this.#silent.add(socket);
@@ -50,7 +50,7 @@ export class HttpsGuard {
       const remote = remoteOf(socket);
       if (words === undefined) {
         if (socket.destroyed) return;
-        const detail = `nothing came within ${handshakeTimeoutMs} ms`;
+        const detail = `no data received within ${handshakeTimeoutMs} ms`;
         onRejected({ reason: 'noRequest', remote, detail });
         socket.destroy();
       } else if (words !== 'tls') {
@@ -59,14 +59,14 @@ export class HttpsGuard {
       } else if (this.#handshakes.begin(socket)) {
         server.emit('connection', socket);
       } else {
-        const detail = `${this.#handshakes.count} are under way`;
+        const detail = `${this.#handshakes.count} handshakes are in progress`;
         onRejected({ reason: 'handshakeLimit', remote, detail });
         socket.destroy();
       }
     });
   }
 
-  /** Ends the connections that the server does not have yet. */
+  /** Closes the connections that have not been passed to the server yet. */
   close(): void {
     for (const socket of [...this.#silent]) socket.destroy();
   }

@@ -1,24 +1,24 @@
-/** Bounds of a gRPC port's connections (R35); ms unless named. What is beyond them is closed. */
+/** Connection limits and timeouts of a gRPC port. A connection that exceeds one is closed. */
 export interface ConnectionLimits {
-  /** Connections per listen address. */
+  /** Maximum connections per listen address. */
   readonly connectionsMax: number;
-  /** TLS handshakes under way on the port; each costs memory and time of the loop. */
+  /** Maximum concurrent TLS handshakes on the port; each costs memory and event-loop time. */
   readonly handshakesInFlightMax: number;
-  /** TLS handshakes begun per second, in the long run ... */
+  /** Maximum sustained rate of new TLS handshakes. */
   readonly handshakesPerSecondMax: number;
-  /** ... and at once, after a quiet time. */
+  /** Maximum burst of new TLS handshakes after a quiet period. */
   readonly handshakesBurstMax: number;
-  /** From the connection to the end of its TLS handshake. */
+  /** Timeout from accepting a connection to completing its TLS handshake. */
   readonly handshakeTimeoutMs: number;
-  /** From there, or without TLS from the connection, to the first request. */
+  /** Timeout from the TLS handshake (or from accept, without TLS) to the first request. */
   readonly firstRequestTimeoutMs: number;
-  /** With TLS: a connection ends at this age, give or take a tenth. */
+  /** TLS only: maximum connection age, with ±10% jitter. */
   readonly connectionAgeMs: number;
-  /** What a connection that ends has for its calls; then it is cut. */
+  /** Time that a connection at its maximum age gets to finish its calls before it is closed. */
   readonly connectionAgeGraceMs: number;
 }
 
-/** A handshake takes 1.3 ms of the loop: a quarter of it at the most. */
+/** A handshake blocks the event loop for 1.3 ms, so 200 per second use about a quarter of it. */
 export const defaultConnectionLimits: ConnectionLimits = {
   connectionsMax: 10_000,
   handshakesInFlightMax: 512,

@@ -1,6 +1,6 @@
 /**
- * Binds a grpc-js server. The sockets are ours and handed to it one by one: `bindAsync` hides why
- * an address was refused, prints to the console and bounds nothing (R35).
+ * Listens on TCP addresses and injects the accepted sockets into a grpc-js server. `bindAsync` is
+ * not used: it hides why a bind failed, prints to the console and has no connection limit.
  */
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { Quotas } from '@cashe/host';
@@ -12,13 +12,13 @@ import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
 
 interface BindOptions {
-  /** With port 0 those after the first take the port that the first one got. */
+  /** With port 0, every address uses the port that the system picked for the first one. */
   readonly addresses: readonly HostPort[];
-  /** Per listen address; more are refused, and more than a caller's share. */
+  /** Maximum connections per listen address. Each client address also has a fair-share quota. */
   readonly connectionsMax: number;
   /**
-   * Connections were refused: there are connectionsMax, or the process has no descriptors left.
-   * Called at most once in 10 s for each address.
+   * Called when connections are rejected because of the limit or a lack of file descriptors, at
+   * most once every 10 s per listen address.
    */
   readonly onRefused: (address: string) => void;
 }
@@ -26,24 +26,23 @@ interface BindOptions {
 interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
 
 export interface ListeningPort {
-  /** The port of all addresses. */
+  /** The port number, which is the same on all addresses. */
   readonly port: number;
-  /** False when this grpc-js does not let the receive window be raised. */
+  /** False if the receive window could not be raised with this version of grpc-js. */
   readonly hasLargeWindow: boolean;
-  /** Open connections. */
   readonly connectionCount: number;
-  /** Stops accepting connections; those there are stay. */
+  /** Stops accepting connections; existing ones stay open. */
   close(): void;
   /**
-   * Ends all connections now. The server's own forceShutdown knows only the connections of servers
-   * with channelz.
+   * Closes all connections immediately. grpc-js's forceShutdown misses them when channelz is
+   * disabled.
    */
   destroy(): void;
 }
 
 const freePortAttemptsMax = 8;
 
-/** Rejects with AddressInUseError or BindError, and then nothing stays bound. */
+/** Rejects with AddressInUseError or BindError, in which case no address stays bound. */
 export async function listen(options: ListenOptions): Promise<ListeningPort> {
   const connections = new GrpcConnections(options);
   const { addresses, limits, onRefused } = options;
@@ -70,7 +69,7 @@ interface Bound {
   readonly sockets: readonly NetServer[];
 }
 
-/** Every accepted connection goes to `accept`. Rejects as `listen` does. */
+/** Binds every address and passes each connection to `accept`. Rejects like `listen`. */
 export async function bindAll(
   options: BindOptions,
   accept: (socket: Socket) => void,
@@ -110,13 +109,13 @@ function bindOne(
     const onRefused = quietly(() => options.onRefused(address));
     const quotas = new Quotas('connections', () => options.connectionsMax);
     const socket = createServer({ noDelay: true }, (connection) => {
-      // Not yet known who it is: all that can be told apart are addresses.
+      // The client is not authenticated yet, so the quota is per remote address.
       const origin = originOfSocket(connection);
       if (quotas.take(origin, 1)) {
         connection.once('close', () => quotas.give(origin, 1));
         accept(connection);
       } else {
-        connection.on('error', () => undefined); // It ends anyway.
+        connection.on('error', () => undefined); // The connection is being dropped anyway.
         connection.destroy();
         onRefused();
       }
@@ -130,7 +129,7 @@ function bindOne(
     socket.once('error', onError);
     socket.listen({ host, port, exclusive: true }, () => {
       socket.off('error', onError);
-      // Out of descriptors, for one: accepting fails, the process and its connections go on.
+      // An accept error, such as running out of file descriptors, must not crash the process.
       socket.on('error', onRefused);
       resolve(socket);
     });

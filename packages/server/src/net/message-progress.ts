@@ -1,15 +1,15 @@
-/** How far a stream is into a gRPC message, from the length prefixes of its bytes alone. */
+/** Tracks how much of the current gRPC message a stream has received, using the length prefixes. */
 import type { Buffer } from 'node:buffer';
 
-/** What a piece of a message takes beside its bytes until the message is whole; measured. */
+/** Measured memory overhead of each buffered chunk of an incomplete message. */
 export const PIECE_BYTES = 128;
 
 const prefixBytes = 5;
 
 export class MessageProgress {
-  /** Bytes of the message that has begun and is not complete; 0 between messages. */
+  /** Bytes received of the current incomplete message; 0 between messages. */
   bytes = 0;
-  /** In how many pieces they came. */
+  /** Number of chunks in which those bytes arrived. */
   pieces = 0;
   #prefixSeen = 0;
   #length = 0;
@@ -33,13 +33,13 @@ export class MessageProgress {
     if (this.bytes === 0) this.pieces = 0;
   }
 
-  /** What is left of the piece begins the next message. */
+  /** The rest of the current chunk counts as the first chunk of the next message. */
   #complete(): void {
     this.bytes = 0;
     this.pieces = 1;
   }
 
-  /** A flag, then the length of the message in four bytes. */
+  /** The prefix is a 1-byte compression flag followed by a 4-byte length. */
   #takePrefix(byte: number): void {
     this.#length = this.#prefixSeen === 0 ? 0 : this.#length * 256 + byte;
     this.#prefixSeen += 1;

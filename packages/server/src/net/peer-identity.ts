@@ -1,6 +1,6 @@
 /**
- * Who is at the other end of a TLS connection (R40): the one URI in its verified certificate,
- * `spiffe://cashe/<kind>/<name>`. Host names and subjects say nothing about identity.
+ * Identifies the peer of a TLS connection by the single URI in its verified certificate,
+ * `spiffe://cashe/<kind>/<name>`. Host names and the subject are not used for identity.
  */
 import { TLSSocket } from 'node:tls';
 
@@ -15,25 +15,25 @@ export function principalName({ kind, name }: CertificateIdentity): string {
 }
 
 /**
- * The principal of a connection whose client sent a certificate that verified; undefined without
- * TLS, without a certificate, and for one that names nobody. Reading a certificate costs some
- * 50 µs: ask once per connection, not per call.
+ * Returns the principal in a connection's verified client certificate; undefined without TLS, a
+ * certificate or a Cashe identity. Reading a certificate takes about 50 µs, so call this once per
+ * connection and not per call.
  */
 export function principalOfSocket(socket: unknown): string | undefined {
   const identity = identityOfSocket(socket);
   return identity && principalName(identity);
 }
 
-/** Kind and name of the principal of a connection; see `principalOfSocket`. */
+/** Like `principalOfSocket`, but returns the kind and name separately. */
 export function identityOfSocket(socket: unknown): CertificateIdentity | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;
-  // Without a certificate the object is empty.
+  // getPeerCertificate returns an empty object if there is no certificate.
   return identityOfNames(socket.getPeerCertificate()?.subjectaltname);
 }
 
 /**
- * The identity among the alternative names of a certificate, as Node writes them. An X.509 SVID
- * has exactly one URI (SPIFFE X509-SVID, section 2): with several nobody knows which one counts.
+ * Extracts the identity from Node's subjectAltName string. An X.509 SVID has exactly one URI
+ * (SPIFFE X509-SVID, section 2); a certificate with several is ambiguous and has no identity.
  */
 export function identityOfNames(names: string | undefined): CertificateIdentity | undefined {
   const uris = alternativeNames(names ?? '')?.filter((name) => name.startsWith('URI:'));
@@ -48,8 +48,8 @@ export function identityOfNames(names: string | undefined): CertificateIdentity 
 }
 
 /**
- * `DNS:a, URI:b`. A name that could be mistaken for several is a JSON string there, so commas in
- * quotes separate nothing. undefined when it cannot be read whole.
+ * Splits a list such as `DNS:a, URI:b`. Node writes ambiguous names as JSON strings, so commas
+ * inside quotes are not separators. Returns undefined if any part cannot be parsed.
  */
 function alternativeNames(text: string): readonly string[] | undefined {
   const names: string[] = [];

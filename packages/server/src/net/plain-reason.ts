@@ -1,7 +1,7 @@
 /**
- * Why a connection or a call failed, in words for people. grpc-js wraps Node's error codes in
- * sentences about its own parts, with the address and the time of day in them; what a server of
- * ours said is left as it is.
+ * Turns connection and call errors into short, readable reasons. grpc-js wraps Node's error codes
+ * in text about its internals, with addresses and timestamps. Messages from a Cashe server pass
+ * through unchanged.
  */
 const words: ReadonlyMap<string, string> = new Map([
   ['ECONNREFUSED', 'connection refused'],
@@ -15,7 +15,9 @@ const words: ReadonlyMap<string, string> = new Map([
   ['EAI_AGAIN', 'the host name could not be looked up'],
 ]);
 
-/** The details of a gRPC status, or the message of a socket's error. Equal reasons stay equal. */
+/**
+ * Takes gRPC status details or a socket error message. The same cause always gives the same text.
+ */
 export function plainReason(details: string): string {
   const text = details.replaceAll(timeOfDay, '');
   const wrapped = noConnection.exec(text);
@@ -23,17 +25,17 @@ export function plainReason(details: string): string {
   if (text.startsWith('Deadline exceeded')) return 'timed out';
   if (text.startsWith('Name resolution failed')) return 'unknown host name';
   if (text === 'Connection dropped') return 'connection lost';
-  if (atBound.test(text)) return 'the other end held too much for this one';
+  if (atBound.test(text)) return 'the remote node reset the stream: a resource limit was exceeded';
   return coded(text) ?? text;
 }
 
 const timeOfDay = / ?\([0-9T:.-]+Z\)/g;
-/** HTTP/2's ENHANCE_YOUR_CALM: as a status, and as the error of what was being written. */
+/** HTTP/2's ENHANCE_YOUR_CALM, as it appears in a gRPC status and in a write error. */
 const atBound = /^Bandwidth exhausted|NGHTTP2_ENHANCE_YOUR_CALM/;
 const noConnection =
   /^No connection established(?:\. Last error: (.*?)(?:\. Resolution note: .*)?)?$/s;
 
-/** undefined when nothing is known. */
+/** Returns undefined if grpc-js gave no cause. */
 function socketReason(text: string): string | undefined {
   const reason = text.replace(/^Error: /, '');
   if (reason === '' || reason === 'null') return undefined;

@@ -1,8 +1,8 @@
 const quietMs = 10_000;
 
 /**
- * Calls `tell` at once, and then at most once in 10 s: whoever floods a port must not flood the
- * log too.
+ * Rate-limits a log callback to once every 10 s, starting with the first call, so that flooding a
+ * port does not also flood the log.
  */
 export function quietly<Values extends readonly unknown[]>(
   tell: (...values: Values) => void,

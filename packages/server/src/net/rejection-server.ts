@@ -1,6 +1,6 @@
 /**
- * Says why to clients that are not served: any gRPC client reads a status, so connections that
- * speak HTTP/2 get one for whatever they ask, from a server that can do nothing else.
+ * Explains to a rejected client why it is not served. Its connection goes to a minimal HTTP/2
+ * server that responds to every request with a gRPC error status, which any gRPC client can show.
  */
 import { createServer, type Http2Server, type ServerHttp2Session } from 'node:http2';
 import type { Duplex } from 'node:stream';
@@ -12,7 +12,7 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** What a refused connection has for asking and for reading the answer. */
+/** How long a rejected connection stays open to send a request and read the error. */
 const LINGER_MS = 2_000;
 const STREAMS_MAX = 8;
 const HEADER_BYTES_MAX = 16 * 1024;
@@ -23,7 +23,7 @@ export class RejectionServer {
 
   constructor() {
     this.#server = createServer({
-      // Nobody is to send a body: there is no window for one.
+      // A zero window prevents clients from sending request bodies.
       settings: { maxConcurrentStreams: STREAMS_MAX, initialWindowSize: 0 },
       maxSessionMemory: 1,
       maxSendHeaderBlockLength: HEADER_BYTES_MAX,
@@ -32,9 +32,9 @@ export class RejectionServer {
     endOutsideParser(this.#server);
   }
 
-  /** The connection is this server's from now on. */
+  /** Takes ownership of the connection. */
   refuse(socket: Duplex, refusal: Refusal): void {
-    socket.on('error', () => undefined); // Whatever it is, the connection ends.
+    socket.on('error', () => undefined); // The connection is ending anyway.
     socket.once('close', () => {
       clearTimeout(this.#timers.get(socket));
       this.#timers.delete(socket);
@@ -45,7 +45,8 @@ export class RejectionServer {
     );
     const onSession = (session: ServerHttp2Session): void => answerAll(session, refusal);
     this.#server.once('session', onSession);
-    // Makes the session at once, unless the client chose another protocol: then it is told so.
+    // Creates the session synchronously. If the client negotiated another protocol, Node rejects
+    // it.
     this.#server.emit('connection', socket);
     this.#server.off('session', onSession);
   }
@@ -56,10 +57,10 @@ export class RejectionServer {
 }
 
 function answerAll(session: ServerHttp2Session, { code, message }: Refusal): void {
-  session.on('error', () => undefined); // The client's doing; the connection ends anyway.
+  session.on('error', () => undefined); // Client-caused; the connection is ending anyway.
   session.on('stream', (stream) => {
     stream.on('error', () => undefined);
-    // Opened and reset in one packet: an answer would throw.
+    // The stream was opened and reset in one packet, so responding would throw.
     if (stream.destroyed || stream.closed) return;
     const head = { ':status': 200, 'content-type': 'application/grpc' };
     const trailers = {
@@ -72,7 +73,10 @@ function answerAll(session: ServerHttp2Session, { code, message }: Refusal): voi
   });
 }
 
-/** For those who speak HTTP/1, or TLS to a port that does not: every TLS library knows this. */
+/**
+ * Rejects in plain HTTP/1.1, for HTTP/1 clients and for TLS clients on a plaintext port. Every TLS
+ * library recognizes such a reply as a protocol mismatch.
+ */
 export function answerInHttp1(socket: Duplex, message: string): void {
   socket.on('error', () => undefined);
   const body = `${message}\n`;
@@ -83,7 +87,7 @@ export function answerInHttp1(socket: Duplex, message: string): void {
     'connection: close',
   ];
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);
-  // What the client still sends would keep the connection open.
+  // Discard further input; unread data would keep the connection open.
   socket.resume();
   const timer = setTimeout(() => socket.destroy(), LINGER_MS);
   socket.once('close', () => clearTimeout(timer));

@@ -1,4 +1,4 @@
-/** Connections that were not served: told to the log, but not as often as they come. */
+/** Counts rejected connections and logs them, rate-limited per reason. */
 import type { Logger } from '@cashe/host';
 import type { RejectionReporter } from '../telemetry/metrics/reporters.js';
 
@@ -12,12 +12,14 @@ type RejectionReason =
 
 export interface Rejection {
   readonly reason: RejectionReason;
-  /** Address of the client; empty when it had gone by then. */
+  /** The client's address; empty if it had already disconnected. */
   readonly remote: string;
   readonly detail: string;
 }
 
-/** Whoever floods the port must not flood the log too. */
+/**
+ * Minimum interval between log lines per reason, so that a connection flood cannot flood the log.
+ */
 const QUIET_MS = 10_000;
 
 const texts: Readonly<Record<RejectionReason, string>> = {
@@ -29,7 +31,7 @@ const texts: Readonly<Record<RejectionReason, string>> = {
   noRequest: 'a connection was closed: it made no request in time',
 };
 
-/** How the metrics count them. */
+/** The `reason` label under which the metrics count each rejection. */
 const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['refused']>[0]>> = {
   handshakeLimit: 'handshakes',
   handshakeFailed: 'handshakes',
@@ -41,7 +43,7 @@ const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['re
 
 interface OpPayload {
   readonly atMs: number;
-  /** Since then, not told. */
+  /** Rejections since `atMs` that were not logged. */
   more: number;
 }
 
@@ -49,7 +51,7 @@ export class RejectionLog {
   readonly #log: Logger;
   readonly #port: string;
   readonly #reporter: RejectionReporter | undefined;
-  /** One entry for each reason at the most. */
+  /** At most one entry per reason. */
   readonly #told = new Map<RejectionReason, OpPayload>();
 
   constructor(log: Logger, port: string, reporter?: RejectionReporter) {
@@ -70,7 +72,7 @@ export class RejectionLog {
     const more = before?.more ?? 0;
     const known = { ...(remote !== '' && { remote }), ...(more > 0 && { more }) };
     const fields = { port: this.#port, reason: detail, ...known };
-    // Whoever only connects gets nothing and costs a place for seconds: nobody has to act on it.
+    // A client that connects and sends nothing only holds a slot briefly, so no action is needed.
     if (reason === 'noRequest') this.#log.info(texts[reason], fields);
     else this.#log.warn(texts[reason], fields);
   }

@@ -1,6 +1,6 @@
 /**
- * The connections of one port whose other end showed a certificate: refused when that is revoked,
- * and cut when it becomes so.
+ * Enforces certificate revocation on one port: rejects new connections with a revoked certificate,
+ * and closes open ones when their certificate is revoked.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -9,7 +9,7 @@ import { TLSSocket } from 'node:tls';
 import { type RevocationList, revocationKey } from './revocation-list.js';
 import type { TlsMaterial } from './tls-material.js';
 
-/** CAs between a certificate and the root; a longer chain is looked at as far as this. */
+/** Only this many certificates of a chain are checked, starting at the leaf. */
 const CHAIN_MAX = 8;
 
 export const revokedText = 'the certificate was revoked';
@@ -17,10 +17,10 @@ export const revokedText = 'the certificate was revoked';
 export class RevocationGuard {
   readonly #material: Pick<TlsMaterial, 'current'>;
   readonly #unsubscribe: () => void;
-  /** Bounded by the port's connections. */
+  /** The certificate chain of each open connection; bounded by the port's connection limit. */
   readonly #open: Map<Socket, readonly string[]> = new Map();
 
-  /** `onRevoked` hears of open connections that are cut. */
+  /** `onRevoked` is called for each open connection that is closed because of a revocation. */
   constructor(
     material: Pick<TlsMaterial, 'current' | 'onChange'>,
     onRevoked: (socket: Socket) => void = () => undefined,
@@ -35,10 +35,10 @@ export class RevocationGuard {
     });
   }
 
-  /** False: the certificate of the other end is revoked; the caller ends the connection. */
+  /** Returns false if the peer's certificate is revoked; the caller must close the connection. */
   take(socket: Socket): boolean {
     const { revocations } = this.#material.current;
-    // Whether there are lists is said once, by the configuration.
+    // A reload cannot enable revocation lists, so without them there is nothing to track.
     if (revocations === undefined || !(socket instanceof TLSSocket)) return true;
     const chain = chainOf(socket.getPeerX509Certificate());
     if (isRevoked(revocations, chain)) return false;

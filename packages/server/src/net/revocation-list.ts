@@ -1,20 +1,19 @@
 /**
- * Certificate revocation lists (RFC 5280, section 5) in PEM, as `openssl ca -gencrl` writes them:
- * which certificates of which CA count no more. OpenSSL could look at them during the handshake,
- * but then a list that is a day late refuses everybody, and connections that are open are not
- * checked.
+ * Parses PEM certificate revocation lists (RFC 5280, section 5), as written by `openssl ca
+ * -gencrl`. OpenSSL's own check during the handshake is not used: it rejects every client once a
+ * list is out of date, and it does not cover connections that are already open.
  */
 import { verify, type X509Certificate } from 'node:crypto';
 import { childrenOf, type DerElement, derElement } from './der-reader.js';
 
-/** Thrown with what is wrong with a list. */
+/** A revocation list is invalid. The message is meant to follow the file name. */
 export class RevocationListError extends Error {
   override readonly name = 'RevocationListError';
 }
 
-/** Certificates that are revoked, by who issued them and their serial number. */
+/** The set of revoked certificates, keyed by `revocationKey`. */
 export class RevocationList {
-  /** When the first of the lists is due to be replaced, ms since 1970; Infinity: none says. */
+  /** The earliest nextUpdate of the lists, in Unix ms; Infinity if none has one. */
   readonly nextUpdateMs: number;
   readonly #revoked: ReadonlySet<string>;
 
@@ -28,14 +27,14 @@ export class RevocationList {
   }
 }
 
-/** What stands for a certificate in a list. */
+/** Identifies a certificate by serial number and issuer. */
 export function revocationKey({ issuer, serialNumber }: X509Certificate): string {
   return `${serialNumber} ${issuer}`;
 }
 
 const listPattern = /-----BEGIN X509 CRL-----([^-]*)-----END X509 CRL-----/g;
 
-/** Throws a RevocationListError; each list must be signed by one of the CAs. */
+/** Throws a RevocationListError unless every list is well-formed and signed by one of the CAs. */
 export function readRevocationLists(
   pem: Buffer,
   authorities: readonly X509Certificate[],
@@ -59,13 +58,13 @@ export function readRevocationLists(
 interface SignedList {
   readonly signed: Buffer;
   readonly signature: Buffer;
-  /** Of the signature; null where the kind of key says it. */
+  /** The signature's hash algorithm; null if the key type implies it (Ed25519). */
   readonly hash: string | null;
   readonly serials: readonly string[];
   readonly nextUpdateMs: number;
 }
 
-/** DER of the object ids in hex. */
+/** Hash algorithms by the hex-encoded DER of the signature algorithm's OID. */
 const hashes: ReadonlyMap<string, string | null> = new Map([
   ['2a864886f70d01010b', 'sha256'],
   ['2a864886f70d01010c', 'sha384'],
@@ -87,16 +86,16 @@ function readList(bytes: Buffer): SignedList {
     const [id] = algorithm === undefined ? [] : childrenOf(algorithm);
     const hash = hashes.get(id?.content.toString('hex') ?? '');
     if (body === undefined || signature === undefined || hash === undefined) {
-      throw new RangeError('its signature is of a kind that is not known');
+      throw new RangeError('unsupported signature algorithm');
     }
-    // Algorithm, issuer and the time of the list follow the version, which may be absent.
+    // Drop the optional version, then skip the algorithm, issuer and thisUpdate fields.
     const parts = childrenOf(body).filter(({ tag }) => tag !== INTEGER);
     const rest = parts.slice(3);
     const next = rest.find(({ tag }) => tag === UTC_TIME || tag === GENERALIZED_TIME);
     const entries = rest.find(({ tag }) => tag === SEQUENCE);
     return {
       signed: body.whole,
-      // The first byte says how many bits of the last are unused: none.
+      // A BIT STRING's first byte is the number of unused bits, which is 0 here.
       signature: signature.content.subarray(1),
       hash,
       serials: entries === undefined ? [] : childrenOf(entries).map(serialOf),
@@ -108,7 +107,7 @@ function readList(bytes: Buffer): SignedList {
   }
 }
 
-/** As X509Certificate writes it: hex in capitals, without the byte that only keeps it positive. */
+/** Formats the serial number like X509Certificate: upper-case hex, without a leading sign byte. */
 function serialOf(entry: DerElement): string {
   const [serial] = childrenOf(entry);
   if (serial?.tag !== INTEGER) throw new RangeError('an entry has no serial number');
@@ -123,7 +122,7 @@ function timeOf({ tag, content }: DerElement): number {
     tag === GENERALIZED_TIME ? text : `${Number(text.slice(0, 2)) < 50 ? 20 : 19}${text}`;
   const iso = full.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z');
   const timeMs = Date.parse(iso);
-  if (Number.isNaN(timeMs)) throw new RangeError('a time is none');
+  if (Number.isNaN(timeMs)) throw new RangeError('invalid timestamp');
   return timeMs;
 }
 
@@ -134,7 +133,7 @@ function isSignedBy(
   try {
     return verify(hash, signed, publicKey, signature);
   } catch {
-    // The key is of another kind than the signature.
+    // The key's type does not match the signature algorithm.
     return false;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The TLS side of a port: handshakes with the certificate in use now, and the decision whether a
- * client's certificate is good enough. It is made after the handshake, not by it, so that who is
- * refused can be told why.
+ * Terminates TLS for a gRPC port, using the current certificate, and checks client certificates.
+ * The check runs after the handshake instead of failing it, so that a rejected client can be sent
+ * the reason.
  */
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
@@ -17,21 +17,21 @@ import { RevocationGuard, revokedText } from './revocation-guard.js';
 import type { TlsMaterial } from './tls-material.js';
 
 /**
- * Client certificates on a port: `none` asks for none, `request` takes one that verifies, `require`
- * refuses a connection without.
+ * Client certificate policy of a port: `none` does not ask for one, `request` verifies one if it is
+ * sent, and `require` rejects connections without one.
  */
 export type ClientAuth = 'none' | 'request' | 'require';
 
 export interface PortTls {
   readonly material: Pick<TlsMaterial, 'current' | 'onChange'>;
   readonly clientAuth: ClientAuth;
-  /** Why who has this certificate is not served here; undefined: it is. */
+  /** Returns why this identity may not use the port, or undefined if it may. */
   readonly rejectionOf?: (identity: CertificateIdentity | undefined) => string | undefined;
 }
 
 interface TlsEvents {
   onSecure(socket: TLSSocket): void;
-  /** The handshake succeeded; the client is to be told why that is not enough. */
+  /** The handshake succeeded but the client is rejected; send it the reason. */
   onRefused(socket: TLSSocket, refusal: Refusal): void;
   onRejected(rejection: Rejection): void;
 }
@@ -66,23 +66,23 @@ export class TlsAcceptor {
     this.#server.on('tlsClientError', (error: Error, socket: TLSSocket) => {
       const detail = failureText(error);
       events.onRejected({ reason: 'handshakeFailed', remote: remoteOf(socket), detail });
-      // Node leaves one that takes too long open.
+      // Node does not close the socket after a handshake timeout.
       socket.destroy();
     });
   }
 
-  /** A connection whose first bytes are those of a TLS handshake. */
+  /** Starts the handshake on a connection whose first bytes look like TLS. */
   accept(socket: Socket): void {
     if (this.#handshakes.begin(socket)) {
       this.#server.emit('connection', socket);
       return;
     }
-    const detail = `${this.#handshakes.count} are under way`;
+    const detail = `${this.#handshakes.count} handshakes are in progress`;
     this.#events.onRejected({ reason: 'handshakeLimit', remote: remoteOf(socket), detail });
     socket.destroy();
   }
 
-  /** New certificates are not followed any more. */
+  /** Stops following certificate and revocation list reloads. */
   stop(): void {
     this.#unsubscribe();
     this.#revocations.close();
@@ -90,7 +90,7 @@ export class TlsAcceptor {
 
   #onSecure(socket: TLSSocket): void {
     this.#handshakes.end(socket);
-    // Without a listener an error would be nobody's; the HTTP/2 session sees the end itself.
+    // Prevents an unhandled 'error' event; the HTTP/2 session notices the close by itself.
     socket.on('error', () => undefined);
     const refusal = this.#rejectionOf(socket);
     if (refusal === undefined) {
@@ -106,7 +106,7 @@ export class TlsAcceptor {
     const { clientAuth, rejectionOf } = this.#tls;
     if (clientAuth === 'none') return undefined;
     if (!socket.authorized) {
-      // Without a certificate the object is empty.
+      // getPeerCertificate returns an empty object if there is no certificate.
       const hasCertificate = socket.getPeerCertificate()?.raw !== undefined;
       if (!hasCertificate && clientAuth === 'request') return undefined;
       const message = hasCertificate
@@ -122,7 +122,7 @@ export class TlsAcceptor {
   }
 }
 
-/** OpenSSL's texts are `thread:error:code:library:function:reason:file:line:`. */
+/** Extracts the reason from OpenSSL's `thread:error:code:library:function:reason:file:line:`. */
 export function failureText(error: Error): string {
   const parts = errorText(error).trim().split(':');
   return parts[1] === 'error' ? (parts[5] ?? errorText(error)) : errorText(error);

@@ -1,6 +1,6 @@
 /**
- * The certificate files of a node, read again when they change: new handshakes use what is there
- * then, and files that cannot be used leave what was read before in use.
+ * Loads a node's certificate files and reloads them when they change. New handshakes use the new
+ * files. If those are invalid, the previous ones stay in use.
  */
 import { readFile, stat } from 'node:fs/promises';
 import { decodePem, TextInputError } from '@cashe/codec';
@@ -11,23 +11,23 @@ import { checkedPieces, type TlsFiles, TlsMaterialError, type TlsPieces } from '
 
 interface TlsMaterialOptions {
   readonly files: TlsFiles;
-  /** The certificate must be this node's. */
+  /** The certificate must name this node. */
   readonly nodeId: string;
   readonly log: Logger;
   readonly scheduler: Scheduler;
-  /** How often the files are looked at. */
+  /** Interval at which the files are checked for changes. */
   readonly pollMs?: number;
 }
 
 /**
- * The files are looked at, not watched: file system events do not come over network file systems,
- * run out (inotify), and say little about links that are swapped, as Kubernetes does.
+ * The files are polled, not watched. File system events do not work on network file systems,
+ * inotify watches can run out, and symlink swaps, as Kubernetes does them, are easily missed.
  */
 const POLL_MS = 1_000;
-/** Larger files are not certificates. */
+/** A larger file is assumed not to be a certificate. */
 const FILE_BYTES_MAX = 1024 * 1024;
 const DAY_MS = 86_400_000;
-/** A certificate that ends sooner is warned of, at the start and every day. */
+/** A certificate that expires sooner than this triggers a warning at startup and once a day. */
 const EXPIRY_WARNING_DAYS = 30;
 
 export class TlsMaterial {
@@ -35,9 +35,9 @@ export class TlsMaterial {
   readonly #listeners = new Set<(pieces: TlsPieces) => void>();
   readonly #timers: readonly TimerHandle[];
   #current: TlsPieces;
-  /** What the files looked like when they were last read and used. */
+  /** Fingerprint of the files when they were last loaded successfully. */
   #settled: string;
-  /** What they looked like when they could not be used; a second look finds the same. */
+  /** Fingerprint of the files when loading last failed, to detect a second failure in a row. */
   #suspect = '';
   #problem: string | undefined;
   #isChecking = false;
@@ -66,17 +66,17 @@ export class TlsMaterial {
     return this.#current;
   }
 
-  /** End of the validity of the certificate in use, ms since 1970. */
+  /** Expiry of the certificate in use, in Unix ms. */
   get notAfterMs(): number {
     return this.#current.notAfterMs;
   }
 
-  /** Why the files as they are now are not in use; undefined when they are. */
+  /** Why the files on disk are not in use; undefined if they are. */
   get problem(): string | undefined {
     return this.#problem;
   }
 
-  /** Called with what is in use from now on. Returns how to stop that. */
+  /** Calls `listener` after each reload. Returns a function that unsubscribes. */
   onChange(listener: (pieces: TlsPieces) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -115,7 +115,7 @@ export class TlsMaterial {
       problem = errorText(error);
     }
     const isStill = seen === (await appearance(this.#options.files));
-    // Changed while it was read: the next look reads it again.
+    // If the files changed during the read, the next poll reads them again.
     if (!isStill || this.#isClosed) return;
     if (pieces === undefined) this.#keep(seen, problem);
     else this.#adopt(seen, pieces);
@@ -137,8 +137,9 @@ export class TlsMaterial {
   }
 
   /**
-   * A certificate and its key arrive one after the other: only what a second look finds unchanged
-   * is a problem. It is looked at until it is none, for a certificate may become valid.
+   * Keeps the old files after a failed load. A certificate and its key are not replaced atomically,
+   * so the error is reported only if the next poll finds the same files. Loading is retried on
+   * every poll, because a certificate that is not valid yet may become valid.
    */
   #keep(seen: string, problem: string): void {
     if (this.#suspect !== seen) {
@@ -160,7 +161,7 @@ export class TlsMaterial {
     this.#problem = undefined;
   }
 
-  /** A list that should have been replaced counts on: what it revokes stays revoked. */
+  /** An out-of-date revocation list is still enforced; it only causes a warning. */
   #warnOfOldList(): void {
     const { log, files } = this.#options;
     const { nextUpdateMs = Number.POSITIVE_INFINITY } = this.#current.revocations ?? {};
@@ -225,7 +226,7 @@ async function readPem(file: string, nodeId?: string): Promise<Buffer> {
   throw new TlsMaterialError(`${file} is too large for a certificate`);
 }
 
-/** Changes whenever one of the files is written, replaced, or reached by another link. */
+/** A fingerprint that changes whenever a file is written, replaced or its symlink is swapped. */
 async function appearance({ certFile, keyFile, caFile, crlFile }: TlsFiles): Promise<string> {
   const files = [certFile, keyFile, caFile, ...(crlFile === undefined ? [] : [crlFile])];
   const looks = await Promise.all(files.map(appearanceOf));

@@ -1,4 +1,4 @@
-/** What a node needs for TLS, read from PEM and held against what others will check. */
+/** Parses a node's PEM certificate, key and CA, and validates them as its peers will. */
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { errorText } from './errors.js';
@@ -10,12 +10,12 @@ import {
 } from './revocation-list.js';
 
 export interface TlsFiles {
-  /** The node's certificate, followed by those between it and the CA, if there are any. */
+  /** The node's certificate, followed by any intermediate certificates. */
   readonly certFile: string;
   readonly keyFile: string;
-  /** One certificate, or several while one CA takes over from another. */
+  /** One CA certificate, or several during a CA rotation. */
   readonly caFile: string;
-  /** Revocation lists of the CA; undefined: there are none. */
+  /** The CA's revocation lists, if any. */
   readonly crlFile?: string | undefined;
 }
 
@@ -26,34 +26,36 @@ interface TlsTexts {
   readonly crl?: Buffer | undefined;
 }
 
-/** A certificate, its key and the CA: they belong together, and the certificate names this node. */
+/**
+ * A validated certificate, key and CA: they match each other, and the certificate names this node.
+ */
 export interface TlsPieces extends TlsTexts {
   /** For `tls.createServer`, `https.createServer` and `setSecureContext`. */
   readonly options: SecureContextOptions;
-  /** For connections that this node opens. */
+  /** For outgoing connections. */
   readonly context: SecureContext;
-  /** End of the certificate's validity, ms since 1970. */
+  /** Expiry of the certificate, in Unix ms. */
   readonly notAfterMs: number;
-  /** End of the validity of the CA that signed it, ms since 1970. */
+  /** Expiry of the CA that signed the certificate, in Unix ms. */
   readonly caNotAfterMs: number;
   readonly serialNumber: string;
   /** Subjects of the intermediate CAs in the CA file whose issuer is not in that file. */
   readonly rootlessCas: readonly string[];
-  /** Undefined where no file with lists is configured. */
+  /** undefined if no revocation list file is configured. */
   readonly revocations: RevocationList | undefined;
 }
 
-/** Files that cannot be used; the message names the file and says why. */
+/** The TLS files are unusable. The message names the file and the cause. */
 export class TlsMaterialError extends Error {
   override readonly name = 'TlsMaterialError';
 }
 
-/** Certificates in one file; more are a mistake. */
+/** Maximum certificates in one file; more is assumed to be a mistake. */
 const CERTIFICATES_MAX = 64;
-/** OpenSSL's names of what a node is: both ends of a peer connection. */
+/** The extended key usages that a node needs, since it is both server and client to its peers. */
 const usages = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
 
-/** Throws a TlsMaterialError for whatever another node would refuse at the handshake. */
+/** Throws a TlsMaterialError for anything that would make another node reject the handshake. */
 export function checkedPieces(
   texts: TlsTexts,
   files: TlsFiles,
@@ -102,7 +104,7 @@ function revocationsOf(
   }
 }
 
-/** Without tickets no session is resumed: a resumed one would not verify certificates anew. */
+/** Disables session tickets, because a resumed session would skip certificate verification. */
 function contextOptions({ cert, key, ca }: TlsTexts): SecureContextOptions {
   return { cert, key, ca, minVersion: 'TLSv1.2', secureOptions: constants.SSL_OP_NO_TICKET };
 }
@@ -111,7 +113,7 @@ function contextOf(options: SecureContextOptions, files: TlsFiles): SecureContex
   try {
     return createSecureContext(options);
   } catch (error) {
-    throw new TlsMaterialError(`${files.certFile} is of no use for TLS: ${errorText(error)}`);
+    throw new TlsMaterialError(`${files.certFile} cannot be used for TLS: ${errorText(error)}`);
   }
 }
 
@@ -138,7 +140,7 @@ function keyOf(pem: Buffer, file: string): KeyObject {
   }
 }
 
-/** The CA at the end of the chain that begins with the first certificate. */
+/** Follows the chain from the leaf certificate and returns the trusted CA that it leads to. */
 function issuerOf(
   chain: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
@@ -167,9 +169,9 @@ function checkValidity(leaf: X509Certificate, file: string, nowMs: number): void
 
 function checkUsage(leaf: X509Certificate, file: string, nodeId: string): void {
   for (const [name, id] of Object.entries(usages)) {
-    // A certificate that lists no usage is for everything (RFC 5280, 4.2.1.12).
+    // A certificate without extended key usages is valid for any purpose (RFC 5280, 4.2.1.12).
     if (leaf.keyUsage?.includes(id) === false) {
-      throw new TlsMaterialError(`${file} is not for ${name}, which a node needs`);
+      throw new TlsMaterialError(`${file} lacks the ${name} key usage, which a node needs`);
     }
   }
   const identity = identityOfNames(leaf.subjectAltName);

@@ -1,9 +1,9 @@
 /**
- * What clients can make a gRPC server hold beyond what services count themselves (R35): open
- * streams, parts of messages that never become whole, data for a stream that is not read, answers
- * that are not taken. HTTP/2's windows bound each stream, and nothing bounds their sum. A stream
- * beyond a bound ends with ENHANCE_YOUR_CALM, which gRPC clients see as RESOURCE_EXHAUSTED; those
- * of grpc-js on Node.js 24 as UNAVAILABLE, when a request was still leaving.
+ * Limits the memory that clients can pin in a gRPC server below the service layer: open streams,
+ * incomplete messages, unread requests and unsent responses. HTTP/2 flow control bounds each stream
+ * but not their sum. A stream over a limit is reset with ENHANCE_YOUR_CALM, which gRPC clients see
+ * as RESOURCE_EXHAUSTED (grpc-js on Node.js 24 reports UNAVAILABLE if it was still sending a
+ * request).
  */
 import type { Buffer } from 'node:buffer';
 import { constants, type Http2Session, type ServerHttp2Stream } from 'node:http2';
@@ -15,19 +15,18 @@ import { http2ServersOf } from './grpc-js/http2-servers.js';
 import { type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
 import { MessageProgress, PIECE_BYTES } from './message-progress.js';
 
-/** Bounds and times (R35); ms unless named. */
 export interface TrafficLimits {
-  /** Streams over all connections. */
+  /** Maximum open streams across all connections. */
   readonly streamsMax: number;
-  /** Bytes held for one connection, in both directions. */
+  /** Maximum buffered bytes per connection, input and output combined. */
   readonly connectionBytesMax: number;
-  /** Bytes held over all connections. */
+  /** Maximum buffered bytes across all connections. */
   readonly totalBytesMax: number;
-  /** From a call's headers to the end of its request, and for one message of a stream. */
+  /** Timeout for receiving a whole unary request, or one message of a streaming request. */
   readonly messageMsMax: number;
-  /** A client that takes nothing of an answer for this long loses its stream. */
+  /** A stream is reset if its client reads none of the pending output for this long. */
   readonly stallMsMax: number;
-  /** A connection that had so many streams ended here is ended itself. */
+  /** A connection is closed after this many of its streams have been reset by the guard. */
   readonly refusalsPerConnectionMax: number;
 }
 
@@ -35,7 +34,7 @@ const mib = 1024 * 1024;
 
 export const defaultTrafficLimits: TrafficLimits = {
   streamsMax: 20_000,
-  // Above what a Session stream may have in both directions.
+  // More than a Session stream's input and output limits combined.
   connectionBytesMax: 256 * mib,
   totalBytesMax: 1024 * mib,
   messageMsMax: 60_000,
@@ -48,20 +47,21 @@ export type TrafficRejection = 'streams' | 'bytesInFlight' | 'slowSender' | 'slo
 interface TrafficOptions {
   readonly limits: TrafficLimits;
   readonly originOf: OriginOfConnection;
-  /** Paths of methods whose request is a stream; others carry one message. */
+  /** Paths of the methods with streaming requests; all others take one message. */
   readonly streamingPaths: ReadonlySet<string>;
-  /** Methods of which only the answer is a stream. */
+  /** Paths of the server-streaming methods. */
   readonly watchPaths: readonly string[];
   readonly onRefused: (reason: TrafficRejection) => void;
-  /** Answers what it can instead of grpc-js. */
+  /** A fast path that can serve a stream in place of grpc-js. */
   readonly serve?: ServeStream;
 }
 
-/** Bytes are counted as they come; what waits in Node's buffers is looked at this often. */
+/** Received bytes are counted on arrival; Node's own buffers are checked at this interval. */
 const sweepMs = 250;
 /**
- * Streams that one step ends (R34). Each takes Node and grpc-js some 150 µs, and somebody may hold
- * 17,000 that become late together: at once they would cost a leader its term.
+ * Maximum streams reset in one synchronous step. Each reset takes about 150 µs, and one client may
+ * have 17,000 streams time out together; resetting all at once would block the event loop long
+ * enough to lose leadership.
  */
 export const ENDED_PER_STEP_MAX = 128;
 
@@ -69,21 +69,21 @@ interface Connection {
   readonly session: Http2Session;
   readonly origin: Origin;
   readonly streams: Map<ServerHttp2Stream, Watched>;
-  /** Received and not yet handed on, over its streams. */
+  /** Bytes of incomplete messages across the connection's streams. */
   heldBytes: number;
   rejections: number;
 }
 
-/** One stream of a client. */
+/** The guard's state for one stream. */
 interface Watched {
   readonly stream: ServerHttp2Stream;
   readonly connection: Connection;
-  /** undefined where the whole request is held until the call ends. */
+  /** undefined for single-message requests, which stay in memory until the call ends. */
   readonly progress: MessageProgress | undefined;
   heldBytes: number;
-  /** Since when a message is incomplete. */
+  /** When the current incomplete message began. */
   sinceMs: number;
-  /** Bytes the client has not taken, as seen last, and since when they did not become fewer. */
+  /** Unsent output at the last sweep; `stalledSinceMs` is when it last shrank or was empty. */
   untakenBytes: number;
   stalledSinceMs: number;
 }
@@ -91,13 +91,13 @@ interface Watched {
 export class TrafficGuard {
   readonly #options: TrafficOptions;
   readonly #connections = new Map<Http2Session, Connection>();
-  /** Runs while there are streams. */
+  /** The sweep timer, which runs only while there are streams. */
   #timer: NodeJS.Timeout | undefined;
   readonly #streams: Quotas;
   readonly #bytes: Quotas;
-  /** In the order in which they go. */
+  /** Queue of connections that are being closed. */
   readonly #ending: Connection[] = [];
-  /** Late streams that this sweep may still end; the others wait for the next one. */
+  /** How many more timed-out streams this sweep may reset; the rest wait for the next sweep. */
   #lateLeft = 0;
 
   constructor(options: TrafficOptions) {
@@ -106,7 +106,10 @@ export class TrafficGuard {
     this.#bytes = new Quotas('portBytes', () => options.limits.totalBytesMax);
   }
 
-  /** Call it once, after the server is bound. False when this grpc-js hides its http2 servers. */
+  /**
+   * Call it once, after the server is bound. Returns false if grpc-js's HTTP/2 servers are not
+   * found.
+   */
   watch(server: Server): boolean {
     const servers = http2ServersOf(server);
     const { streamingPaths, watchPaths } = this.#options;
@@ -114,13 +117,13 @@ export class TrafficGuard {
     for (const http2Server of servers) {
       const take = (stream: ServerHttp2Stream, path?: string): boolean => this.#take(stream, path);
       serveLiveStreams(http2Server, untimedPaths, take, this.#options.serve);
-      // After grpc-js's own listener, which by then has paused what it is going to read.
+      // Runs after grpc-js's listener, so adding a 'data' listener cannot start the flow too early.
       http2Server.on('stream', (stream) => this.#read(stream));
     }
     return servers.length > 0;
   }
 
-  /** False when the stream was refused: before grpc-js made a call of it, which costs far more. */
+  /** Admits a stream or rejects it, returning false, before grpc-js spends time creating a call. */
   #take(stream: ServerHttp2Stream, path: string | undefined): boolean {
     const { session } = stream;
     if (session === undefined) return false;
@@ -128,7 +131,7 @@ export class TrafficGuard {
     const { refusalsPerConnectionMax } = this.#options.limits;
     const isEnding = connection.rejections >= refusalsPerConnectionMax;
     if (isEnding || !this.#streams.take(connection.origin, 1)) {
-      stream.on('error', () => undefined); // Nobody else listens.
+      stream.on('error', () => undefined); // The stream has no other error listener.
       this.#refuse(stream, connection, 'streams');
       return false;
     }
@@ -183,7 +186,7 @@ export class TrafficGuard {
     if (progress !== undefined) {
       const wasBetween = progress.bytes === 0;
       progress.take(chunk);
-      // Another message than before: it has its own time.
+      // A new message has begun, so restart the timeout.
       if (wasBetween || progress.bytes < chunk.length) watched.sinceMs = performance.now();
       bytes = progress.bytes + progress.pieces * PIECE_BYTES;
     }
@@ -193,7 +196,9 @@ export class TrafficGuard {
     }
   }
 
-  /** False when it would be more than the caller's share; then nothing changed. */
+  /**
+   * Sets the stream's charged bytes. Returns false, changing nothing, if over the client's quota.
+   */
   #hold(watched: Watched, bytes: number): boolean {
     const { connection } = watched;
     const change = bytes - watched.heldBytes;
@@ -224,7 +229,10 @@ export class TrafficGuard {
     }
   }
 
-  /** Returns the bytes left. One pass, without copies: somebody may hold 17,000 streams. */
+  /**
+   * Enforces a connection's timeouts and byte limit and returns the bytes that it still holds.
+   * Makes a single pass without copying, because a client may have 17,000 streams.
+   */
   #check(connection: Connection, nowMs: number): number {
     let bytes = 0;
     for (const watched of connection.streams.values()) {
@@ -236,7 +244,9 @@ export class TrafficGuard {
     return bytes <= connectionBytesMax ? bytes : this.#shrink(connection, connectionBytesMax);
   }
 
-  /** Ends the connection's largest streams until the others are within; returns what is left. */
+  /**
+   * Resets the largest streams until the connection is within `bytesMax`; returns the bytes left.
+   */
   #shrink(connection: Connection, bytesMax: number): number {
     let bytes = bytesOfConnection(connection);
     if (bytes <= bytesMax) return bytes;
@@ -255,7 +265,7 @@ export class TrafficGuard {
     const { messageMsMax, stallMsMax } = this.#options.limits;
     const { stream, progress } = watched;
     const isIncomplete = progress === undefined ? !stream.readableEnded : progress.bytes > 0;
-    // A paused stream is not slow: it is this node that does not read it.
+    // If input is waiting unread, the delay is caused by this node and not by the sender.
     const isRead = stream.readableLength === 0;
     if (isIncomplete && isRead && nowMs - watched.sinceMs > messageMsMax) return 'slowSender';
     const untakenBytes = stream.writableLength;
@@ -278,8 +288,8 @@ export class TrafficGuard {
   }
 
   /**
-   * Each stream is told why. Without that, and when the connection itself ends with an error, gRPC
-   * clients take it for a bug of the server (INTERNAL).
+   * Resets each stream with ENHANCE_YOUR_CALM before destroying the session. Otherwise, or if the
+   * session ended with an error, gRPC clients would report INTERNAL.
    */
   #endConnections(): void {
     const { session, streams } = this.#ending[0] as Connection;
@@ -297,7 +307,7 @@ export class TrafficGuard {
   }
 }
 
-/** Those of the caller who makes this node hold most, and there the one that does. */
+/** Sorts connections by their client's total buffered bytes, then by their own, largest first. */
 function largestFirst(
   connections: readonly Connection[],
 ): readonly { readonly connection: Connection; readonly bytes: number }[] {
@@ -318,7 +328,7 @@ function bytesOfConnection(connection: Connection): number {
   return bytes;
 }
 
-/** Handed on by nobody yet: in our count, and in Node's buffers of both directions. */
+/** A stream's buffered bytes: its incomplete message plus Node's read and write buffers. */
 function bytesOfStream({ stream, heldBytes }: Watched): number {
   return heldBytes + stream.readableLength + stream.writableLength;
 }

@@ -1,8 +1,7 @@
 /**
- * The audit log: who did or was denied what, from where, and what it changed. Its lines go to a
- * sink of their own and all carry `audit: true`. Keys never appear whole. Callers cannot flood it:
- * each has so many lines per window, and what is left out is counted and told when the window
- * ends.
+ * The audit log: who performed or was denied which action, from where, and what changed. Lines go
+ * to a separate sink and carry `audit: true`. Keys are never logged in full. Each principal is
+ * rate-limited per time window, and the number of suppressed lines is logged when the window ends.
  */
 
 import type { AccessAudit, AuditEvent, Clock, Scheduler, TimerHandle } from '@cashe/host';
@@ -12,11 +11,11 @@ import type { RejectionReporter } from './metrics/reporters.js';
 
 interface AuditLimits {
   readonly windowMs: number;
-  /** Lines of one principal and class per window. */
+  /** Maximum lines per window for one principal and event class. */
   readonly linesMax: number;
-  /** All lines of one class per window. */
+  /** Maximum lines per window for one event class. */
   readonly totalLinesMax: number;
-  /** Principals counted apart; further ones share one count. */
+  /** Maximum principals counted separately; any others share one counter. */
   readonly principalsMax: number;
 }
 
@@ -33,11 +32,11 @@ interface AuditLogOptions {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly scheduler: Pick<Scheduler, 'after'>;
   readonly limits?: AuditLimits;
-  /** Counts denials, also those that the log leaves out. */
+  /** Counts every denial, including those that the rate limit suppresses. */
   readonly rejections?: RejectionReporter | undefined;
 }
 
-/** Counted apart, so that a flood of one does not hide the others. */
+/** Each class has its own rate limit, so that a flood of one cannot hide the others. */
 type AuditClass = 'denial' | 'admin' | 'data';
 
 interface Count {
@@ -80,7 +79,7 @@ export class AuditLog implements AccessAudit {
     this.#write(event);
   }
 
-  /** Tells what was left out so far; nothing is logged later. */
+  /** Logs the pending counts of suppressed lines and cancels the timer. */
   close(): void {
     this.#tellLeftOut();
   }
@@ -135,7 +134,7 @@ export class AuditLog implements AccessAudit {
   }
 }
 
-/** No principal has this name. */
+/** The name of the shared counter; no real principal can have it. */
 const OTHERS = '*';
 
 function classOf({ action, outcome }: AuditEvent): AuditClass {
@@ -145,7 +144,9 @@ function classOf({ action, outcome }: AuditEvent): AuditClass {
 
 const SHOWN_MAX = 8;
 
-/** What a key starts with: at most half of it, since keys may be secrets (session ids). */
+/**
+ * Returns a short prefix of the key, at most half of it, since keys may be secrets (session ids).
+ */
 function startOf(key: string): string {
   const characters = Array.from(key.slice(0, SHOWN_MAX * 4));
   const shown = Math.min(SHOWN_MAX, Math.floor(characters.length / 2));

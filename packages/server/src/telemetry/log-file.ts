@@ -1,26 +1,26 @@
 /**
- * A log file of bounded size: lines are appended in the background, in order, and a file that is
- * full is put aside as NAME.1, NAME.2, …. Winston's own file transport loses lines that come while
- * it changes files (a fifth of 2,500 in a burst), which a test here counts.
+ * A rotating log file. Lines are appended in order in the background, and a full file is renamed to
+ * NAME.1, NAME.2 and so on. Winston's file transport is not used because it loses lines that arrive
+ * during rotation (a fifth of a burst of 2,500).
  */
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { Writable } from 'node:stream';
 
 interface LogFileOptions {
   readonly path: string;
-  /** A file ends before the line that would make it larger; a longer line has a file alone. */
+  /** Rotate before a line would exceed this size. A single longer line gets a file of its own. */
   readonly bytesMax: number;
-  /** Files kept, the current one included. */
+  /** Number of files kept, including the current one. */
   readonly filesMax: number;
-  /** So many lines found no room in the queue; called when there is some again. */
+  /** Reports lines dropped because the queue was full; called after the next successful write. */
   onDropped(count: number): void;
 }
 
-/** Lines name keys, principals and addresses: others have no business with a new file. */
+/** Owner-only, because log lines contain keys, principals and addresses. */
 export const LOG_FILE_MODE = 0o600;
 const modeOfOthers = 0o007;
 
-/** Lines waiting for the disk; more are dropped, and counted. */
+/** Limit on lines queued for the disk; further lines are dropped and counted. */
 const queueBytesMax = 4 * 1024 * 1024;
 
 export class LogFile extends Writable {
@@ -30,7 +30,7 @@ export class LogFile extends Writable {
   #dropped = 0;
   #handle: FileHandle | undefined;
   #fileBytes = 0;
-  /** Of the file before, which an operator may have opened to a group. */
+  /** A new file inherits the previous file's mode, in case an operator granted group access. */
   #mode = LOG_FILE_MODE;
   #draining: Promise<void> | undefined;
 
@@ -39,7 +39,7 @@ export class LogFile extends Writable {
     this.#options = options;
   }
 
-  /** Takes the line at once: who logs never waits for a disk. */
+  /** Queues the line and completes immediately, so that logging never waits for the disk. */
   override _write(line: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
     if (this.#queueBytes + line.length > queueBytesMax) this.#dropped += 1;
     else {
@@ -66,7 +66,7 @@ export class LogFile extends Writable {
       })
       .finally(() => {
         this.#draining = undefined;
-        // A line may have come after the last look at the queue.
+        // A line may have been queued after #drain last checked.
         if (this.#queue.length > 0 && !this.destroyed) this.#startDraining();
       });
   }
@@ -85,7 +85,7 @@ export class LogFile extends Writable {
     }
   }
 
-  /** What still fits into the file; at least a line, if that is empty. */
+  /** Dequeues the lines that fit into the current file; at least one if the file is empty. */
   #nextBatch(): Uint8Array {
     const { bytesMax } = this.#options;
     let bytes = 0;
@@ -104,7 +104,7 @@ export class LogFile extends Writable {
     this.#handle = handle;
     const stats = await handle.stat();
     this.#fileBytes = stats.size;
-    // Not of a terminal, a pipe or somebody else's file.
+    // Leave the mode of a terminal, a pipe or another user's file alone.
     const isOurs = stats.isFile() && stats.uid === process.getuid?.();
     if (isOurs) {
       this.#mode = stats.mode & 0o777 & ~modeOfOthers;
@@ -121,7 +121,7 @@ export class LogFile extends Writable {
     await rm(name(filesMax - 1), { force: true });
     for (let age = filesMax - 2; age >= 0; age -= 1) {
       await rename(name(age), name(age + 1)).catch((error: NodeJS.ErrnoException) => {
-        // There are not as many files yet.
+        // The older files may not exist yet.
         if (error.code !== 'ENOENT') throw error;
       });
     }

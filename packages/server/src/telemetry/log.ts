@@ -1,6 +1,6 @@
 /**
- * The log: winston behind the Logger port, one line per event, JSON or readable text; to standard
- * error, or to files of bounded size.
+ * Implements the Logger port with winston: one line per event, as JSON or readable text, written to
+ * standard error or to rotating files.
  */
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -15,39 +15,41 @@ import { LOG_FILE_MODE, LogFile } from './log-file.js';
 export interface LoggerOptions {
   readonly level: LogLevel;
   readonly format: LogFormat;
-  /** Stands in every line. */
+  /** Included in every line. */
   readonly nodeId: string;
-  /** Lines go here, and errors to the stream as well; undefined: everything goes to the stream. */
+  /** If set, lines go to this file and only errors also go to `stream`. */
   readonly file?: string | undefined;
-  /** Errors stand here too. */
+  /** If set, errors are also written to this file. */
   readonly errorFile?: string | undefined;
-  /** Lines of the audit log stand here alone; undefined: where all others go. */
+  /** If set, audit lines go to this file instead of the main log. */
   readonly auditFile?: string | undefined;
   readonly fileBytesMax?: number;
-  /** Files kept per log, the current one included. */
+  /** Number of files kept per log, including the current one. */
   readonly filesMax?: number;
   /** Default: standard error. */
   readonly stream?: Writable;
 }
 
-/** Takes a line of the audit log (R40). */
+/** Writes one line of the audit log. */
 export type AuditSink = (level: 'info' | 'warn', message: string, fields: Fields) => void;
 
 export interface NodeLogger extends Logger {
-  /** Into the file of the audit log, or where the log is; whatever level that has. */
+  /** Writes to the audit file, or else to the main log, regardless of the log level. */
   readonly audit: AuditSink;
-  /** From now on this is the least severe level that is logged. */
+  /** Sets the minimum level that is logged. */
   setLogLevel(level: LogLevel): void;
-  /** Resolves when every line is in its file, or after a second; nothing may be logged after it. */
+  /** Flushes the files, waiting at most a second. Nothing may be logged afterwards. */
   close(): Promise<void>;
 }
 
-/** How to change the level of a log; undefined when it is one of somebody else's. */
+/**
+ * Returns a setter for the log level; undefined for a logger supplied by an embedding application.
+ */
 export function levelSetter(log: Logger): NodeLogger['setLogLevel'] | undefined {
   return isNodeLogger(log) ? (level) => log.setLogLevel(level) : undefined;
 }
 
-/** Where audit lines go: a log of somebody else's gets them as lines of its own. */
+/** Returns the audit sink. An application-supplied logger gets audit lines as ordinary lines. */
 export function auditSinkOf(log: Logger): AuditSink {
   if (isNodeLogger(log)) return log.audit;
   return (level, message, fields) => log[level](message, fields);
@@ -61,14 +63,14 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const flushMsMax = 1_000;
 
-/** Throws ConfigError for a file that cannot be written. */
+/** Throws ConfigError if a log file cannot be written. */
 export function createLogger(options: LoggerOptions): NodeLogger {
   const stream = new transports.Stream({ stream: options.stream ?? process.stderr });
-  // With a file, errors are on standard error too: it is written at once, whatever comes next.
+  // With a log file, errors also go to standard error, which is synchronous and survives a crash.
   if (options.file !== undefined) stream.level = 'error';
   const winston = winstonOf(options, options.level);
   winston.add(stream);
-  // A log of its own: the level of the other says nothing about it.
+  // A separate logger, so that the main log level does not filter audit lines.
   const audit = winstonOf(options, 'info');
   const lastResort = new transports.Stream({ stream: options.stream ?? process.stderr });
   if (options.auditFile === undefined && options.file === undefined) audit.add(lastResort);
@@ -92,7 +94,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       ...(level !== undefined && { level }),
     });
     if (option !== 'access.audit_file') winston.add(transport);
-    // A full disk must stop neither the node nor its log: it goes on at standard error.
+    // A full disk must not stop the node or its logging: fall back to standard error.
     file.once('error', (cause: Error) => {
       if (option !== 'access.audit_file') winston.remove(transport);
       if (isAudits) audit.remove(audited).add(lastResort);
@@ -129,7 +131,7 @@ function winstonOf({ format: form, nodeId: node }: LoggerOptions, level: LogLeve
   });
 }
 
-/** Fields stay in an object of their own, so that none can replace the level or the message. */
+/** Nests the fields, so that none can overwrite winston's `level` or `message`. */
 function lineTo(winston: Winston, level: LogLevel) {
   return (message: string, fields?: Fields): void => {
     winston.log({ level, message, fields });
@@ -161,7 +163,7 @@ function openFile(path: string, options: LoggerOptions, logger: Logger): LogFile
   });
 }
 
-/** Files are opened later; a node that cannot log where it was told to does not start. */
+/** Fails at startup if the log file is not writable; the file itself is opened lazily. */
 function requireWritable(file: string, option: string): void {
   try {
     mkdirSync(dirname(file), { recursive: true });
@@ -173,7 +175,7 @@ function requireWritable(file: string, option: string): void {
   }
 }
 
-/** A disk that does not answer must not keep a node that stops. */
+/** Flushes with a timeout, so that a hung disk cannot block shutdown. */
 function flushed(files: readonly LogFile[]): Promise<void> {
   const finished = files
     .filter((file) => !file.destroyed)
@@ -199,7 +201,7 @@ function jsonLine({ fields, ...line }: Line): string {
   return printable(JSON.stringify({ ...line, ...withoutNames(fields, line) }, replacer));
 }
 
-/** A field named like a part of every line would hide it. */
+/** Appends `_` to a field whose name would overwrite a standard one, such as `time` or `level`. */
 function withoutNames(fields: Fields | undefined, line: Omit<Line, 'fields'>): Fields {
   return Object.fromEntries(
     Object.entries(fields ?? {}).map(([key, value]) => [key in line ? `${key}_` : key, value]),
@@ -220,7 +222,7 @@ function prettyValue(value: unknown): string {
   return /^[\w.:@/+,=[\]*<>-]+$/.test(text) ? text : escapeControls(JSON.stringify(text));
 }
 
-/** What a peer sent may be in a message; it must not start a line or move a terminal's cursor. */
+/** Messages may contain remote input, which must not forge a line or control the terminal. */
 function escapeControls(text: string): string {
   const escaped = text.replace(/\p{Cc}/gu, (control) => {
     return `\\x${control.charCodeAt(0).toString(16).padStart(2, '0')}`;
@@ -236,7 +238,7 @@ function replacer(_key: string, value: unknown): unknown {
   return isError(value) ? redactSecrets(errorText(value)) : value;
 }
 
-/** Errors of Node's core are not always instances of this realm's Error. */
+/** Avoids instanceof: errors from Node's core may belong to another realm. */
 function isError(value: unknown): value is Error & { readonly code?: unknown } {
   return typeof value === 'object' && value !== null && 'message' in value && 'stack' in value;
 }

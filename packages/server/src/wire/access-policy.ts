@@ -1,4 +1,4 @@
-/** The access policy between the host's types and `cashe.v1.AccessPolicy`. */
+/** Converts the access policy between the host's types and `cashe.v1.AccessPolicy`. */
 import { type AccessPolicy, type AccessVerb, CodecError } from '@cashe/codec';
 import { type AccessPolicy as PolicyMessage, Verb } from '@cashe/proto';
 
@@ -25,7 +25,7 @@ export function policyMessage({ roles, bindings, tokens }: AccessPolicy): Policy
   };
 }
 
-/** Not validated (see validateAccessPolicy), but for verbs: throws a CodecError that names one. */
+/** Throws a CodecError for an unknown verb. Other checks are left to validateAccessPolicy. */
 export function policyOf({ roles, bindings, tokens }: PolicyMessage): AccessPolicy {
   return {
     roles: roles.map(({ name, grants }) => ({

@@ -1,4 +1,4 @@
-/** Replicated settings between the host's types and the messages that carry them. */
+/** Converts the replicated settings between the host's types and protobuf messages. */
 import {
   CodecError,
   changeableSettings,
@@ -18,14 +18,14 @@ import type {
   ClusterSettings,
 } from '@cashe/proto';
 
-/** Both messages in one; what encodes them takes of it what they have. */
+/** The fields of both messages in one object; each encoder picks the fields that it knows. */
 type Numbers = CacheSettings & Omit<ClusterSettings, 'cache'>;
 
 export function cacheSettings(settings: Settings): CacheSettings {
   return numbersOf(settings);
 }
 
-/** Also what `cashe.raft.v1.ReplicatedSettings` is made of: it has this shape. */
+/** The result also fits `cashe.raft.v1.ReplicatedSettings`, which has the same shape. */
 export function settingsMessage(settings: Settings): ClusterSettings {
   const numbers = numbersOf(settings);
   return { ...numbers, cache: numbers };
@@ -36,7 +36,9 @@ function numbersOf(settings: Settings): Numbers {
   return Object.fromEntries(numbers) as Numbers & Record<SettingName, number>;
 }
 
-/** Throws a CodecError when a part is missing, and for a choice this release does not know. */
+/**
+ * Throws a CodecError if the settings are missing or have an enum value unknown to this release.
+ */
 export function settingsOf(message: ClusterSettings | undefined): Settings {
   if (message?.cache === undefined) throw new CodecError('settings are missing');
   const stated: Partial<Record<SettingName, number | undefined>> = { ...message.cache, ...message };
@@ -55,7 +57,7 @@ export function changesMessage(changes: SettingsChanges): ChangesMessage {
   return Object.fromEntries(numbers) as ChangesMessage;
 }
 
-/** Throws a CodecError for a choice this release does not know. */
+/** Throws a CodecError for an enum value unknown to this release. */
 export function changesOf(message: ChangesMessage): SettingsChanges {
   const stated = changeableSettings.flatMap((name) => {
     const number = message[name];

@@ -1,4 +1,4 @@
-/** Members between the host's types and the wire's. */
+/** Converts members and replica placements between the host's types and protobuf messages. */
 
 import type { AdminResponse, MemberPart, MemberView, ReplicaPlace } from '@cashe/host';
 import {

@@ -1,5 +1,5 @@
-// Goal: a compressed message, small on the wire and huge when unpacked, is unpacked for nobody.
-// Method: gzip bombs to services that ask nobody who calls, on both gRPC ports; gRPC's own client.
+// A compressed message, small on the wire but huge when inflated, is never decompressed. Sends gzip
+// bombs to the unauthenticated services of both gRPC ports, and uses a standard gRPC client.
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { gzipSync } from 'node:zlib';
@@ -37,7 +37,7 @@ function call(session: ClientHttp2Session, path: string, encoding: string): Clie
   return stream;
 }
 
-/** Eight mebibytes in eight kibibytes, with the flag that says so. */
+/** 8 MiB compressed to 8 KiB, with the gRPC compression flag set. */
 function bomb(): Buffer {
   const packed = gzipSync(Buffer.alloc(8 * mib - 16));
   const head = Buffer.alloc(5, 1);
@@ -53,7 +53,7 @@ function connected(address: string): ClientHttp2Session {
 }
 
 describe('compressed messages', () => {
-  it('of hundreds of calls that do not end cost nothing', async () => {
+  it('use no memory, even on hundreds of unfinished calls', async () => {
     port = await AttackedPort.start();
     const session = connected(port.fixture.address);
     const message = bomb();
@@ -73,7 +73,7 @@ describe('compressed messages', () => {
   });
 
   it.each(['gzip', 'deflate', 'gzip, identity', 'br'])(
-    'are refused on the peer port: %s',
+    'are rejected on the peer port: %s',
     async (encoding) => {
       const node = await nodes.start(1);
       const stream = call(connected(`127.0.0.1:${node.port}`), vote, encoding);
@@ -82,7 +82,7 @@ describe('compressed messages', () => {
     },
   );
 
-  it('are not asked for by answers to calls that came without', async () => {
+  it('are not invited by the responses to uncompressed calls', async () => {
     port = await AttackedPort.start();
     const stream = call(connected(port.fixture.address), check, 'identity');
     stream.end(Buffer.alloc(5));
@@ -91,7 +91,7 @@ describe('compressed messages', () => {
     expect(headers['grpc-accept-encoding']).toBe('identity');
   });
 
-  it('are refused in words to a client that is set to compress', async () => {
+  it('are rejected with a clear error for a client that compresses', async () => {
     port = await AttackedPort.start();
     const options = { 'grpc.default_compression_algorithm': compressionAlgorithms.gzip };
     const { address } = port.fixture;
@@ -101,7 +101,7 @@ describe('compressed messages', () => {
     const error = await failure((done) => client.check({ service: '' }, done));
     expect([error.code, error.details]).toEqual([
       status.UNIMPLEMENTED,
-      'messages are taken uncompressed, not with gzip',
+      'compressed messages are not supported (got gzip)',
     ]);
   });
 });

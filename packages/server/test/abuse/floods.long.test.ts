@@ -1,7 +1,6 @@
-// Goal: floods of HTTP/2 frames cost a node neither its memory nor its other clients. Some of the
-// bounds are nghttp2's and Node's, without names in our code: a Node that lost one fails here.
-// Method: each flood against a real server, unread where that is the attack; what the process holds
-// afterwards, and whether another client is answered meanwhile.
+// HTTP/2 frame floods neither exhaust a node's memory nor starve its other clients. Some of the
+// limits belong to nghttp2 and Node, so these tests also catch a Node release that drops one. Each
+// test floods a real server, then checks its memory and that another client is served.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { until } from '../support/api-fixture.js';
 import {
@@ -19,10 +18,10 @@ import {
 import { heldBytes } from './support/memory.js';
 import { AttackedPort, methods } from './support/port.js';
 
-// Megabytes through a machine that may be busy.
+// The tests send megabytes, and the machine may be busy.
 
 const mib = 1024 * 1024;
-/** What a connection may cost at its worst; a flood that were kept would be many times that. */
+/** Worst-case memory of one connection. A buffered flood would take many times this. */
 const growthMax = 24 * mib;
 
 let port: AttackedPort;
@@ -45,21 +44,21 @@ const repeated = (one: Buffer, count: number): Buffer =>
   Buffer.concat(new Array<Buffer>(count).fill(one));
 
 describe('a flood', () => {
-  it('of pings whose answers are not read', async () => {
+  it('of pings with unread acknowledgements is harmless', async () => {
     attacker.deafen();
     const ping = frame(frameType.ping, 0, 0, Buffer.alloc(8));
     await attacker.flood(repeated(ping, 10_000), 200);
     await expectHarmless();
   });
 
-  it('of settings whose acknowledgements are not read', async () => {
+  it('of SETTINGS with unread acknowledgements is harmless', async () => {
     attacker.deafen();
     const settings = frame(frameType.settings, 0, 0, setting(3, 100));
     await attacker.flood(repeated(settings, 10_000), 200);
     await expectHarmless();
   });
 
-  it('of calls that are opened and reset at once ends the connection', async () => {
+  it('of calls that are opened and immediately reset closes the connection', async () => {
     const calls: Buffer[] = [];
     for (let stream = 1; stream < 10_000; stream += 2) {
       calls.push(frame(frameType.headers, endHeaders, stream, callHeaders(methods.get)));
@@ -70,7 +69,7 @@ describe('a flood', () => {
     await expectHarmless();
   });
 
-  it('of calls beyond the allowed number, of which no answer is read', async () => {
+  it('of calls over the limit, with unread responses, is harmless', async () => {
     attacker.deafen();
     for (let stream = 1; stream < 100_000 && !attacker.isClosed; stream += 2_000) {
       const calls: Buffer[] = [];
@@ -92,7 +91,7 @@ describe('a flood', () => {
     await expectHarmless();
   });
 
-  it('of header fields that are large only after decoding', async () => {
+  it('of header fields that are large only after decoding is harmless', async () => {
     // One large field in the dynamic table, then thousands of one-byte references to it.
     const large = Buffer.concat([
       Buffer.from([0x40, 1, 0x78, 0x7f, 0x81, 0x1e]),
@@ -104,7 +103,7 @@ describe('a flood', () => {
     await expectHarmless();
   });
 
-  it('of empty data, and of empty messages on a stream', async () => {
+  it('of empty DATA frames or empty messages is harmless', async () => {
     attacker.open(1, methods.session);
     await attacker.flood(repeated(frame(frameType.data, 0, 1, Buffer.alloc(0)), 10_000), 20);
     const next = await port.attacker();

@@ -1,6 +1,6 @@
-// Goal: the same as test/processes/fuzz.long.test.ts where every port speaks mutual TLS: handshakes
-// that are none, plain text where TLS belongs, and malformed input behind good handshakes. Method:
-// 1,000 inputs of `npm run fuzz --certs`, from a seed that is new each time and told.
+// Like test/processes/fuzz.long.test.ts, but with mutual TLS on every port: invalid handshakes,
+// plaintext, and malformed input after a valid handshake. Runs 1,000 inputs of `npm run fuzz
+// --certs` with a fresh seed, which it reports.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,12 +19,12 @@ function writeCertificates(directory: string): void {
   write('client', ca.admin('fuzz'));
 }
 
-it('1,000 malformed inputs at every port are survived with TLS', async () => {
+it('a node with TLS survives 1,000 malformed inputs on every port', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'cashe-fuzz-tls-'));
   writeCertificates(directory);
   const output = await fuzz(directory, ['--inputs=1000', `--certs=${directory}`]);
   expect(output).toMatch(/^survived$/m);
   expect(canaryWrites(output)).toBeGreaterThan(20);
-  // What went wrong stays, to be read.
+  // Not reached on failure, so the directory is kept for debugging.
   rmSync(directory, { recursive: true });
 });

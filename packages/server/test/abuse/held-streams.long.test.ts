@@ -1,6 +1,6 @@
-// Goal: what clients leave half done on the client port is bounded in streams, bytes and time; they
-// see RESOURCE_EXHAUSTED (HTTP/2's ENHANCE_YOUR_CALM), others are served meanwhile.
-// Method: connections written frame by frame against a real server with small bounds.
+// Unfinished requests on the client port are limited in number, bytes and time. Offenders get
+// RESOURCE_EXHAUSTED (ENHANCE_YOUR_CALM) while other clients are served. The tests write raw HTTP/2
+// frames to a real server with small limits.
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { KVService, type SetResponse } from '@cashe/proto';
@@ -19,7 +19,7 @@ import { heldBytes } from './support/memory.js';
 import { AttackedPort, methods } from './support/port.js';
 
 const kib = 1024;
-/** HTTP/2 has receivers ignore frames of a type that they do not know. */
+/** HTTP/2 requires receivers to ignore frames of an unknown type. */
 const UNKNOWN_TYPE = 0xbb;
 
 let port: AttackedPort | undefined;
@@ -33,9 +33,9 @@ const rejectedOf = (attacker: Attacker): number[] =>
 
 const odd = (index: number): number => 2 * index + 1;
 
-describe('calls that never come to their request', () => {
-  it('are refused beyond streamsMax, over all connections', async () => {
-    // One address alone has 18 of them at the most.
+describe('calls that never send their request', () => {
+  it('are rejected beyond streamsMax, counted across all connections', async () => {
+    // A single address may use at most 18 of the 20 streams.
     port = await AttackedPort.start({ streamsMax: 20 });
     const attackers = [await port.attacker(), await port.attacker()];
     for (const attacker of attackers) {
@@ -47,7 +47,7 @@ describe('calls that never come to their request', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('end after messageMsMax, also when their message is there and their end is not', async () => {
+  it('time out after messageMsMax, even if only END_STREAM is missing', async () => {
     port = await AttackedPort.start({ messageMsMax: 50 });
     const attacker = await port.attacker();
     attacker.open(1, methods.get);
@@ -58,7 +58,7 @@ describe('calls that never come to their request', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('end their connection when there were refusalsPerConnectionMax of them', async () => {
+  it('close their connection after refusalsPerConnectionMax rejections', async () => {
     port = await AttackedPort.start({ streamsMax: 10, refusalsPerConnectionMax: 5 });
     const attacker = await port.attacker();
     for (let index = 0; index < 30; index += 1) attacker.open(odd(index), methods.get);
@@ -66,7 +66,7 @@ describe('calls that never come to their request', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('are never told INTERNAL, which means a bug, also when their connection ends', async () => {
+  it('never fail with INTERNAL, even when their connection is closed', async () => {
     port = await AttackedPort.start({ streamsMax: 10, refusalsPerConnectionMax: 5 });
     const kv = port.fixture.kv();
     const { path, requestSerialize, responseDeserialize } = KVService.set;
@@ -83,7 +83,7 @@ describe('calls that never come to their request', () => {
   });
 });
 
-describe('messages that are announced and do not come', () => {
+describe('messages that are declared but never completed', () => {
   it('hold no more than connectionBytesMax over all streams of a connection', async () => {
     port = await AttackedPort.start({ connectionBytesMax: 1024 * kib });
     const attacker = await port.attacker();
@@ -101,7 +101,7 @@ describe('messages that are announced and do not come', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('count for what their pieces take, however small those are', async () => {
+  it('are charged for per-chunk overhead, however small the chunks', async () => {
     port = await AttackedPort.start({ connectionBytesMax: 512 * kib });
     const attacker = await port.attacker();
     for (const [index, method] of [methods.set, methods.getMany, methods.session].entries()) {
@@ -113,7 +113,7 @@ describe('messages that are announced and do not come', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('do not hold what else came in the packets of their pieces', async () => {
+  it('do not pin the rest of the packets that their chunks came in', async () => {
     port = await AttackedPort.start();
     const attacker = await port.attacker();
     const ignored = frame(UNKNOWN_TYPE, 0, 0, Buffer.alloc(16_000));
@@ -128,7 +128,7 @@ describe('messages that are announced and do not come', () => {
     const last = odd(3);
     attacker.open(last, '/nobody/nothing');
     await until(() => attacker.frames.some(({ stream }) => stream === last));
-    // All packets together have 58 MB; their memory is given back beside what runs.
+    // The packets total 58 MB, and their memory is freed asynchronously.
     await until(() => heldBytes() - before < 10_000 * kib);
   });
 
@@ -147,7 +147,7 @@ describe('messages that are announced and do not come', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('end after messageMsMax however steadily they dribble; other streams go on', async () => {
+  it('time out despite a steady trickle, without affecting other streams', async () => {
     port = await AttackedPort.start({ messageMsMax: 100 });
     const attacker = await port.attacker();
     attacker.open(1, methods.session);
@@ -160,7 +160,7 @@ describe('messages that are announced and do not come', () => {
     expect(rejectedOf(attacker)).toEqual([1]);
   });
 
-  it('are refused at once when no message may be that long', async () => {
+  it('are rejected immediately if the declared length is over the limit', async () => {
     port = await AttackedPort.start();
     const session = connect(`http://${port.fixture.address}`);
     const headers = { ':method': 'POST', ':path': methods.set, 'content-type': 'application/grpc' };
@@ -171,9 +171,9 @@ describe('messages that are announced and do not come', () => {
     session.destroy();
   });
 
-  it('leave nothing counted once they ended, complete or not', async () => {
+  it('release their quota when they end, complete or not', async () => {
     port = await AttackedPort.start({ totalBytesMax: 128 * kib });
-    // Eight times the bound in all, never more than a part of it at a time.
+    // Eight times the limit in total, but only a fraction of it at any time.
     for (let round = 0; round < 16; round += 1) {
       const attacker = await port.attacker();
       attacker.open(1, methods.session);

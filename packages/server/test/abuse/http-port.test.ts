@@ -1,4 +1,4 @@
-// Goal: what fuzzing found on the HTTP ports of a node stays found.
+// Regression tests for bugs that fuzzing found on a node's HTTP ports.
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { HttpPort } from '../../src/frontends/rest/http-port.js';
@@ -15,7 +15,7 @@ async function start(): Promise<number> {
   return port.bind([{ host: '127.0.0.1', port: 0 }]);
 }
 
-/** Sends it and goes away without reading; resolves when the connection is gone. */
+/** Sends `text` and disconnects without reading; resolves when the connection is closed. */
 function sendAndLeave(portNumber: number, text: string): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port: portNumber }, () => {
@@ -27,7 +27,7 @@ function sendAndLeave(portNumber: number, text: string): Promise<void> {
 }
 
 describe('an HTTP port', () => {
-  it('survives clients that ask for a tunnel and are gone before the answer', async () => {
+  it('survives clients that send CONNECT and disconnect before the response', async () => {
     const portNumber = await start();
     const tunnel = 'CONNECT localhost:1 HTTP/1.1\r\nHost: localhost\r\n\r\n';
     await Promise.all(Array.from({ length: 50 }, () => sendAndLeave(portNumber, tunnel)));

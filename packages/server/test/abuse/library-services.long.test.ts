@@ -1,5 +1,5 @@
-// Goal: health and reflection, whose handlers are libraries', take what is malformed, endless or
-// unknown as our own services do: a typed refusal, and nothing of it is kept.
+// The health and reflection services, whose handlers come from libraries, treat malformed, endless
+// or unknown input like our own services: they return a typed error and retain nothing.
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import {
@@ -14,7 +14,7 @@ import { heldBytes } from './support/memory.js';
 import { AttackedPort } from './support/port.js';
 
 const mib = 1024 * 1024;
-/** A field of a wire type that does not exist. */
+/** A field with an invalid wire type. */
 const noMessage = Buffer.from([0x0f]);
 const reflection = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
@@ -50,7 +50,7 @@ describe('a request that cannot be decoded', () => {
     expect(headers['cashe-outcome']).toBe('not_committed');
   });
 
-  it('after others on a stream of reflection ends that stream', async () => {
+  it('ends a reflection stream on which earlier requests were valid', async () => {
     const list = grpcMessage(Buffer.from([0x3a, 0]));
     const stream = session.request({
       ':method': 'POST',
@@ -65,10 +65,10 @@ describe('a request that cannot be decoded', () => {
   });
 });
 
-describe('a service nobody has', () => {
+describe('an unknown health service name', () => {
   const name = (index: number): string => `${index}`.padEnd(256 * 1024, 'x');
 
-  it('is NOT_FOUND, and its name is not sent back', async () => {
+  it('is NOT_FOUND, and is not echoed back', async () => {
     const client = port.fixture.health();
     const error = await failure<HealthCheckResponse>((done) =>
       client.check({ service: name(0) }, done),
@@ -77,7 +77,7 @@ describe('a service nobody has', () => {
     expect(error.details.length).toBeLessThan(200);
   });
 
-  it('can be watched, and nothing of it stays', async () => {
+  it('can be watched without being retained', async () => {
     const client = port.fixture.health();
     const watchOnce = async (index: number): Promise<void> => {
       const watch = client.watch({ service: name(index) });
@@ -86,7 +86,7 @@ describe('a service nobody has', () => {
     };
     const before = heldBytes();
     for (let index = 0; index < 200; index += 1) await watchOnce(index);
-    // 50 MiB of names went by; the last of them may be on their way.
+    // 50 MiB of names were sent; the last of them may still be in transit.
     await until(() => heldBytes() - before < 16 * mib);
   });
 });

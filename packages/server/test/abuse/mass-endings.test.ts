@@ -1,6 +1,6 @@
-// Goal: however many streams become late together, ending them is no long step (R34): a client
-// that held 10,000 unfinished calls kept a leader from its heartbeats for seconds.
-// Method: the guard before a real server; endings are counted for each pass of the event loop.
+// Resetting many timed-out streams must not stall the event loop: a client with 10,000 unfinished
+// calls once delayed a leader's heartbeats for seconds. The test runs the guard on a real server
+// and counts the resets per event-loop iteration.
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { expect, it } from '@jest/globals';
 import {
@@ -15,7 +15,7 @@ import { Attacker } from './support/attacker.js';
 const STREAMS = 900;
 
 it.each([100, Infinity])(
-  'late streams end in portions, their connection after %d (R34)',
+  'resets timed-out streams in batches, and the connection after %d',
   async (most) => {
     const limits = { ...defaultTrafficLimits, refusalsPerConnectionMax: most };
     const server = new Server();
@@ -32,7 +32,7 @@ it.each([100, Infinity])(
       onRefused: () => undefined,
       serve: (stream) => {
         opened += 1;
-        stream.on('error', () => undefined); // Its end is one.
+        stream.on('error', () => undefined); // The reset is emitted as an error.
         stream.once('aborted', () => endedIn.push((endedIn.pop() ?? 0) + 1));
         return true;
       },
@@ -46,7 +46,7 @@ it.each([100, Infinity])(
         await new Promise(setImmediate);
         if (endedIn.at(-1) !== 0) endedIn.push(0);
       }
-      // A sweep, the beginning of the connection's end, and its next step may share a pass.
+      // A sweep and the first two steps of closing the connection can share one iteration.
       expect(Math.max(...endedIn)).toBeLessThanOrEqual(3 * ENDED_PER_STEP_MAX);
     } finally {
       attacker.close();

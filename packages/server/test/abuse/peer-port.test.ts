@@ -1,4 +1,4 @@
-// Goal: the peer port bounds what strangers make it hold and say, whoever they claim to be.
+// The peer port limits the memory and log output that unknown peers can cause.
 import { AppendEntriesRequest, RequestVoteRequest } from '@cashe/proto';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -55,8 +55,8 @@ function rejectionOf(client: Client, change: object): Promise<ServiceError> {
   return new Promise((resolve) => stream.once('error', resolve));
 }
 
-describe('what strangers leave half done', () => {
-  it('is refused beyond its bounds of streams, bytes and time', async () => {
+describe('unfinished calls from unknown peers', () => {
+  it('are rejected beyond the limits on streams, bytes and time', async () => {
     const traffic = { ...defaultTrafficLimits, streamsMax: 8, connectionBytesMax: 300_000 };
     const node = await nodes.start(1, { limits: { traffic: { ...traffic, messageMsMax: 50 } } });
     const attacker = await attack(node);
@@ -78,8 +78,8 @@ describe('what strangers leave half done', () => {
   });
 });
 
-describe('the reasons given to strangers', () => {
-  it('fill the log no more than once', async () => {
+describe('rejection reasons for unknown peers', () => {
+  it('are logged only once', async () => {
     const node = await nodes.start(1);
     const client = clientOf(node);
     for (let index = 0; index < 100; index += 1) {
@@ -99,7 +99,7 @@ describe('the reasons given to strangers', () => {
       { nodeId: `x${'\u{1f600}'.repeat(999)}`, toNodeId: 'n2' },
     ],
     ['versions', { protocolVersions: Array.from({ length: 50_000 }, (_, index) => index + 9) }],
-  ])('quote the beginning only of %s', async (_what, change) => {
+  ])('quote only the beginning of %s', async (_what, change) => {
     const node = await nodes.start(1);
     const error = await rejectionOf(clientOf(node), change);
     expect(error.code).toBe(status.FAILED_PRECONDITION);
@@ -107,7 +107,7 @@ describe('the reasons given to strangers', () => {
     for (const line of node.logger.lines) expect(line.length).toBeLessThan(500);
   });
 
-  it('quote the beginning only of a node whose replica it is not', async () => {
+  it('truncate the id of a node that does not own the replica', async () => {
     const node = await nodes.start(1);
     const hello = helloOf({ nodeId: '\u{1f600}'.repeat(10_000) });
     const vote = RequestVoteRequest.fromPartial({ hello, from: 0, to: 1, term: 3 });

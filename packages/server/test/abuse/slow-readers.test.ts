@@ -1,6 +1,6 @@
-// Goal: answers that a client does not take are bounded in bytes and time on every method; the
-// client loses the stream, others are served meanwhile.
-// Method: clients with an HTTP/2 window of nothing against a real server with small bounds.
+// Unread responses are limited in bytes and time on every method: the slow client loses its stream
+// while others are served. The clients advertise a zero HTTP/2 window to a real server with small
+// limits.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { until } from '../support/api-fixture.js';
 import {
@@ -13,7 +13,7 @@ import {
 import { AttackedPort, methods } from './support/port.js';
 
 const kib = 1024;
-/** SETTINGS_INITIAL_WINDOW_SIZE 0: not one byte of an answer may be sent. */
+/** SETTINGS_INITIAL_WINDOW_SIZE 0: the server cannot send a single response byte. */
 const noWindow = setting(4, 0);
 const getRequest = grpcMessage(Buffer.concat([Buffer.from([0x0a, 3]), Buffer.from('key')]));
 
@@ -32,7 +32,7 @@ async function storeValue(bytes: number): Promise<void> {
   await new Promise((resolve) => kv.set(request, resolve));
 }
 
-describe('answers that are not taken', () => {
+describe('unread responses', () => {
   it('end after stallMsMax, on unary calls and on watches', async () => {
     port = await AttackedPort.start({ stallMsMax: 50 });
     const attacker = await port.attacker(noWindow);
@@ -57,7 +57,7 @@ describe('answers that are not taken', () => {
     expect(await port.serves()).toBe(true);
   });
 
-  it('hold no more than totalBytesMax over all connections; the largest goes first', async () => {
+  it('are limited by totalBytesMax, largest connection first', async () => {
     port = await AttackedPort.start({ totalBytesMax: 1024 * kib });
     await storeValue(200 * kib);
     const [small, large] = [await port.attacker(noWindow), await port.attacker(noWindow)];
@@ -73,14 +73,14 @@ describe('answers that are not taken', () => {
   });
 });
 
-describe('a stream that is not read because its answers are not taken', () => {
-  it('holds no more than connectionBytesMax of what its client still sends', async () => {
+describe('a stream that is paused because its responses are unread', () => {
+  it('buffers at most connectionBytesMax of further input', async () => {
     const traffic = { connectionBytesMax: 1024 * kib };
     port = await AttackedPort.start(traffic, { outputPauseBytes: 0 });
     const attacker = await port.attacker(noWindow);
     await until(() => attacker.frames.length > 0);
     attacker.open(1, methods.session);
-    // SessionRequest.hello with version 1; the answer cannot leave, so the stream is paused.
+    // SessionRequest.hello with version 1. The response cannot be sent, so the stream is paused.
     attacker.data(1, grpcMessage(Buffer.from([0x0a, 3, 0x0a, 1, 1])));
     const batch = Buffer.alloc(16 * kib - 5);
     for (let sent = 0; sent < 200; sent += 1) attacker.data(1, grpcMessage(batch));

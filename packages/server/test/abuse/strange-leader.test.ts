@@ -1,6 +1,5 @@
-// Goal: nothing that a leader nobody knows says can end a node, now or at its next start. Method:
-// a real node, whose peer port gets such messages: of a term that no cluster reaches, and with an
-// entry that follows its log exactly and holds what no release writes.
+// No message from an unknown leader can crash a node, now or at its next start. A real node
+// receives an impossibly high term, and an undecodable entry that exactly follows its log.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +20,7 @@ import { until } from '../rpc/support/nodes.js';
 import { answer } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
-// A real node is founded: seconds on a busy machine.
+// Bootstrapping a real node can take seconds on a busy machine.
 
 const log = fakeLogger();
 let directory = '';
@@ -56,7 +55,7 @@ async function groupOf(): Promise<{ clusterId: string; group: GroupStatus }> {
 
 type Kind = GroupMessage['kind'];
 
-/** Says it in the cluster of this node, as a replica of nobody; how its stream ends, if it does. */
+/** Sends a message from an unknown replica; resolves with the stream's error if it is ended. */
 function say(clusterId: string, term: number, kind: Kind): Promise<ServiceError> {
   const hello = {
     protocolVersions: [1],
@@ -78,8 +77,8 @@ function say(clusterId: string, term: number, kind: Kind): Promise<ServiceError>
   return ended;
 }
 
-describe('a node that hears a leader nobody knows', () => {
-  it('keeps its term when it hears the largest there is, says so, and serves', async () => {
+describe('a node that receives messages from an unknown leader', () => {
+  it('ignores the maximum term, logs it and keeps serving', async () => {
     await cashe.set('key', 'before');
     const { clusterId } = await groupOf();
     const value = { leaderCommit: 0, commitIndex: 0, readRound: 1, clusterTimeMs: 0 };
@@ -90,7 +89,7 @@ describe('a node that hears a leader nobody knows', () => {
     expect((await groupOf()).group.term).toBe(1);
   });
 
-  it('refuses an entry that cannot be read, and goes on serving', async () => {
+  it('rejects an undecodable entry and keeps serving', async () => {
     await cashe.set('key', 'before');
     const { clusterId, group } = await groupOf();
     const { lastIndex, term } = group;

@@ -1,5 +1,5 @@
-// Goal: streams that end in an unusual way end: for their client, and without harm to the node.
-// Method: the orders of frames that fuzzing found, against real servers on both ports.
+// Streams that end abnormally are closed for their client and do not harm the node. Replays frame
+// sequences found by fuzzing against real servers on both gRPC ports.
 import { connect } from 'node:http2';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestNodes } from '../rpc/support/nodes.js';
@@ -24,34 +24,34 @@ afterEach(async () => {
 
 const reflection = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
 
-/** Everything in one packet: the stream has ended when the server hears of it. */
+/** Each sequence is sent in one packet, so the stream has ended before its 'stream' event. */
 function openedAndEnded(path: string): readonly Buffer[] {
   const open = frame(frameType.headers, endHeaders, 1, callHeaders(path));
   return [
     Buffer.concat([open, frame(frameType.reset, 0, 1, uint32(8))]),
-    // A frame of an unknown stream breaks the connection.
+    // A frame for an unknown stream is a connection error.
     Buffer.concat([open, frame(frameType.data, 0, 99, Buffer.alloc(1))]),
-    // A second block of headers for the same stream, without its end.
+    // A second HEADERS frame on the same stream, without END_STREAM.
     Buffer.concat([open, open]),
     Buffer.concat([open, frame(frameType.goaway, 0, 0, Buffer.from('0000000000000002', 'hex'))]),
   ];
 }
 
-/** The connection comes in one piece with its first frames. */
+/** Sends the connection preface and `bytes` in a single write. */
 async function expectEnded(portNumber: number, bytes: Buffer): Promise<void> {
   const attacker = await Attacker.connect(portNumber, undefined, bytes);
   await attacker.halfClosed();
   attacker.close();
 }
 
-describe('a stream that ended before the server heard of it', () => {
-  it.each([methods.get, methods.session, '/nobody/nothing'])('of %s harms nobody', async (path) => {
+describe('a stream that ended before its stream event', () => {
+  it.each([methods.get, methods.session, '/nobody/nothing'])('is harmless on %s', async (path) => {
     port = await AttackedPort.start();
     for (const bytes of openedAndEnded(path)) await expectEnded(port.fixture.port, bytes);
     expect(await port.serves()).toBe(true);
   });
 
-  it('on the peer port harms nobody', async () => {
+  it('is harmless on the peer port', async () => {
     const node = await nodes.start(1);
     for (const path of ['/cashe.raft.v1.Raft/Found', '/nobody/nothing']) {
       for (const bytes of openedAndEnded(path)) await expectEnded(node.port, bytes);
@@ -60,8 +60,8 @@ describe('a stream that ended before the server heard of it', () => {
   });
 });
 
-describe('a stream whose deadline passes in the middle of its answers', () => {
-  it('goes on until its client ends it', async () => {
+describe('a stream whose deadline passes in mid-response', () => {
+  it('stays open until its client ends it', async () => {
     port = await AttackedPort.start();
     const session = connect(`http://${port.fixture.address}`);
     const stream = session.request({

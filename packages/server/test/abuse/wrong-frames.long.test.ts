@@ -1,6 +1,5 @@
-// Goal: frames that the HTTP/2 library of Node.js 20 does not survive by itself (nghttp2 before
-// 1.68.1, CVE-2026-27135) end their connection, and no node. Method: the bytes that fuzzing found
-// (docs/testing.md, Fuzz) at both ports of a real node.
+// Frames that crash the HTTP/2 library of Node.js 20 (nghttp2 before 1.68.1, CVE-2026-27135) close
+// only their connection. Sends the bytes found by fuzzing to both gRPC ports of a real node.
 import { connect, type Socket } from 'node:net';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -9,7 +8,7 @@ import { endHeaders, frame, frameType } from './support/attacker.js';
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const [windowUpdate, oneByte] = [8, Buffer.alloc(1)];
 
-/** Of RFC 7541's static table: POST, http, /; and the authority `a`. */
+/** HPACK static table entries (RFC 7541) for POST, http and /, plus the authority `a`. */
 const request = frame(frameType.headers, endHeaders, 1, Buffer.from('8386844101' + '61', 'hex'));
 const goodbye = frame(frameType.goaway, 0, 0, Buffer.alloc(8));
 const noSettings = frame(frameType.settings, 0, 0, Buffer.alloc(0));
@@ -27,14 +26,14 @@ function sendWhole(address: string, wrong: Buffer): Promise<void> {
   });
 }
 
-describe('a request behind a GOAWAY, and a frame of a wrong length behind it', () => {
+describe('a GOAWAY, then a request, then a frame with a wrong length', () => {
   let cluster: ClusterProcess;
   beforeAll(async () => {
     cluster = await ClusterProcess.start({ size: 1 });
   });
   afterAll(() => cluster?.stop('kill'));
 
-  it('end their connection alone', async () => {
+  it('close only their own connection', async () => {
     const [node] = cluster.nodes;
     const wrongFrames = [
       frame(frameType.settings, 0, 0, oneByte),
@@ -43,7 +42,7 @@ describe('a request behind a GOAWAY, and a frame of a wrong length behind it', (
       frame(windowUpdate, 0, 0, oneByte),
     ];
     const addresses = [node?.clientAddress ?? '', node?.raftAddress ?? ''];
-    // Together: the port ends such a connection only when it answers no ping.
+    // Run concurrently, because the port closes such a connection only after a ping timeout.
     const ends = wrongFrames.flatMap((wrong) => addresses.map((one) => sendWhole(one, wrong)));
     await Promise.all(ends);
     expect(node?.isRunning).toBe(true);

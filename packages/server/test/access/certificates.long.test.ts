@@ -1,4 +1,4 @@
-// Certificates say who a caller is (R40), on a node with TLS whose clients may show one.
+// Client certificates identify callers, on a TLS node where certificates are optional.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { answer, Messages } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const ca = new TestCa();
 const pairs = {
@@ -71,7 +71,7 @@ async function setPolicy(policy: AccessPolicy): Promise<void> {
 const grpcCode = async (promise: Promise<unknown>): Promise<string> =>
   status[Number(await codeOf(promise))] ?? 'OK';
 
-/** OK once the first picture came. */
+/** Returns OK once the first topology update arrives. */
 async function watchCode(stream: ClientReadableStream<unknown>): Promise<string> {
   const code = await new Promise<string>((resolve) => {
     stream.once('data', () => resolve('OK'));
@@ -81,7 +81,7 @@ async function watchCode(stream: ClientReadableStream<unknown>): Promise<string>
   return code;
 }
 
-/** get, set, members, status, topology, policy, and admission of node `id`. */
+/** The results of get, set, members, status, topology, policy, and adding node `id`. */
 async function outcomes(who: Who, id: string, metadata = new Metadata()): Promise<string> {
   const [kv, its] = [place.kv(node, channel(who)), cluster(who)];
   const joining = {
@@ -106,7 +106,7 @@ async function outcomes(who: Who, id: string, metadata = new Metadata()): Promis
     grpcCode(answer((done) => its.status({}, metadata, done))),
     watchCode(its.watchTopology({}, metadata)),
     grpcCode(answer((done) => its.getAccess({}, metadata, done))),
-    // Whoever may is told that it is another cluster: nothing is added here.
+    // An authorized caller gets a cluster mismatch, so no node is actually added.
     grpcCode(answer((done) => its.addMember(joining, metadata, done))),
   ]);
   return codes.map((code) => code.replace('PERMISSION_DENIED', 'no')).join(' ');
@@ -119,7 +119,7 @@ describe('with an open policy and TLS', () => {
     ['root', 'raft1', 'OK OK OK OK OK OK FAILED_PRECONDITION'],
     ['node', 'raft1', 'OK OK OK OK OK no FAILED_PRECONDITION'],
     ['node', 'raft2', 'OK OK OK OK OK no no'],
-  ])('%s, asking to admit %s: %s', async (who, id, expected) => {
+  ])('%s, adding node %s: %s', async (who, id, expected) => {
     expect(await outcomes(who, id)).toBe(expected);
   });
 });
@@ -136,17 +136,17 @@ describe('with a policy', () => {
   it.each<[Who, string, string]>([
     ['nobody', 'raft1', 'no no no no no no no'],
     ['app', 'raft1', 'OK no OK OK OK no no'],
-    // Known, and bound to nothing.
+    // Authenticated, but without any role binding.
     ['other', 'raft1', 'no no OK OK OK no no'],
     ['root', 'raft1', 'OK OK OK OK OK OK FAILED_PRECONDITION'],
     ['node', 'raft1', 'no no OK OK OK no FAILED_PRECONDITION'],
     ['node', 'raft2', 'no no OK OK OK no no'],
-  ])('%s, asking to admit %s: %s', async (who, id, expected) => {
+  ])('%s, adding node %s: %s', async (who, id, expected) => {
     await setPolicy(policy);
     expect(await outcomes(who, id)).toBe(expected);
   });
 
-  it('lets a token win over the certificate, also when the certificate could do more', async () => {
+  it('prefers a token to the certificate, even a more privileged one', async () => {
     await setPolicy(policy);
     const reader = place.metadata('reader');
     expect(await outcomes('root', 'raft1', reader)).toBe('OK no OK OK OK no no');
@@ -156,7 +156,7 @@ describe('with a policy', () => {
     expect(denied).not.toContain('anonymous');
   });
 
-  it('knows the SDK by its certificate, on a stream that stays open', async () => {
+  it('identifies the SDK by its certificate on a long-lived stream', async () => {
     const client = await connect({
       endpoints: [node.clientAddress],
       tls: { ca: ca.cert, ...pairs.app },
@@ -170,7 +170,7 @@ describe('with a policy', () => {
     await client.close();
   });
 
-  it('ends a topology stream that its caller may not see any more', async () => {
+  it('ends a topology stream when its caller loses permission', async () => {
     const stream = cluster('nobody').watchTopology({});
     const pictures = new Messages(stream);
     await pictures.next();
@@ -178,7 +178,7 @@ describe('with a policy', () => {
     expect(status[(await pictures.failure()).code]).toBe('PERMISSION_DENIED');
   });
 
-  it('lets a node join and leave with its own certificate alone', async () => {
+  it('lets a node join and leave with only its own certificate', async () => {
     await setPolicy({ ...policy, roles: [...policy.roles, { name: 'all', grants: everything }] });
     const { clientAddress: join } = node;
     const wrong = await place.start({ id: 'raft2', join, tls: tlsOf('raft2', pairs.node) }).then(

@@ -1,4 +1,4 @@
-// Three nodes: a call keeps its principal when it is forwarded, and the node that serves decides.
+// On three nodes: a forwarded call keeps its principal, and the serving node authorizes it.
 
 import { freePorts } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
@@ -8,7 +8,7 @@ import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { answer, until } from '../support/api-fixture.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const roles = {
   root: everything,
@@ -48,7 +48,7 @@ afterAll(async () => {
   await place.end();
 });
 
-/** Sends everything to the follower, which forwards. */
+/** A client that sends every call to the follower, which forwards it. */
 const through = (name: string): Promise<Cashe<'string'>> =>
   place.client(follower, name, { tuning: { linksMax: 1 } });
 
@@ -56,7 +56,7 @@ const grpcCode = async (promise: Promise<unknown>): Promise<string | undefined> 
   status[Number(await codeOf(promise))] ?? 'OK';
 
 describe('a call to a follower', () => {
-  it('is checked by the leader, as whom the follower authenticated', async () => {
+  it('is authorized by the leader for the principal that the follower found', async () => {
     const [app, reader] = [await through('app'), await through('reader')];
     expect(await codeOf(app.set('app:1', 'v'))).toBe('OK');
     expect(await codeOf(app.get('other'))).toBe('PERMISSION_DENIED');
@@ -80,7 +80,7 @@ describe('a call to a follower', () => {
       answer((done) =>
         kv.set({ key, value: new Uint8Array(1), keepTtl: false }, place.metadata(name), done),
       );
-    // Sent in one turn: shared, they would travel in one batch, as one of the two.
+    // Sent in the same tick: in a shared session they would form one batch under one principal.
     expect(
       await Promise.all([
         grpcCode(set('app', 'app:u')),
@@ -91,7 +91,7 @@ describe('a call to a follower', () => {
     ).toEqual(['OK', 'OK', 'PERMISSION_DENIED', 'PERMISSION_DENIED']);
   });
 
-  it('that reads stale is decided by the follower, with the policy it has applied', async () => {
+  it('for a stale read is authorized by the follower, using its own policy', async () => {
     const app = await through('app');
     await app.set('app:s', 'v');
     const stale = (key: string): Promise<string> => codeOf(app.get(key, { consistency: 'stale' }));
@@ -108,14 +108,14 @@ describe('a call to a follower', () => {
   });
 });
 
-describe('calls about the cluster, through a follower', () => {
+describe('cluster calls through a follower', () => {
   const admin = (
     name: string | undefined,
     run: (metadata: Metadata, done: (error: never, value: unknown) => void) => void,
   ): Promise<string | undefined> =>
     grpcCode(answer((done) => run(place.metadata(name), done as never)));
 
-  it('need admin where they change something, and a known caller where they tell', async () => {
+  it('need admin to change anything, and authentication to read', async () => {
     const cluster = place.cluster(follower);
     const calls = {
       removeMember: (metadata: Metadata, done: never) =>
@@ -136,7 +136,7 @@ describe('calls about the cluster, through a follower', () => {
     const told = { listMembers: 'OK', status: 'OK' };
     const refused = { removeMember: denied, transfer: denied, getAccess: denied };
     expect(await outcome('app')).toEqual({ ...refused, ...told });
-    // Without TLS no joiner can be told from anybody else, and needs these two.
+    // Without TLS a joining node is anonymous, and it needs these two calls.
     expect(await outcome(undefined)).toEqual({ ...refused, ...told });
     expect(await outcome('root')).toEqual({
       removeMember: 'NOT_FOUND',
@@ -148,7 +148,7 @@ describe('calls about the cluster, through a follower', () => {
     const [app, anonymous, root] = ['token/app', 'anonymous', 'token/root'].map((principal) =>
       audited.find((line) => line['principal'] === principal),
     );
-    // Through a follower: the leader, which decides, tells who forwarded it.
+    // The leader's audit line names the follower that forwarded the call.
     const source = expect.stringMatching(/^127\.0\.0\.1:\d+$/);
     const via = expect.stringMatching(/^n\d$/);
     const line = { audit: true, action: 'removeMember', target: 'nobody', source, via };
@@ -157,7 +157,7 @@ describe('calls about the cluster, through a follower', () => {
     expect(root).toMatchObject({ ...line, principal: 'token/root', outcome: 'failed' });
   });
 
-  it('cannot lock everybody out, and two that change the policy at once do not mix', async () => {
+  it('cannot lock everyone out, and concurrent policy changes do not merge', async () => {
     const cluster = place.cluster(follower);
     const { app: _, ...others } = roles;
     const lockedOut = place.setPolicy(follower, place.policies.of({ app: roles.app }));

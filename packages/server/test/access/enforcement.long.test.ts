@@ -1,4 +1,4 @@
-// What a policy allows is what a real node does, key by key, on streams that are open already.
+// A real node enforces the access policy per key, including on streams that are already open.
 
 import type { Cashe, CasheError } from '@cashe/client';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
@@ -6,7 +6,7 @@ import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { until } from '../support/api-fixture.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const roles = {
   root: everything,
@@ -60,7 +60,7 @@ describe('get, has, stale get, set and delete', () => {
     ['both', 'app:1', allOf],
     ['root', 'anything', allOf],
     ['nothing', 'app:1', noneOf],
-    // The edges of a prefix: itself, one character less, another one, and its neighbours.
+    // Prefix edge cases: the prefix itself, one character shorter, different, and adjacent keys.
     ['both', 'app:', allOf],
     ['both', 'app', noneOf],
     ['both', 'App:1', noneOf],
@@ -77,7 +77,7 @@ describe('get, has, stale get, set and delete', () => {
     });
   });
 
-  it('say in a denial what is missing and what to do, and that nothing was changed', async () => {
+  it('name the missing permission and the remedy, and change nothing', async () => {
     await using('reader', async (client) => {
       const error = await client.set('app:1', 'v').catch((reason: CasheError) => reason);
       expect(error).toMatchObject({ code: denied, outcome: 'notCommitted' });
@@ -99,7 +99,7 @@ describe('a scan', () => {
     return keys;
   };
 
-  it('shows no key that the caller may not read', async () => {
+  it('returns no key that the caller may not read', async () => {
     await using('root', (client) => client.setMany({ 'app:1': 'x', 'app:2': 'y', apart: 'z' }));
     await using('reader', async (client) => {
       expect(await keysOf(client, 'app:')).toEqual(['app:1', 'app:2']);
@@ -114,8 +114,8 @@ describe('a scan', () => {
   });
 });
 
-describe('a batch with keys of which some are denied', () => {
-  it('does what is permitted and denies the rest, each with its own status', async () => {
+describe('a batch in which some keys are denied', () => {
+  it('runs the permitted ops and denies the rest individually', async () => {
     await using('two', async (client) => {
       const entries = ['a1', 'b1', 'a2', 'c1', 'a3'].map((key) => [key, 'v'] as const);
       const error = await client.setMany(entries).catch((reason: CasheError) => reason);
@@ -129,7 +129,7 @@ describe('a batch with keys of which some are denied', () => {
     });
   });
 
-  it('reads what is permitted, and does not tell whether the rest is there', async () => {
+  it('reads the permitted keys without revealing whether the others exist', async () => {
     await using('root', (client) => client.setMany({ a1: 'x', b1: 'y', c1: 'z' }));
     await using('two', async (client) => {
       const keys = ['a1', 'c1', 'b1', 'c2'];
@@ -143,7 +143,7 @@ describe('a batch with keys of which some are denied', () => {
 });
 
 describe('an open stream', () => {
-  it('has what the policy in force gives, from one call to the next', async () => {
+  it('follows policy changes from one call to the next', async () => {
     await using('both', async (client) => {
       await client.set('app:1', 'v');
       await place.setPolicy(node, place.policies.of({ ...roles, both: roles.reader }));
@@ -157,7 +157,7 @@ describe('an open stream', () => {
     });
   });
 
-  it('of a token that is removed ends, and the client says why, at once and finally', async () => {
+  it('ends when its token is removed, and calls fail fast with the reason', async () => {
     const client = await place.client(node, 'both');
     await client.set('app:1', 'v');
     const ended: string[] = [];
@@ -168,13 +168,13 @@ describe('an open stream', () => {
     await place.setPolicy(node, place.policies.of(others));
     await until(() => ended.length > 1);
     expect(new Set(ended)).toEqual(new Set(['UNAUTHENTICATED']));
-    // Whoever waited for another answer would outlast the test.
+    // With this timeout, a call that kept retrying would outlast the test.
     const patient = { timeoutMs: 3_600_000 };
     const error = await client.set('app:1', 'w', patient).catch((reason: CasheError) => reason);
     expect(error).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'notCommitted' });
     expect(await codeOf(place.client(node, 'both'))).toBe('UNAUTHENTICATED');
     await place.setPolicy(node, place.policies.of(roles));
-    // The client goes on trying: a token that is back serves again.
+    // The client keeps reconnecting, so it recovers when the token is restored.
     await until(() => client.status().nodes.some(({ state }) => state === 'ready'));
     expect(await codeOf(client.set('app:1', 'w'))).toBe('OK');
     await client.close();
@@ -182,7 +182,7 @@ describe('an open stream', () => {
 });
 
 describe('the audit log of a node', () => {
-  it('has reads and writes, too, where it is told to', async () => {
+  it('includes reads and writes when configured to', async () => {
     const all = await place.node({ id: 'all', audit: 'all' });
     place.audited.splice(0);
     const client = await place.client(all);
@@ -195,7 +195,7 @@ describe('the audit log of a node', () => {
     ]);
   });
 
-  it('has denials by principal, with a part of the key, and changes of the policy', async () => {
+  it('records denials with principal and key prefix, and policy changes', async () => {
     await using('two', async (client) => {
       const entries = { a1: 'v', 'secret-key-1': 'v', 'secret-key-2': 'v' };
       await expect(client.setMany(entries)).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
@@ -213,7 +213,7 @@ describe('the audit log of a node', () => {
 });
 
 describe('clearing and counting', () => {
-  it('need the whole range, and remove nothing without it', async () => {
+  it('need permission for the whole range, or nothing is removed', async () => {
     await using('root', async (root) => {
       await root.clear({ all: true });
       await root.setMany({ 'app:1': 'v', 'b:1': 'v' });

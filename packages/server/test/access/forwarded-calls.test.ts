@@ -1,5 +1,5 @@
-// Goal: the peer port takes calls that somebody else made from members alone (R30, R40). A node's
-// certificate lets whoever has it say in whose name it asks, so it must not be enough.
+// The peer port accepts forwarded calls only from members. A forwarder can claim any principal, so
+// a node certificate alone must not be enough.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -65,7 +65,7 @@ function channel({ cert, key }: TestPair) {
 type Answered = NonNullable<ForwardResponse['kind']>;
 type Forward = (request: Parameters<typeof ForwardRequest.fromPartial>[0]) => Promise<Answered>;
 
-/** The stream on which nodes forward calls, opened with the certificate of that node. */
+/** Opens the call-forwarding stream with the given node's certificate. */
 async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promise<Forward> {
   const raft = new RaftClient(node.raftAddress, channel(pairs[nodeId]));
   channels.push(raft);
@@ -114,8 +114,8 @@ function codeOf(answered: Answered): string {
   return codeName(answered.value.code as Code);
 }
 
-describe('in the name of an admin', () => {
-  it.each(calls)('a node that is no member is not allowed %s', async (_what, call) => {
+describe('calls forwarded on behalf of an admin', () => {
+  it.each(calls)('are denied to a non-member: %s', async (_what, call) => {
     const forward = await forwarding('stranger', 'e'.repeat(32));
     const answered = await forward(call);
     expect(answered.value).toMatchObject({ message: expect.stringContaining('NOT_A_MEMBER') });
@@ -125,7 +125,7 @@ describe('in the name of an admin', () => {
     ]);
   });
 
-  it('a member may forward calls, with its own directory, until it is removed', async () => {
+  it('are accepted from a member with the right nodeUid until its removal', async () => {
     const join = node.clientAddress;
     const member = await place.node({ id: 'raft1', join, tls: tlsOf('raft1') });
     const root = place.cluster(node, channel(pairs.root));
@@ -141,7 +141,7 @@ describe('in the name of an admin', () => {
     }
     await answer((done) => root.removeMember({ nodeId: 'raft1', replace: false }, done));
     await member.closed;
-    // On the stream that was open all along.
+    // Uses the stream that was opened before the removal.
     for (const [, call] of calls) expect(codeOf(await own(call))).toBe('UNAVAILABLE');
   });
 });

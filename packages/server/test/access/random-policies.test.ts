@@ -1,6 +1,5 @@
-// Property: whatever the policy, a real node does to each op what a plain reading of it says.
-// Goal: no op of any kind passes that should not, none is denied that should pass, and what is
-// denied changes nothing. The model below shares no code with the node.
+// Property test: for any policy, a real node allows exactly the ops that a simple model allows, and
+// denied ops change nothing. The model shares no code with the node.
 
 import type { Cashe } from '@cashe/client';
 import type { AccessGrant, AccessPolicy, AccessVerb } from '@cashe/codec';
@@ -20,7 +19,7 @@ let node: RunningNode;
 let kv: KVClient;
 const clients = new Map<CallerName, Cashe<'string'>>();
 
-/** The tokens are always there; what they may do is what is random. */
+/** The tokens are fixed; only their permissions are random. */
 const base = place.policies.of({ root: everything, t0: [], t1: [], t2: [] });
 
 beforeAll(async () => {
@@ -71,7 +70,7 @@ function policyOf({ grants, bindings: random }: RandomPolicy): AccessPolicy {
   };
 }
 
-/** The model: some binding of the caller names a role that has a grant which begins the key. */
+/** The model: one of the caller's roles has a grant whose prefix matches the key. */
 function mayDo(
   { grants, bindings: random }: RandomPolicy,
   caller: CallerName,
@@ -119,7 +118,7 @@ const grpcCode = async (code: Promise<string>): Promise<string> =>
   String(await code) === '7' ? 'PERMISSION_DENIED' : code;
 
 describe('random policies and ops', () => {
-  it('agree with the model op by op, and leave the values that it says', async () => {
+  it('match the model for every op and in the final values', async () => {
     const root = await place.client(node, 'root');
     await fc.assert(
       fc.asyncProperty(
@@ -144,7 +143,7 @@ describe('random policies and ops', () => {
           expect(await root.getMany(keys)).toEqual(keys.map((one) => stored.get(one)));
         },
       ),
-      // The limit also ends the shrinking of a failure.
+      // The time limit also stops the shrinking of a failure.
       { numRuns: 40, interruptAfterTimeLimit: 30_000 },
     );
   });

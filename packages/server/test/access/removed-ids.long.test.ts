@@ -1,5 +1,5 @@
-// A node that was removed stays out, whatever certificate it still has, until an admin readmits its
-// id (R25, R40). On real nodes, with and without TLS.
+// A removed node cannot rejoin, even with a valid certificate, until an admin readmits its id. Uses
+// real nodes, with and without TLS.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { codeOf, Place } from '../support/access-node.js';
 import { answer } from '../support/api-fixture.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const ca = new TestCa();
 const pairs = { raft0: ca.node('raft0'), raft1: ca.node('raft1'), root: ca.admin('root') };
@@ -47,7 +47,7 @@ const remove = (cluster: ClusterClient, replace: boolean): Promise<unknown> =>
 const readmit = (cluster: ClusterClient): Promise<unknown> =>
   answer((done) => cluster.readmitMember({ nodeId: 'raft1' }, done));
 
-/** As a node asks that has the id, and any directory. */
+/** Sends a join request under the removed id, for the data directory `nodeUid`. */
 function join1(cluster: ClusterClient, nodeUid: string): Promise<unknown> {
   const node = { nodeId: 'raft1', nodeUid, clientAddress: 'x:1', raftAddress: 'x:2' };
   const rest = { formatVersionMax: FORMAT_VERSION, clusterId: '', rejoin: true, roomBytes: 0 };
@@ -62,7 +62,7 @@ async function pair(of: (id: 'raft0' | 'raft1') => Secured): Promise<[RunningNod
 }
 
 describe('with TLS', () => {
-  it('its certificate does not let it back, an admin does, and for one directory', async () => {
+  it('only an admin can readmit a removed node, and for one data directory', async () => {
     const [first, second] = await pair(secured);
     const [root, removed] = [pairs.root, pairs.raft1].map((one) =>
       place.cluster(first, channel(one)),

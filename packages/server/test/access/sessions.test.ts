@@ -1,4 +1,4 @@
-// Exactly-once and permissions (R14, R40): the session table speaks before the policy does.
+// Exactly-once writes and permissions: deduplication takes precedence over the current policy.
 
 import { Code, OpsEncoder, Outcome, opFor, type SessionResponse } from '@cashe/codec';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
@@ -6,7 +6,7 @@ import type { RunningNode } from '../../src/index.js';
 import { everything, grants, Place } from '../support/access-node.js';
 import { getOps, type SessionClient, setOps } from '../support/session-client.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const roles = {
   root: everything,
@@ -50,8 +50,8 @@ function write(client: SessionClient, session: number, sequence: number, ops: Ui
   client.send({ kind: 'write', transmission: 100 + sequence, group: 0, ...numbers, ops });
 }
 
-describe('a batch that is sent again', () => {
-  it('after the right was taken away is answered as it was executed', async () => {
+describe('a resent batch', () => {
+  it('returns its original result after the permission was revoked', async () => {
     const { client, session } = await open('app');
     const ops = setOps('app:once', Uint8Array.of(1));
     write(client, session, 1, ops);
@@ -70,7 +70,7 @@ describe('a batch that is sent again', () => {
     expect(second.exceptions[0]?.message).toContain('token/app needs write on key "app:twice"');
   });
 
-  it('keeps its own reason where an op of it did nothing', async () => {
+  it('keeps the original reason for an op that had no effect', async () => {
     const { client, session } = await open('app');
     const encoder = new OpsEncoder();
     encoder.add(opFor.delete('app:absent'));
@@ -83,7 +83,7 @@ describe('a batch that is sent again', () => {
     expect(await responseOf(client, 'write')).toEqual(first);
   });
 
-  it('after the right was given stays denied: its answer is remembered', async () => {
+  it('stays denied after the permission is granted: the result is cached', async () => {
     await place.setPolicy(node, place.policies.of({ ...roles, app: grants('x', 'write') }));
     const { client, session } = await open('app');
     const encoder = new OpsEncoder();
@@ -103,7 +103,7 @@ describe('a batch that is sent again', () => {
 });
 
 describe('a session', () => {
-  it('cannot be used, nor closed, by another principal', async () => {
+  it('cannot be used or closed by another principal', async () => {
     const { client, session } = await open('app');
     write(client, session, 1, setOps('app:mine', Uint8Array.of(1)));
     await responseOf(client, 'write');
@@ -120,7 +120,7 @@ describe('a session', () => {
     expect(await responseOf(client, 'write')).toMatchObject({ code: Code.OK, exceptions: [] });
   });
 
-  it('is opened for nobody who may write nothing', async () => {
+  it('cannot be opened by a caller without any write permission', async () => {
     const client = place.session(node, 'reader');
     await client.greet();
     client.send({ kind: 'open', transmission: 1, group: 0, remainingMs: 5000 });

@@ -1,4 +1,4 @@
-// Tokens from the client's side: where they come from, and how a refusal is told.
+// Bearer tokens from the client's side: how they are supplied and how rejections are reported.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import type { RunningNode } from '../../src/index.js';
 import { codeOf, everything, grants, Place } from '../support/access-node.js';
 import { failure, trailer, until } from '../support/api-fixture.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const roles = { root: everything, app: grants('', 'read', 'write') };
 const place = new Place();
@@ -42,7 +42,7 @@ describe('a client', () => {
     }
   });
 
-  it('goes on with the token that stands in the file now when its old one is removed', async () => {
+  it('rereads the token file when its old token is removed', async () => {
     const file = join(directory, 'rotated');
     await writeFile(file, place.policies.secretOf('app'));
     const client = await connecting({ file });
@@ -54,7 +54,7 @@ describe('a client', () => {
       token.name === 'app' ? { ...token, sha256: tokenSha256(next) } : token,
     );
     await place.setPolicy(node, { ...policy, tokens });
-    // Whoever has the old secret is out, on streams that are open too; this client reads the new.
+    // Open streams with the old secret are ended too; this client then reads the new one.
     await until(() => client.status().nodes.some(({ state }) => state !== 'ready'));
     expect(await codeOf(client.set('k', '2'))).toBe('OK');
     expect(await codeOf(connecting(place.policies.secretOf('app')))).toBe('UNAUTHENTICATED');
@@ -62,8 +62,8 @@ describe('a client', () => {
     expect(await other.get('k')).toBe('2');
   });
 
-  it('is told at once and finally that no node knows its token', async () => {
-    // Whoever waited for another answer would outlast the test.
+  it('fails fast, without retrying, if its token is unknown', async () => {
+    // With this timeout, a client that kept retrying would outlast the test.
     const patient = { token: newToken(), connectTimeoutMs: 3_600_000 };
     const error = await place
       .client(node, undefined, patient)
@@ -78,14 +78,14 @@ describe('a client', () => {
     ['is empty', '', 'INVALID_ARGUMENT'],
     ['has a space', 'a b', 'INVALID_ARGUMENT'],
     ['has what a header must not have', 'a\r\nx: y', 'INVALID_ARGUMENT'],
-  ])('whose token %s says so, without showing it', async (_what, token, code) => {
+  ])('whose token %s reports that without revealing the token', async (_what, token, code) => {
     const error = await connecting(token).catch((reason: CasheError) => reason);
     expect(error).toMatchObject({ code });
     expect(String(error)).toContain('token');
     expect(String(error)).not.toContain('a b');
   });
 
-  it('without a token may connect, and may do nothing that nobody may', async () => {
+  it('without a token can connect, but has only anonymous permissions', async () => {
     const client = await connecting(undefined);
     expect(await codeOf(client.get('k'))).toBe('PERMISSION_DENIED');
     expect(await codeOf(client.set('k', 'v'))).toBe('PERMISSION_DENIED');
@@ -112,7 +112,7 @@ describe('a unary call', () => {
     expect(trailer(error.metadata, 'cashe-outcome')).toBe('not_committed');
   });
 
-  it('that is denied names the right, in its status and per key', async () => {
+  it('that is denied names the permission, in its status and per key', async () => {
     const error = await call(new Metadata());
     expect(status[error.code]).toBe('PERMISSION_DENIED');
     expect(trailer(error.metadata, 'cashe-code')).toBe('PERMISSION_DENIED');

@@ -1,5 +1,5 @@
-// Goal: clearing removes all keys that begin alike, of every group, and nothing else, the same over
-// every surface (R52, R53). Method: three real nodes with three groups of keys.
+// Clear removes exactly the keys with a prefix, in every shard and through every frontend. Uses
+// three real nodes with three shards.
 import { type Cashe, CasheError, connect } from '@cashe/client';
 import { type ClearResponse, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -27,7 +27,7 @@ async function fill(prefix: string, count: number): Promise<void> {
 }
 
 describe('clearing', () => {
-  it('removes the keys of a prefix in portions, and tells how far it is', async () => {
+  it('removes the keys with a prefix in batches and reports progress', async () => {
     await fill('old:', 9_000);
     await fill('olt:', 10);
     const progress: number[] = [];
@@ -39,7 +39,7 @@ describe('clearing', () => {
     expect(await cashe.clear({ prefix: 'old:' })).toBe(0);
   });
 
-  it('spares what is written after it began', async () => {
+  it('keeps keys that are written after it began', async () => {
     await fill('busy:', 9_000);
     const onProgress = (): void => {
       for (let at = 0; at < 9_000; at += 100) void cashe.set(`busy:${at}`, 'new');
@@ -52,7 +52,7 @@ describe('clearing', () => {
     expect(await cashe.count({ prefix: 'busy:' })).toBe(90);
   });
 
-  it('lets others call between its portions', async () => {
+  it('lets other calls run between its batches', async () => {
     await fill('many:', 15_000);
     const order: string[] = [];
     const onProgress = (): void => {
@@ -65,7 +65,7 @@ describe('clearing', () => {
     expect(order).toEqual(['first portion', 'another call', 'all of it']);
   });
 
-  it('ends when its caller leaves, with the rest still there', async () => {
+  it('stops when its caller cancels, leaving the remaining keys', async () => {
     await fill('left:', 9_000);
     const caller = new AbortController();
     const clearing = cashe.clear({
@@ -98,7 +98,7 @@ describe('clearing', () => {
     expect((await ask(node, 'DELETE', '/v1/keys?all&next=_w')).status).toBe(400);
   });
 
-  it('takes a word for everything', async () => {
+  it('needs an explicit option to remove every key', async () => {
     await fill('any:', 5);
     await expect(cashe.clear({})).rejects.toThrow('clear takes a prefix, or all: true');
     await expect(cashe.clear({ prefix: '' })).rejects.toThrow('clear takes a prefix');
@@ -106,7 +106,7 @@ describe('clearing', () => {
     expect(await cashe.count()).toBe(0);
   });
 
-  it('goes on when a leader has gone, and counts each key once', async () => {
+  it('survives the loss of a leader and counts each key once', async () => {
     await fill('late:', 15_000);
     let stopped: Promise<void> | undefined;
     const onProgress = (): void => {

@@ -1,5 +1,5 @@
-// Goal: a namespace writes and reads the form it was told, and says which key has what else.
-// Method: the SDK at a real node; Zod as a validator, @msgpack/msgpack as a library.
+// A namespace encodes and validates values as configured, and names the key of a bad value. Uses
+// the SDK against a real node, with Zod and @msgpack/msgpack.
 import { createRequire } from 'node:module';
 import {
   bytesCodec,
@@ -35,7 +35,7 @@ const User = z.object({
 const since = new Date('1815-12-10');
 
 describe('a namespace with a schema', () => {
-  it('keeps what it was given, and reads it as the schema says, with its types', async () => {
+  it('stores values as given and reads them through the schema, typed', async () => {
     const users = cashe.namespace('people', { schema: User });
     await users.set('1', { name: 'Ada', since });
     expect(await cashe.get('people:1')).toBe(JSON.stringify({ name: 'Ada', since }));
@@ -45,7 +45,7 @@ describe('a namespace with a schema', () => {
     expect((await users.getOrSet('2', () => undefined))?.roles).toEqual(['admiral']);
   });
 
-  it('refuses bad data, written or read, with its key and what is wrong', async () => {
+  it('rejects invalid data on write and read, naming the key and the issue', async () => {
     const users = cashe.namespace('people', { schema: User });
     const bad = { name: 7, since, roles: ['a', 1] };
     const error = { code: 'INVALID_VALUE', outcome: 'notCommitted', key: 'people:3' };
@@ -58,7 +58,7 @@ describe('a namespace with a schema', () => {
     await expect(users.getMany(['3'])).rejects.toMatchObject(error);
   });
 
-  it('loads anew what cannot be read, but not what cannot be written', async () => {
+  it('reloads an unreadable value, but not one that cannot be written', async () => {
     const users = cashe.namespace('people', { schema: User });
     await cashe.set('people:4', '{"fullName":"Ada"}');
     const loaded: string[] = [];
@@ -74,7 +74,7 @@ describe('a namespace with a schema', () => {
     expect(loaded).toEqual(['4', '5']);
   });
 
-  it('names a few of many issues, and refuses a schema that answers later or is none', async () => {
+  it('lists only the first issues, and rejects async or invalid schemas', async () => {
     const all = cashe.namespace('all', { schema: z.array(z.string()) });
     await cashe.set('all:x', '[1,2,3,4,5]');
     await expect(all.get('x')).rejects.toThrow(/0: .*; 1: .*; 2: .*; and 2 more/);
@@ -89,7 +89,7 @@ describe('a namespace with a schema', () => {
 });
 
 describe('a namespace with a codec', () => {
-  it('has text, bytes and JSON as they are', async () => {
+  it('stores text, bytes and JSON unchanged', async () => {
     const text = cashe.namespace('text', { codec: textCodec });
     await text.set('x', 'Grüße');
     expect([await text.get('x'), await cashe.get('text:x')]).toEqual(['Grüße', 'Grüße']);
@@ -102,7 +102,7 @@ describe('a namespace with a codec', () => {
     await expect(json.set('x', { n: 1n })).rejects.toMatchObject({ code: 'INVALID_VALUE' });
   });
 
-  it('packs with the library of the program, also behind a schema', async () => {
+  it('encodes with a library that the application supplies, with a schema', async () => {
     const library = createRequire(__filename)('@msgpack/msgpack') as PackingLibrary;
     const codec = messagePackCodec<{ readonly at: Date; readonly raw: Uint8Array }>(library);
     const events = cashe.namespace('events', { codec });

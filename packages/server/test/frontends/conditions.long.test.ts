@@ -1,5 +1,5 @@
-// Goal: of all who write with the same condition one succeeds, whichever node they ask (R22).
-// Method: three real nodes, asked by the SDK through each of them, and over gRPC.
+// Of several writes with the same condition exactly one succeeds, whichever nodes receive them.
+// Uses three real nodes, through the SDK and gRPC.
 import { type Cashe, connect } from '@cashe/client';
 import { KVClient, SetRequest, type SetResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -33,7 +33,7 @@ async function addOne(cashe: Cashe, key: string): Promise<void> {
 }
 
 describe('a conditional write', () => {
-  it('is done by one of many callers', async () => {
+  it('succeeds for exactly one of many concurrent callers', async () => {
     const tries = callers.flatMap((cashe, caller) =>
       Array.from({ length: 20 }, (_, at) =>
         cashe.set('lock', `${caller}:${at}`, { ifAbsent: true }),
@@ -45,7 +45,7 @@ describe('a conditional write', () => {
     expect(new Set(results.map(({ revision }) => revision)).size).toBe(1);
   });
 
-  it('loses no update of a value that is read and written back', async () => {
+  it('loses no update in a read-modify-write loop', async () => {
     const each = 5;
     const adds = callers.flatMap((cashe) =>
       Array.from({ length: each }, () => addOne(cashe, 'count')),
@@ -67,7 +67,7 @@ describe('a conditional write', () => {
     });
   });
 
-  it('has its own condition for each entry of many', async () => {
+  it('has a separate condition for each entry of a multi-key call', async () => {
     const [cashe] = callers as readonly [Cashe];
     await cashe.set('many:a', 'old');
     const results = await cashe.setMany([
@@ -78,7 +78,7 @@ describe('a conditional write', () => {
     expect(await cashe.getMany(['many:a', 'many:b'])).toEqual(['old', 'new']);
   });
 
-  it('says over gRPC that it was not done, and what is there', async () => {
+  it('reports a failed condition and the current revision over gRPC', async () => {
     for (const { clientAddress } of nodes) {
       const kv = new KVClient(clientAddress, credentials.createInsecure());
       const set = (ifAbsent: boolean): Promise<SetResponse> =>
@@ -91,7 +91,7 @@ describe('a conditional write', () => {
     }
   });
 
-  it('takes revision 0 for no such key, on every surface', async () => {
+  it('treats revision 0 as a missing key in every frontend', async () => {
     const [node] = nodes as readonly [RunningNode];
     const [cashe] = callers as readonly [Cashe];
     const kv = new KVClient(node.clientAddress, credentials.createInsecure());
@@ -114,7 +114,7 @@ describe('a conditional write', () => {
     kv.close();
   });
 
-  it('takes one condition at a time', async () => {
+  it('accepts only one condition at a time', async () => {
     const [cashe] = callers as readonly [Cashe];
     const both = cashe.set('k', 'v', { ifAbsent: true, ifPresent: true });
     await expect(both).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });

@@ -1,5 +1,5 @@
-// Goal: counts are exact however many count at once, and the same over every surface (R22).
-// Method: three real nodes, asked by the SDK through each of them, over gRPC and REST.
+// Counters are exact under concurrency and behave the same in every frontend. Uses three real
+// nodes, through the SDK, gRPC and REST.
 import { type Cashe, connect, textCodec } from '@cashe/client';
 import { createReader, createWriter, encodeStep } from '@cashe/codec';
 import { type IncrementResponse, KVClient, KVService } from '@cashe/proto';
@@ -24,7 +24,7 @@ afterAll(async () => {
   await places.stopAll();
 });
 
-/** The generated code has numbers, which are not exact here. */
+/** Encoded by hand, because the generated code loses precision above 2^53. */
 function encodeIncrement(key: string, step: Uint8Array): Buffer {
   const writer = createWriter();
   writer.string(1, key);
@@ -33,7 +33,7 @@ function encodeIncrement(key: string, step: Uint8Array): Buffer {
 }
 
 describe('an increment', () => {
-  it('is counted once each, with an answer of its own', async () => {
+  it('is applied exactly once and returns a distinct count', async () => {
     const adds = callers.flatMap((cashe) =>
       Array.from({ length: 50 }, () => cashe.increment('total')),
     );
@@ -52,7 +52,7 @@ describe('an increment', () => {
     expect(results.at(-1)).toMatchObject({ count: 3, ttlMs: expect.any(Number) });
   });
 
-  it('refuses what is no number', async () => {
+  it('rejects a value that is not a number', async () => {
     const [cashe] = callers as readonly [Cashe];
     await cashe.set('word', 'seven');
     await expect(cashe.increment('word')).rejects.toThrow('the value is no integer');
@@ -82,7 +82,7 @@ describe('an increment', () => {
     expect([odd.status, odd.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
   });
 
-  it('is exact in 64 bits over every surface', async () => {
+  it('is exact to 64 bits in every frontend', async () => {
     const [node] = nodes as readonly [RunningNode];
     const [cashe] = callers as readonly [Cashe];
     const exact = 2n ** 53n;
@@ -110,7 +110,7 @@ describe('an increment', () => {
     const rest = await ask(node, 'POST', `${path}?by=1&max=9223372036854775807`);
     expect(rest.json).toMatchObject({ count: '9007199254740994', applied: true });
     const wrong = await ask(node, 'POST', `${path}?max=9223372036854775808`);
-    expect(wrong.json).toMatchObject({ message: 'max is no integer from -2^63 to 2^63 - 1' });
+    expect(wrong.json).toMatchObject({ message: 'max must be an integer from -2^63 to 2^63 - 1' });
     const done = await cashe.transaction({ then: [{ increment: '{w}', by: 1n }] });
     expect(done.results).toMatchObject([{ count: exact + 3n }]);
     const then = [{ op: 'increment', key: '{w}', by: '1', max: '9223372036854775807' }];

@@ -1,5 +1,5 @@
-// Goal: a node that waits for its replica of group 0 until that is split serves all the same (R24,
-// R41). Method: a fourth real node beside three whose log is long, asked over REST meanwhile.
+// A joining node serves calls even while its replica of group 0 is deferred until after a split. A
+// fourth real node joins three with a long log and is queried over REST meanwhile.
 import { connect } from '@cashe/client';
 import { afterAll, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
@@ -32,14 +32,14 @@ async function count(node: RunningNode, prefix: string): Promise<number> {
   return sum;
 }
 
-/** Keys, of each group that it has a replica of. */
+/** The key count of each group that the node has a replica of. */
 async function held(node: RunningNode): Promise<number[]> {
   const { json } = await ask(node, 'GET', '/v1/cluster');
   const { groups } = json as { groups: { entries: number }[] };
   return groups.map(({ entries }) => entries);
 }
 
-it('is served by a node that has nothing yet, while the keys go to new groups', async () => {
+it('a node without replicas serves calls while keys migrate to new shards', async () => {
   const founders = await places.three();
   const [first] = founders as readonly [RunningNode];
   await fill(founders);

@@ -1,5 +1,5 @@
-// Goal: a lock has one holder at a time, who hears in time that it is lost.
-// Method: SDK clients at three real nodes; one node alone where it is to fall silent.
+// A lock has one holder at a time, and the holder learns in time that it has lost the lock. Uses
+// SDK clients against three real nodes, or a single node that is made unresponsive.
 import { type Cashe, connect, type Lock } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RestNodes } from './rest/support/rest-nodes.js';
@@ -18,7 +18,7 @@ afterAll(async () => {
   await places.stopAll();
 });
 
-/** A machine that stands still for seconds loses no such lock. */
+/** A TTL long enough that a machine pausing for seconds does not lose the lock. */
 const patient = { ttlMs: 600_000 };
 
 function lost({ signal }: Lock): Promise<void> {
@@ -29,7 +29,7 @@ function lost({ signal }: Lock): Promise<void> {
 }
 
 describe('a lock', () => {
-  it('is held by one after the other, with rising tokens', async () => {
+  it('is held by one client at a time, with increasing fencing tokens', async () => {
     let holders = 0;
     const tokens: number[] = [];
     const work = async ({ token }: Lock): Promise<void> => {
@@ -48,7 +48,7 @@ describe('a lock', () => {
     expect(await callers[0]?.has('one')).toBe(false);
   });
 
-  it('is given back once', async () => {
+  it('is released only once', async () => {
     const [cashe] = callers as readonly [Cashe];
     const lock = await cashe.lock('once', patient);
     expect(await lock.release()).toBe(true);
@@ -57,7 +57,7 @@ describe('a lock', () => {
     expect(await cashe.has('once')).toBe(false);
   });
 
-  it('that somebody took away is lost, and the next one is not given back for it', async () => {
+  it('that was taken away is lost, and cannot release the next holder', async () => {
     const [cashe, other] = callers as readonly [Cashe, Cashe];
     const lock = await cashe.lock('taken', { ttlMs: 5_000 });
     await other.delete('taken');
@@ -68,7 +68,7 @@ describe('a lock', () => {
     expect(await next.release()).toBe(true);
   });
 
-  it('is refused at the deadline, and to who leaves', async () => {
+  it('is not acquired after the deadline or after cancellation', async () => {
     const [cashe, other] = callers as readonly [Cashe, Cashe];
     await using _held = await cashe.lock('busy', patient);
     const late = other.lock('busy', { timeoutMs: 100 });
@@ -80,7 +80,7 @@ describe('a lock', () => {
     await expect(other.lock('busy', { ttlMs: 0 })).rejects.toThrow('ttlMs of a lock');
   });
 
-  it('ends for a holder that reaches nobody', async () => {
+  it('is lost by a holder that cannot reach any node', async () => {
     const alone = await places.one();
     const cashe = await connect({ endpoints: [alone.clientAddress] });
     const lock = await cashe.lock('silent', { ttlMs: 3_000 });

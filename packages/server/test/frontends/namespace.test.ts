@@ -1,5 +1,5 @@
-// Goal: a namespace has every verb, on values of one type, and sees only its own keys.
-// Method: the SDK at a real node.
+// A namespace offers every command on values of one type and sees only its own keys. Uses the SDK
+// against a real node.
 import { type Cashe, connect, type Namespace } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RestNodes } from './rest/support/rest-nodes.js';
@@ -30,7 +30,7 @@ async function listed<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 describe('a namespace', () => {
-  it('keeps values of its type as JSON below its name', async () => {
+  it('stores typed values as JSON under its prefix', async () => {
     const ada = { name: 'Ada', since: 1815 };
     expect(await users.set('1', ada)).toMatchObject({ applied: true });
     expect(await users.get('1')).toEqual(ada);
@@ -42,7 +42,7 @@ describe('a namespace', () => {
     expect(await users.get('1')).toBeUndefined();
   });
 
-  it('gives its time to live to what states none', async () => {
+  it('applies its default TTL to writes that specify none', async () => {
     const ttlOf = async (key: string): Promise<number | undefined> =>
       (await users.getEntry(key))?.ttlMs;
     await users.set('ttl', { name: 'a' });
@@ -56,7 +56,7 @@ describe('a namespace', () => {
     await users.delete('ttl');
   });
 
-  it('takes many, and lists its own in order', async () => {
+  it('supports multi-key calls and lists its own keys in order', async () => {
     await cashe.set('users', 'no member');
     await cashe.set('users;x', 'no member');
     await users.setMany({ b: { name: 'B' }, a: { name: 'A' } });
@@ -69,7 +69,7 @@ describe('a namespace', () => {
     expect(await listed(users.keys())).toEqual([]);
   });
 
-  it('loads what is missing, with its type', async () => {
+  it('loads missing values, typed', async () => {
     const user: User = await users.getOrSet('9', async (key) => ({ name: `no. ${key}` }));
     expect(user).toEqual({ name: 'no. 9' });
     expect(await users.get('9')).toEqual(user);
@@ -77,7 +77,7 @@ describe('a namespace', () => {
     expect(nobody).toBeUndefined();
   });
 
-  it('takes another codec, and names the key whose value that cannot read', async () => {
+  it('accepts a custom codec and names the key that fails to decode', async () => {
     const counts = cashe.namespace<number>('counts', {
       codec: {
         encode: (value) => new Uint8Array([value]),

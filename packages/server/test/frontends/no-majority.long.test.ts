@@ -1,5 +1,5 @@
-// Goal: who is missing in a group, and the way out, reaches callers on every surface.
-// Method: three real nodes, of which two stop.
+// When a group loses its majority, every frontend reports the missing nodes and the remedy. Uses
+// three real nodes, two of which stop.
 import { connect } from '@cashe/client';
 import { GetRequest, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => all.stop());
 
-it('a group without a majority says so to the SDK, to gRPC and to REST', async () => {
+it('a group without a majority is reported through the SDK, gRPC and REST', async () => {
   const left = all.nodes.find(({ id }) => id === 'm0');
   const address = all.founders[0]?.client ?? '';
   await using cashe = await connect({ endpoints: [address], timeoutMs: waitMs });

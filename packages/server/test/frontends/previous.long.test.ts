@@ -1,5 +1,5 @@
-// Goal: what a write found is told to one caller alone, the same over every surface (R19). Method:
-// three real nodes with several groups, asked by the SDK through each of them, over gRPC and REST.
+// Each previous value is returned to exactly one caller, in every frontend. Uses three real nodes
+// with several groups, through the SDK, gRPC and REST.
 import { changeSettings } from '@cashe/bench';
 import { type Cashe, CasheError, connect } from '@cashe/client';
 import { Code, initialSettings } from '@cashe/codec';
@@ -34,14 +34,14 @@ afterAll(async () => {
 
 const returnPrevious = true;
 
-/** What the sessions of all groups together may hold. */
+/** Sets the cluster-wide memory limit of the sessions. */
 async function allowSessions(sessionBytesMax: number): Promise<void> {
   const [{ clientAddress }] = nodes as readonly [RunningNode];
   await changeSettings(clientAddress, { sessionBytesMax }, 60_000);
 }
 
-describe('a delete that returns what was there', () => {
-  it('gives each value to one of all who take it', async () => {
+describe('a delete that returns the previous value', () => {
+  it('gives each value to exactly one of the concurrent callers', async () => {
     const keys = Array.from({ length: 40 }, (_, at) => `job:${at}`);
     await cashe.setMany(keys.map((key) => [key, `work ${key}`] as const));
     const taken = await Promise.all(callers.map((one) => one.deleteMany(keys, { returnPrevious })));
@@ -50,7 +50,7 @@ describe('a delete that returns what was there', () => {
     expect(taken.flat().filter(({ applied }) => applied)).toHaveLength(keys.length);
   });
 
-  it('brings large values, more than an answer or the sessions could hold at once', async () => {
+  it('returns more data than one response or the sessions can hold at once', async () => {
     const value = Buffer.alloc(512 * 1024, 7);
     const keys = Array.from({ length: 40 }, (_, at) => `large:${at}`);
     await allowSessions(18 * 1024 * 1024);
@@ -60,7 +60,7 @@ describe('a delete that returns what was there', () => {
     await allowSessions(initialSettings.sessionBytesMax);
   });
 
-  it('does not lose a value that is no text', async () => {
+  it('does not lose a value that is not text', async () => {
     const value = Uint8Array.of(0xff, 0);
     await cashe.set('odd', value);
     const lost = await cashe.delete('odd', { returnPrevious }).catch((error: unknown) => error);
@@ -69,8 +69,8 @@ describe('a delete that returns what was there', () => {
   });
 });
 
-describe('a set that returns what was there', () => {
-  it('is a swap, also when its condition does not hold', async () => {
+describe('a set that returns the previous value', () => {
+  it('is a swap, and returns the value even if its condition fails', async () => {
     expect(await cashe.set('a', 'one', { returnPrevious })).not.toHaveProperty('previous');
     const { revision, previous } = await cashe.set('a', 'two', { returnPrevious });
     expect(previous?.value).toBe('one');
@@ -78,14 +78,14 @@ describe('a set that returns what was there', () => {
     expect(unmet).toEqual({ applied: false, revision, previous: { value: 'two', revision } });
   });
 
-  it('says so for each entry of many, as it asks', async () => {
+  it('can be requested per entry of a multi-key call', async () => {
     await cashe.set('many:a', 'old');
     const entry = { key: 'many:a', value: 'new' };
     const results = await cashe.setMany([{ ...entry, returnPrevious }, entry]);
     expect(results.map(({ previous }) => previous?.value)).toEqual(['old', undefined]);
   });
 
-  it('has values of its type in a namespace', async () => {
+  it('returns typed values in a namespace', async () => {
     const users = cashe.namespace<{ age: number }>('users');
     await users.set('ann', { age: 1 });
     const { previous } = await users.set('ann', { age: 2 }, { returnPrevious });
@@ -98,8 +98,8 @@ describe('a set that returns what was there', () => {
   });
 });
 
-describe('the same', () => {
-  it('over gRPC', async () => {
+describe('previous values', () => {
+  it('are returned over gRPC', async () => {
     for (const { clientAddress } of nodes) {
       const kv = new KVClient(clientAddress, credentials.createInsecure());
       const value = Buffer.from('v');
@@ -115,7 +115,7 @@ describe('the same', () => {
     }
   });
 
-  it('over gRPC, where what does not fit into the answer stays where it is', async () => {
+  it('that do not fit into a gRPC response leave their keys unchanged', async () => {
     const [{ clientAddress }] = nodes as readonly [RunningNode];
     const kv = new KVClient(clientAddress, credentials.createInsecure());
     const keys = Array.from({ length: 5 }, (_, at) => `wide:${at}`);
@@ -140,7 +140,7 @@ describe('the same', () => {
     ]);
   });
 
-  it('over REST', async () => {
+  it('are returned over REST', async () => {
     const [node] = nodes as readonly [RunningNode];
     const path = '/v1/keys/rest?return_previous=true';
     const first = await ask(node, 'PUT', path, { body: 'one' });

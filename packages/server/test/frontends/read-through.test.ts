@@ -1,5 +1,5 @@
-// Goal: what is missing is loaded once, is kept, and answers a while longer where that is wanted.
-// Method: the SDK at a real node. A value gets old by a shorter time to live, not by waiting.
+// Read-through caching: a missing value is loaded once, stored, and optionally served stale. Uses
+// the SDK against a real node. Tests age a value by shortening its TTL instead of waiting.
 import { type Cashe, connect, type GetOrSetOptions } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RestNodes } from './rest/support/rest-nodes.js';
@@ -30,7 +30,7 @@ async function becomes(key: string, value: string): Promise<void> {
 }
 
 describe('getOrSet', () => {
-  it('loads once for all who ask, and keeps what came', async () => {
+  it('loads once for all concurrent callers and stores the result', async () => {
     let loads = 0;
     const load = async (key: string): Promise<string> => {
       loads += 1;
@@ -43,13 +43,13 @@ describe('getOrSet', () => {
     expect(loads).toBe(1);
   });
 
-  it('loads once for all processes, where that is wanted', async () => {
+  it('can load once across all processes', async () => {
     const [{ address = '' } = {}] = cashe.status().nodes;
     await using other = await connect({ endpoints: [address] });
     let loads = 0;
     const load = async (): Promise<string> => {
       loads += 1;
-      // Who asks meanwhile finds no value yet, and the lock taken.
+      // A concurrent caller finds no value yet, and the lock already held.
       await other.get('shared');
       return `load ${loads}`;
     };
@@ -59,14 +59,14 @@ describe('getOrSet', () => {
     expect(await cashe.has('loading:{shared}')).toBe(false);
   });
 
-  it('keeps neither an error nor undefined', async () => {
+  it('stores neither an error nor undefined', async () => {
     await expect(cashe.getOrSet('none', fails)).rejects.toThrow('the source is down');
     expect(await cashe.getOrSet('none', async () => undefined)).toBeUndefined();
     expect(await cashe.has('none')).toBe(false);
     expect(await cashe.getOrSet('none', brings('now'))).toBe('now');
   });
 
-  it('gives way to who wrote while it loaded', async () => {
+  it('does not overwrite a value that was written during the load', async () => {
     const load = async (): Promise<string> => {
       await cashe.set('raced', 'newer');
       return 'older';
@@ -75,7 +75,7 @@ describe('getOrSet', () => {
     expect(await cashe.get('raced')).toBe('newer');
   });
 
-  it('lets a caller go in time, and loads on', async () => {
+  it('times out for a caller while the load continues', async () => {
     let bring = (_value: string): void => undefined;
     const source = new Promise<string>((resolve) => {
       bring = resolve;
@@ -85,7 +85,7 @@ describe('getOrSet', () => {
       isLoading = true;
       return source;
     };
-    // On a busy machine the time may be over before the miss is known.
+    // On a busy machine the timeout may expire before the miss is known.
     while (!isLoading) {
       const late = cashe.getOrSet('slow', load, { timeoutMs: 50 });
       await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED', key: 'slow' });
@@ -103,7 +103,7 @@ describe('getOrSet', () => {
 
   const old: GetOrSetOptions = { ttlMs: 60_000, staleWhileRevalidateMs: 10_000 };
 
-  it('answers with a stale value while it loads the next', async () => {
+  it('returns a stale value while it reloads', async () => {
     expect(await cashe.getOrSet('stale', brings('1'), old)).toBe('1');
     expect(await cashe.getOrSet('stale', brings('2'), old)).toBe('1');
     await cashe.touch('stale', { ttlMs: 9_000 });
@@ -113,7 +113,7 @@ describe('getOrSet', () => {
     expect((await cashe.getEntry('stale'))?.ttlMs).toBeGreaterThan(60_000);
   });
 
-  it('answers with a stale value when the next cannot be loaded', async () => {
+  it('returns a stale value if the reload fails', async () => {
     const both = { ...old, staleIfErrorMs: 30_000 };
     await cashe.set('kept', '1', { ttlMs: 15_000 });
     expect(await cashe.getOrSet('kept', fails, both)).toBe('1');
@@ -122,7 +122,7 @@ describe('getOrSet', () => {
     await expect(cashe.getOrSet('kept', fails, { ttlMs: 1, staleIfErrorMs: 1 })).resolves.toBe('2');
   });
 
-  it('refuses what makes no sense', async () => {
+  it('rejects invalid options', async () => {
     const refused = (options: object): Promise<unknown> =>
       cashe.getOrSet('k', brings('v'), options).catch((error: Error) => error.message);
     expect(await refused({ staleIfErrorMs: 5 })).toContain('needs ttlMs');

@@ -1,5 +1,5 @@
-// Goal: every surface shows the same keys in the same order, and a scan survives its leader (R22).
-// Method: three real nodes with three groups of keys, asked over gRPC, REST and by the SDK.
+// Every frontend returns the same keys in the same order, and a scan survives a leader change. Uses
+// three real nodes with three shards, through gRPC, REST and the SDK.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ afterAll(async () => {
 });
 
 describe('a scan', () => {
-  it('shows a level of folders, whichever node is asked', async () => {
+  it('lists one level of folders through any node', async () => {
     await cashe.setMany({ 'doc/a': '1', 'doc/b/1': '2', 'doc/b/2': '3', 'doc/ü': '4', other: '5' });
     const expected = ['doc/a', 'doc/b/', 'doc/ü'];
     const found: string[] = [];
@@ -54,7 +54,7 @@ describe('a scan', () => {
     }
   });
 
-  it('asks all groups, also before it knows how many there are', async () => {
+  it('queries every group, even before it knows how many there are', async () => {
     const keys = Array.from({ length: 20 }, (_, at) => `few:${10 + at}`);
     await cashe.setMany(keys.map((key) => [key, 'v'] as const));
     expect(cashe.status().leaders.length).toBeGreaterThan(2);
@@ -66,7 +66,7 @@ describe('a scan', () => {
     expect(found).toEqual(keys);
   });
 
-  it('goes on at the cursor, with and without values', async () => {
+  it('resumes at the cursor, with and without values', async () => {
     await cashe.setMany({ 'p/1': 'a', 'p/2': 'b', 'p/3': 'c' }, { ttlMs: 60_000 });
     const path = '/v1/keys?prefix=p/&limit=2&keys_only';
     const first = await ask(nodes[0]!, 'GET', path);
@@ -79,7 +79,7 @@ describe('a scan', () => {
     expect(next.json).toEqual({ keys: [{ key: 'p/3', ...shown }] });
   });
 
-  it('is carried on by the next leader, each key once', async () => {
+  it('continues on the next leader and returns each key once', async () => {
     const keys = Array.from({ length: 3_000 }, (_, at) => `many:${10_000 + at}`);
     await cashe.setMany(keys.map((key) => [key, 'v'] as const));
     const found: string[] = [];

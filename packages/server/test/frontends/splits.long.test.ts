@@ -1,5 +1,5 @@
-// Goal: calls for many keys meet each of them once while the group that has them is split: counts,
-// scans, clearing and tags (R22, R41, R52). Method: three real nodes, whose one group becomes four.
+// Count, scan, clear and tag invalidation cover each key exactly once during a split. Uses three
+// real nodes whose single group is split into four.
 import { type Cashe, connect } from '@cashe/client';
 import { ClusterClient, type ListMembersResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -44,7 +44,7 @@ async function scanned(prefix: string): Promise<string[]> {
   return values;
 }
 
-it('finds, clears and lets go every key once while a group is split', async () => {
+it('scans, clears and invalidates every key once while a group is split', async () => {
   for (let at = 0; at < TAGS; at += 1) await fill(`tag${at}:`, 'old');
   await fill('stay:', 'old');
   const asked = await post(node, '/v1/cluster/split', { group: 0, into: 4 });

@@ -1,5 +1,5 @@
-// Goal: a transaction is one step for everybody, and the same over every surface (R13, R30); a tag
-// lets its keys go in every group. Method: three real nodes with two groups of keys.
+// Transactions are atomic and behave the same in every frontend, and invalidating a tag affects
+// every shard. Uses three real nodes with two shards.
 import { type Cashe, connect } from '@cashe/client';
 import { KVClient, type TransactionResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -32,7 +32,7 @@ const transfer = (by: number) =>
   }) as const;
 
 describe('a transaction', () => {
-  it('moves what is there and no more, whoever does it at the same time', async () => {
+  it('never transfers more than the balance under concurrency', async () => {
     const [cashe] = callers as readonly [Cashe];
     await cashe.transaction({ then: [{ set: '{bank}a', value: '50' }, { delete: '{bank}b' }] });
     const read = { then: [{ get: '{bank}a' }, { get: '{bank}b' }] } as const;
@@ -59,7 +59,7 @@ describe('a transaction', () => {
     expect((await cashe.transaction(read)).results).toEqual(['2', '48']);
   });
 
-  it('answers for each op, of the list that its conditions chose', async () => {
+  it('returns a result for each op of the branch that ran', async () => {
     const [cashe] = callers as readonly [Cashe];
     const claim = {
       if: [{ key: '{7}lock', exists: false }],
@@ -85,7 +85,7 @@ describe('a transaction', () => {
     expect(await cart.get('{1}')).toEqual({ n: 2 });
   });
 
-  it('is refused before it is sent where its keys are not together', async () => {
+  it('is rejected before sending if its keys do not share a hash tag', async () => {
     const [cashe] = callers as readonly [Cashe];
     const apart = cashe.transaction({ then: [{ delete: 'a' }, { delete: 'b' }] });
     await expect(apart).rejects.toMatchObject({
@@ -145,7 +145,7 @@ describe('a transaction', () => {
 });
 
 describe('a tag', () => {
-  it('lets its keys go in every group, over every surface', async () => {
+  it('invalidates its keys in every shard, through every frontend', async () => {
     const [cashe, other] = callers as readonly [Cashe, Cashe];
     const keys = Array.from({ length: 40 }, (_, at) => `page${at}`);
     const fill = () =>

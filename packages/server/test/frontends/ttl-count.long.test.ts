@@ -1,5 +1,5 @@
-// Goal: the time to live of a key, and how many keys there are, are the same over every surface,
-// also with several groups (R17, R22). Method: three real nodes with three groups of keys.
+// TTL queries and key counts are the same in every frontend and across shards. Uses three real
+// nodes with three shards.
 import { type Cashe, connect } from '@cashe/client';
 import { type CountResponse, type GetAndTouchResponse, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -26,7 +26,7 @@ afterAll(async () => {
 });
 
 describe('the time to live of a key', () => {
-  it('is told, also that there is none, and renewed by a read that touches', async () => {
+  it('is reported, even when absent, and is renewed by getAndTouch', async () => {
     expect(await cashe.ttl('a')).toBeUndefined();
     await cashe.set('a', 'one');
     expect(await cashe.ttl('a')).toBeNull();
@@ -57,7 +57,7 @@ describe('the time to live of a key', () => {
 });
 
 describe('a count', () => {
-  it('is that of a prefix or a range in all groups, however many pages it takes', async () => {
+  it('covers a prefix or a range in all shards, across several pages', async () => {
     const keys = Array.from({ length: 500 }, (_, at) => `many:${1000 + at}`);
     await cashe.setMany(keys.map((key) => [key, 'v'] as const));
     expect(await cashe.count({ prefix: 'many:' })).toBe(500);

@@ -1,5 +1,5 @@
-// Goal: every surface tells the same changes, each once and in order, also when nodes go (R23).
-// Method: three real nodes with three groups of keys, watched over gRPC and by the SDK.
+// Every frontend delivers the same changes, once each and in order, even when nodes stop. Uses
+// three real nodes with three shards.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,7 +39,7 @@ async function take<V>(watch: Watching<V>, count: number): Promise<WatchEvent<V>
 }
 
 describe('a watch by the SDK', () => {
-  it('tells what happens to keys after it is ready', async () => {
+  it('reports the changes made after it is ready', async () => {
     await using watch = cashe.watch({ prefix: 'sdk/', previousValues: true });
     await watch.ready;
     await cashe.set('other', 'x');
@@ -73,7 +73,7 @@ describe('a watch by the SDK', () => {
     ]);
   });
 
-  it('says which keys went with others', async () => {
+  it('reports keys that were removed in bulk', async () => {
     await using watch = cashe.watch({ prefix: 'gone/' });
     await watch.ready;
     await cashe.set('gone/a', '1', { tags: ['some'] });
@@ -85,7 +85,7 @@ describe('a watch by the SDK', () => {
     expect(await take(watch, 2)).toMatchObject([{ kind: 'set' }, cleared]);
   });
 
-  it('goes on where an earlier one stood', async () => {
+  it('resumes from the position of an earlier watch', async () => {
     const first = cashe.watch({ prefix: 'again/' });
     await first.ready;
     await cashe.setMany({ 'again/a': '1', 'again/b': '1', 'again/c': '1' });
@@ -97,7 +97,7 @@ describe('a watch by the SDK', () => {
     expect(await take(second, 1)).toMatchObject([{ kind: 'set', key: 'again/a', value: '2' }]);
   });
 
-  it('ends when its loop is left, its signal is aborted, or it may not be', async () => {
+  it('ends when its loop exits, its signal aborts, or it is invalid', async () => {
     const controller = new AbortController();
     const watch = cashe.watch({ key: 'signal', signal: controller.signal });
     await watch.ready;
@@ -109,7 +109,7 @@ describe('a watch by the SDK', () => {
     await expect(tooLong.next()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 
-  it('has values and keys as its namespace has them', async () => {
+  it('returns keys and values in the form of its namespace', async () => {
     const users = cashe.namespace<{ readonly name: string }>('users');
     await using watch = users.watch();
     await watch.ready;
@@ -119,7 +119,7 @@ describe('a watch by the SDK', () => {
 });
 
 describe('a watch over gRPC', () => {
-  it('is told by every node, its place first', async () => {
+  it('works through every node and sends its position first', async () => {
     for (const [at, { clientAddress }] of nodes.entries()) {
       const kv = new KVClient(clientAddress, credentials.createInsecure());
       const stream = kv.watch(WatchRequest.fromPartial({ prefix: 'grpc/' }));
@@ -155,7 +155,7 @@ describe('a watch over REST', () => {
     }
   }
 
-  it('is a stream of events, which goes on at another node by the last id', async () => {
+  it('streams events and resumes on another node from the last id', async () => {
     const [first, second] = nodes.map((node) => urlOf(node, '/v1/watch?prefix=rest/'));
     const here = new AbortController();
     const one = linesOf(await fetch(first ?? '', { signal: here.signal }));
@@ -173,7 +173,7 @@ describe('a watch over REST', () => {
     there.abort();
   });
 
-  it('says with a status why it cannot begin', async () => {
+  it('returns an error status if it cannot start', async () => {
     for (const query of ['key=a&prefix=b', 'after=x', `prefix=${'x'.repeat(1_025)}`]) {
       const answered = await fetch(urlOf(nodes[0] as RunningNode, `/v1/watch?${query}`));
       expect([answered.status, query]).toEqual([query.startsWith('p') ? 413 : 400, query]);
@@ -182,7 +182,7 @@ describe('a watch over REST', () => {
 });
 
 describe('a watch while a node stops', () => {
-  it('goes on at another one and misses nothing', async () => {
+  it('resumes on another node and misses nothing', async () => {
     await using watch = cashe.watch({ prefix: 'stop/' });
     await watch.ready;
     const written: string[] = [];

@@ -16,7 +16,7 @@ describe('an address', () => {
     ['[::1]:3000', '::1', 3000],
     ['cache_1.internal:80', 'cache_1.internal', 80],
     ['a.b.:1', 'a.b.', 1],
-  ])('%s is read', (text, host, port) => {
+  ])('%s is parsed', (text, host, port) => {
     expect(parseAddress(text, 'listen')).toEqual({ ok: true, address: { host, port } });
   });
 
@@ -35,24 +35,24 @@ describe('an address', () => {
     ['a b:1', /"a b" is not a host name/],
     ['-a:1', /not a host name/],
     ['http://x:1', /not an address/],
-  ])('%j is refused and told what is allowed', (text, problem) => {
+  ])('%j is rejected with the allowed forms', (text, problem) => {
     expect(read(text, 'listen')).toMatch(problem);
     expect(read(text, 'listen')).toContain('allowed: HOST:PORT or :PORT, port 0 to 65535');
   });
 
-  it('to dial has a port and may mean this machine', () => {
+  it('to dial needs a port and may omit the host', () => {
     expect(read(':3000', 'dial')).toBe('{"host":"","port":3000}');
     expect(read(':0', 'dial')).toContain('port 0 is out of range');
   });
 
   it.each([':3000', '0.0.0.0:3000', '[::]:3000', '[0:0::0]:3000'])(
-    'for others cannot be %s: they could not dial it',
+    'to advertise cannot be %s, which other machines cannot dial',
     (text) => {
       expect(read(text, 'advertise')).toContain('has no host that others could dial');
     },
   );
 
-  it('is the same after formatting and reading', () => {
+  it('survives formatting and parsing', () => {
     const host = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6());
     fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65535 }), (name, port) => {

@@ -1,10 +1,10 @@
-// A connection that its client reset before the node looked at it has no address: counted, it would
-// be taken for others like it and never be given back (R35).
+// A connection that was reset before the node examined it has no address. If it were counted, it
+// would collide with others like it and its quota would never be released.
 import { Socket } from 'node:net';
 import { expect, it } from '@jest/globals';
 import { Handshakes } from '../../src/net/handshakes.js';
 
-it('a connection that is over begins no handshake', () => {
+it('a closed connection does not begin a handshake', () => {
   const limits = { handshakesInFlightMax: 10, handshakesBurstMax: 10, handshakesPerSecondMax: 1 };
   const handshakes = new Handshakes(limits);
   for (const socket of [new Socket(), new Socket()]) {

@@ -1,4 +1,4 @@
-// Goal: one URI in a certificate is an identity, and nothing that looks like one is.
+// Only a single, well-formed URI in a certificate is an identity; lookalikes are not.
 import { describe, expect, it } from '@jest/globals';
 import { identityOfNames, principalName } from '../../src/net/peer-identity.js';
 

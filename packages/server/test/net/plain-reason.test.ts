@@ -1,4 +1,4 @@
-// Goal: what grpc-js says of a failed call reads as words, and what a server says stays.
+// grpc-js error details become readable reasons, and server messages pass through unchanged.
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
 import { plainReason } from '../../src/net/plain-reason.js';
@@ -19,8 +19,11 @@ describe('a reason', () => {
     ['Received RST_STREAM with code 2 triggered by ... read ECONNRESET', /^connection reset$/],
     ['Name resolution failed for target dns:nowhere.invalid:1', /^unknown host name$/],
     ['getaddrinfo ENOTFOUND nowhere.invalid', /^unknown host name$/],
-    ['Bandwidth exhausted or memory limit exceeded', /^the other end held too much/],
-    ['Write error: Stream closed with error code NGHTTP2_ENHANCE_YOUR_CALM', /held too much/],
+    ['Bandwidth exhausted or memory limit exceeded', /^the remote node reset the stream/],
+    [
+      'Write error: Stream closed with error code NGHTTP2_ENHANCE_YOUR_CALM',
+      /resource limit was exceeded/,
+    ],
     ['Connection dropped', /^connection lost$/],
     ['node n2 belongs to no cluster yet', /^node n2 belongs to no cluster yet$/],
     ['', /^$/],
@@ -28,7 +31,7 @@ describe('a reason', () => {
     expect(plainReason(details)).toMatch(plain);
   });
 
-  it('of this grpc-js is known', async () => {
+  it('is recognized for the installed grpc-js', async () => {
     const client = new Client('127.0.0.1:1', credentials.createInsecure());
     const same = (bytes: Buffer): Buffer => bytes;
     const error = await new Promise<ServiceError | null>((resolve) => {

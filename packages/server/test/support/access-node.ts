@@ -1,4 +1,4 @@
-/** Real nodes with an access policy, clients of several principals, and what is audited. */
+/** Fixtures for access tests: real nodes with a policy, clients per principal, and audit lines. */
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ import { SessionClient } from './session-client.js';
 
 export type Line = Readonly<Record<string, unknown>>;
 
-/** A role and a token of the same name for each list of grants. */
+/** Builds policies with one role and one token of the same name for each list of grants. */
 export class Policies {
   readonly secrets = new Map<string, string>();
 
@@ -50,7 +50,7 @@ export class Place {
   readonly #clients: Cashe<'string'>[] = [];
   readonly #channels: Client[] = [];
 
-  /** One node that serves; of several founders, start all and wait for `ready` then. */
+  /** Starts one node and waits until it serves. Not suitable for a multi-node bootstrap. */
   async node(options: EmbeddedNodeOptions): Promise<RunningNode> {
     const node = await this.start(options);
     await node.ready;
@@ -58,7 +58,7 @@ export class Place {
   }
 
   async start(options: EmbeddedNodeOptions): Promise<RunningNode> {
-    // At once: several nodes that start together share it.
+    // Created synchronously, so that nodes started concurrently share the directory.
     if (this.#directory === '') this.#directory = mkdtempSync(join(tmpdir(), 'cashe-access-'));
     const { id = 'raft0' } = options;
     const node = await startNode({
@@ -74,7 +74,7 @@ export class Place {
     return node;
   }
 
-  /** An SDK client with the token of that name; none without a name. */
+  /** An SDK client that uses the named token, or no token if no name is given. */
   async client(
     node: RunningNode,
     name?: string,
@@ -86,7 +86,7 @@ export class Place {
     return client;
   }
 
-  /** A Session stream whose messages the test writes itself. */
+  /** A raw Session stream, whose messages the test writes itself. */
   session(node: RunningNode, name: string): SessionClient {
     const track = <T extends Client>(client: T): T => this.#track(client);
     const target = { address: node.clientAddress, track };
@@ -109,7 +109,7 @@ export class Place {
     return metadata;
   }
 
-  /** Replaces the policy, as whom the token names; resolves when the leader has applied it. */
+  /** Replaces the policy using the named token; resolves once the leader has applied it. */
   async setPolicy(node: RunningNode, policy: AccessPolicy, name = 'root'): Promise<void> {
     const cluster = this.cluster(node);
     const metadata = this.metadata(name);
@@ -154,7 +154,7 @@ export class Place {
 
 type credentialsType = ReturnType<typeof credentials.createInsecure>;
 
-/** The code a promise rejects with; `OK` when it does not. */
+/** The error code that a promise rejects with, or `OK` if it resolves. */
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   try {
     await promise;

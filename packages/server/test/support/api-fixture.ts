@@ -24,7 +24,7 @@ export function recordingLog(lines: LogLine[]): Logger {
   return { error: at('error'), warn: at('warn'), info: at('info'), debug: at('debug') };
 }
 
-/** Who a caller is by the policy that the calls tell of. */
+/** An authenticator that uses the fake host's access policy. */
 function authenticatorOf(calls: FakeCalls): Authenticator {
   return new Authenticator({ policy: () => calls.access(), audit: noAudit });
 }
@@ -46,7 +46,7 @@ export function grpcServerOf(
   };
 }
 
-/** A server over fake calls on a free port, with clients; `close` ends all of it. */
+/** A gRPC server on a free port, backed by a fake host, with clients. `close` stops all of them. */
 export class ApiFixture {
   readonly calls: FakeCalls;
   readonly server: GrpcServer;
@@ -98,14 +98,14 @@ export class ApiFixture {
 
 type Callback<Response> = (error: ServiceError | null, response: Response) => void;
 
-/** A unary call as a promise. */
+/** Wraps a unary call in a promise. */
 export function answer<Response>(run: (callback: Callback<Response>) => void): Promise<Response> {
   return new Promise((resolve, reject) => {
     run((error, response) => (error === null ? resolve(response) : reject(error)));
   });
 }
 
-/** The error of a unary call that is to fail. */
+/** Resolves with the error of a unary call that is expected to fail. */
 export function failure<Response>(
   run: (callback: Callback<Response>) => void,
 ): Promise<ServiceError> {
@@ -118,7 +118,7 @@ export function trailer(metadata: Metadata, name: string): string {
   return String(metadata.get(name)[0] ?? '');
 }
 
-/** What a stream brings, one by one. */
+/** Reads a stream's messages one at a time. */
 export class Messages<T> {
   readonly #waiting: ((message: T) => void)[] = [];
   readonly #arrived: T[] = [];
@@ -142,7 +142,7 @@ export class Messages<T> {
     });
   }
 
-  /** The error that ends the stream. */
+  /** Resolves with the error that ends the stream. */
   failure(): Promise<ServiceError> {
     return this.#failed;
   }

@@ -1,7 +1,6 @@
 /**
- * Certificates for tests, made without openssl: a CA and whatever it signs, and what goes wrong
- * with certificates (expired, of another CA, with the key of another one). The libraries that write
- * certificates do not load under Jest.
+ * Generates test certificates without openssl, including invalid ones (expired, wrong CA, wrong
+ * key). They are encoded by hand because the certificate libraries do not load under Jest.
  */
 import {
   generateKeyPairSync,
@@ -17,18 +16,18 @@ import type { TlsOptions } from '../../src/config/options.js';
 import type { ClientAuth } from '../../src/net/tls-acceptor.js';
 import * as der from './der.js';
 
-/** PEM. */
+/** A certificate and its key, in PEM. */
 export interface TestPair {
   readonly cert: string;
   readonly key: string;
 }
 
-/** What else a certificate is to say; the defaults are those of `gen.sh certs`. */
+/** Certificate options. The defaults match `gen.sh certs`. */
 export interface IssueOptions {
   readonly dns?: readonly string[];
-  /** `127.0.0.1` and the like, or `::1`. */
+  /** IPv4 addresses or `::1`. */
   readonly ips?: readonly string[];
-  /** From now; negative: expired. */
+  /** Remaining validity; a negative value gives an expired certificate. */
   readonly validMs?: number;
   readonly usages?: readonly ('serverAuth' | 'clientAuth')[];
 }
@@ -43,10 +42,10 @@ export class TestCa {
   readonly cert: string;
   readonly #name: Buffer;
   readonly #key: KeyObject;
-  /** What stands behind a certificate in its file: the CAs between it and the root. */
+  /** The intermediate certificates that follow a leaf certificate in its file. */
   readonly #chain: string;
 
-  /** `parent`: who signs it; by default it is a root. */
+  /** `parent` signs this CA; without one it is a root. */
   constructor(name = 'Cashe test CA', parent?: TestCa) {
     const { publicKey, privateKey } = newKeys();
     this.#name = commonName(name);
@@ -60,7 +59,7 @@ export class TestCa {
     this.#chain = parent === undefined ? '' : this.cert + parent.#chain;
   }
 
-  /** A node: both ends of a peer connection, on this machine. */
+  /** A node certificate for this machine, valid as both server and client. */
   node(id: string, options: IssueOptions = {}): TestPair {
     return this.issue([`spiffe://cashe/node/${id}`], {
       dns: ['localhost'],
@@ -78,17 +77,17 @@ export class TestCa {
     return this.issue([`spiffe://cashe/admin/${name}`], options);
   }
 
-  /** A node's certificate that ended a minute ago. */
+  /** A node certificate that expired a minute ago. */
   expired(id: string): TestPair {
     return this.node(id, { validMs: -60_000 });
   }
 
-  /** A node's certificate beside the key of another one. */
+  /** A node certificate paired with the wrong key. */
   wrongKey(id: string): TestPair {
     return { cert: this.node(id).cert, key: this.node(id).key };
   }
 
-  /** `uris` may be none, several, or foreign. */
+  /** `uris` may be empty, have several entries or be from another trust domain. */
   issue(uris: readonly string[], options: IssueOptions = {}): TestPair {
     const { dns = [], ips = [], validMs = 365 * dayMs, usages = ['clientAuth'] } = options;
     const { publicKey, privateKey } = newKeys();
@@ -110,7 +109,7 @@ export class TestCa {
     };
   }
 
-  /** A list of certificates that are revoked: PEM, as `openssl ca -gencrl` writes it. */
+  /** A PEM revocation list, as `openssl ca -gencrl` writes it. */
   revocationList(revoked: readonly TestPair[], validMs = 30 * dayMs): string {
     const now = der.time(new Date());
     const entries = revoked.map(({ cert }) => {
@@ -129,7 +128,7 @@ export class TestCa {
     return pem(der.sequence(body, ecdsaWithSha256, signature), 'X509 CRL');
   }
 
-  /** RFC 5280, 4.1. */
+  /** Builds and signs a certificate (RFC 5280, 4.1). */
   #signed(
     subject: Buffer,
     publicKey: KeyObject,
@@ -153,7 +152,7 @@ export class TestCa {
   }
 }
 
-/** Files of a node or client, replaced as a renewal does it: by rename, key and cert together. */
+/** The certificate and key files of a node or client, replaced by rename as in a real renewal. */
 export class TestPairFiles {
   readonly certFile: string;
   readonly keyFile: string;
@@ -177,7 +176,7 @@ export class TestPairFiles {
     replaceFile(this.caFile, caPem);
   }
 
-  /** As a node is configured. */
+  /** The node TLS options that refer to these files. */
   tls(clientAuth: ClientAuth): TlsOptions {
     const { certFile, keyFile, caFile } = this;
     return { certFile, keyFile, caFile, clientAuth };

@@ -3,7 +3,7 @@ import { type Resolved, resolveOptions } from '../../src/config/resolve.js';
 import { type OptionKey, optionSpecs } from '../../src/config/schema.js';
 import type { Given, Source } from '../../src/config/source.js';
 
-/** Values as the command line would give them. */
+/** A configuration source that supplies `values` as command-line flags. */
 export function flags(values: { readonly [K in OptionKey]?: unknown }): Source {
   const entries = Object.entries(values).map(([key, value]): [string, Given] => {
     const name = optionSpecs[key as OptionKey].flag?.name ?? key;
@@ -21,7 +21,7 @@ export function resolve(
   return resolveOptions(sources, { terminal: false });
 }
 
-/** The message of what is thrown. */
+/** Returns the message of the error that `run` throws. */
 export function errorOf(run: () => unknown): string {
   try {
     run();

@@ -1,7 +1,9 @@
-/** As much of DER (ITU-T X.690) as an X.509 certificate takes; values are whole, with their tag. */
+/**
+ * A minimal DER (ITU-T X.690) encoder for X.509. Each function returns a complete, tagged value.
+ */
 
 export function integer(bytes: Buffer): Buffer {
-  // Positive: a leading bit that is set would be the sign.
+  // Prefix a zero byte if the top bit is set, since it would be read as a sign.
   const isNegative = ((bytes[0] ?? 0) & 0x80) !== 0;
   return tagged(0x02, isNegative ? Buffer.concat([Buffer.of(0), bytes]) : bytes);
 }
@@ -18,7 +20,7 @@ export function octetString(bytes: Buffer): Buffer {
   return tagged(0x04, bytes);
 }
 
-/** `1.2.840.10045.4.3.2` */
+/** Encodes a dotted OID such as `1.2.840.10045.4.3.2`. */
 export function objectId(dotted: string): Buffer {
   const [first = 0, second = 0, ...rest] = dotted.split('.').map(Number);
   return tagged(0x06, Buffer.from([first * 40 + second, ...rest.flatMap(base128)]));
@@ -44,7 +46,7 @@ export function time(date: Date): Buffer {
     : tagged(0x18, Buffer.from(digits));
 }
 
-/** `[number]`: constructed when it holds whole values, primitive when it stands for a type. */
+/** A context-specific tag `[number]`: constructed if `content` is tagged values, else primitive. */
 export function context(number: number, content: Buffer, isConstructed: boolean): Buffer {
   return tagged((isConstructed ? 0xa0 : 0x80) + number, content);
 }

@@ -114,7 +114,7 @@ function isMet({ ifAbsent, ifPresent, ifRevision }: Op, revision: number): boole
   return !(ifAbsent && revision > 0) && !(ifPresent && revision === 0);
 }
 
-/** A node with one group that is a map; everything else is what a test makes it. */
+/** A fake host with a single group backed by a Map. Tests configure all other behaviour. */
 export class FakeCalls implements Calls {
   helloView: HelloView | undefined = hello;
   defaultTtlMs: number | undefined;
@@ -131,15 +131,15 @@ export class FakeCalls implements Calls {
   readonly stored: Map<string, Stored> = new Map();
   readonly principals: Set<string> = new Set();
   readonly adminCalls: { readonly call: AdminCall; readonly remainingMs: number }[] = [];
-  /** Of the same calls: aborted when the caller left. */
+  /** The abort signal of each recorded admin call. */
   readonly adminSignals: (AbortSignal | undefined)[] = [];
   readonly writes: WriteBatch[] = [];
   readonly reads: ReadBatch[] = [];
   adminResponse: AdminResponse = membersResponse;
-  /** Instead of executing a write: its answer; undefined executes it. */
+  /** If set, writes return this instead of executing. */
   writeRejection: Pick<WriteAnswer, 'code' | 'outcome' | 'message'> | undefined;
   readRefusal: Pick<ReadAnswer, 'code' | 'message'> | undefined;
-  /** Within the call, as refusals and stale reads are. */
+  /** Respond synchronously, as the host does for rejections and stale reads. */
   answersAtOnce = false;
   oldClients = 0;
   readonly leaderListeners: Set<(leader: GroupLeader) => void> = new Set();
@@ -150,7 +150,7 @@ export class FakeCalls implements Calls {
   #revision = 0;
   #session = 0;
   #isServing = true;
-  /** By session and sequence, for exactly-once. */
+  /** Deduplication table, keyed by session and sequence number. */
   readonly #answers: Map<string, WriteAnswer> = new Map();
 
   lineageOf() {
@@ -285,14 +285,14 @@ export class FakeCalls implements Calls {
     for (const listener of this.topologyListeners) listener();
   }
 
-  /** Forgets what was written and answers changes with the members again. */
+  /** Clears the written data and restores the default response to membership changes. */
   reset(): void {
     this.stored.clear();
     this.#revision = 0;
     this.adminResponse = membersResponse;
   }
 
-  /** From now on nothing is answered until `release`. */
+  /** Holds back all responses until `release` is called. */
   hold(): void {
     this.#held ??= [];
   }
@@ -307,7 +307,7 @@ export class FakeCalls implements Calls {
     return this.#held?.length ?? 0;
   }
 
-  /** Resolves once something is held. */
+  /** Resolves once a response is being held back. */
   async held(): Promise<void> {
     if (this.heldCount > 0) return;
     await new Promise<void>((resolve) => this.#onHeld.push(resolve));
@@ -401,7 +401,7 @@ export class FakeCalls implements Calls {
     return { ...miss, ...stored, found: true };
   }
 
-  /** A watch can begin, and ends at once: nothing is ever told. */
+  /** A watch can start but ends immediately, without delivering any change. */
   #changes(query: Uint8Array): ReadResult {
     const { after } = decodeChangesQuery(query);
     if (after !== undefined) return { ...miss, code: Code.INVALID_ARGUMENT, message: 'a fake' };
@@ -410,7 +410,7 @@ export class FakeCalls implements Calls {
     return { ...miss, found: true, value };
   }
 
-  /** All that begin with it, in one page. */
+  /** Returns all keys with the prefix in a single page. */
   #scan(prefix: string): ReadResult {
     const keys = [...this.stored]
       .filter(([key]) => key.startsWith(prefix))

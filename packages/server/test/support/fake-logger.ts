@@ -1,7 +1,7 @@
 import type { Logger } from '@cashe/host';
 
 export interface FakeLogger extends Logger {
-  /** `level message {fields}` */
+  /** Each line has the form `level message {fields}`. */
   readonly lines: string[];
 }
 

@@ -1,8 +1,8 @@
-/** Pauses that end when the test says so. */
+/** Fake sleeps that end only when the test releases them. */
 import type { Pausing } from '../../src/node/bootstrap/admission.js';
 
 export class HeldPauses implements Pausing {
-  /** What waits for its pause to end. */
+  /** The callbacks of the pending sleeps. */
   readonly waiting: (() => void)[] = [];
   readonly stopping: AbortController = new AbortController();
   readonly signal: AbortSignal = this.stopping.signal;
@@ -14,14 +14,14 @@ export class HeldPauses implements Pausing {
     },
   };
 
-  /** Ends the pause that is under way; what follows from that has happened. */
+  /** Ends the current sleep and waits for its continuations to run. */
   async goOn(): Promise<void> {
     this.waiting.shift()?.();
     await settled();
   }
 }
 
-/** What follows from an answer has happened. */
+/** Waits for pending promise continuations to run. */
 export function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,7 +1,7 @@
 /**
- * A disk in memory that loses what was not synced. It counts every step that changes something and
- * can stop for ever before any of them; `crash` then gives the disk a reboot would find: synced
- * pages and names for certain, each unsynced 4-KiB page and each unsynced name at random.
+ * An in-memory disk that loses unsynced data. It counts every mutating step and can halt before any
+ * of them. `crash` then returns the disk as a reboot would find it: synced pages and directory
+ * entries always survive, and each unsynced 4-KiB page or entry survives at random.
  */
 import type { StorageDone, WalError } from '@cashe/host';
 import type { Directory, DiskFile, FileDone } from '../../src/wal/disk.js';
@@ -11,16 +11,16 @@ const PAGE_BYTES = 4096;
 
 export type Step = 'create' | 'write' | 'datasync' | 'rename' | 'unlink' | 'sync' | 'mkdir';
 
-/** One file: what the operating system holds, and how it differs from what is on the platter. */
+/** One file: its contents in the page cache, and how they differ from the durable contents. */
 class Inode {
-  /** With room to grow; zeros there. */
+  /** Has spare capacity, which is zero-filled. */
   #bytes: Uint8Array<ArrayBuffer>;
   #length: number;
   #durableLength: number;
-  /** What the platter has of each page that was written since the last sync. */
+  /** The durable contents of each page written since the last sync. */
   readonly #before = new Map<number, Uint8Array>();
 
-  /** All of `bytes` are durable, and the file's own from now on. */
+  /** Takes ownership of `bytes`, all of which count as durable. */
   constructor(bytes: Uint8Array<ArrayBuffer> = new Uint8Array(0)) {
     this.#bytes = bytes;
     this.#length = bytes.length;
@@ -94,14 +94,14 @@ class Folder {
 export class MemoryDisk {
   readonly root: Directory;
   readonly #folder: Folder;
-  /** Steps done so far. */
+  /** Number of steps completed so far. */
   steps = 0;
-  /** The disk stops for ever before this step. */
+  /** The disk halts permanently before this step. */
   stopAtStep: number = Number.POSITIVE_INFINITY;
-  /** Injects an error: return its code. */
+  /** Fault injection: return an error code to fail the step. */
   fault: (step: Step | 'read', path: string) => string | undefined = () => undefined;
   #onStopped: () => void = () => undefined;
-  /** Resolves when the disk stopped. */
+  /** Resolves when the disk halts. */
   readonly stopped: Promise<void>;
 
   constructor(folder: Folder = new Folder()) {
@@ -112,12 +112,16 @@ export class MemoryDisk {
     });
   }
 
-  /** What a reboot finds; `survives` decides about each unsynced page and name. */
+  /**
+   * Returns the disk after a reboot. `survives` decides for each unsynced page and directory entry.
+   */
   crash(survives: () => boolean): MemoryDisk {
     return new MemoryDisk(this.#folder.afterCrash(survives));
   }
 
-  /** The bytes of a file, live: change them to damage it. `path` is relative to the root. */
+  /**
+   * A live view of a file's bytes; modify it to corrupt the file. `path` is relative to the root.
+   */
   bytesOf(path: string): Uint8Array {
     const node = this.#find(path);
     if (!(node instanceof Inode)) throw new Error(`no file ${path}`);
@@ -157,7 +161,7 @@ export class MemoryDisk {
     return new MemoryDisk(root);
   }
 
-  /** Every file by its path below the root, copied. */
+  /** A copy of every file, keyed by its path relative to the root. */
   image(): Map<string, Uint8Array> {
     const files = new Map<string, Uint8Array>();
     const collect = (folder: Folder, prefix: string): void => {
@@ -179,7 +183,9 @@ export class MemoryDisk {
     folder.durable.delete(name);
   }
 
-  /** Runs one step later: with its effect, with a fault instead, or never. */
+  /**
+   * Runs a mutating step asynchronously. It takes effect, fails with a fault, or never completes.
+   */
   run(step: Step, path: string, effect: () => WalError | undefined, done: StorageDone): void {
     queueMicrotask(() => {
       if (this.steps >= this.stopAtStep) return this.#onStopped();
@@ -190,7 +196,7 @@ export class MemoryDisk {
     });
   }
 
-  /** Runs something that changes nothing; silent once the disk stopped. */
+  /** Runs a read-only operation, which never completes once the disk has halted. */
   look(path: string, effect: (error: WalError | undefined) => void): void {
     queueMicrotask(() => {
       if (this.steps >= this.stopAtStep) return this.#onStopped();
@@ -307,7 +313,7 @@ class MemoryFile implements DiskFile {
     this.path = path;
   }
 
-  /** The effect comes before the step is counted as done: a crash after it may tear it. */
+  /** The data is written before the step counts as done, so a crash can tear the write. */
   write(data: Uint8Array, offset: number, done: StorageDone): void {
     const effect = (): undefined => this.#inode.write(data, offset) as undefined;
     this.#disk.run('write', this.path, effect, done);

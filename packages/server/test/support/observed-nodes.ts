@@ -1,4 +1,4 @@
-/** Real nodes in this process with a metrics port each, and what a scraper reads there. */
+/** Real in-process nodes with metrics ports, and helpers to scrape them. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { resolve } from './config.js';
 import { fakeLogger } from './fake-logger.js';
 
 const mib = 1024 * 1024;
-/** Patient elections: on a busy machine leadership stays where a test found it. */
+/** Long election timeouts, so that the leader does not change on a busy machine. */
 const tuning = {
   host: { electionTicksMin: 100, electionTicksMax: 150, stickinessTicks: 80 },
   storage: { segmentBytes: 32 * mib, walBytesMax: 64 * mib },
@@ -21,12 +21,12 @@ export interface ObservedNodes {
   readonly home: string;
   readonly founders: readonly Founder[];
   readonly nodes: RunningNode[];
-  /** Starts the founder with this place in the list. */
+  /** Starts the initial member at this index. */
   start(place: number): Promise<RunningNode>;
   stop(): Promise<void>;
 }
 
-/** With REST on a port of its own; unless `isApart` only the first has one for metrics too. */
+/** Nodes with a REST port. Unless `isApart`, only the first also has a separate metrics port. */
 export async function observedNodes(count: number, isApart = true): Promise<ObservedNodes> {
   const home = mkdtempSync(join(tmpdir(), 'cashe-observed-'));
   const ports = await freePorts(count * 2);
@@ -64,7 +64,7 @@ export async function observedNodes(count: number, isApart = true): Promise<Obse
   };
 }
 
-/** All of them, serving. */
+/** Starts all nodes and waits until they serve. */
 export async function startObserved(count: number): Promise<ObservedNodes> {
   const all = await observedNodes(count);
   await Promise.all(all.founders.map((_, place) => all.start(place)));
@@ -99,7 +99,7 @@ export function get(
   });
 }
 
-/** Values by series, as in the text: `name{label="value"}`. */
+/** Returns the scraped values, keyed by series: `name{label="value"}`. */
 export async function scrape(node: RunningNode): Promise<ReadonlyMap<string, number>> {
   const { body } = await get(node, '/metrics');
   return seriesOf(body);

@@ -1,6 +1,6 @@
 import type { Origin } from '@cashe/codec';
 
-/** Somebody who calls from one address. */
+/** An origin for the principal, with a fixed address. */
 export function originOf(principal: string): Origin {
   return { principal, address: '192.0.2.7:4000' };
 }

@@ -1,4 +1,4 @@
-/** The metric names in a PromQL expression; conservative: what is not known otherwise is a name. */
+/** Extracts metric names from PromQL. Any identifier that is not recognized counts as a metric. */
 
 const keywords = new Set([
   'by',

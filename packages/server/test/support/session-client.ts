@@ -25,7 +25,7 @@ export const clientHello: ClientHello = {
   clientName: 'test',
 };
 
-/** A client of the Session method that sends whatever a test wants, also what is malformed. */
+/** A raw Session client that can send any frame, including malformed ones. */
 export class SessionClient {
   readonly stream: ClientDuplexStream<Buffer, SessionResponse>;
   readonly messages: Messages<SessionResponse>;
@@ -36,7 +36,7 @@ export class SessionClient {
   ) {
     const client = new Client(fixture.address, credentials.createInsecure(), {
       'grpc.max_receive_message_length': -1,
-      // A connection of its own: what it may hold is told apart by that.
+      // Use a separate connection, because some limits apply per connection.
       'grpc.use_local_subchannel_pool': 1,
     });
     this.stream = fixture.track(client).makeBidiStreamRequest(
@@ -53,7 +53,7 @@ export class SessionClient {
     this.stream.write(Buffer.from(encodeSessionRequest(request)));
   }
 
-  /** Says hello and takes the answer and the leader that follows it. */
+  /** Sends hello, then reads the response and the leader notification that follows. */
   async greet(): Promise<Extract<SessionResponse, { kind: 'hello' }>> {
     this.send(clientHello);
     const hello = await this.messages.next();

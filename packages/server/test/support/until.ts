@@ -1,8 +1,8 @@
 const POLL_MS = 2;
-/** Only what never happens takes so long, however busy the machine is. */
+/** Long enough that only a condition that will never hold times out, even on a busy machine. */
 const PATIENCE_MS = 60_000;
 
-/** Waits for a condition; fails with what was waited for. */
+/** Waits for a condition. On timeout, the error names `what`. */
 export function until(holds: () => boolean, what = 'a condition'): Promise<void> {
   const giveUpMs = performance.now() + PATIENCE_MS;
   return new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** Opens logs on memory disks, and waits for their callbacks. */
+/** Helpers that open WALs on in-memory disks and wrap their callbacks in promises. */
 
 import type {
   Clock,
@@ -18,7 +18,7 @@ import { openWal } from '../../src/wal/open-wal.js';
 export const SEGMENT_BYTES = 64 * 1024;
 export const BLOCK_BYTES_MAX = 16 * 1024;
 
-/** A seeded generator (mulberry32): equal seeds, equal runs. */
+/** A seeded random number generator (mulberry32), for repeatable runs. */
 export function randomNumbers(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -33,7 +33,7 @@ export function randomBytes(next: () => number): (bytes: number) => Uint8Array {
   return (bytes) => Uint8Array.from({ length: bytes }, () => Math.floor(next() * 256));
 }
 
-/** Timers that fire only when told to. */
+/** A scheduler whose timers fire only when the test runs them. */
 export class ManualScheduler implements Scheduler {
   readonly #timers = new Set<{ readonly atMs: number; readonly run: () => void }>();
   #nowMs = 0;
@@ -118,7 +118,7 @@ export function entry(index: number, term: number, text: string): Entry {
   return { index, term, kind: 'normal', data: new Uint8Array(Buffer.from(text)) };
 }
 
-/** `count` entries from `firstIndex` on; the data say which they are and have `bytes` bytes. */
+/** `count` entries starting at `firstIndex`, each with `bytes` bytes of data that identify it. */
 export function entries(firstIndex: number, count: number, term = 1, bytes = 16): Entry[] {
   return Array.from({ length: count }, (_, i) => {
     return entry(firstIndex + i, term, `${term}:${firstIndex + i}`.padEnd(bytes, '.'));
@@ -172,7 +172,7 @@ export function texts(some: readonly Entry[]): string[] {
   return some.map(({ index, term, data }) => `${index}/${term}/${Buffer.from(data).toString()}`);
 }
 
-/** Writes a whole snapshot; returns the file for the marker. */
+/** Writes a complete snapshot and returns the file name for its WAL marker. */
 export async function writeSnapshot(
   store: SnapshotStore,
   group: number,
@@ -190,7 +190,7 @@ export function openSnapshot(store: SnapshotStore, file: string): Promise<Snapsh
   return result<SnapshotReader>((done) => store.open(file, done));
 }
 
-/** The whole stream, every chunk verified. */
+/** Reads a complete snapshot, verifying every chunk. */
 export async function readSnapshot(store: SnapshotStore, file: string): Promise<Buffer> {
   const reader = await openSnapshot(store, file);
   const chunks: Uint8Array[] = [];

@@ -1,4 +1,4 @@
-// The audit log: what is told, how little of a key, and how much at most.
+// The audit log: its fields, key truncation and rate limits.
 
 import type { AuditEvent } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
@@ -60,7 +60,7 @@ const change: AuditEvent = {
 };
 
 describe('the audit log', () => {
-  it('tells who, what, the beginning of the key, how many and how it ended', () => {
+  it('records the principal, action, key prefix, op count and outcome', () => {
     const { audit, lines } = new Bench('all');
     for (const event of [denied, read, change]) audit.record(event);
     const common = { message: 'audit', audit: true };
@@ -112,14 +112,14 @@ describe('the audit log', () => {
     ['none', []],
     ['denials', ['write', 'removeMember']],
     ['all', ['write', 'read', 'removeMember']],
-  ] as const)('with level %s tells of %j', (level, actions) => {
+  ] as const)('with level %s records %j', (level, actions) => {
     const { audit, lines } = new Bench(level);
     for (const event of [denied, read, change]) audit.record(event);
     expect(lines.map(({ action }) => action)).toEqual(actions);
     expect(audit.withDataOps).toBe(level === 'all');
   });
 
-  it('has a number of lines per principal and window, then says how many were left out', () => {
+  it('limits lines per principal and window, then reports the rest', () => {
     const bench = new Bench('denials');
     for (let i = 0; i < 10; i++) bench.audit.record(denied);
     bench.audit.record({ ...denied, origin: originOf('client/other') });
@@ -138,24 +138,24 @@ describe('the audit log', () => {
     expect([bench.lines.length, bench.timers.length]).toEqual([6, 0]);
   });
 
-  it('keeps room for changes of the cluster beside a flood of denials', () => {
+  it('still records cluster changes during a flood of denials', () => {
     const { audit, lines } = new Bench('all', 1);
     for (let i = 0; i < 5; i++) audit.record({ ...denied, origin: originOf('admin/root') });
     audit.record(change);
     expect(lines.map(({ action }) => action)).toEqual(['write', 'removeMember']);
   });
 
-  it('keeps room for changes of the cluster however many principals are denied', () => {
+  it('still records cluster changes however many principals are denied', () => {
     const { audit, lines } = new Bench('denials', 10, 4);
     for (let i = 0; i < 10; i++) audit.record({ ...denied, origin: originOf(`client/${i}`) });
     audit.record(change);
     expect(lines.at(-1)?.['action']).toBe('removeMember');
   });
 
-  it('counts principals beyond its bound together, and has a bound for all lines', () => {
+  it('pools principals over the limit, and limits the total number of lines', () => {
     const many = new Bench('denials', 2, 1000, 3);
     for (let i = 0; i < 10; i++) many.audit.record({ ...denied, origin: originOf(`client/${i}`) });
-    // Three of their own, two of the others together.
+    // Three lines from separately counted principals, and two from the shared pool.
     expect(many.lines.length).toBe(5);
     many.advance(100);
     expect(many.lines.at(-1)).toMatchObject({ principal: '*', leftOut: 5 });
@@ -164,7 +164,7 @@ describe('the audit log', () => {
     expect(few.lines.length).toBe(4);
   });
 
-  it('tells what it left out when it is closed, and has no timer then', () => {
+  it('reports suppressed lines and cancels its timer when it is closed', () => {
     const bench = new Bench('denials', 1);
     for (let i = 0; i < 3; i++) bench.audit.record(denied);
     bench.audit.close();

@@ -1,5 +1,5 @@
-// Goal: the image's health check tells a ready node from one that is not, whatever its port speaks.
-// Method: the script as the image runs it, against ports that answer as a node does.
+// The container image's health check detects readiness with and without TLS. Runs the script as the
+// image does, against servers that imitate a node.
 import { spawn } from 'node:child_process';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -45,14 +45,14 @@ describe('the health check of the image', () => {
   it.each([
     ['plain', (listener: RequestListener) => createServer(listener)],
     ['TLS', (listener: RequestListener) => createTlsServer({ cert, key }, listener)],
-  ])('asks a port that speaks %s', async (_what, create) => {
+  ])('probes a port that speaks %s', async (_what, create) => {
     const ready = await portOf(create(node(200, 'readyz check passed\n')));
     expect(await check(ready)).toEqual({ code: 0, text: 'readyz check passed\n' });
     const waiting = await portOf(create(node(503, '[-]leader failed\n')));
     expect(await check(waiting)).toEqual({ code: 1, text: '[-]leader failed\n' });
   });
 
-  it('says that nobody listens', async () => {
+  it('reports that nothing is listening', async () => {
     const port = await portOf(createServer());
     await new Promise((resolve) => servers.pop()?.close(resolve));
     expect(await check(port)).toMatchObject({ code: 1, text: expect.stringContaining('REFUSED') });

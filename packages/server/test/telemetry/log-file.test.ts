@@ -1,4 +1,4 @@
-// Goal: no line is lost between the end of one write and the beginning of the next.
+// No log line is lost between the end of one write and the start of the next.
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,14 +18,14 @@ afterEach(() => {
   rmSync(directory, { recursive: true });
 });
 
-describe('a line that comes as the queue becomes empty', () => {
+describe('a line that arrives just as the queue empties', () => {
   it.each([0, 1, 2, 3, 4, 5, 6])('%d microtasks after the last write is written', async (delay) => {
     const path = join(directory, 'a.log');
     const late = async (): Promise<void> => {
       for (let task = 0; task < delay; task += 1) await undefined;
       file.write('late\n');
     };
-    // Told right after a write, when lines were dropped before it: 4 MiB may wait.
+    // onDropped runs right after a write if lines overflowed the 4 MiB queue before it.
     const onDropped = (): void => void late();
     const file = new LogFile({ path, bytesMax: 100 * mebibyte, filesMax: 2, onDropped });
     for (let line = 0; line < 5; line += 1) file.write(Buffer.alloc(mebibyte, 'x\n'));
@@ -34,10 +34,10 @@ describe('a line that comes as the queue becomes empty', () => {
   });
 });
 
-describe('a file that ends', () => {
-  it('has all lines, also those that came last', async () => {
+describe('a file that is closed', () => {
+  it('has every line, including the last ones', async () => {
     const path = join(directory, 'a.log');
-    // The first write opens the file, the second one changes files.
+    // The first write opens the file and the second rotates it.
     const file = new LogFile({ path, bytesMax: 7, filesMax: 2, onDropped: () => undefined });
     file.write('first\n');
     file.write('last\n');
@@ -47,7 +47,7 @@ describe('a file that ends', () => {
   });
 });
 
-describe('who may read the file', () => {
+describe('read access to the file', () => {
   const modes = (path: string): number[] => {
     return [`${path}.1`, path].map((name) => statSync(name).mode & 0o777);
   };
@@ -59,13 +59,13 @@ describe('who may read the file', () => {
     await finished(file.end());
   }
 
-  it('is the node alone', async () => {
+  it('is limited to the owner', async () => {
     const path = join(directory, 'a.log');
     await writeTwoFiles(path);
     expect(modes(path)).toEqual([0o600, 0o600]);
   });
 
-  it('is also the group that the operator gave it to, but nobody else', async () => {
+  it('includes a group that the operator granted, but never others', async () => {
     const path = join(directory, 'a.log');
     writeFileSync(path, '');
     chmodSync(path, 0o644);
@@ -74,7 +74,7 @@ describe('who may read the file', () => {
   });
 });
 
-/** Waits for the line in the file. */
+/** Waits until the line appears in the file. */
 async function lastLine(path: string, line: string): Promise<string> {
   return waitUntil(`the line ${line}`, 100_000, async () => {
     const found = readFileSync(path, 'utf8').trimEnd().split('\n').at(-1);

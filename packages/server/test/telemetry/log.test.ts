@@ -38,7 +38,7 @@ describe('a line of the log', () => {
     expect(line).toMatch(/^\S+Z warn {2}raft0 peer lost peer="b c" term=3 map="\{\\"a\\":1\}"\n$/);
   });
 
-  it('cannot be faked or bent by what a field or a message holds', () => {
+  it('cannot be forged or corrupted by a field or a message', () => {
     const fields = { level: 'x', message: 'y', time: 0, text: 'a\nb\u001b[2J\u009b' };
     const [json] = logged('json', 'info', (log) => log.info('m\nn', fields));
     expect(JSON.parse(json ?? '')).toMatchObject({ level: 'info', message: 'm\nn', level_: 'x' });
@@ -79,7 +79,7 @@ describe('the level', () => {
 });
 
 describe('a level that is changed', () => {
-  it('holds from then on', () => {
+  it('applies to later lines', () => {
     const lines = logged('json', 'warn', (log) => {
       log.info('not yet');
       log.setLogLevel('debug');
@@ -130,7 +130,7 @@ describe('a log file', () => {
     expect(errors).toEqual(['two']);
   });
 
-  it('has the lines of the audit log, whatever its level, if those have no file', async () => {
+  it('gets audit lines at any level if there is no audit file', async () => {
     const log = open({ file: file('a.log'), level: 'error' });
     log.info('quiet');
     log.audit('info', 'audited', { audit: true });
@@ -145,7 +145,7 @@ describe('a log file', () => {
     expect(errors).toEqual([]);
   });
 
-  it('of the audit log that fails later leaves it to standard error', async () => {
+  it('for the audit log falls back to standard error if it fails later', async () => {
     const log = open({ auditFile: file('a.audit'), fileBytesMax: 1024, filesMax: 2 });
     log.audit('info', 'one', {});
     await untilTrue(() => messages('a.audit').length === 1);
@@ -157,7 +157,7 @@ describe('a log file', () => {
     await log.close();
   });
 
-  it('is added to when the node starts again', async () => {
+  it('is appended to after a restart', async () => {
     for (const message of ['before', 'after']) {
       const log = open({ file: file('a.log') });
       log.info(message);
@@ -166,13 +166,13 @@ describe('a log file', () => {
     expect(messages('a.log')).toEqual(['before', 'after']);
   });
 
-  it('is put aside when it is full, and the oldest goes, and no line is lost', async () => {
+  it('rotates when full and deletes the oldest file, without losing lines', async () => {
     const fileBytesMax = 64 * 1024;
     const log = open({ file: file('a.log'), fileBytesMax, filesMax: 3 });
     const written = 2_500;
     for (let line = 0; line < written; line += 1) {
       log.info(`line ${line} ${'x'.repeat(100)}`);
-      // So that files change while lines come, sometimes in a burst.
+      // Yield occasionally, so that rotation happens while lines arrive in bursts.
       if (line % 5 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     await log.close();
@@ -193,12 +193,12 @@ describe('a log file', () => {
     expect(readdirSync(join(directory, 'logs'))).toEqual(['a.log']);
   });
 
-  it('says how many lines it had no room for', async () => {
+  it('reports how many lines were dropped', async () => {
     const log = open({ file: file('a.log') });
     const large = 'x'.repeat(1024 * 1024);
     for (let line = 0; line < 6; line += 1) log.info(large);
     await untilTrue(() => errors.length > 0);
-    // There is room again.
+    // The queue has space again.
     log.info(large);
     log.info(large);
     await log.close();
@@ -208,11 +208,11 @@ describe('a log file', () => {
     expect(short).toEqual([x, x, x, dropped, x, x]);
   });
 
-  it('that fails later leaves the log to standard error', async () => {
+  it('falls back to standard error if it fails later', async () => {
     const log = open({ file: file('a.log'), fileBytesMax: 64 * 1024, filesMax: 2 });
     log.info('one');
     await untilTrue(() => messages('a.log').length === 1);
-    // The next change of files cannot remove this one.
+    // The next rotation cannot remove a directory, so it fails.
     mkdirSync(file('a.log.1'));
     log.info('x'.repeat(64 * 1024));
     await untilTrue(() => errors.length > 0);
@@ -225,7 +225,7 @@ describe('a log file', () => {
     await log.close();
   });
 
-  it('is the node’s alone from the moment it is there', async () => {
+  it('is readable only by its owner from the moment it is created', async () => {
     const mode = (): number => statSync(file('a.log')).mode & 0o777;
     const log = open({ file: file('a.log') });
     expect(mode()).toBe(0o600);
@@ -233,7 +233,7 @@ describe('a log file', () => {
     expect(mode()).toBe(0o600);
   });
 
-  it('that cannot be written is refused by the name of its option', () => {
+  it('that cannot be written is rejected, naming its option', () => {
     expect(() => open({ file: directory })).toThrow(
       `logging.file: ${directory} cannot be written (EISDIR)`,
     );

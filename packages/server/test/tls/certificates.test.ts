@@ -1,4 +1,4 @@
-// The certificates of the tests themselves: what they are to say is what Node reads.
+// Checks that Node parses the generated test certificates as intended.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { TestCa } from '../support/certificates.js';

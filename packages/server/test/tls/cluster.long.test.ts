@@ -1,6 +1,6 @@
-// Goal: three nodes that speak nothing but mutual TLS form a cluster, serve, and go on serving
-// while their certificates and connections are replaced; whoever has no node's certificate stays
-// outside. Method: whole nodes in this process, real files, the SDK under load.
+// Three nodes with mutual TLS form a cluster and keep serving while their certificates and
+// connections are replaced; a node without a valid certificate cannot join. Uses in-process nodes,
+// real files and the SDK under load.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +55,7 @@ async function start(options: EmbeddedNodeOptions, files: TestPairFiles): Promis
   return node;
 }
 
-/** Long enough for a handshake on a busy machine: else no connection would ever be of use. */
+/** Long enough for a handshake on a busy machine, or no connection would ever be usable. */
 const short = {
   certificatePollMs: 10,
   api: { connectionAgeMs: 5_000, connectionAgeGraceMs: 10_000 },
@@ -79,7 +79,7 @@ async function client(): Promise<Cashe<'string'>> {
 const logged = (text: string): string[] => log.lines.filter((line) => line.includes(text));
 
 describe('a cluster with TLS', () => {
-  it('forms, serves, and never fails a call while certificates and connections go', async () => {
+  it('serves without errors while certificates and connections are replaced', async () => {
     const files = await founders();
     const cashe = await client();
     let count = 0;
@@ -116,7 +116,7 @@ describe('a cluster with TLS', () => {
     expect(await cashe.get('k')).toBe('v');
   });
 
-  it('keeps those out whose certificate is of another CA, and says so', async () => {
+  it('rejects a node whose certificate is from another CA, and logs it', async () => {
     await founders();
     const ports = { listen: '127.0.0.1:0', raftListen: '127.0.0.1:0' };
     const member = nodes[0]?.clientAddress ?? '';

@@ -1,5 +1,5 @@
-// Goal: a port serves whom it is to serve, tells others why not, and bounds what a connection may
-// take. Method: real sockets and grpc-js clients against a port with one method.
+// A port serves authorized clients, explains rejections, and enforces connection limits. Uses real
+// sockets and grpc-js clients against a port with a test service.
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { connect as connectTcp, type Socket } from 'node:net';
@@ -82,12 +82,12 @@ describe('a port with TLS', () => {
     if (isServed) expect(port.rejections).toEqual([]);
     else await until(() => port.rejections.length > 0, 'the rejection');
     for (const { reason, remote } of port.rejections) {
-      // A client that breaks the handshake off may have gone.
+      // A client that aborts the handshake may disconnect before its address is read.
       if (reason !== 'handshakeFailed') expect(remote).toMatch(/^127\.0\.0\.1:\d+$/);
     }
   });
 
-  it('answers HTTP/1 in kind', async () => {
+  it('responds to HTTP/1 in HTTP/1', async () => {
     const port = await open({ material });
     const socket = dial(port);
     const answered = once(socket, 'data');
@@ -110,7 +110,7 @@ describe('a port with TLS', () => {
     await until(() => port.reasons().includes('handshakeFailed'), 'the rejection');
   });
 
-  it('resumes no session: every certificate is verified anew', async () => {
+  it('never resumes a TLS session, so every certificate is verified', async () => {
     const port = await open({ material, clientAuth: 'require' });
     const options = { port: port.port, ca: ca.cert, ...ca.client('app'), ALPNProtocols: ['h2'] };
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
@@ -161,7 +161,7 @@ describe('a port with TLS', () => {
 });
 
 describe('a call that outlasts its connection', () => {
-  it('ends with it, not by a reset that gRPC clients take for INTERNAL', async () => {
+  it('ends with it, without a reset that clients would report as INTERNAL', async () => {
     const port = await open({
       material,
       limits: { connectionAgeMs: 50, connectionAgeGraceMs: 50 },
@@ -179,7 +179,7 @@ describe('a call that outlasts its connection', () => {
 });
 
 describe('a port without TLS', () => {
-  it('serves plain text, and tells a client with TLS what every TLS library knows', async () => {
+  it('serves plaintext and gives TLS clients a recognizable error', async () => {
     const port = await open({});
     expect(await port.ask(plain())).toBe('anonymous');
     expect(await port.ask(tls(ca))).toMatch(/^UNAVAILABLE .*wrong version number/);
@@ -188,19 +188,19 @@ describe('a port without TLS', () => {
 });
 
 describe('the limits of a port', () => {
-  it('close connections beyond the rate of handshakes, and the rate comes back', async () => {
+  it('close connections over the handshake rate, and then recover', async () => {
     const limits = { handshakesBurstMax: 2, handshakesPerSecondMax: 2 };
     const port = await open({ material, limits });
     const four = (): Promise<string[]> => Promise.all([1, 2, 3, 4].map(() => port.ask(tls(ca))));
-    // Those that were closed try again, as every gRPC client does.
+    // The rejected clients reconnect, as every gRPC client does.
     expect((await four()).filter((one) => one === 'anonymous').length).toBeGreaterThanOrEqual(2);
-    // A machine that needs seconds for four handshakes does not exceed the rate with them.
+    // Repeat, because on a slow machine four handshakes may not exceed the rate.
     while (!port.reasons().includes('handshakeLimit')) await four();
     let answer = '';
     while (answer !== 'anonymous') answer = await port.ask(tls(ca));
   });
 
-  it('count handshakes under way until they end, however they end', async () => {
+  it('count handshakes as in progress until they end, however they end', async () => {
     const port = await open({ material, limits: { handshakesInFlightMax: 1 } });
     const halfway = dial(port);
     halfway.write(Buffer.of(0x16));
@@ -236,7 +236,7 @@ describe('the limits of a port', () => {
     await until(() => port.connectionCount === 0, 'the port to forget it');
   });
 
-  it('let a connection that asked in time stay', async () => {
+  it('keep a connection that made a request in time', async () => {
     const port = await open({ limits: { firstRequestTimeoutMs: 50 } });
     const client = port.client(plain());
     expect(await who(client)).toBe('anonymous');

@@ -1,5 +1,5 @@
-// Goal: an HTTPS port bounds its handshakes and tells who speaks plain text what is wrong.
-// Method: Node's own https server behind the door, real sockets.
+// An HTTPS port limits its handshakes and returns a readable error to plaintext clients. Uses
+// Node's https server behind the guard, with real sockets.
 import { once } from 'node:events';
 import { createServer, request, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
@@ -59,14 +59,14 @@ async function get(): Promise<string> {
   return String(body);
 }
 
-describe('the door of an HTTPS port', () => {
+describe('the guard of an HTTPS port', () => {
   it('lets TLS through', async () => {
     await open({ handshakesInFlightMax: 1 });
     for (let time = 1; time <= 3; time++) expect(await get()).toBe('served');
     expect(reasons).toEqual([]);
   });
 
-  it('answers plain HTTP in kind', async () => {
+  it('responds to plain HTTP in plain HTTP', async () => {
     await open();
     const socket = dial();
     const answered = once(socket, 'data');
@@ -76,7 +76,7 @@ describe('the door of an HTTPS port', () => {
     expect(reasons).toEqual(['plainOnTls']);
   });
 
-  it('closes connections beyond the handshakes it may have', async () => {
+  it('closes connections over the handshake limit', async () => {
     await open({ handshakesInFlightMax: 1 });
     const [first, second] = [dial(), dial()];
     for (const socket of [first, second]) socket.write(Buffer.of(0x16));
@@ -87,7 +87,7 @@ describe('the door of an HTTPS port', () => {
     expect(await get()).toBe('served');
   });
 
-  it('closes those that say nothing or do not finish', async () => {
+  it('closes connections that send nothing or stall in the handshake', async () => {
     await open({ handshakeTimeoutMs: 50 });
     const [silent, slow] = [dial(), dial()];
     slow.write(Buffer.of(0x16));

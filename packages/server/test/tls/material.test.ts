@@ -1,5 +1,5 @@
-// Goal: a node's files are read again when they change, whatever way they change, and what cannot
-// be used leaves the old ones in use. Method: real files, looked at every few milliseconds.
+// Certificate files are reloaded however they are replaced, and invalid files leave the old ones in
+// use. Uses real files, polled every few milliseconds.
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ const ca = new TestCa();
 let directory = '';
 let log = new MemoryLogger();
 const opened: TlsMaterial[] = [];
-/** Times the files were looked at. */
+/** Number of polls so far. */
 let looks = 0;
 
 beforeEach(() => {
@@ -50,7 +50,7 @@ function filesOf(pair: TestPair): TestPairFiles {
 const logged = (text: string): string[] => log.lines.filter((line) => line.includes(text));
 
 describe('certificate files', () => {
-  it('are in use after they were replaced, one after the other', async () => {
+  it('are reloaded after being replaced one at a time', async () => {
     const files = filesOf(ca.node('n1'));
     const material = await load(files);
     const heard: string[] = [];
@@ -64,7 +64,7 @@ describe('certificate files', () => {
     expect(logged('not used')).toEqual([]);
   });
 
-  it('are in use after the directory of a link was swapped, as Kubernetes does it', async () => {
+  it('are reloaded after a Kubernetes-style symlink swap', async () => {
     const place = (name: string, pair: TestPair): void => {
       mkdirSync(join(directory, name));
       writeFileSync(join(directory, name, 'tls.crt'), pair.cert);
@@ -91,7 +91,7 @@ describe('certificate files', () => {
     ['hold no key', (files) => writeFileSync(files.keyFile, 'x'), 'no private key'],
     ['are gone', (files) => rmSync(files.certFile), 'cannot be read'],
     ['are only for clients', (files) => files.replace(forClients()), 'not for serverAuth'],
-  ])('that %s leave the old ones in use, and once say why', async (_what, spoil, reason) => {
+  ])('that %s leave the old ones in use and are logged once', async (_what, spoil, reason) => {
     const files = filesOf(ca.node('n1'));
     const material = await load(files);
     const before = material.current;
@@ -103,7 +103,7 @@ describe('certificate files', () => {
     await until(() => looks > seen + 5, 'further looks');
     expect(logged('not used')).toHaveLength(1);
 
-    // Good files end it, and the next problem is told again.
+    // Valid files clear the error, so the next one is logged again.
     const next = ca.node('n1');
     files.replace(next);
     await until(() => material.current.cert.toString() === next.cert, 'the good files');
@@ -112,7 +112,7 @@ describe('certificate files', () => {
     await until(() => logged('not used').length === 2, 'the second problem');
   });
 
-  it('that cannot be used at the start are an error that names the file', async () => {
+  it('that are invalid at startup cause an error that names the file', async () => {
     const files = filesOf(ca.wrongKey('n1'));
     await expect(load(files)).rejects.toMatchObject({
       name: 'TlsMaterialError',
@@ -120,7 +120,7 @@ describe('certificate files', () => {
     });
   });
 
-  it('may name several CAs while one takes over from another', async () => {
+  it('may contain several CAs during a rotation', async () => {
     const files = filesOf(ca.node('n1'));
     const material = await load(files);
     const successor = new TestCa('the CA that follows');
@@ -173,7 +173,7 @@ describe('certificate files', () => {
     expect(logged('without its root')).toEqual([expect.stringContaining('CN=for clients')]);
   });
 
-  it('that end within 30 days are warned of at once', async () => {
+  it('that expire within 30 days cause an immediate warning', async () => {
     await load(filesOf(ca.node('n1', { validMs: 29.5 * dayMs })));
     expect(logged('a certificate expires soon')).toEqual([
       expect.stringContaining('"daysLeft":29'),

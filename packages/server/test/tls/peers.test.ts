@@ -1,5 +1,5 @@
-// Goal: on the peer port both ends are nodes of the one CA, and the nodes they say they are, for
-// every call there is. Method: real transports and clients with every wrong certificate.
+// For every peer RPC, both ends must have a node certificate from the cluster's CA that matches
+// their claimed id. Uses real transports, and clients with each kind of wrong certificate.
 import { encodeForwardRequest } from '@cashe/codec';
 import {
   AppendEntriesRequest,
@@ -28,7 +28,7 @@ afterEach(async () => {
   await nodes.stopAll();
 });
 
-/** As a node has it; `id` is that of the certificate. */
+/** A node's TLS material, with a certificate for `id`. */
 function materialOf(id: string, from: TestCa = ca): PeerMaterial {
   const { cert, key } = from.node(id);
   const files = { certFile: 'cert', keyFile: 'key', caFile: 'ca' };
@@ -39,7 +39,7 @@ function materialOf(id: string, from: TestCa = ca): PeerMaterial {
 
 const withTls = { tls: (id: string) => materialOf(id) };
 
-/** A client that takes any node for the right one, and shows this certificate. */
+/** A client that presents the given certificate and accepts any server identity. */
 function dial(node: TestNode, pair: TestPair | 'none' | 'plain'): Client {
   const [key, cert] = typeof pair === 'string' ? [] : [pair.key, pair.cert].map(Buffer.from);
   const any = { checkServerIdentity: () => undefined };
@@ -123,8 +123,8 @@ function endOf(name: string, client: Client): Promise<string> {
   });
 }
 
-describe('the peer port with TLS (R40)', () => {
-  it.each(names)('%s: only of a node, and of the node it says it is', async (name) => {
+describe('the peer port with TLS', () => {
+  it.each(names)('%s: requires a node certificate that matches the claimed id', async (name) => {
     const node = await nodes.start(1, withTls);
     const client = await endOf(name, dial(node, ca.client('app')));
     expect(client).toBe(
@@ -137,7 +137,7 @@ describe('the peer port with TLS (R40)', () => {
     );
     expect(node.handler.messages).toEqual([]);
     const right = endOf(name, dial(node, ca.node('n7')));
-    // A vote is answered by the replica, of which there is none; its request has arrived.
+    // There is no replica to respond to the vote, so only check that the request arrived.
     if (name === 'requestVote') await until(() => node.handler.messages.length > 0, 'the request');
     else expect(await right).not.toMatch(/PERMISSION_DENIED|UNAUTHENTICATED/);
   });
@@ -149,12 +149,12 @@ describe('the peer port with TLS (R40)', () => {
     ['the past', () => ca.expired('n7'), /^UNAUTHENTICATED .*CERT_HAS_EXPIRED/],
     ['no certificate', () => 'none', /^UNAUTHENTICATED .*none was sent/],
     ['plain text', () => 'plain', /^FAILED_PRECONDITION this port speaks TLS/],
-  ])('refuses who comes with %s', async (_who, pair, answer) => {
+  ])('rejects a client with %s', async (_who, pair, answer) => {
     const node = await nodes.start(1, withTls);
     expect(await endOf('appendEntries', dial(node, pair()))).toMatch(answer);
   });
 
-  it('tells who waits to be added only to nodes', async () => {
+  it('introduces a node that is waiting to join only to other nodes', async () => {
     const node = await nodes.start(1, withTls);
     const bytes = Buffer.from(IntroduceRequest.encode(IntroduceRequest.fromPartial({})).finish());
     const ended = new Promise<ServiceError | null>((resolve) => {
@@ -179,7 +179,7 @@ describe('nodes with TLS', () => {
     ['another node', () => materialOf('n3'), 'identifies node/n3, expected node/n2'],
     ['another CA', (id) => materialOf(id, foreignCa), 'certificate'],
     ['no TLS', () => undefined, 'wrong version number'],
-  ])('do not take %s for the peer they dial', async (_what, tls, reason) => {
+  ])('do not accept %s as the peer they dialled', async (_what, tls, reason) => {
     const one = await nodes.start(1, withTls);
     const two = await nodes.start(2, { tls });
     one.transport.setPeers(othersOf(one, [one, two]));
@@ -189,7 +189,7 @@ describe('nodes with TLS', () => {
     expect(one.handler.connected).toEqual([]);
   });
 
-  it('do not take the word of a founder with the certificate of another', async () => {
+  it('do not trust an initial member with the certificate of another node', async () => {
     const one = await nodes.start(1, { ...withTls, attach: false });
     const two = await nodes.start(2, { ...withTls, attach: false });
     const found = { nodeUid: 'u', foundersHash: 'h', genesis: undefined };

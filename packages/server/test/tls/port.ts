@@ -1,4 +1,4 @@
-/** A gRPC port with TLS as it is to be tested, and clients of every kind. */
+/** A gRPC port with TLS for tests, and clients with various credentials. */
 import {
   type ChannelCredentials,
   Client,
@@ -38,10 +38,10 @@ interface PortOptions {
   readonly limits?: Partial<ConnectionLimits>;
 }
 
-/** One method answers with the principal of its connection, one each message with the same. */
+/** Has a unary and a streaming method, both of which return the connection's principal. */
 export class TestPort {
   readonly rejections: Rejection[] = [];
-  /** Connections that were told that they are too old. */
+  /** Number of connections that reached their maximum age. */
   aged = 0;
   readonly #server = new Server({ 'grpc.enable_channelz': 0 });
   readonly #clients: Client[] = [];
@@ -55,7 +55,7 @@ export class TestPort {
     };
     const talk: handleBidiStreamingCall<Buffer, Buffer> = (call) => {
       call.on('data', (message) => call.write(message));
-      call.on('error', () => undefined); // The end of the connection.
+      call.on('error', () => undefined); // Emitted when the connection closes.
     };
     port.#server.addService(service, { who, talk });
     port.#listener = await listen({
@@ -81,12 +81,12 @@ export class TestPort {
     return this.#listener?.connectionCount ?? 0;
   }
 
-  /** Of rejections so far. */
+  /** The reasons of the rejections so far. */
   reasons(): string[] {
     return this.rejections.map(({ reason }) => reason);
   }
 
-  /** A connection of its own. */
+  /** A client with its own connection. */
   client(creds: ChannelCredentials): Client {
     const client = new Client(`localhost:${this.port}`, creds, {
       'grpc.use_local_subchannel_pool': 1,
@@ -95,7 +95,7 @@ export class TestPort {
     return client;
   }
 
-  /** The principal, or the code and details of the error. */
+  /** Makes a call; returns the principal, or the error's code and details. */
   ask(creds: ChannelCredentials): Promise<string> {
     return who(this.client(creds));
   }
@@ -121,7 +121,7 @@ export function who(client: Client): Promise<string> {
 
 export const plain = (): ChannelCredentials => credentials.createInsecure();
 
-/** Trusts the CA; shows the pair, if there is one. */
+/** Credentials that trust the CA and present `pair`, if given. */
 export function tls(ca: TestCa, pair?: TestPair): ChannelCredentials {
   const [key, cert] = pair === undefined ? [] : [Buffer.from(pair.key), Buffer.from(pair.cert)];
   return credentials.createSsl(Buffer.from(ca.cert), key, cert);

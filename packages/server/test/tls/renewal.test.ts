@@ -1,5 +1,5 @@
-// Goal: connections between nodes are replaced before they are too old, without a call or a peer
-// being lost; one that is not replaced is ended. Method: real transports with very short ages.
+// Peer connections are renewed before their maximum age without losing a call or a peer, and one
+// that is not renewed is closed. Uses real transports with very short maximum ages.
 
 import { once } from 'node:events';
 import { connect as connectTls } from 'node:tls';
@@ -52,23 +52,23 @@ const done: ForwardedResponse = {
 };
 
 describe('a connection between nodes', () => {
-  it('is renewed again and again, and the peer is never lost', async () => {
-    // See below for pings.
+  it('is renewed repeatedly without the peer being lost', async () => {
+    // The next test explains the long keepalive interval.
     const limits = { connectionAgeMs: 50, keepaliveMs: 600_000 };
     const connected = await nodes.startConnected(2, { tls, limits });
     await until(() => connected.every((node) => renewals(node) >= 4), 'renewals');
     for (const { logger, handler } of connected) {
       expect(logger.lines.filter((line) => line.includes('peer lost'))).toEqual([]);
-      // The host hears that messages may be lost, and that the peer is there.
+      // The host is notified that messages may have been lost, but the peer stays connected.
       expect(handler.unreachable.length).toBeGreaterThanOrEqual(4);
       expect(handler.connected.length).toBe(handler.unreachable.length + 1);
     }
   });
 
-  it('carries the calls it has to their end, beside the one that follows it', async () => {
-    // Older than a call takes to get there on a busy machine. A ping on a connection that the other
-    // side has announced to end fails in grpc-js, which then drops it: with ages of an hour no call
-    // is left by then, here there is.
+  it('completes its calls while its replacement is already in use', async () => {
+    // The age must exceed a call's latency on a busy machine. Keepalive is effectively off because
+    // grpc-js drops a connection if it pings after a GOAWAY. With the default one-hour age no call
+    // is still open by then, but here one is.
     const limits = { connectionAgeMs: 1_000, keepaliveMs: 600_000 };
     const [one, two] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
     const answers: (ForwardedResponse | undefined)[] = [];
@@ -87,7 +87,7 @@ describe('a connection between nodes', () => {
     expect(answers.map((answer) => answer?.kind)).toEqual(['write', 'write']);
   });
 
-  it('goes on when it cannot be renewed', async () => {
+  it('stays in use if it cannot be renewed', async () => {
     const limits = { connectionAgeMs: 100, reconnectDelayMsMax: 20, connectionsMax: 1 };
     const [one] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
     const told = (): boolean => one.logger.lines.some((line) => line.includes('not renewed'));
@@ -95,7 +95,7 @@ describe('a connection between nodes', () => {
     expect(one.transport.isConnected({ group: 0, replicaId: 2 })).toBe(true);
   });
 
-  it('is ended by the other side when nobody renews it', async () => {
+  it('is closed by the other side if it is not renewed', async () => {
     const limits = { connectionAgeMs: 20, connectionAgeGraceMs: 20 };
     const node = await nodes.start(1, { tls, limits });
     const { port } = node;

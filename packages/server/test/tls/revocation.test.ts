@@ -1,5 +1,5 @@
-// Goal: a certificate whose key was lost counts no more on any port, also for connections that are
-// open, as soon as the list that names it is there; a list that is of no use changes nothing.
+// A revoked certificate is rejected on every port, including on open connections, as soon as the
+// revocation list is loaded. An invalid list changes nothing.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { Agent, get } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { answer, until } from '../support/api-fixture.js';
 import { replaceFile, TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 import { fakeLogger } from '../support/fake-logger.js';
 
-// Real nodes: seconds on a busy machine.
+// Real nodes can take seconds to start on a busy machine.
 
 const ca = new TestCa();
 const pairs = { app: ca.client('app'), other: ca.client('other'), peer: ca.node('raft1') };
@@ -45,7 +45,7 @@ async function outcomeOf(call: Promise<unknown>): Promise<string> {
   );
 }
 
-/** One request on the agent's connection, which stays open. */
+/** Sends one request on the agent's keep-alive connection. */
 function rest(node: RunningNode, agent: Agent): Promise<string> {
   return new Promise((resolve) => {
     const request = get(`https://${node.restAddress}/v1/cluster`, { agent }, (response) => {
@@ -56,7 +56,7 @@ function rest(node: RunningNode, agent: Agent): Promise<string> {
 }
 
 describe('a certificate that is revoked', () => {
-  it('is cut off on every port, and no other is', async () => {
+  it('is disconnected on every port, while others are unaffected', async () => {
     replaceFile(crl, ca.revocationList([]));
     const { certFile: cert, keyFile: key, caFile } = files;
     const node = await place.node({
@@ -85,7 +85,7 @@ describe('a certificate that is revoked', () => {
     expect(await isUp).toBeUndefined();
 
     replaceFile(crl, ca.revocationList([pairs.app, pairs.peer]));
-    // The stream is open and says nothing: that it ends is the cut.
+    // The stream is idle, so it can end only because its connection was closed.
     await until(() => ended !== '');
     expect(await ask()).toEqual(['UNAUTHENTICATED', 'OK', 'refused', '200']);
     const again = new RaftClient(node.raftAddress, channel(pairs.peer));
@@ -113,13 +113,13 @@ describe('a revocation list', () => {
     return TlsMaterial.load({ ...options, scheduler: realScheduler, pollMs: 5 });
   }
 
-  it.each(bad)('%s stops a start with what is wrong', async (_what, text, problem) => {
+  it.each(bad)('%s fails the start with the reason', async (_what, text, problem) => {
     replaceFile(crl, text);
     await expect(load()).rejects.toThrow(`${crl} `);
     await expect(load()).rejects.toThrow(problem);
   });
 
-  it.each(bad)('%s leaves the old one in force, and the log says why', async (_what, text, why) => {
+  it.each(bad)('%s leaves the old list in effect and is logged', async (_what, text, why) => {
     replaceFile(crl, ca.revocationList([pairs.app]));
     const material = await load();
     const { revocations } = material.current;

@@ -28,7 +28,7 @@ export const hostMutants: readonly Mutant[] = [
     name: 'stranger-forwards',
     breaks: 'calls are taken from any node that forwards them, also from one that was removed',
     standsFor: 'R30, R40',
-    test: 'a member may forward calls, with its own directory, until it is removed',
+    test: 'are accepted from a member with the right nodeUid until its removal',
     find: 'if (meta === undefined) return undefined; const nodes = meta.store.nodes();',
     put: 'if (meta?.leads !== false) return undefined; const nodes = meta.store.nodes();',
   },

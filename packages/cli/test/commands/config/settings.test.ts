@@ -255,7 +255,7 @@ describe('cashe config', () => {
     const level = await config('set', 'log.level', 'debug');
     expect([level.code, level.complaints[0]]).toEqual([
       5,
-      expect.stringContaining('belongs to the program that this node is embedded in'),
+      expect.stringContaining('the embedding application owns the logger'),
     ]);
   });
 });

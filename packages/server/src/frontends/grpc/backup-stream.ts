@@ -1,4 +1,4 @@
-/** Streams the entries of a group: read from the disk as fast as the caller takes them. */
+/** Cluster.Backup: streams a shard's entries from a snapshot on disk, with backpressure. */
 import { Code, type Origin, Outcome } from '@cashe/codec';
 import type { Backup } from '@cashe/host';
 import type { BackupEntry, BackupRequest, BackupResponse } from '@cashe/proto';
@@ -21,7 +21,7 @@ interface BackupOptions {
   readonly relay: Relay | undefined;
 }
 
-/** Until the snapshot begins to be read: it may have to be written first. */
+/** Timeout for opening the snapshot. It is long because one may have to be written first. */
 const OPEN_MS = 600_000;
 
 export function streamBackup(call: BackupCall, options: BackupOptions): void {
@@ -108,7 +108,8 @@ function send(sink: RelaySink, backup: Backup, clusterId: string): void {
       } else {
         sent += saved.length;
         const entries = saved.map(backupEntryOf);
-        // The callback comes when the connection has taken it: one piece waits at most.
+        // The callback runs once the chunk is flushed to the connection, so at most one is
+        // buffered.
         write({ $case: 'entries', value: { entries } }, next);
       }
     });

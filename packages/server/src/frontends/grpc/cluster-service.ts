@@ -1,4 +1,4 @@
-/** Status, members, access, settings and topology of the cluster, as the host tells them. */
+/** The gRPC Cluster service: status, membership, access policy, settings and topology. */
 import { CodecError } from '@cashe/codec';
 import {
   type AddMemberRequest,
@@ -72,7 +72,7 @@ interface ClusterServiceOptions {
   readonly configuration: NodeConfiguration;
   readonly principalOf: PrincipalOf;
   readonly relay: Relay | undefined;
-  /** Version of the software, for Status. */
+  /** Software version, reported by Status. */
   readonly version: string;
 }
 
@@ -284,7 +284,7 @@ export class ClusterService {
   }
 }
 
-/** A message of the request, which has to be there, as the host takes it. */
+/** Converts a required message field to the host's type; throws INVALID_ARGUMENT if it is bad. */
 function stated<Message, Value>(
   field: string,
   message: Message | undefined,

@@ -1,4 +1,4 @@
-/** Messages of the Cluster service, from what the host knows. */
+/** Converts the host's status and topology views to Cluster service messages. */
 import type { GroupLeader, Limits } from '@cashe/codec';
 import type { Digest, GroupView, NodeView, TopologyView } from '@cashe/host';
 import {
@@ -17,7 +17,7 @@ interface StatusParts {
   readonly node: NodeView;
   /** undefined until the node belongs to a cluster. */
   readonly limits: Limits | undefined;
-  /** Version of the software. */
+  /** Software version. */
   readonly version: string;
 }
 
@@ -72,7 +72,8 @@ function groupStatus(view: GroupView): GroupStatus {
     term: raft.currentTerm,
     leader: leaderMessage(view.leader),
     commitIndex: raft.commitIndex,
-    // The digest's own index: equal replicas answer equal pairs.
+    // The index at which the digest was taken, so that (index, digest) is comparable across
+    // replicas.
     appliedIndex: view.digest.index,
     digest: digestText(view.digest),
     lastIndex: raft.lastIndex,

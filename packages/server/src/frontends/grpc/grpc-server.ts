@@ -1,4 +1,4 @@
-/** The client port of a node: KV, Cluster, health and reflection over gRPC. */
+/** The client port of a node: serves KV, Cluster, health and reflection over gRPC. */
 import { deriveLimits, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { ClusterService as clusterDefinition, HealthService } from '@cashe/proto';
@@ -31,27 +31,27 @@ import { WatchService, watchMethod } from './watch-service.js';
 
 interface GrpcServerOptions {
   readonly dispatcher: Dispatcher;
-  /** Its limits are those of the front, too. */
+  /** The dispatcher shares this configuration's limits. */
   readonly configuration: NodeConfiguration;
   readonly log: Logger;
-  /** Version of the software, for Status; that of this package if not given. */
+  /** Software version reported by Status. Default: this package's version. */
   readonly version?: string;
-  /** Without it the port speaks plain text. */
+  /** undefined: the port is plaintext. */
   readonly tls?: PortTls | undefined;
   /** Reaches other members; without it the node serves only its own status and backups. */
   readonly relay?: Relay | undefined;
 }
 
-/** What the client port carries now. */
+/** Current load on the client port, for metrics. */
 interface GrpcLoad {
   readonly connections: number;
   readonly unaryCalls: number;
-  /** Bytes of ops in flight over all streams. */
+  /** Total bytes of in-flight ops across all streams. */
   readonly opsBytes: number;
   readonly streams: readonly { readonly kind: string; readonly count: number }[];
 }
 
-/** Each reads the disk as fast as it can. */
+/** Kept low because each backup stream reads the disk at full speed. */
 const backupStreamsMax = 4;
 
 export class GrpcServer {
@@ -117,13 +117,13 @@ export class GrpcServer {
     this.serveRelayed = relayHandler(dispatcher, version, backupStreamsMax);
     this.#health.addToServer(this.#server, health);
     addReflection(this.#server, reflection);
-    // A changed policy is told as a changed topology is.
+    // The topology listener also fires when the access policy changes.
     this.#unsubscribe = calls.onTopology(() => this.#sessions.endRevoked(authenticator));
   }
 
   /**
-   * Listens on all addresses, with one port; returns it. Rejects with AddressInUseError or
-   * BindError, and then listens nowhere. Call it once.
+   * Listens on the same port number at every address and returns that port. Call it once. Rejects
+   * with AddressInUseError or BindError, in which case no address stays bound.
    */
   async bind(addresses: readonly HostPort[]): Promise<number> {
     const limits = this.#limits;
@@ -190,28 +190,28 @@ export class GrpcServer {
     };
   }
 
-  /** Answers NOT_SERVING from now on and keeps serving: the node is about to stop. */
+  /** Makes health checks report NOT_SERVING ahead of a shutdown. Calls are still served. */
   announceStop(): void {
     this.#health.stop();
   }
 
   /**
-   * NOT_SERVING, no new connections or calls; what is in flight on any surface is answered, then
-   * everything is closed, the front too, at the latest after `deadlineMs`.
+   * Graceful shutdown: reports NOT_SERVING, rejects new connections and calls, waits up to
+   * `deadlineMs` for in-flight calls of every frontend, then closes the port and the dispatcher.
    */
   drain(deadlineMs: number): Promise<void> {
     this.#drained ??= this.#drain(deadlineMs);
     return this.#drained;
   }
 
-  /** Closes everything now; calls in flight end without an answer. */
+  /** Closes everything immediately; in-flight calls get no response. */
   forceClose(): void {
     this.#health.stop();
     this.#unsubscribe();
     this.#listener?.close();
     this.#server.forceShutdown();
     this.#listener?.destroy();
-    // What the node's own sessions still have to say is bounded by their cores' own time limit.
+    // Not awaited: the proxy sessions close within their SDK cores' own timeout.
     this.#dispatcher
       .close()
       .catch((error: unknown) => this.#log.error('closing failed', { error }));
@@ -224,7 +224,7 @@ export class GrpcServer {
     this.#sessions.drain();
     const { promise: deadline, cancel } = timeout(deadlineMs);
     const connections = new Promise<'closed'>((resolve) => {
-      // Tells clients to connect elsewhere; ends when the calls they have here are over.
+      // Sends GOAWAY so that clients reconnect elsewhere; completes when their open calls end.
       this.#server.tryShutdown(() => resolve('closed'));
     });
     const calls = new Promise<void>((resolve) => this.#dispatcher.onIdle(resolve));
@@ -234,7 +234,7 @@ export class GrpcServer {
     if (end !== 'deadline') return;
     this.#log.warn('calls were still in flight at the end of the drain time', { deadlineMs });
     this.#dispatcher.endAll(stopped);
-    // The answers leave the process with this turn's writes.
+    // Wait one event-loop iteration so that the error responses are flushed.
     await new Promise((resolve) => setImmediate(resolve));
     this.forceClose();
   }
@@ -249,16 +249,16 @@ const stopping: CallFailure = {
 const aged: CallFailure = {
   code: 'UNAVAILABLE',
   outcome: 'notCommitted',
-  message: 'this connection has reached its maximum age: connect again',
+  message: 'this connection has reached its maximum age: reconnect',
 };
 
 const stopped: CallFailure = {
   code: 'UNAVAILABLE',
   outcome: 'unknown',
-  message: 'this node stopped before the answer was there',
+  message: 'this node stopped before the call completed',
 };
 
-/** The largest that any setting allows: the settings may not be known yet. */
+/** Sized for the highest configurable value limit, as the settings may not be known yet. */
 const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
 
 function serverOptions(limits: GrpcLimits): ServerOptions {
@@ -268,7 +268,7 @@ function serverOptions(limits: GrpcLimits): ServerOptions {
     'grpc.keepalive_time_ms': limits.keepaliveMs,
     'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
     'grpc.max_connection_idle_ms': limits.connectionIdleMs,
-    // Costs memory per connection that was seen to leak, and nobody here reads it.
+    // Channelz is unused here, and its per-connection state was seen to leak memory.
     'grpc.enable_channelz': 0,
   };
 }

@@ -1,12 +1,12 @@
 import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream } from '@grpc/grpc-js';
 
-/** What every call object offers; grpc-js has the type and does not export it. */
+/** The members common to all server call objects. grpc-js does not export this type. */
 export type ServerSurfaceCall = Pick<
   ServerUnaryCall<unknown, unknown>,
   'getPeer' | 'getPath' | 'getAuthContext' | 'metadata'
 >;
 
-/** A call on which the server sends a stream. */
+/** A call with a streaming response. */
 export type StreamingCall =
   | ServerWritableStream<unknown, unknown>
   | ServerDuplexStream<unknown, unknown>;

@@ -1,4 +1,4 @@
-/** grpc.health.v1: "" is the process, `cashe.v1.KV` is whether the node can serve keys now. */
+/** grpc.health.v1. Service "" reports the process; `cashe.v1.KV` whether keys can be served now. */
 
 import type { Calls } from '@cashe/host';
 import type { handleServerStreamingCall, handleUnaryCall, Server } from '@grpc/grpc-js';
@@ -29,7 +29,7 @@ export class Health {
     this.#health.addToServer(onlyKnownServices(guardStreams(rejectMalformed(server), guard)));
   }
 
-  /** The node is stopping: nobody should start anything here. */
+  /** Reports NOT_SERVING permanently, so that clients send no new work to a stopping node. */
   stop(): void {
     this.#isStopping = true;
     this.#unsubscribe?.();
@@ -48,8 +48,8 @@ interface HealthRequest {
 }
 
 /**
- * The library remembers every name that was ever watched, and repeats names of any length. There
- * are two names; of others it never hears.
+ * Keeps unknown service names away from the health library, which stores every name ever watched
+ * and echoes names of any length in its errors.
  */
 function onlyKnownServices(server: ServiceHost): ServiceHost {
   return {
@@ -76,5 +76,5 @@ function isKnown({ service }: HealthRequest): boolean {
 const unknownService = {
   code: 'NOT_FOUND',
   outcome: 'notCommitted',
-  message: `services with a health are ${kvService} and, for the whole process, ""`,
+  message: `unknown service: use ${kvService}, or "" for the whole process`,
 } as const;

@@ -1,7 +1,7 @@
 /**
- * Decoders of the unary KV requests. Unlike the generated ones they refuse a key that is not
- * UTF-8: replacing its bad bytes, as those do, would read or write another key (R20). Fields this
- * release does not know are skipped, as everywhere in the public API.
+ * Decoders for the unary KV requests. They reject a key that is not valid UTF-8. The generated
+ * decoders replace the invalid bytes instead, which would read or write a different key. Unknown
+ * fields are skipped, as everywhere in the public API.
  */
 import {
   CodecError,
@@ -145,12 +145,12 @@ export function decodeSet(bytes: Uint8Array): SetRequest {
   return readSet(createReader(bytes));
 }
 
-/** The generated step has numbers, which are not exact for each count. */
+/** Replaces the generated `step`, whose JavaScript numbers cannot hold every 64-bit integer. */
 interface ExactIncrement extends Omit<IncrementRequest, 'step'> {
   readonly step: IncrementInput;
 }
 
-/** What it has in common with a set has the same field numbers; the step is where the value is. */
+/** IncrementRequest shares SetRequest's field numbers, with `step` in the place of `value`. */
 export function decodeIncrement(bytes: Uint8Array): ExactIncrement {
   const { key, value, ttlMs, noTtl } = decodeSet(bytes);
   return { key, step: readStep(value), ttlMs, noTtl };
@@ -220,7 +220,7 @@ export function decodeInvalidateTag(bytes: Uint8Array): InvalidateTagRequest {
   return { tag };
 }
 
-/** By the decoder of ops, which is strict about all that it does not know. */
+/** Uses the op decoder, which rejects unknown fields instead of skipping them. */
 export function decodeTransactionRequest(bytes: Uint8Array): Transaction {
   return decodeTransaction(DecodedOp.of(opFor.transaction('', bytes)));
 }

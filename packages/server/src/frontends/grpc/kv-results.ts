@@ -1,4 +1,4 @@
-/** Messages of the unary KV methods, from what became of their ops. */
+/** Builds the unary KV response messages from op results. */
 import { Code, createWriter, Outcome, type Previous, type ReadResult } from '@cashe/codec';
 import type {
   DeleteManyResult,
@@ -13,7 +13,7 @@ import type { CallFailure } from '../shared/failure.js';
 import { type countedOf, readOf, resultsOf, type SettledOp, writtenOf } from '../shared/ops.js';
 import { outcomeNumber } from './status.js';
 
-/** The generated types hold bytes that are not shared with a worker; views on those are. */
+/** The generated types exclude SharedArrayBuffer-backed views, so values need this cast. */
 type Bytes = GetResponse['value'];
 
 export function getResponse({ found, value, revision, version, ttlMs }: ReadResult): GetResponse {
@@ -43,7 +43,7 @@ export function getAndTouchResponse(op: SettledOp | undefined): GetAndTouchRespo
   return { found, value: noBytes, revision: 0, ...previousOf(previous) };
 }
 
-/** An IncrementResponse: the generated code has no exact number for each count. */
+/** Encodes an IncrementResponse by hand: the generated encoder loses precision above 2^53. */
 export function encodeCounted(counted: ReturnType<typeof countedOf>): Uint8Array {
   const { count, isApplied, revision, ttlMs } = counted;
   const writer = createWriter();
@@ -91,7 +91,10 @@ function refusal({ code, message, outcome }: CallFailure): Omit<SetManyResult, k
   return { code: codeNumber(code), message, outcome: outcomeNumber(outcome) };
 }
 
-/** Two codes are a client's own: here they would be about this node's session with itself. */
+/**
+ * CLOSED and UNAUTHENTICATED are SDK-only codes that the wire enum lacks. Here they can only come
+ * from the node's proxy session, so they map to the nearest wire code.
+ */
 function codeNumber(code: CallFailure['code']): Code {
   if (code === 'CLOSED') return Code.UNAVAILABLE;
   return code === 'UNAUTHENTICATED' ? Code.PERMISSION_DENIED : Code[code];

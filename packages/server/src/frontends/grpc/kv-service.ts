@@ -1,7 +1,7 @@
 /**
- * Unary KV: each call is one or more ops in the node's own session (R30, calls without a session),
- * so that it is executed exactly once across leader changes, and calls of the same turn travel as
- * one batch.
+ * The gRPC KV service. Each unary call runs as one or more ops in the node's proxy session, so it
+ * executes exactly once across leader changes, and calls that arrive in the same event-loop
+ * iteration share a batch.
  */
 import {
   Consistency,
@@ -85,7 +85,7 @@ const definition = {
   get: receiving(KVService.get, decodeRead),
   set: receiving(KVService.set, decodeSet),
   delete: receiving(KVService.delete, decodeDelete),
-  // What it has in common with a set has the same field numbers.
+  // TouchRequest uses the same field numbers as SetRequest.
   touch: receiving(KVService.touch, decodeSet),
   getAndTouch: receiving(KVService.getAndTouch, decodeSet),
   increment: receivingBytes(KVService.increment, decodeIncrement, encodeCounted),
@@ -94,7 +94,7 @@ const definition = {
   getMany: receiving(KVService.getMany, decodeReadMany),
   setMany: receiving(KVService.setMany, decodeSetMany),
   deleteMany: receiving(KVService.deleteMany, decodeDeleteMany),
-  // Its ops are kept as they are: the group decodes them the same way.
+  // Decoded with the op codec, exactly as the shard's replicas will decode it.
   transaction: receivingBytes(
     KVService.transaction,
     decodeTransactionRequest,
@@ -146,7 +146,7 @@ export class KvService {
     });
   }
 
-  /** The methods for single keys by their paths, for who has the bytes of a request. */
+  /** The single-key methods by gRPC path, as bytes-in, bytes-out handlers for `UnaryStreams`. */
   bytesByPath(): ReadonlyMap<string, ServeBytes> {
     const { unary } = this.#options;
     return new Map([

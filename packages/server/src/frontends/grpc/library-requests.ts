@@ -1,13 +1,13 @@
 /**
- * Services of libraries decode requests with code that throws, which grpc-js answers INTERNAL.
- * What is wrong is the caller's: here they answer INVALID_ARGUMENT like our own (see received.ts).
+ * The health and reflection libraries throw on a malformed request, which grpc-js reports as
+ * INTERNAL. This wrapper returns INVALID_ARGUMENT instead, as our own services do (received.ts).
  */
 import type { ServiceDefinition, StatusObject, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { type Received, receive } from './received.js';
 import { toStatus } from './status.js';
 import type { ServiceHost } from './stream-guard.js';
 
-/** Adds a library's service so that its handlers see only requests that could be decoded. */
+/** Wraps `server` so that a library's handlers receive only requests that decoded successfully. */
 export function rejectMalformed(server: ServiceHost): ServiceHost {
   return {
     addService: (definition, implementation) => {
@@ -33,7 +33,7 @@ export function rejectMalformed(server: ServiceHost): ServiceHost {
 type Callback = (error: StatusObject | null, answer?: unknown) => void;
 type Handler = (call: LibraryCall, callback?: Callback) => void;
 
-/** The parts of grpc-js's call objects that matter here. */
+/** The members of a grpc-js call object that this module uses. */
 interface LibraryCall {
   request: unknown;
   on(event: string, listener: (...values: unknown[]) => void): unknown;

@@ -10,25 +10,25 @@ import {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Bounds and times of the public services (R35); ms unless named. */
+/** Limits and timeouts of the public gRPC services. */
 export interface GrpcLimits extends ConnectionLimits, CallLimits, SessionLimits {
-  /** Calls in flight on one connection; more wait at the client. */
+  /** Maximum in-flight calls per connection; further calls queue in the client. */
   readonly callsPerConnectionMax: number;
-  /** Session streams; more are refused as RESOURCE_EXHAUSTED. */
+  /** Maximum open Session streams; more are rejected with RESOURCE_EXHAUSTED. */
   readonly sessionStreamsMax: number;
-  /** Streams of WatchTopology, of health Watch and of each reflection version; more are refused. */
+  /** Maximum open streams of each kind: KV.Watch, WatchTopology, health Watch and reflection. */
   readonly watchStreamsMax: number;
-  /** What all streams of a connection, and of all connections, may make this port hold. */
+  /** Limits on the streams and buffered bytes of one connection and of the whole port. */
   readonly traffic: TrafficLimits;
-  /** HTTP/2 receive window of a stream (R32). */
+  /** HTTP/2 receive window per stream. */
   readonly windowBytes: number;
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** A connection without calls is closed after this. */
+  /** Idle timeout: a connection without calls is closed after this long. */
   readonly connectionIdleMs: number;
-  /** Values of one GetMany answer; what does not fit is refused per key. */
+  /** Maximum value bytes in one multi-key response; keys that do not fit fail individually. */
   readonly answerBytesMax: number;
-  /** A paused client that takes nothing for this long loses its stream. */
+  /** A paused Session stream is reset if its client reads nothing for this long. */
   readonly outputStallMs: number;
 }
 
@@ -44,7 +44,7 @@ export const defaultGrpcLimits: GrpcLimits = {
   keepaliveMs: 20_000,
   keepaliveTimeoutMs: 5_000,
   connectionIdleMs: 300_000,
-  // With keys' overhead below 4 MiB, which gRPC clients receive without being told to.
+  // Leaves room for per-key overhead under 4 MiB, gRPC clients' default receive limit.
   answerBytesMax: 4 * MIB - 128 * KIB,
   outputStallMs: 30_000,
 };

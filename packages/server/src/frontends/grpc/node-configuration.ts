@@ -1,4 +1,4 @@
-/** What counts for this node alone and can change while it runs: how much it logs, some limits. */
+/** Per-node settings that ConfigureNode changes at runtime: the log level and some limits. */
 
 import { type Changes, differences } from '@cashe/host';
 import { type ConfigureNodeRequest, type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
@@ -8,11 +8,11 @@ import type { GrpcLimits } from './limits.js';
 
 interface LogLevelControl {
   readonly level: LevelName;
-  /** undefined: the log belongs to the program that the node is part of. */
+  /** undefined: the node is embedded, and the host application controls the logger. */
   readonly set: ((level: LevelName) => void) | undefined;
 }
 
-/** All of them are read anew whenever they decide something. */
+/** Limits that are read on every use, so a change takes effect immediately. */
 type ChangeableLimit =
   | 'unaryCallsMax'
   | 'sessionStreamsMax'
@@ -23,7 +23,7 @@ type ChangeableLimit =
 type LiveLimits = { -readonly [Name in ChangeableLimit]: GrpcLimits[Name] } & GrpcLimits;
 
 const COUNT_MAX = 1_000_000;
-/** The largest batch at the largest value limit: a stream must be able to carry one. */
+/** Must fit the largest possible batch (at the highest value limit). */
 const TOTAL_BYTES_MIN = 16 * 1024 * 1024;
 
 export class NodeConfiguration {
@@ -37,12 +37,12 @@ export class NodeConfiguration {
     this.#setLevel = logLevel.set;
   }
 
-  /** One object, whose fields change. */
+  /** Always the same object; `change` updates its fields in place. */
   get limits(): GrpcLimits {
     return this.#limits;
   }
 
-  /** Changes all that is stated, or throws and changes nothing. */
+  /** Applies every field that the request sets, or throws and changes nothing. */
   change(request: ConfigureNodeRequest): void {
     const level = this.#levelOf(request.logLevel);
     const limits = changedLimits(request);
@@ -53,7 +53,7 @@ export class NodeConfiguration {
     Object.assign(this.#limits, limits);
   }
 
-  /** What the request would change, for the audit log. */
+  /** The changes that the request would make, for the audit log. */
   changes({ logLevel, ...limits }: ConfigureNodeRequest): Changes {
     const { nodeId: _, logLevel: now, ...before } = this.view('');
     const nameOf = (number: LogLevel): LevelName | undefined =>
@@ -84,7 +84,7 @@ export class NodeConfiguration {
       throw invalidArgument(`log_level is ${number}; ${allowed}`);
     }
     if (this.#setLevel === undefined) {
-      throw invalidArgument('log_level belongs to the program that this node is embedded in');
+      throw invalidArgument('log_level cannot be set: the embedding application owns the logger');
     }
     return level;
   }

@@ -5,10 +5,10 @@ import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import type { Authentication, Authenticator } from '../shared/authenticate.js';
 import type { ServerSurfaceCall } from './grpc-types.js';
 
-/** Who calls (R14, R40), or why that cannot be told: asked once per call or stream. */
+/** Authenticates a call: returns the caller or the failure. Runs once per call or stream. */
 export type PrincipalOf = (call: ServerSurfaceCall) => Authentication;
 
-/** Who is at the other end of a call's connection, whatever token the call shows. */
+/** Returns the certificate principal and address of a call's connection, ignoring any token. */
 export type OriginOf = (call: object) => Origin;
 
 const hidden: Origin = { principal: ANONYMOUS, address: '' };
@@ -24,7 +24,7 @@ export function callOrigins(ofConnection: OriginOfConnection): OriginOf {
 export function callPrincipals(authenticator: Authenticator, originOf: OriginOf): PrincipalOf {
   return (call) => {
     const values = call.metadata.get('authorization');
-    // More than one is no valid header, and as a list does not pass for one.
+    // Joining repeated headers yields an invalid bearer value, so authentication rejects them.
     const authorization = values.length === 0 ? undefined : values.join(', ');
     return authenticator.authenticate(originOf(call), authorization);
   };

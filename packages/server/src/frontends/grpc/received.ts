@@ -1,6 +1,6 @@
 /**
- * Requests that cannot be decoded. grpc-js answers INTERNAL when a deserializer throws; ours return
- * what is wrong instead, and the handler refuses the call as what it is: an invalid argument.
+ * Malformed requests. grpc-js returns INTERNAL when a deserializer throws, so these deserializers
+ * return the error instead, and the handler rejects the call with INVALID_ARGUMENT.
  */
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { errorText } from '../../net/errors.js';
@@ -10,7 +10,7 @@ export type Received<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly failure: CallFailure };
 
-/** The generated definition of a method, with a deserializer that does not throw. */
+/** Wraps a generated method definition with a deserializer that does not throw. */
 export function receiving<Request, Response>(
   definition: MethodDefinition<Request, Response>,
   decode: (bytes: Buffer) => Request = definition.requestDeserialize,
@@ -26,7 +26,7 @@ export function receiving<Request, Response>(
   };
 }
 
-/** A unary method whose messages the generated code does not read, or write, as they are. */
+/** Defines a unary method with a custom decoder and encoder in place of the generated ones. */
 export function receivingBytes<Request, Response>(
   { path }: Pick<MethodDefinition<unknown, unknown>, 'path'>,
   decode: (bytes: Buffer) => Request,
@@ -55,7 +55,7 @@ export function receive<T>(bytes: Buffer, decode: (bytes: Buffer) => T): Receive
   }
 }
 
-/** Definitions made here serve; they are never used to call. */
+/** Stub for the client-side half of a method definition, which a server never calls. */
 function servesOnly(): never {
-  throw new Error('a server neither makes requests nor reads answers');
+  throw new Error('this method definition is server-only');
 }

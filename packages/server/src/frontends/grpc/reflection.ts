@@ -11,12 +11,13 @@ import { guardStreams, type StreamGuard } from './stream-guard.js';
 const services = ['cashe.v1.KV', 'cashe.v1.Cluster', 'grpc.health.v1.Health'];
 
 /**
- * The library is given the descriptors as the compiler wrote them. What proto-loader makes of a
- * .proto has lost the imports, and messages of other files could not be resolved.
+ * Passes the compiler's raw descriptors to the library. proto-loader's output drops the imports, so
+ * clients could not resolve messages defined in other files.
  */
 export function addReflection(server: Server, guard: StreamGuard): void {
   const all: EnumTypeDefinition = {
-    format: 'Protocol Buffer 3 EnumDescriptorProto', // One of two allowed; it is not looked at.
+    // The type requires a format, but the library does not read it.
+    format: 'Protocol Buffer 3 EnumDescriptorProto',
     type: {},
     fileDescriptorProtos: fileDescriptors(),
   };
@@ -25,12 +26,12 @@ export function addReflection(server: Server, guard: StreamGuard): void {
   );
 }
 
-/** The methods, whose requests are streams. */
+/** gRPC paths of the reflection methods, which take streaming requests. */
 export const reflectionPaths: readonly string[] = ['v1', 'v1alpha'].map(
   (version) => `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`,
 );
 
-/** `file`, field 1 of FileDescriptorSet. */
+/** Protobuf tag of `file`, field 1 of FileDescriptorSet. */
 const fileTag = 0x0a;
 
 function fileDescriptors(): Buffer[] {

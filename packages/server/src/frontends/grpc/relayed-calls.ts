@@ -1,4 +1,4 @@
-/** Status of another member, and the node's side of the calls that other members relay to it. */
+/** Relays Status to another member, and serves the calls that other members relay to this node. */
 import type { Origin } from '@cashe/codec';
 import type { StatusResponse } from '@cashe/proto';
 import type { Relay, RelayHandler } from '../../wire/relay.js';
@@ -24,7 +24,7 @@ export function relayedStatus(
         const message = failure?.details ?? `${nodeId} sent no status`;
         reject(new CallError({ code: 'UNAVAILABLE', outcome: 'notCommitted', message }));
       },
-      // The relayed call has a short deadline of its own.
+      // Nothing to cancel: the relayed call has its own short deadline.
       onClosed: () => undefined,
     });
   });

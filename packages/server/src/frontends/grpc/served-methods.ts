@@ -1,4 +1,4 @@
-/** Unary methods: a call is handed to the front, its answer or failure handed back. */
+/** Adapts unary gRPC methods to the dispatcher and converts failures to gRPC statuses. */
 import type { Logger } from '@cashe/host';
 import type {
   handleUnaryCall,
@@ -18,17 +18,17 @@ export type UnaryHandler<Request, Response> = (
   call: ServedCall,
 ) => Promise<Response>;
 
-/** What a call brings beside its request. */
+/** Per-call context other than the request message. */
 export interface CallHead {
   readonly caller: Authentication;
-  /** Time until the caller gives up; undefined: it does not say. */
+  /** Time left until the caller's deadline; undefined if the call has none. */
   readonly leftMs: number | undefined;
-  /** As other systems do, the caller sends its trace context in the metadata. */
+  /** W3C trace context from the call's metadata. */
   readonly traceparent: unknown;
   readonly onCancelled: (listener: () => void) => void;
 }
 
-/** From the bytes of a request to those of its answer, or to why there is none; never rejects. */
+/** Takes an encoded request; resolves to the encoded response or an error status. Never rejects. */
 export type ServeBytes = (bytes: Buffer, call: CallHead) => Promise<Uint8Array | StatusObject>;
 
 interface ServedMethodsOptions {
@@ -44,7 +44,7 @@ export class ServedMethods {
     this.#options = options;
   }
 
-  /** For grpc-js. */
+  /** Wraps `handler` as a grpc-js unary handler. */
   handle<Request, Response>(
     verb: Verb,
     handler: UnaryHandler<Request, Response>,
@@ -63,7 +63,7 @@ export class ServedMethods {
     };
   }
 
-  /** For who has the bytes of a request. */
+  /** Wraps `handler` for the fast path that bypasses grpc-js (unary-streams.ts). */
   handleBytes<Request, Response>(
     definition: MethodDefinition<Received<Request>, Response>,
     verb: Verb,

@@ -1,6 +1,6 @@
 /**
- * The Session method over grpc-js. Frames use the hot codec: the op bytes of a batch are a view
- * on the received message and are never encoded again.
+ * The KV.Session method on grpc-js. Frames use the hand-written codec, so a batch's op bytes stay a
+ * view of the received message and are never re-encoded.
  */
 import type { Buffer } from 'node:buffer';
 import type { Scheduler } from '@cashe/client/core';
@@ -27,7 +27,9 @@ import { toStatus } from './status.js';
 
 export type SessionCall = ServerDuplexStream<Received<SessionRequest>, Buffer>;
 
-/** Received as a tagged frame, sent as bytes: the stream encodes, to count what it sends. */
+/**
+ * Requests are decoded here. Responses arrive as bytes: the sink encodes them to count the size.
+ */
 export const sessionMethod: MethodDefinition<Received<SessionRequest>, Buffer> = {
   path: KVService.session.path,
   requestStream: true,
@@ -39,7 +41,7 @@ export const sessionMethod: MethodDefinition<Received<SessionRequest>, Buffer> =
 };
 
 function servesOnly(): never {
-  throw new Error('this definition serves; it is not for calling');
+  throw new Error('this method definition is server-only');
 }
 
 interface SessionServiceOptions {
@@ -49,7 +51,7 @@ interface SessionServiceOptions {
   readonly principalOf: PrincipalOf;
 }
 
-/** Where a stream comes from: on what connection, and who opened it. */
+/** The connection that a stream runs on and the caller that opened it. */
 interface Opened {
   readonly connection: object | undefined;
   readonly caller: Authenticated;
@@ -71,7 +73,7 @@ export class SessionService {
     this.#observer = observed ? new BatchObserver(reporter, tracing) : undefined;
   }
 
-  /** Open streams. */
+  /** Number of open streams. */
   get count(): number {
     return this.#streams.size;
   }
@@ -136,14 +138,14 @@ export class SessionService {
     if (this.#isDraining) stream.drain();
   }
 
-  /** Ends the streams of a connection that has become too old, once they are answered. */
+  /** Ends the streams of a connection at its maximum age, once their in-flight batches complete. */
   retire(connection: object): void {
     for (const [stream, opened] of [...this.#streams]) {
       if (opened.connection === connection) stream.retire();
     }
   }
 
-  /** The policy changed: ends the streams whose credentials count no longer. */
+  /** After an access policy change, ends the streams whose token was revoked. */
   endRevoked(authenticator: Authenticator): void {
     for (const [stream, { caller }] of [...this.#streams]) {
       const failure = authenticator.revocation(caller);
@@ -151,7 +153,7 @@ export class SessionService {
     }
   }
 
-  /** Streams refuse new batches and end once what they carry is answered. */
+  /** Makes every stream reject new batches and end once its in-flight batches complete. */
   drain(): void {
     this.#isDraining = true;
     for (const stream of [...this.#streams.keys()]) stream.drain();

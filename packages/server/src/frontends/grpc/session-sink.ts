@@ -1,4 +1,4 @@
-/** Answers of one Session stream on their way through grpc-js: encoded, counted, paced. */
+/** Writes the responses of one Session stream to grpc-js, with backpressure on slow clients. */
 import { Buffer } from 'node:buffer';
 import type { Scheduler, TimerHandle } from '@cashe/client/core';
 import {
@@ -17,15 +17,15 @@ import { toStatus } from './status.js';
 interface GrpcSinkOptions {
   readonly call: ServerDuplexStream<unknown, Buffer>;
   readonly scheduler: Scheduler;
-  /** Above this many untaken bytes nothing more is read from the client. */
+  /** Stop reading requests while more than this many response bytes are unsent. */
   readonly pauseBytes: number;
-  /** A paused client that takes nothing for this long is reset. */
+  /** A paused stream is reset if its client reads nothing for this long. */
   readonly stallMs: number;
-  /** One message as the client can receive it; asked for large answers only. */
+  /** The largest message that the client accepts. Called only for large responses. */
   readonly messageBytesMax: () => number;
-  /** The client took some of the output. */
+  /** Called when some buffered output has been sent. */
   readonly onDrained: () => void;
-  /** The client takes nothing: the sink resets the stream. */
+  /** Called when the client has stopped reading, just before the sink resets the stream. */
   readonly onStalled: () => void;
 }
 
@@ -58,7 +58,7 @@ export class GrpcSessionSink implements SessionSink {
     if (this.#isEnded) return;
     this.#isEnded = true;
     const { call } = this.#options;
-    // Nothing more is wanted from the client, and what it sends must not pile up here.
+    // Stop reading, so that further requests do not accumulate in memory.
     call.pause();
     this.#watchForStall();
     if (failure === undefined) call.end();
@@ -72,7 +72,7 @@ export class GrpcSessionSink implements SessionSink {
     if (!resetStream(call)) call.emit('error', toStatus(failure));
   }
 
-  /** The call is over. */
+  /** Call this when the gRPC call has ended. */
   closed(): void {
     this.#isEnded = true;
     this.#stopWatching();
@@ -107,7 +107,7 @@ export class GrpcSessionSink implements SessionSink {
       this.reset({
         code: 'RESOURCE_EXHAUSTED',
         outcome: 'unknown',
-        message: `no answer was taken for ${stallMs} ms`,
+        message: `the client read no response for ${stallMs} ms`,
       });
     });
   }
@@ -118,9 +118,12 @@ export class GrpcSessionSink implements SessionSink {
   }
 }
 
-/** What leaves together is taken together: beyond this a slow client shows each step it makes. */
+/**
+ * Writes are coalesced only up to this many buffered bytes. Coalesced writes complete together,
+ * which would hide a slow client's progress from the stall timer.
+ */
 const togetherBytesMax = 128 * 1024;
-/** Every message limit is larger (R20). */
+/** Every possible message limit is above this, so smaller responses need no size check. */
 const largeResponseBytesMin = 4 * 1024 * 1024;
 
 function bufferOf(bytes: Uint8Array): Buffer {
@@ -131,9 +134,9 @@ const resultOverheadBytes = 64;
 const noValue = new Uint8Array(0);
 
 /**
- * The answer cut to a message the client can receive: what no longer fits is to be asked for
- * again. Hosts already keep answers within the limit of their own settings; this one holds the
- * wire's, whoever answered.
+ * Trims a read response to `bytesMax`: results that do not fit are replaced with RETRY. The host
+ * already limits responses by its own settings; this enforces the wire limit regardless of which
+ * node served the read.
  */
 export function boundedResponse(answer: ReadAnswer, bytesMax: number): ReadAnswer {
   let bytes = resultOverheadBytes + answer.message.length * utf8BytesPerUnitMax;
@@ -157,5 +160,5 @@ const askAgain: ReadResult = {
   version: 0,
   ttlMs: undefined,
   code: Code.RETRY,
-  message: 'the answer is full; ask for the rest again',
+  message: 'the response is full; retry the remaining reads',
 };

@@ -1,4 +1,4 @@
-/** How a failure is told in gRPC: its status by the stable code, and trailers. */
+/** Maps a failure's error code to a gRPC status and trailers. */
 import type { CasheOutcome } from '@cashe/client/core';
 import { Outcome } from '@cashe/codec';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
@@ -32,13 +32,13 @@ const statusByCode: Readonly<Record<FailureCode, status>> = {
   UNAUTHENTICATED: status.UNAUTHENTICATED,
 };
 
-/** What grpc-js sends: the status, with the trailers `cashe-outcome` and `cashe-code`. */
+/** Builds the gRPC status, with the `cashe-outcome` and `cashe-code` trailers. */
 export function toStatus(failure: CallFailure): StatusObject {
   const metadata = new Metadata();
   metadata.set('cashe-outcome', outcomeTexts[failure.outcome]);
   metadata.set('cashe-code', failure.code);
   if (failure.retryAfterMs !== undefined) {
-    // The hint that gRPC clients know (gRFC A6).
+    // The standard gRPC retry hint (gRFC A6).
     metadata.set('grpc-retry-pushback-ms', String(failure.retryAfterMs));
   }
   return {
@@ -48,7 +48,7 @@ export function toStatus(failure: CallFailure): StatusObject {
   };
 }
 
-/** A bug of ours: nothing is known of what the call did. */
+/** The status for an unexpected exception. The call's outcome is unknown. */
 export function toInternalStatus(error: unknown): StatusObject {
   const metadata = new Metadata();
   metadata.set('cashe-outcome', outcomeTexts.unknown);
@@ -57,12 +57,12 @@ export function toInternalStatus(error: unknown): StatusObject {
 
 const detailsCharactersMax = 1024;
 
-/** grpc-js escapes the text with encodeURI, which throws on a surrogate that stands alone. */
+/** Replaces lone surrogates: grpc-js escapes the text with encodeURI, which throws on them. */
 function detailsOf(message: string): string {
   return message.slice(0, detailsCharactersMax).replace(/\p{Surrogate}/gu, '\ufffd');
 }
 
-/** Numeric value of `cashe.v1.Outcome` for answers per key. */
+/** Converts an outcome to `cashe.v1.Outcome`, for per-key results. */
 export function outcomeNumber(outcome: CasheOutcome): Outcome {
   if (outcome === 'committed') return Outcome.COMMITTED;
   return outcome === 'notCommitted' ? Outcome.NOT_COMMITTED : Outcome.UNKNOWN;

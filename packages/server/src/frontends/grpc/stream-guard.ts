@@ -8,8 +8,8 @@ import type { OriginOf } from './principal.js';
 import { toStatus } from './status.js';
 
 /**
- * Counts the open streams of one method, refuses more than the bound (R35) and can end those that
- * are open, which otherwise last as long as their client likes.
+ * Enforces a quota on the open streams of one method, and lets the server end them. Otherwise they
+ * would stay open for as long as the client wants.
  */
 export class StreamGuard {
   readonly name: string;
@@ -18,7 +18,7 @@ export class StreamGuard {
   readonly #open = new Set<StreamingCall>();
   readonly #quotas: Quotas;
 
-  /** `streamsMax` is asked each time: the bound may change while the node runs. */
+  /** `streamsMax` is a function because the limit can change at runtime. */
   constructor(
     name: string,
     streamsMax: () => number,
@@ -35,7 +35,7 @@ export class StreamGuard {
     return this.#open.size;
   }
 
-  /** False when the call was refused and ended. */
+  /** Registers the call. Over the quota, ends it with RESOURCE_EXHAUSTED and returns false. */
   take(call: StreamingCall): boolean {
     const origin = this.#originOf(call);
     if (!this.#quotas.take(origin, 1)) {
@@ -45,7 +45,7 @@ export class StreamGuard {
       return false;
     }
     this.#open.add(call);
-    // Emitted by grpc-js however the call ends.
+    // grpc-js emits 'cancelled' whenever a call ends, even normally.
     call.once('cancelled', () => {
       this.#open.delete(call);
       this.#quotas.give(origin, 1);
@@ -67,12 +67,12 @@ function end(call: StreamingCall, failure: CallFailure): void {
   call.emit('error', toStatus(failure));
 }
 
-/** The part of a server that services of libraries are added to. */
+/** The part of a grpc-js server that a library needs to register its service. */
 export type ServiceHost = Pick<Server, 'addService'>;
 
 /**
- * Adds a library's service with its streams guarded. Its handlers write without looking whether
- * the client takes anything, so a client that only sends is not read further until it does.
+ * Wraps `server` so that a library's streaming methods are subject to `guard`. Library handlers
+ * ignore backpressure, so the request stream is also paused while the client is not reading.
  */
 export function guardStreams(server: ServiceHost, guard: StreamGuard): ServiceHost {
   return {

@@ -1,8 +1,7 @@
 /**
- * Unary calls for keys, served on their HTTP/2 streams (docs/performance.md, "Unary calls"): the
- * objects, listeners and ticks that grpc-js has for each call cost a node more than a small op
- * itself. Methods, decoders and failures are the same as there, and it still serves every call that
- * is not plain.
+ * Fast path that serves single-key unary calls directly on their HTTP/2 streams. The objects,
+ * listeners and ticks that grpc-js allocates per call cost more than a small op itself. Handlers,
+ * decoders and errors are the same on both paths, and unusual requests still go to grpc-js.
  */
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { Logger } from '@cashe/host';
@@ -17,7 +16,7 @@ import { toStatus } from './status.js';
 
 interface UnaryStreamsOptions {
   readonly server: Server;
-  /** By path. */
+  /** Keyed by gRPC path. */
   readonly methods: ReadonlyMap<string, ServeBytes>;
   readonly authenticator: Authenticator;
   readonly originOf: OriginOfConnection;
@@ -32,7 +31,7 @@ export class UnaryStreams {
     this.#options = options;
   }
 
-  /** False: the stream is left to grpc-js, and nothing happened to it. */
+  /** Returns false, leaving the stream untouched, if grpc-js should serve it. */
   serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): boolean {
     const { server, methods, messageBytesMax, log } = this.#options;
     const method = methods.get(String(headers[':path']));
@@ -85,7 +84,7 @@ export class UnaryStreams {
 
 const prefixBytes = 5;
 
-/** The bytes of a request as they come: a flag and a length, then the message. */
+/** Accumulates a gRPC request: a 1-byte compression flag, a 4-byte length, then the message. */
 class RequestBytes {
   readonly #messageBytesMax: number;
   readonly #chunks: Buffer[] = [];
@@ -96,7 +95,10 @@ class RequestBytes {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** False once when they are, or are to become, too many; what comes after that is dropped. */
+  /**
+   * Returns false once, when the received or declared size exceeds the limit. Later chunks are
+   * dropped.
+   */
   take(chunk: Buffer): boolean {
     if (this.#isRejected) return true;
     const hadPrefix = this.#bytes >= prefixBytes;
@@ -110,11 +112,11 @@ class RequestBytes {
     return false;
   }
 
-  /** undefined when they are anything but one message, uncompressed. */
+  /** Returns undefined unless the request is exactly one uncompressed message. */
   message(): Buffer | undefined {
     if (this.#isRejected || this.#bytes < prefixBytes) return undefined;
     if (this.#announced() !== this.#bytes) return undefined;
-    // A copy: what came in one packet with others would be kept with them.
+    // Copy, because a view would keep the whole network packet alive.
     const bytes = Buffer.concat(this.#chunks, this.#bytes);
     return bytes.readUInt8(0) === 0 ? bytes.subarray(prefixBytes) : undefined;
   }
@@ -123,7 +125,7 @@ class RequestBytes {
     return prefixBytes + this.#messageBytesMax;
   }
 
-  /** Length of the whole, as its first bytes tell. */
+  /** Total length, including the prefix, that the prefix declares. */
   #announced(): number {
     const [first] = this.#chunks;
     const isInFirst = first !== undefined && first.length >= prefixBytes;
@@ -132,7 +134,7 @@ class RequestBytes {
   }
 }
 
-/** No more than gRPC demands: each field costs both ends, and clients make metadata of it. */
+/** Only the headers that gRPC requires: each extra one costs CPU time on both ends. */
 const head = {
   [constants.HTTP2_HEADER_STATUS]: 200,
   [constants.HTTP2_HEADER_CONTENT_TYPE]: 'application/grpc+proto',
@@ -152,7 +154,7 @@ function succeed(stream: ServerHttp2Stream, answer: Uint8Array): void {
 }
 
 const tooLarge = (bytesMax: number): StatusObject =>
-  toStatus(refused('RESOURCE_EXHAUSTED', `a message has up to ${bytesMax} bytes`).failure);
+  toStatus(refused('RESOURCE_EXHAUSTED', `the message exceeds ${bytesMax} bytes`).failure);
 
 const notOneMessage: StatusObject = {
   code: status.UNIMPLEMENTED,
@@ -168,7 +170,7 @@ function refuse(stream: ServerHttp2Stream, { code, details, metadata }: StatusOb
     'grpc-accept-encoding': 'identity',
   };
   stream.respond({ ...head, ...failed, ...metadata.toHttp2Headers() }, { endStream: true });
-  // Nothing more of the request is wanted.
+  // Ask the client to stop sending the rest of the request.
   if (!stream.readableEnded) stream.close(constants.NGHTTP2_NO_ERROR);
 }
 

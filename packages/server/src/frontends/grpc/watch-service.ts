@@ -1,4 +1,4 @@
-/** KV.Watch: a watch of keys as a stream of gRPC. */
+/** KV.Watch: serves a key watch as a gRPC stream. */
 import { decodeWatchQuery, type WatchQuery } from '@cashe/codec';
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
@@ -12,7 +12,7 @@ import type { StreamGuard } from './stream-guard.js';
 
 export type WatchCall = ServerWritableStream<Received<WatchQuery>, Uint8Array>;
 
-/** Its answers are encoded where the changes are remembered. */
+/** Responses pass through as bytes: the host has already encoded them. */
 export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {
   path: KVService.watch.path,
   requestStream: false,
@@ -49,7 +49,7 @@ export class WatchService {
     else if (watches.take(call)) {
       const stop = watchKeys(dispatcher, caller, call.request.value, {
         send: (part, taken) => {
-          // The callback comes when the connection has taken it.
+          // The callback runs once the message is flushed to the connection.
           if (call.writableEnded) taken();
           else call.write(part, taken);
         },
@@ -60,7 +60,7 @@ export class WatchService {
   }
 }
 
-/** Definitions made here serve; they are never used to call. */
+/** Stub for the client-side half of a method definition, which a server never calls. */
 function unused(): never {
-  throw new Error('a server neither sends requests nor receives answers');
+  throw new Error('this method definition is server-only');
 }

@@ -1,4 +1,4 @@
-/** `/v1/batch`: up to 1,024 ops in one request, each with its own result; not atomic. */
+/** `/v1/batch`: up to 1,024 ops in one request, each with its own result. Not atomic. */
 import {
   BATCH_OPS_MAX,
   type Op,
@@ -67,7 +67,7 @@ export function addBatchRoute(scope: FastifyInstance, options: RouteParts): void
   scope.post('/batch', { schema: batchSchema }, batch);
 }
 
-/** `list`: what the request calls the ops among which it is. */
+/** Converts a JSON op. `list` and `index` locate it in error messages, as in "op 3: ". */
 export function opAt({ op, key, value, ...given }: BatchOp, index: number, list: string): Op {
   const place = { prefix: `${list} ${index}: `, details: { index } };
   const stated = {
@@ -86,7 +86,7 @@ export function opAt({ op, key, value, ...given }: BatchOp, index: number, list:
   return opOf(stated, place);
 }
 
-/** Of a value in base64; `place` names it where it is none. */
+/** Decodes a base64 value. `prefix` and `details` locate it in the error if it is invalid. */
 export function bytesOf(
   value: string | undefined,
   { details, prefix }: { readonly prefix: string; readonly details: CallFailure['details'] },
@@ -98,7 +98,7 @@ export function bytesOf(
   throw invalidArgument(`${prefix}${problem}`, details);
 }
 
-/** Strictly: Node skips what it does not know. */
+/** Returns undefined for invalid base64. Buffer.from alone silently skips invalid characters. */
 function decodeBase64(text: string): Buffer | undefined {
   const bytes = Buffer.from(text, 'base64');
   const padding = text.endsWith('==') ? 2 : Number(text.endsWith('='));
@@ -138,7 +138,7 @@ function resultsJson(
   });
 }
 
-/** Of the batch as a whole; where its ops differ, each result says its own. */
+/** The outcome of the whole batch: `unknown` if the ops' outcomes differ. */
 function outcomeOf(settled: readonly SettledOp[]): OutcomeText {
   const seen = new Set(
     settled.map((one) => (one.kind === 'failed' ? one.error.outcome : 'committed')),
@@ -147,13 +147,13 @@ function outcomeOf(settled: readonly SettledOp[]): OutcomeText {
   return seen.size > 1 ? 'unknown' : outcomeTexts[only];
 }
 
-/** Values are those of keys here: what has another one has a route of its own. */
+/** The ops that a batch accepts. Ops with structured arguments or results have their own routes. */
 const batchKinds = opKinds.filter((kind) => {
   const { isCount, isForAll, isRange } = opRule(kind);
   return !isRange && !isCount && !isForAll && kind !== 'transaction';
 });
 
-/** Who takes a field, or is answered with it: `set and delete`. */
+/** Lists the matching op kinds for a description, such as "set and delete". */
 function kindsWith(has: (rule: OpRule) => boolean): string {
   const kinds = batchKinds.filter((kind) => has(opRule(kind)));
   return kinds.join(', ').replace(/, (?=[^,]*$)/, ' and ');
@@ -181,13 +181,13 @@ export const opProperties: Schema = {
     type: 'integer',
     minimum: 0,
     maximum: Number.MAX_SAFE_INTEGER,
-    description: `${onlyOf('ifRevision')}; 0 of a set: only when there is no such key.`,
+    description: `${onlyOf('ifRevision')}; for set, 0 requires that the key does not exist.`,
   },
   return_previous: { ...returnPrevious, description: `${onlyOf('returnPrevious')}.` },
   tags: {
     type: 'array',
     items: { type: 'string' },
-    description: `${onlyOf('tags')}: up to 8, by which many keys can be let go at once.`,
+    description: `${onlyOf('tags')}: up to 8 tags, for invalidating many keys at once.`,
   },
 };
 
@@ -196,19 +196,19 @@ const opSchema = body(opProperties, ['op', 'key']);
 const resultSchema = objectOf(
   {
     code: { type: 'string', description: 'OK, or why this op failed.' },
-    message: { type: 'string', description: 'Of a failed op.' },
-    outcome: { type: 'string', description: 'Of a failed op: as the header Cashe-Outcome.' },
+    message: { type: 'string', description: 'The error message, if the op failed.' },
+    outcome: { type: 'string', description: 'If the op failed: its outcome, as in Cashe-Outcome.' },
     found: {
       type: 'boolean',
       description: `${kindsWith(({ does, needsKey }) => does === 'read' || needsKey === true)}.`,
     },
-    value: { type: 'string', description: 'get that found: base64.' },
+    value: { type: 'string', description: 'For a get hit: the value in base64.' },
     revision: {
       type: 'integer',
-      description: `${kindsWith(({ does }) => does === 'write')}; get that found.`,
+      description: `${kindsWith(({ does }) => does === 'write')}, and a get hit.`,
     },
-    version: { type: 'integer', description: 'get that found.' },
-    ttl_ms: { type: 'integer', description: 'get that found; absent: it does not expire.' },
+    version: { type: 'integer', description: 'For a get hit: the version of the key.' },
+    ttl_ms: { type: 'integer', description: 'Remaining TTL; absent if the key does not expire.' },
     previous: previousSchema,
   },
   ['code'],
@@ -216,10 +216,10 @@ const resultSchema = objectOf(
 
 const batchSchema = {
   operationId: 'batch',
-  summary: 'Several ops; each succeeds or fails alone',
+  summary: 'Runs several ops, which succeed or fail independently',
   description:
-    'Ops on one key take effect in their order. Values that do not fit into the answer are ' +
-    'refused one by one with RESOURCE_EXHAUSTED; the first always fits.',
+    'Ops on the same key take effect in order. Values that do not fit into the response ' +
+    'fail individually with RESOURCE_EXHAUSTED; the first value always fits.',
   querystring: timeoutQuery,
   body: {
     type: 'object',
@@ -227,12 +227,16 @@ const batchSchema = {
     required: ['ops'],
     properties: {
       ops: { type: 'array', maxItems: BATCH_OPS_MAX, items: opSchema },
-      consistency: { type: 'string', enum: ['linearizable', 'stale'], description: 'Of reads.' },
+      consistency: {
+        type: 'string',
+        enum: ['linearizable', 'stale'],
+        description: 'For the reads.',
+      },
     },
   },
   response: {
     200: jsonResponse(
-      'A result per op, in their order.',
+      'One result per op, in request order.',
       objectOf({ results: { type: 'array', items: resultSchema } }),
       outcomeHeader,
     ),

@@ -1,4 +1,4 @@
-/** Bodies as they are sent, bounded one by one and all together. */
+/** Reads and parses request bodies, under a per-body size limit and a shared upload quota. */
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { promisify } from 'node:util';
@@ -10,31 +10,31 @@ import { PIECE_BYTES } from '../../net/message-progress.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
-/** Of bodies that are being received. */
+/** The memory quota shared by all bodies that are still being received. */
 export interface BodyBudget {
   readonly quotas: Quotas;
-  /** Who is charged. */
+  /** Identifies the client whose quota is charged. */
   readonly originOf: OriginOfConnection;
 }
 
 interface BodyOptions {
   readonly budget: BodyBudget;
-  /** Asked at each request: the limit is a setting. */
+  /** Called for each request, because the limit can be a replicated setting. */
   readonly bytesMax: () => number;
 }
 
 const rawType = 'application/octet-stream';
 
-/** `request.body` of this scope is a Buffer, whatever the Content-Type says. */
+/** Makes `request.body` in this scope a Buffer, regardless of the Content-Type. */
 export function takeRawBodies(scope: FastifyInstance, options: BodyOptions): void {
   anyContentType(scope);
-  // By its name: fastify remembers which parser that has, and would look for `*` each time.
+  // Register an exact type: fastify caches that lookup, but would search for `*` on every request.
   scope.addContentTypeParser(rawType, (_request, payload, done) => {
     readBody(payload as IncomingMessage, options, done);
   });
 }
 
-/** `request.body` of this scope is what its JSON says; absent when empty. */
+/** Makes `request.body` in this scope the parsed JSON, or undefined for an empty body. */
 export function takeJsonBodies(scope: FastifyInstance, options: BodyOptions): void {
   scope.removeAllContentTypeParsers();
   scope.addContentTypeParser('application/json', (_request, payload, done) => {
@@ -46,19 +46,19 @@ export function takeJsonBodies(scope: FastifyInstance, options: BodyOptions): vo
 
 function anyContentType(scope: FastifyInstance): void {
   scope.removeAllContentTypeParsers();
-  // Also one that fastify could not read; nothing looks at it.
+  // Overwrite the type, including one that fastify could not parse. Nothing else reads it.
   scope.addHook('onRequest', (request, _reply, done) => {
     request.raw.headers['content-type'] = rawType;
     done();
   });
 }
 
-/** What the head alone says against the body. */
+/** Returns an error if the headers alone show that the body is unacceptable. */
 function rejectionOf({ headers }: IncomingMessage, bytesMax: number): Error | undefined {
   const encoding = headers['content-encoding'];
-  // A stored encoding would have to be told to readers; there is no place to keep it.
+  // Readers would need to know the encoding, and an entry has no field to store it in.
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
-    return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', 'bodies are taken without Content-Encoding');
+    return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', 'Content-Encoding is not supported');
   }
   return Number(headers['content-length'] ?? 0) > bytesMax ? tooLarge(bytesMax) : undefined;
 }
@@ -69,7 +69,7 @@ function tooLarge(bytesMax: number): Error {
 
 const noBody = Buffer.alloc(0);
 
-/** With listeners: an iterator over the stream costs a request more than all else it does here. */
+/** Uses event listeners: an async iterator would cost more than the rest of this function. */
 function readBody(
   stream: IncomingMessage,
   options: BodyOptions,
@@ -94,7 +94,7 @@ function readBody(
       done(null, chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, bytes));
       return;
     }
-    // The rest stays where it is, until the connection ends.
+    // Leave the rest of the body unread until the connection closes.
     stream.off('data', take).pause();
     done(failure, noBody);
   };
@@ -109,9 +109,9 @@ function readBody(
     }
   };
   stream.on('data', take).on('end', end);
-  // Without an end: the connection broke, and nobody is left to read this.
+  // 'close' without 'end' means the connection broke, so no client will see this error.
   stream.on('close', () => {
-    if (!isOver) end(refused('ABORTED', 'the upload was given up'));
+    if (!isOver) end(refused('ABORTED', 'the client aborted the upload'));
   });
 }
 
@@ -141,10 +141,10 @@ function parseOrExplain(text: string): unknown {
   }
 }
 
-/** Far above what any request needs. */
+/** Maximum JSON nesting, far above what any valid request needs. */
 const depthMax = 32;
 
-/** Parsing takes a hundred times as long for a body that is nothing but brackets (R34). */
+/** Checked before parsing: deeply nested JSON parses 100 times slower and stalls the event loop. */
 function isDeep(body: Buffer): boolean {
   let depth = 0;
   for (let at = 0; at < body.length; at += 1) {
@@ -165,7 +165,7 @@ function isDeep(body: Buffer): boolean {
 const [quote, backslash] = [0x22, 0x5c];
 const [openArray, closeArray, openObject, closeObject] = [0x5b, 0x5d, 0x7b, 0x7d];
 
-/** Where the string ends that begins at `start`; -1: nowhere. */
+/** Returns the index of the closing quote of the string at `start`, or -1 if there is none. */
 function endOfString(body: Buffer, start: number): number {
   let at = start;
   do {

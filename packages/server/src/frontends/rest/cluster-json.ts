@@ -1,4 +1,4 @@
-/** The cluster as `/v1/cluster` shows it; names and meanings are those of `cluster.proto`. */
+/** JSON views for `/v1/cluster`. Field names and meanings match `cluster.proto`. */
 import type { GroupView, MemberView, MoveProgress, NodeView, ReplicaPlace } from '@cashe/host';
 import { cacheSettings, settingsJson } from './settings-json.js';
 

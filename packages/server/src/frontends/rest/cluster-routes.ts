@@ -1,4 +1,4 @@
-/** `/v1/cluster`: this node's status, the members, leadership. */
+/** `/v1/cluster`: node status, membership, replica moves, splits and leader transfer. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import {
   cordonCall,
@@ -40,7 +40,7 @@ export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): v
   scope.post('/cluster/transfer', { schema: transfer, preValidation: bodyOptional }, moved);
 }
 
-/** Every field has a default, so the whole has one. */
+/** Treats a missing body as `{}`, for routes whose fields are all optional. */
 function bodyOptional(request: FastifyRequest, _reply: FastifyReply, done: () => void): void {
   request.body ??= {};
   done();

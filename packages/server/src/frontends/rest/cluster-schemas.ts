@@ -1,4 +1,4 @@
-/** Schemas of the cluster routes. */
+/** JSON schemas and OpenAPI descriptions of the cluster routes. */
 import { ADDRESS_BYTES_MAX, SLOT_COUNT } from '@cashe/codec';
 import {
   body,
@@ -18,7 +18,7 @@ import { cacheSettings, settingSchemas } from './settings-json.js';
 const text: Schema = { type: 'string' };
 const integer: Schema = { type: 'integer' };
 const flag: Schema = { type: 'boolean' };
-/** Of groups there are never more than slots. */
+/** A cluster cannot have more groups than slots. */
 const groupFrom = (minimum: number): Schema => {
   return { type: 'integer', minimum, maximum: SLOT_COUNT };
 };
@@ -30,14 +30,14 @@ const memberParts: Schema = {
   client_address: text,
   raft_address: text,
   replica_id: integer,
-  role: { ...part, description: 'What is committed: what counts now.' },
+  role: { ...part, description: 'The role in the committed configuration.' },
   leaving: flag,
-  cordoned: { ...flag, description: 'Leaders and new votes are kept away from it.' },
-  zone: { ...text, description: 'Where it stands (`node.zone`); empty: not told.' },
+  cordoned: { ...flag, description: 'The node gets no leaders and no new voters.' },
+  zone: { ...text, description: 'The failure zone (`node.zone`); empty if not set.' },
   leader: flag,
   match_index: integer,
 };
-const becomes = { ...part, description: 'What a change under way makes of it.' };
+const becomes = { ...part, description: 'The role after the change that is in progress.' };
 const member = named('Member', objectOf({ ...memberParts, becomes }, Object.keys(memberParts)));
 
 const members: Schema = { type: 'array', items: member };
@@ -48,8 +48,8 @@ const replicaPlace = named(
     group: integer,
     node_id: text,
     replica_id: integer,
-    role: { ...part, description: 'In its group, by what is committed; `none`: not taken in yet.' },
-    leaving: { ...flag, description: 'It goes as soon as its group can do without it.' },
+    role: { ...part, description: 'Committed role in its group; `none` if not added yet.' },
+    leaving: { ...flag, description: 'The replica is removed as soon as that is safe.' },
     leader: flag,
   }),
 );
@@ -57,8 +57,7 @@ const waitsFor: Schema = {
   type: 'array',
   items: text,
   description:
-    'What is still to come until every node has its share of the groups of keys, a sentence ' +
-    'each, for people; empty: nothing is.',
+    'Pending rebalancing steps, one human-readable sentence each; empty if there are none.',
 };
 const replicas: Schema = { type: 'array', items: replicaPlace };
 const places = { members, replicas, waits_for: waitsFor };
@@ -69,7 +68,7 @@ const progress = named('MoveProgress', {
     slots_moved: integer,
     slots_to_move: integer,
   }),
-  description: 'How far that has come; absent: nothing is still to come, or nobody knows yet.',
+  description: 'Rebalancing progress; absent if nothing is pending or progress is not known yet.',
 });
 
 const group = named(
@@ -103,8 +102,8 @@ const statusParts: Schema = {
   node_uid: text,
   client_address: text,
   raft_address: text,
-  version: { type: 'string', description: 'Of the software.' },
-  waiting_for: { type: 'string', description: 'Empty when the node serves.' },
+  version: { type: 'string', description: 'The software version.' },
+  waiting_for: { type: 'string', description: 'Why the node is not serving; empty if it is.' },
   uptime_ms: integer,
   groups: { type: 'array', items: group },
   members,
@@ -139,11 +138,11 @@ interface ClusterSchemas {
 export const clusterSchemas: ClusterSchemas = {
   status: {
     operationId: 'status',
-    summary: 'The node that is asked, as it sees the cluster',
+    summary: 'Returns the status of this node and its view of the cluster',
     querystring: timeoutQuery,
     response: {
       200: jsonResponse(
-        'Status; `cache` once the node belongs to a cluster.',
+        'The status. `cache` is present once the node belongs to a cluster.',
         objectOf({ ...statusParts, cache }, Object.keys(statusParts)),
       ),
       ...otherErrors,
@@ -151,7 +150,7 @@ export const clusterSchemas: ClusterSchemas = {
   },
   list: {
     operationId: 'listMembers',
-    summary: 'The members, and which node has replicas of which group, as the leader knows them',
+    summary: 'Lists the members and the replica placement, as known to the leader',
     querystring: timeoutQuery,
     response: {
       200: jsonResponse('Members.', objectOf({ ...places, progress }, Object.keys(places))),
@@ -162,8 +161,8 @@ export const clusterSchemas: ClusterSchemas = {
     operationId: 'addMember',
     summary: 'Adds a node that was started with `--wait-for-join`',
     description:
-      'The node that is asked dials the address, and the cluster admits who answers there with ' +
-      'this id. Asking again, for a member too, changes nothing.',
+      'This node connects to the address, and the cluster admits the node there if it has the ' +
+      'given id. The request is idempotent, even if the node is already a member.',
     querystring: timeoutQuery,
     body: body(
       {
@@ -171,14 +170,14 @@ export const clusterSchemas: ClusterSchemas = {
         raft_address: {
           type: 'string',
           maxLength: ADDRESS_BYTES_MAX,
-          description: 'Where it listens for peers, HOST:PORT.',
+          description: 'The peer address of the new node, HOST:PORT.',
         },
       },
       ['node_id', 'raft_address'],
     ),
     response: {
       200: jsonResponse(
-        'It is a member.',
+        'The node is a member.',
         objectOf({ cluster_id: text, replica_id: integer, members }),
         outcomeHeader,
       ),
@@ -187,10 +186,10 @@ export const clusterSchemas: ClusterSchemas = {
   },
   remove: {
     operationId: 'removeMember',
-    summary: 'Removes a member; answered once it is gone',
+    summary: 'Removes a member and responds once the removal is complete',
     description:
-      'Nobody can join under its id until it is readmitted; with `replace` one new data ' +
-      'directory can.',
+      'The id is banned until it is readmitted. With `replace`, one node with a new data ' +
+      'directory may join under the id.',
     querystring: removalQuery,
     params: objectOf({ id: nodeId }),
     response: {
@@ -201,7 +200,7 @@ export const clusterSchemas: ClusterSchemas = {
   },
   readmit: {
     operationId: 'readmitMember',
-    summary: 'Lets one new data directory join under the id of a removed node',
+    summary: 'Lets one node with a new data directory join under the id of a removed node',
     querystring: timeoutQuery,
     params: objectOf({ id: nodeId }),
     body: body({}, []),
@@ -213,28 +212,28 @@ export const clusterSchemas: ClusterSchemas = {
   },
   cordon: {
     operationId: 'cordonMember',
-    summary: 'Keeps leaders and new votes away from a node',
+    summary: 'Cordons a node, so that it is not chosen as a leader or as a new voter',
     description:
-      'It hands over what it leads, and a spare takes its vote when there is one. It stays a ' +
-      'member, with all that it holds; asking again changes nothing.',
-    ...cordonParts('It is cordoned.'),
+      'The node transfers its leaderships, and a spare node replaces it as a voter if one ' +
+      'exists. It remains a member and keeps its data. The request is idempotent.',
+    ...cordonParts('The node is cordoned.'),
   },
   uncordon: {
     operationId: 'uncordonMember',
     summary: 'Lets a cordoned node lead and vote again',
-    ...cordonParts('It is not cordoned.'),
+    ...cordonParts('The node is not cordoned.'),
   },
   move: {
     operationId: 'moveReplica',
-    summary: 'Moves a replica of a group of keys to a node that has none',
+    summary: 'Moves a replica of a shard to a node that has no replica of that shard',
     description:
-      'Answered once it is recorded; the list of the members tells how far it is. What balancing ' +
-      'would take back at once is refused.',
+      'Responds once the move is recorded; the member list reports its progress. A move that ' +
+      'the rebalancer would immediately undo is rejected.',
     querystring: timeoutQuery,
     body: body({ group: groupFrom(1), from: nodeId, to: nodeId }, ['group', 'from', 'to']),
     response: {
       200: jsonResponse(
-        'It is on its way.',
+        'The move has started.',
         objectOf({ group: integer, from: text, to: text }),
         outcomeHeader,
       ),
@@ -244,10 +243,10 @@ export const clusterSchemas: ClusterSchemas = {
   },
   split: {
     operationId: 'splitGroup',
-    summary: "Hands a part of a group's keys over to new groups, while calls go on",
+    summary: 'Splits a shard online, migrating some of its keys to new shards',
     description:
-      'Answered once it is recorded; the list of the members tells how far it is. One group at a ' +
-      'time, and for good. Group 0 has keys only while there is no other, and gives all away.',
+      'Responds once the split is recorded; the member list reports its progress. One split runs ' +
+      'at a time and cannot be undone. Splitting group 0 moves all of its keys to the new groups.',
     querystring: timeoutQuery,
     body: body({ group: groupFrom(0), into: groupFrom(2) }, ['group']),
     response: {
@@ -261,16 +260,16 @@ export const clusterSchemas: ClusterSchemas = {
   },
   transfer: {
     operationId: 'transferLeadership',
-    summary: 'Hands leadership over; without `node_id` to the best voter that answers',
+    summary: 'Transfers leadership to `node_id`, or by default to the best reachable voter',
     querystring: timeoutQuery,
     body: body({ group: groupFrom(0), node_id: nodeId }, []),
     response: {
       200: jsonResponse(
-        'Who leads now.',
+        'The new leader.',
         objectOf({ group: integer, term: integer, node_id: text, client_address: text }),
         outcomeHeader,
       ),
-      409: errorResponse('The voter did not take over, or could not (ABORTED): who led leads on.'),
+      409: errorResponse('The transfer failed and the leader is unchanged (ABORTED).'),
       ...otherErrors,
     },
   },

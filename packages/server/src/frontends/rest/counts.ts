@@ -1,6 +1,6 @@
 /**
- * Counts in JSON: programs round numbers beyond 2^53 - 1 without a word, so those are text. Who
- * states text is answered with text.
+ * 64-bit counters in JSON. Many parsers silently round numbers above 2^53 - 1, so those are sent as
+ * strings. If a request uses a string, the response does too.
  */
 import { type Count, countOfText, INTEGER_MAX, type IncrementInput } from '@cashe/codec';
 import { invalidArgument } from '../shared/failure.js';
@@ -8,17 +8,17 @@ import type { Schema } from './schemas.js';
 
 const names = ['by', 'initial', 'min', 'max'] as const;
 type Name = (typeof names)[number];
-/** A query has as text what a number would round. */
+/** In a query string, integers too large for a number are left as strings. */
 export type JsonCounts = { readonly [N in Name]?: number | string };
 
-/** `place` comes before what is wrong. */
+/** Parses the increment arguments. `place` is the prefix for error messages. */
 export function countsOf(stated: JsonCounts, place = ''): Pick<IncrementInput, Name> {
   const countAs = (name: Name): Count | undefined => {
     const value = stated[name];
     if (typeof value !== 'string') return value;
     const count = countOfText(value);
     if (count !== undefined) return count;
-    throw invalidArgument(`${place}${name} is no integer from -2^63 to 2^63 - 1`);
+    throw invalidArgument(`${place}${name} must be an integer from -2^63 to 2^63 - 1`);
   };
   return {
     by: countAs('by'),

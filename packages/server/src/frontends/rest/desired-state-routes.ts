@@ -1,4 +1,4 @@
-/** `/v1/cluster/settings` and `/v1/cluster/access`: what the cluster was told to be like. */
+/** `/v1/cluster/settings` and `/v1/cluster/access`: the replicated settings and access policy. */
 import type { AccessPolicy, AccessVerb } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { setAccessCall } from '../shared/admin-calls.js';
@@ -62,7 +62,7 @@ async function getAccess(
 ): Promise<unknown> {
   const answer = await call.ask({ kind: 'getAccess' }, 'access');
   const { roles, bindings, tokens } = answer.policy;
-  // The hashes never leave, not even empty: the shape is the one that PUT takes.
+  // Omit the hash field entirely, so that the response can be sent back unchanged in a PUT.
   const names = tokens.map(({ name }) => ({ name }));
   return { policy: { roles, bindings, tokens: names }, revision: answer.revision };
 }
@@ -84,7 +84,7 @@ interface AccessBody {
   readonly expected_revision: number;
 }
 
-/** A token without a hash keeps the one it has. */
+/** A token listed without a hash keeps its current hash. */
 function policyOf({ roles, bindings, tokens }: PolicyJson): AccessPolicy {
   const hashed = tokens.map(({ name, sha256 = '' }) => ({ name, sha256 }));
   return { roles, bindings, tokens: hashed };

@@ -1,4 +1,4 @@
-/** Schemas of the settings and access routes. */
+/** JSON schemas and OpenAPI descriptions of the settings and access routes. */
 import { changeableSettings, settingNames } from '@cashe/codec';
 import {
   body,
@@ -17,7 +17,7 @@ const text: Schema = { type: 'string' };
 const revision: Schema = {
   type: 'integer',
   minimum: 0,
-  description: 'Counts the changes; 1 is what the cluster was founded with.',
+  description: 'Starts at 1 when the cluster is bootstrapped and increases with each change.',
 };
 
 const settings = objectOf({
@@ -29,7 +29,7 @@ const list = (items: Schema): Schema => ({ type: 'array', items });
 const grant = body(
   {
     verb: { type: 'string', enum: ['read', 'write', 'admin'] },
-    prefix: { type: 'string', description: 'What keys start with; empty: every key.' },
+    prefix: { type: 'string', description: 'The key prefix; empty matches every key.' },
   },
   ['verb', 'prefix'],
 );
@@ -38,7 +38,7 @@ const binding = body({ principal: text, role: text }, ['principal', 'role']);
 const token = body(
   {
     name: text,
-    sha256: { type: 'string', description: 'Of the token, in hex; left out: as it was.' },
+    sha256: { type: 'string', description: 'Hex hash of the token; omit to keep the current one.' },
   },
   ['name'],
 );
@@ -59,23 +59,23 @@ interface DesiredStateSchemas {
 export const desiredStateSchemas: DesiredStateSchemas = {
   getSettings: {
     operationId: 'getSettings',
-    summary: 'The replicated settings',
+    summary: 'Returns the replicated settings',
     querystring: timeoutQuery,
     response: { 200: jsonResponse('Settings.', settings), ...otherErrors },
   },
   changeSettings: {
     operationId: 'changeSettings',
-    summary: 'Changes replicated settings while the cluster serves; what is left out stays',
+    summary: 'Changes replicated settings online; omitted settings keep their values',
     querystring: timeoutQuery,
     body: body(settingSchemas(changeableSettings), []),
     response: {
-      200: jsonResponse('The settings now.', settings, outcomeHeader),
+      200: jsonResponse('The updated settings.', settings, outcomeHeader),
       ...otherErrors,
     },
   },
   getAccess: {
     operationId: 'getAccess',
-    summary: 'The access policy, without the hashes of its tokens',
+    summary: 'Returns the access policy, without token hashes',
     querystring: timeoutQuery,
     response: {
       200: jsonResponse(
@@ -87,18 +87,18 @@ export const desiredStateSchemas: DesiredStateSchemas = {
   },
   setAccess: {
     operationId: 'setAccess',
-    summary: 'Replaces the access policy; in force at once on every node that has applied it',
+    summary: 'Replaces the access policy; each node enforces it as soon as it applies the change',
     querystring: timeoutQuery,
     body: body(
       {
         policy: policyOf(token),
-        expected_revision: { ...revision, description: 'The revision that it replaces.' },
+        expected_revision: { ...revision, description: 'The current policy revision.' },
       },
       ['policy', 'expected_revision'],
     ),
     response: {
-      200: jsonResponse('In force.', objectOf({ revision }), outcomeHeader),
-      409: errorResponse('Another revision is in force (ABORTED): read it again.'),
+      200: jsonResponse('The policy is in effect.', objectOf({ revision }), outcomeHeader),
+      409: errorResponse('The policy has changed since `expected_revision` (ABORTED).'),
       ...otherErrors,
     },
   },

@@ -1,11 +1,11 @@
-/** Every error leaves in one form, `{ code, message, details }`, with what became of the call. */
+/** Error responses: a `{ code, message, details }` body and the Cashe-Outcome header. */
 
 import type { Logger } from '@cashe/host';
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { failureOf, invalidArgument, refused, shown } from '../shared/failure.js';
 import { type HttpFailure, publicFailure, rejectedByHttp } from './status.js';
 
-/** When a refused client may try again, unless the refusal says. */
+/** Default for Retry-After, used when the failure does not specify a delay. */
 const retryAfterMs = 1_000;
 
 export function addErrorReplies(
@@ -21,7 +21,7 @@ export function addErrorReplies(
     const allowed = app.supportedMethods.filter((method) => app.findRoute({ url: path, method }));
     if (allowed.length === 0) {
       const hint = notFoundHint?.(path) ?? '';
-      throw rejectedByHttp('UNKNOWN_ROUTE', `nothing is at ${shown(path)}${hint}`);
+      throw rejectedByHttp('UNKNOWN_ROUTE', `no route matches ${shown(path)}${hint}`);
     }
     reply.header('allow', allowed.join(', '));
     const message = `${request.method} is not served at ${shown(path)}`;
@@ -29,13 +29,13 @@ export function addErrorReplies(
   });
 }
 
-/** The form of `/v1` and of whatever belongs to no surface. */
+/** The error body of `/v1` and of every other route except the compatibility routes. */
 export function errorBody(failure: HttpFailure): object {
   const { message, details = {} } = failure;
   return { code: publicFailure(failure).code, message, details };
 }
 
-/** Status, outcome and headers of a failure; the form of the body is the surface's own. */
+/** Sends a failure with its status and headers. `bodyOf` formats the body. */
 export function sendFailure(
   reply: FastifyReply,
   failure: HttpFailure,
@@ -52,7 +52,7 @@ export function sendFailure(
   reply.send(JSON.stringify(bodyOf(failure)));
 }
 
-/** What went wrong, whoever threw it; a bug of ours is logged and told as INTERNAL. */
+/** Converts any thrown error to a failure. An unexpected error is logged and becomes INTERNAL. */
 export function failureOfRequest(
   error: unknown,
   request: FastifyRequest,
@@ -62,11 +62,11 @@ export function failureOfRequest(
   if (failure !== undefined) return failure;
   const { method, routeOptions } = request;
   log.error('a request failed unexpectedly', { method, route: routeOptions.url, error });
-  const message = 'a bug of the server; its log says more';
+  const message = 'internal server error; see the server log for details';
   return { code: 'INTERNAL', outcome: 'unknown', message };
 }
 
-/** Paths that no route can be found for; there is no route whose error handler would be asked. */
+/** Handles URLs that the router cannot parse, which never reach a route's error handler. */
 export function badPath(error: FastifyError, request: FastifyRequest, reply: FastifyReply): void {
   const path = shown(request.raw.url ?? '');
   const message = `the path ${path} is not percent-encoded UTF-8`;
@@ -82,10 +82,10 @@ function failureOfFastify(error: unknown): HttpFailure | undefined {
   const { code, message, statusCode = 500, validation } = error;
   if (validation !== undefined) return validationFailure(error);
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
-    return refused('TOO_LARGE', 'the body is larger than this request may have').failure;
+    return refused('TOO_LARGE', 'the body exceeds the size limit of this route').failure;
   }
   if (code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE') {
-    const allowed = 'this request takes application/json';
+    const allowed = 'Content-Type must be application/json';
     return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', allowed).failure;
   }
   if (statusCode >= 500 || statusCode < 400) return undefined;

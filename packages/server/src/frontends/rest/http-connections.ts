@@ -1,4 +1,6 @@
-/** The connections of an HTTP port: how long they live, and what they get that is no request. */
+/**
+ * Connection handling for an HTTP port: lifetime, pipelining limit, stalls and malformed requests.
+ */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { errorCode } from '../../net/errors.js';
@@ -9,15 +11,15 @@ import { type HttpFailure, publicFailure } from './status.js';
 interface Connection {
   readonly openedMs: number;
   requestCount: number;
-  /** Nothing more is read from it: the next answer is the last. */
+  /** No more requests are read from the connection; the next response is its last. */
   isEnding: boolean;
-  /** Answers that have not left whole, in their order: HTTP/1.1 may be pipelined. */
+  /** Responses not yet fully sent, in request order. With pipelining there can be several. */
   readonly owed: ServerResponse[];
 }
 
 export class HttpConnections {
   readonly #limits: HttpLimits;
-  /** By the socket that requests come on; with TLS not the accepted one. */
+  /** Keyed by the socket that carries requests: with TLS, the TLS socket and not the raw one. */
   readonly #connections = new WeakMap<object, Connection>();
   readonly #accepted = new Set<Socket>();
   #onEnded: (() => void) | undefined;
@@ -41,14 +43,14 @@ export class HttpConnections {
     });
     server.on('timeout', (socket: Socket) => this.#onStall(socket));
     server.on('connect', (_request: IncomingMessage, socket: Socket) => {
-      const message = 'this is no proxy';
-      // Node hands the socket over without a listener; who asked may be gone.
+      const message = 'CONNECT is not supported';
+      // Node passes the socket without an error listener, and the client may already be gone.
       socket.on('error', () => undefined);
       socket.end(rawResponse({ code: 'UNIMPLEMENTED', outcome: 'notCommitted', message }));
     });
   }
 
-  /** False when the connection has too many requests without an answer. */
+  /** Records a request. Returns false if the connection has too many pipelined requests. */
   onRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const connection = this.#of(request.socket);
     connection.requestCount += 1;
@@ -61,7 +63,9 @@ export class HttpConnections {
     return owed.length <= this.#limits.pipelinedMax;
   }
 
-  /** Whether the answer is to say `Connection: close`; never while another one is owed after it. */
+  /**
+   * Whether this response should carry `Connection: close`. Never true if another one follows it.
+   */
   isLastResponse(request: IncomingMessage): boolean {
     const { requestCount, openedMs, isEnding, owed } = this.#of(request.socket);
     if (owed.at(-1)?.req !== request) return false;
@@ -78,7 +82,7 @@ export class HttpConnections {
     this.#isStopping = true;
   }
 
-  /** Resolves once no connection is left; what is there after `ms` is ended by force. */
+  /** Resolves when all connections have closed. Any still open after `ms` are destroyed. */
   async ended(ms: number): Promise<void> {
     if (this.#accepted.size === 0) return;
     await new Promise<void>((resolve) => {
@@ -91,10 +95,10 @@ export class HttpConnections {
     for (const socket of this.#accepted) socket.destroy();
   }
 
-  /** What Node's parser refuses, and requests that take too long to arrive. */
+  /** Handles HTTP parse errors and requests that take too long to arrive. */
   onClientError(error: Error, socket: Socket): void {
     const code = errorCode(error) ?? '';
-    // What is no error of HTTP is one of TLS or of the connection: no answer would arrive.
+    // Any other error comes from TLS or the socket, so a response could not be delivered.
     if (!/^(HPE|ERR_HTTP)_/.test(code) || !socket.writable) {
       socket.destroy();
       return;
@@ -102,7 +106,7 @@ export class HttpConnections {
     const connection = this.#of(socket);
     const [first] = connection.owed;
     if (first?.req.complete === true) {
-      // It is the bytes after a whole request: that one still gets its answer.
+      // The bad bytes follow a complete request, which still gets its response.
       connection.isEnding = true;
       return;
     }
@@ -111,7 +115,7 @@ export class HttpConnections {
     else socket.destroy();
   }
 
-  /** Neither side moved for a long time: it is over, unless it is we who owe an answer. */
+  /** On a socket timeout, closes the connection unless the client is waiting for our response. */
   #onStall(socket: Socket): void {
     const [oldest] = this.#of(socket).owed;
     const isOurs = oldest?.req.complete === true && !oldest.headersSent;
@@ -146,11 +150,11 @@ function clientFailure(code: string, reason: string): HttpFailure {
     const message = 'the chunk extensions are too long';
     return { code: 'TOO_LARGE', outcome: 'notCommitted', message };
   }
-  const message = `this is not a request of HTTP/1.1: ${reason}`;
+  const message = `malformed HTTP/1.1 request: ${reason}`;
   return { code: 'INVALID_ARGUMENT', outcome: 'notCommitted', message };
 }
 
-/** There is no request that fastify could answer: the same form, by hand. */
+/** Formats an error response by hand, for cases in which fastify has no request to reply to. */
 function rawResponse(failure: HttpFailure): string {
   const { status, code, outcome } = publicFailure(failure);
   const body = JSON.stringify(errorBody(failure));

@@ -1,7 +1,7 @@
 /**
- * One HTTP port: fastify over a server of ours, because the sockets come from `net/listener.ts`
- * (several addresses, one port, bounded), certificates change while it runs, and a node that stops
- * decides itself when its connections end. What it serves is registered by who makes it.
+ * One HTTP port, whose owner registers the routes. Fastify runs on a server created here for three
+ * reasons: sockets come from `net/listener.ts` (several addresses, connection limits), certificates
+ * are reloaded at runtime, and the node controls when connections close on shutdown.
  */
 import { createServer, type Server, type ServerOptions, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -43,11 +43,10 @@ interface HttpPortOptions {
   register(app: FastifyInstance): void;
 }
 
-/** TLS 1.2 and newer only. */
 const tlsVersionMin = 'TLSv1.2';
-/** Smaller answers are not counted: as many as there may be requests are no danger. */
+/** Smaller responses skip the output quota: the request limits already bound their total size. */
 const countedBytesMin = 4_096;
-/** How often Node looks for requests that take too long. */
+/** Interval at which Node checks for request timeouts. */
 const timeoutCheckMs = 500;
 
 export class HttpPort {
@@ -60,7 +59,7 @@ export class HttpPort {
   readonly #revocations: RevocationGuard | undefined;
   readonly #guard: HttpsGuard | undefined;
   #sockets: readonly NetServer[] = [];
-  /** Accepted and not closed, also those that said nothing yet. */
+  /** Open connections, including those that have sent nothing yet. */
   #openCount = 0;
 
   private constructor(options: HttpPortOptions) {
@@ -98,8 +97,8 @@ export class HttpPort {
   }
 
   /**
-   * Listens on all addresses, with one port; returns it. Rejects with AddressInUseError or
-   * BindError, and then listens nowhere. Call it once.
+   * Listens on the same port number at every address and returns that port. Call it once. Rejects
+   * with AddressInUseError or BindError, in which case no address stays bound.
    */
   async bind(addresses: readonly HostPort[]): Promise<number> {
     const { limits, log, reporters } = this.#options;
@@ -117,7 +116,7 @@ export class HttpPort {
       else this.#guard.accept(socket);
     });
     this.#sockets = bound.sockets;
-    // The sockets are not the server's own; this starts its watch over requests that take too long.
+    // The server never calls listen() itself; this event starts Node's request timeout checks.
     this.#server.emit('listening');
     return bound.port;
   }
@@ -135,7 +134,7 @@ export class HttpPort {
       if (rejection !== undefined) {
         done(refused('PERMISSION_DENIED', rejection));
       } else if (!mayServe) {
-        const message = 'too many requests of this connection have no answer yet';
+        const message = 'too many pipelined requests on this connection';
         done(refused('RESOURCE_EXHAUSTED', message));
       } else if (request.raw.httpVersion === '1.1' && request.headers.host === undefined) {
         done(invalidArgument('the Host header is missing'));
@@ -157,7 +156,10 @@ export class HttpPort {
     });
   }
 
-  /** Counts the answer until it has left; what is small, errors above all, always may. */
+  /**
+   * Charges a response to the client's output quota until it is sent; returns false if the quota is
+   * exceeded. Small responses, including errors, always pass.
+   */
   #mayHold(payload: unknown, response: ServerResponse): boolean {
     const bytes = Buffer.isBuffer(payload) || typeof payload === 'string' ? payload.length : 0;
     if (bytes < countedBytesMin || response.closed) return true;
@@ -169,7 +171,7 @@ export class HttpPort {
     return true;
   }
 
-  /** No new connections; requests that come on those there are get 503, the others go on. */
+  /** Stops accepting connections. New requests get 503; in-flight requests continue. */
   stopAccepting(): void {
     for (const socket of this.#sockets) socket.close();
     this.#guard?.close();
@@ -177,13 +179,13 @@ export class HttpPort {
     this.#server.closeIdleConnections();
   }
 
-  /** Ends all connections: once their answers have left, at the latest after `flushMs`. */
+  /** Closes all connections once their responses are sent, or after `flushMs` at the latest. */
   async close(): Promise<void> {
     this.stopAccepting();
     this.#unsubscribe();
     this.#revocations?.close();
     await this.#connections.ended(this.#options.limits.flushMs);
-    // Stops the watch; it never listened itself, so this does not end with an error for anybody.
+    // Stops the timeout checks. The server never listened, so its "not running" error is ignored.
     this.#server.close(() => undefined);
     await this.#app.close();
   }
@@ -200,7 +202,7 @@ function createHttpServer(options: HttpPortOptions): {
     requestTimeout: limits.requestTimeoutMs,
     keepAliveTimeout: limits.keepAliveMs,
     connectionsCheckingInterval: timeoutCheckMs,
-    // Refused by us, in the form of all other errors.
+    // The onRequest hook checks Host instead, so that the error has the usual JSON body.
     requireHostHeader: false,
   };
   if (tls === undefined) return { server: bounded(createServer(shared), limits), unsubscribe };
@@ -220,13 +222,13 @@ function createHttpServer(options: HttpPortOptions): {
 }
 
 function unsubscribe(): void {
-  // Plain HTTP has nothing that changes.
+  // Plain HTTP has no certificate subscription to cancel.
 }
 
 function bounded<T extends Server>(server: T, limits: HttpLimits): T {
   server.maxHeadersCount = limits.headersMax;
   server.setTimeout(limits.stallMs);
-  // RFC 9110, section 10.1.1: an expectation that is not known may be ignored.
+  // An unknown Expect header may be ignored (RFC 9110, section 10.1.1).
   server.on('checkExpectation', (request, response) => server.emit('request', request, response));
   return server;
 }
@@ -247,19 +249,19 @@ function createApp(server: Server, connections: HttpConnections): FastifyInstanc
       },
     },
     routerOptions: {
-      // A path is bounded by the head; keys by their own limit.
+      // The header size limit already bounds the path, and keys have their own limit.
       maxParamLength: Number.MAX_SAFE_INTEGER,
       querystringParser: parseQuery,
     },
   });
-  // Answers are plain objects of ours: nothing is to be dropped or converted on the way.
+  // Use plain JSON.stringify: a schema-driven serializer could drop or coerce fields.
   app.setSerializerCompiler(() => (value) => JSON.stringify(value));
   return app;
 }
 
-/** Names of query parameters that are numbers or switches; all others are text. */
+/** Query parameters parsed as integers. Any parameter not listed in these sets is a string. */
 const integers: ReadonlySet<string> = new Set(['ttl', 'timeout', 'limit']);
-/** Those that stay text where a number would not be exact. */
+/** Counter arguments, which stay strings when a number would lose precision. */
 const counts: ReadonlySet<string> = new Set(['by', 'initial', 'min', 'max']);
 const switches: ReadonlySet<string> = new Set([
   'keep_ttl',
@@ -275,9 +277,9 @@ const switches: ReadonlySet<string> = new Set([
 const integerPattern = /^(0|-?[1-9][0-9]{0,15})$/;
 
 /**
- * The query as values for the schemas, which refuse what has the wrong type: an integer is written
- * in digits, a switch is on when it is there (`?keep_ttl`) or `=true`. A name that comes
- * twice is a list, which no schema takes.
+ * Parses the query string into typed values, leaving invalid ones for the schemas to reject. An
+ * integer must be plain digits. A flag is true as `?keep_ttl` or `?keep_ttl=true`. A repeated
+ * parameter becomes an array, which no schema accepts.
  */
 function parseQuery(text: string): Record<string, unknown> {
   if (text === '') return {};

@@ -1,4 +1,4 @@
-/** `/v1/keys/{key}`: one key, its value as raw bytes. */
+/** `/v1/keys/{key}`: reads and writes one key, with the value as the raw body. */
 import { opFor, type Previous, type ReadResult, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { ServedCall } from '../shared/dispatcher.js';
@@ -62,10 +62,10 @@ export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void 
   addTtlRoutes(scope, served);
 }
 
-/** HEAD is left out of the document unless it is asked for. */
+/** @fastify/swagger omits HEAD routes from the OpenAPI document unless this is set. */
 const documented = { config: { swagger: { exposeHeadRoute: true } } };
 
-/** HEAD too: Node leaves out the body. */
+/** Also serves HEAD, for which Node omits the body. */
 async function getKey(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -126,7 +126,7 @@ async function deleteKey(
     headers,
     async ({ ifAbsent, ifRevision }) => {
       if (ifAbsent !== true) return remove(ifRevision);
-      // Deleting a key only if it is absent changes nothing either way: it is enough to look.
+      // "Delete if absent" never changes anything, so only check whether the key exists.
       const current = await remove(impossibleRevision);
       return { ...current, isApplied: current.revision === 0 };
     },
@@ -151,7 +151,7 @@ async function incrementKey(
   return { count: countJson(step, count), applied: isApplied, revision, ttl_ms: leftMs };
 }
 
-/** `Cashe-Tags: a, b`, percent-encoded, since a header has no other letters. */
+/** Parses `Cashe-Tags: a, b`. Tags are percent-encoded because headers are limited to ASCII. */
 function keyTagsOf({ headers }: FastifyRequest): readonly string[] | undefined {
   const header = headers['cashe-tags'];
   if (header === undefined) return undefined;
@@ -160,31 +160,28 @@ function keyTagsOf({ headers }: FastifyRequest): readonly string[] | undefined {
       .split(',')
       .map((tag) => decodeURIComponent(tag.trim()));
   } catch {
-    throw invalidArgument('Cashe-Tags is a list with commas, of which each is percent-encoded');
+    throw invalidArgument('Cashe-Tags must be a comma-separated list of percent-encoded tags');
   }
 }
 
 const noBytes = new Uint8Array(0);
 
-/** Conditions on a read are ours to decide: the value that is answered is the one they are for. */
+/** Sends a value, after checking the request's preconditions against that value's revision. */
 function answerHit(request: FastifyRequest, reply: FastifyReply, result: ReadResult): unknown {
   const etag = etagOf(result.revision);
   reply.header('etag', etag).header('cashe-version', result.version);
-  // A cache in between may keep it, but has to ask whether it is still the value.
+  // An HTTP cache may store the response but must revalidate it before reuse.
   reply.header('cache-control', 'no-cache').header('x-content-type-options', 'nosniff');
   if (result.ttlMs !== undefined) reply.header('cashe-ttl-ms', result.ttlMs);
   const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = request.headers;
   if (!passesIfMatch(ifMatch, result.revision)) {
-    throw rejectedByHttp(
-      'PRECONDITION_FAILED',
-      `the value is ${etag}, which If-Match does not name`,
-    );
+    throw rejectedByHttp('PRECONDITION_FAILED', `If-Match does not match the current ETag ${etag}`);
   }
   if (!passesIfNoneMatch(ifNoneMatch, result.revision)) {
     return reply.code(304).send();
   }
   reply.type('application/octet-stream');
-  // A copy: the value is a view of memory that may be used again before it has left.
+  // Copy the value: it is a view of memory that may be reused before the response is sent.
   return reply.send(Buffer.from(result.value));
 }
 
@@ -194,21 +191,21 @@ function conditionFailed(
   previous: Previous | undefined,
 ): Error {
   if (revision > 0) reply.header('etag', etagOf(revision));
-  const there = revision > 0 ? `the value there is ${etagOf(revision)}` : 'there is no such key';
+  const there = revision > 0 ? `the current ETag is ${etagOf(revision)}` : 'there is no such key';
   const message = `nothing was written: ${there}`;
   return rejectedByHttp('PRECONDITION_FAILED', message, previousJson(previous));
 }
 
 const hitHeaders = {
   ETag: { type: 'string', description: 'The revision in quotes.' },
-  'Cashe-Version': { type: 'integer', description: 'The counter of the key, 1 when created.' },
-  'Cashe-Ttl-Ms': { type: 'integer', description: 'Time left; absent: it does not expire.' },
-  'Cashe-Age-Ms': { type: 'integer', description: 'Of stale reads: how old the state may be.' },
+  'Cashe-Version': { type: 'integer', description: 'The version of the key; 1 on creation.' },
+  'Cashe-Ttl-Ms': { type: 'integer', description: 'Remaining TTL; absent if there is none.' },
+  'Cashe-Age-Ms': { type: 'integer', description: 'For stale reads: the maximum staleness.' },
 };
 
 const getSchema = {
   operationId: 'get',
-  summary: 'The value of a key',
+  summary: 'Returns the value of a key',
   params: keyParams,
   querystring: readQuery,
   response: {
@@ -217,21 +214,21 @@ const getSchema = {
       headers: hitHeaders,
       content: { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } },
     },
-    304: { description: 'It is the one that If-None-Match names.', headers: hitHeaders },
+    304: { description: 'The ETag matches If-None-Match.', headers: hitHeaders },
     404: errorResponse('The key does not exist (NOT_FOUND).'),
-    412: errorResponse('It is not the one that If-Match names (PRECONDITION_FAILED).'),
+    412: errorResponse('The ETag does not match If-Match (PRECONDITION_FAILED).'),
     ...otherErrors,
   },
 };
 
 const headSchema = {
   ...getSchema,
-  summary: 'The headers of GET; it reads the value, and counts as a use of the key',
+  summary: 'Returns the headers of GET; counts as a read of the key for eviction',
   response: {
-    200: { description: 'It exists.', headers: hitHeaders },
+    200: { description: 'The key exists.', headers: hitHeaders },
     304: getSchema.response[304],
-    404: { description: 'It does not exist.', headers: outcomeHeader },
-    412: { description: 'It is not the one that If-Match names.', headers: outcomeHeader },
+    404: { description: 'The key does not exist.', headers: outcomeHeader },
+    412: { description: 'The ETag does not match If-Match.', headers: outcomeHeader },
   },
 };
 
@@ -240,11 +237,11 @@ const putQuery = query({
   ttl,
   keep_ttl: {
     type: 'boolean',
-    description: 'Keep the expiry that the key has; not together with `ttl`.',
+    description: 'Keep the current expiry. Cannot be combined with `ttl`.',
   },
   no_ttl: {
     type: 'boolean',
-    description: 'The key does not expire; not together with `ttl` or `keep_ttl`.',
+    description: 'The key does not expire. Cannot be combined with `ttl` or `keep_ttl`.',
   },
   return_previous: returnPrevious,
 });
@@ -253,9 +250,9 @@ const putSchema = {
   operationId: 'set',
   summary: 'Writes a key',
   description:
-    'The body is the value, of any Content-Type; the type is not kept. `If-None-Match: *` writes ' +
-    'only a key that does not exist, `If-Match: *` only one that does, and `If-Match: "42"` only ' +
-    'over the value that this revision wrote. `Cashe-Tags: a, b` gives it tags.',
+    'The body is the value. Any Content-Type is accepted, but it is not stored. ' +
+    '`If-None-Match: *` writes only if the key does not exist, `If-Match: *` only if it does, ' +
+    'and `If-Match: "42"` only if its revision is 42. `Cashe-Tags: a, b` sets invalidation tags.',
   params: keyParams,
   querystring: putQuery,
   response: {
@@ -263,7 +260,7 @@ const putSchema = {
       ...outcomeHeader,
       ETag: hitHeaders.ETag,
     }),
-    412: errorResponse('The condition does not hold; ETag names the value there.'),
+    412: errorResponse('The precondition failed; ETag has the current revision.'),
     413: errorResponse('The key or the value is larger than its limit (TOO_LARGE).'),
     ...otherErrors,
   },
@@ -271,51 +268,51 @@ const putSchema = {
 
 const deleteSchema = {
   operationId: 'delete',
-  summary: 'Removes a key; removing one that does not exist changes nothing',
-  description: '`If-Match: "42"` removes only the value that this revision wrote.',
+  summary: 'Removes a key; succeeds even if the key does not exist',
+  description: '`If-Match: "42"` removes the key only if its revision is 42.',
   params: keyParams,
   querystring: query({ timeout, return_previous: returnPrevious }),
   response: {
     200: jsonResponse(
-      'Removed, or was not there.',
+      'The key was removed or did not exist.',
       objectOf({ found: { type: 'boolean' }, revision, previous: previousSchema }, [
         'found',
         'revision',
       ]),
       outcomeHeader,
     ),
-    412: errorResponse('The condition does not hold; ETag names the value there.'),
+    412: errorResponse('The precondition failed; ETag has the current revision.'),
     ...otherErrors,
   },
 };
 
 const incrementSchema = {
   operationId: 'increment',
-  summary: 'Adds to the integer that is the value of a key, as decimal text',
+  summary: 'Increments a counter, which is stored as decimal text',
   description:
-    'A sum out of bounds changes nothing, and is no error: `applied` is false, and `count` what ' +
-    'it was. With `max` and `ttl` it is a rate limiter in one call. With a number beyond 2^53 ' +
-    '- 1 it counts in 64 bits, and `count` is text.',
+    'A result outside `min` and `max` is not an error: `applied` is false and `count` is ' +
+    'unchanged. With `max` and `ttl`, this is a single-call rate limiter. If any argument is ' +
+    'beyond 2^53 - 1, the counter uses 64 bits and `count` is a string.',
   params: keyParams,
   querystring: query({
     timeout,
-    by: countSchema('What is added; default 1.'),
-    initial: countSchema('The count of a key that does not exist; default 0.'),
-    min: countSchema('A sum below it changes nothing.'),
-    max: countSchema('A sum above it changes nothing.'),
-    ttl: { ...ttl, description: 'Time to live of a key that is made, ms.' },
-    no_ttl: { type: 'boolean', description: 'A key that is made does not expire.' },
-    renew_ttl: { type: 'boolean', description: 'The same for a key that exists.' },
+    by: countSchema('The amount to add; default 1.'),
+    initial: countSchema('The starting value if the key does not exist; default 0.'),
+    min: countSchema('The increment is skipped if the result would be below this.'),
+    max: countSchema('The increment is skipped if the result would be above this.'),
+    ttl: { ...ttl, description: 'TTL in ms, if the increment creates the key.' },
+    no_ttl: { type: 'boolean', description: 'If the increment creates the key, it has no TTL.' },
+    renew_ttl: { type: 'boolean', description: 'Apply `ttl` or `no_ttl` to an existing key too.' },
   }),
   response: {
     200: jsonResponse(
-      'Counted, or out of bounds.',
+      'The counter; `applied` is false if the result was out of bounds.',
       objectOf(
         {
-          count: countSchema('Text when a number of the request had to be.'),
+          count: countSchema('A string if any argument is beyond 2^53 - 1.'),
           applied: { type: 'boolean' },
           revision,
-          ttl_ms: { type: 'integer', description: 'Absent: it does not expire.' },
+          ttl_ms: { type: 'integer', description: 'Remaining TTL; absent if there is none.' },
         },
         ['count', 'applied', 'revision'],
       ),

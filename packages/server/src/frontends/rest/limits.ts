@@ -1,32 +1,32 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Bounds and times of an HTTP port (R35); ms unless named. */
+/** Limits and timeouts of an HTTP port. */
 export interface HttpLimits {
-  /** Connections per port; more are refused. */
+  /** Maximum connections per port; more are rejected. */
   readonly connectionsMax: number;
-  /** Requests one connection may make; its last answer says `Connection: close`. */
+  /** Maximum requests per connection; the last response carries `Connection: close`. */
   readonly requestsPerConnectionMax: number;
-  /** So that a connection does not outlive the certificate it was opened with by much. */
+  /** Maximum connection age, so that a connection cannot long outlive its TLS certificate. */
   readonly connectionAgeMsMax: number;
-  /** From the first byte of a connection or the end of a request to a whole head. */
+  /** Timeout for receiving request headers, from the first byte or the end of the last request. */
   readonly headTimeoutMs: number;
-  /** From the first byte of a request to its last; then 408. */
+  /** Timeout for receiving a whole request; exceeding it returns 408. */
   readonly requestTimeoutMs: number;
-  /** A connection without a request is closed after this. */
+  /** Idle timeout between requests. */
   readonly keepAliveMs: number;
-  /** A connection that neither sends nor takes anything is closed after this. */
+  /** A connection that neither sends nor reads any data for this long is closed. */
   readonly stallMs: number;
-  /** Request line and header fields together; more is 431. */
+  /** Maximum size of the request line plus headers; exceeding it returns 431. */
   readonly headBytesMax: number;
   readonly headersMax: number;
-  /** Requests of one connection without an answer: HTTP/1.1 may be pipelined. */
+  /** Maximum pipelined requests awaiting a response on one connection. */
   readonly pipelinedMax: number;
-  /** Bodies that are being received, over all connections; more is RESOURCE_EXHAUSTED. */
+  /** Quota for partly received bodies across all connections (RESOURCE_EXHAUSTED beyond it). */
   readonly uploadBytesMax: number;
-  /** Answers that clients have not taken, over all connections; more is RESOURCE_EXHAUSTED. */
+  /** Quota for unsent responses across all connections (RESOURCE_EXHAUSTED beyond it). */
   readonly outputBytesMax: number;
-  /** How long the answers of a port that stops may take to leave. */
+  /** On shutdown, how long to wait for pending responses to be sent. */
   readonly flushMs: number;
 }
 
@@ -46,13 +46,13 @@ export const defaultHttpLimits: HttpLimits = {
   flushMs: 500,
 };
 
-/** What one REST request may bring and take. */
+/** Size limits of REST requests and responses. */
 export interface RestLimits {
-  /** Body of a batch and of every other JSON request: parsing is one step of the loop (R34). */
+  /** Maximum JSON body size. Parsing is synchronous, so this bounds the event-loop stall. */
   readonly jsonBytesMax: number;
-  /** Values of one batch answer; what does not fit is refused op by op. */
+  /** Maximum value bytes in one batch response; ops that do not fit fail individually. */
   readonly answerBytesMax: number;
-  /** Streams of events; more are refused. */
+  /** Maximum open watch streams; more are rejected. */
   readonly watchesMax: number;
 }
 

@@ -1,12 +1,12 @@
-/** The OpenAPI 3.1 document: made from the routes' own schemas, so that it cannot differ. */
+/** Generates the OpenAPI 3.1 document from the routes' schemas, so the two cannot diverge. */
 import { fastifySwagger } from '@fastify/swagger';
 import type { FastifyInstance } from 'fastify';
 
-/** Before the scopes with the routes are registered; the document has all of them. */
+/** Call this before registering the routes, so that the document includes all of them. */
 export function addOpenApi(scope: FastifyInstance): void {
   scope.register(fastifySwagger, {
     transformObject: (found) => {
-      // Of the two kinds of document, the one that is asked for below.
+      // Always OpenAPI, as configured below; the Swagger 2 branch only satisfies the type.
       if ('openapiObject' in found) return shareTitled(found.openapiObject);
       return found.swaggerObject;
     },
@@ -16,27 +16,27 @@ export function addOpenApi(scope: FastifyInstance): void {
         title: 'Cashe REST API',
         version: '1',
         description:
-          'A strongly consistent cache over HTTP/1.1. Any node serves; every write is replicated ' +
-          'and on stable storage of a majority before it is answered.',
+          'A strongly consistent cache over HTTP/1.1. Any node accepts any request. A write is ' +
+          'acknowledged only after a majority of replicas has it on stable storage.',
         license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
       },
       components: {
         securitySchemes: {
-          token: { type: 'http', scheme: 'bearer', description: 'A token of the access policy.' },
+          token: { type: 'http', scheme: 'bearer', description: 'An access policy token.' },
         },
       },
-      // Nothing: anonymous, or known by the certificate of the connection.
+      // `{}` makes the token optional: a caller may be anonymous or use a client certificate.
       security: [{}, { token: [] }],
     },
   });
 }
 
 export function addOpenApiRoute(scope: FastifyInstance): void {
-  // Everybody may see it, but like all of /v1 not before it is known who asks.
+  // Needs no permission, but is authenticated like the rest of /v1.
   scope.get('/openapi.json', { schema: { hide: true } }, () => scope.swagger());
 }
 
-/** A schema with a title stands once, under that name, and is referred to where it is used. */
+/** Moves each titled schema to `components.schemas` and replaces its uses with a `$ref`. */
 function shareTitled<T extends object>(document: T): T {
   const schemas: Record<string, unknown> = {};
   const shared = (value: unknown): unknown => {

@@ -4,13 +4,13 @@ import type { BodyBudget } from './body.js';
 import type { RestLimits } from './limits.js';
 import type { ServedRoutes } from './served-routes.js';
 
-/** What the node gives to REST; see `node/wiring/rest.ts`. */
+/** What the REST frontend needs from the node; see `node/wiring/rest.ts`. */
 export interface RestNode {
   readonly dispatcher: Dispatcher;
   readonly log: Logger;
-  /** Version of the software. */
+  /** Software version. */
   readonly version: string;
-  /** Adds a node that waits to be added and listens for peers at this address. */
+  /** Adds the node that was started with `--wait-for-join` at this Raft address. */
   addByAddress(call: AddByAddress, requester: Requester): Promise<AdminResponse>;
 }
 
@@ -19,7 +19,7 @@ interface AddByAddress {
   readonly raftAddress: string;
 }
 
-/** What routes are made of. */
+/** The dependencies passed to every route module. */
 export interface RouteParts {
   readonly node: RestNode;
   readonly served: ServedRoutes;

@@ -1,10 +1,10 @@
-/** What the routes of single keys have in common: what writes found, tags, headers. */
+/** Helpers shared by the single-key routes: previous values, ETags and unsupported headers. */
 import type { Previous } from '@cashe/codec';
 import type { FastifyRequest } from 'fastify';
 import { objectOf, type Schema } from './schemas.js';
 import { rejectedByHttp } from './status.js';
 
-/** Nothing where there was no such key, or nobody asked. */
+/** Returns `{}` if the key did not exist or the previous value was not requested. */
 export function previousJson(previous: Previous | undefined): {
   readonly previous?: { readonly value: string; readonly revision: number };
 } {
@@ -16,25 +16,25 @@ export function previousJson(previous: Previous | undefined): {
 
 export const returnPrevious: Schema = {
   type: 'boolean',
-  description: 'Answer with the value that was there; that takes the right to read the key, too.',
+  description: 'Return the previous value. Also requires read permission on the key.',
 };
 
 export const previousSchema: Schema = {
   ...objectOf({
     value: { type: 'string', description: 'Base64.' },
-    revision: { type: 'integer', description: 'Of the write that wrote it.' },
+    revision: { type: 'integer', description: 'The revision that wrote the value.' },
   }),
-  description: 'With `return_previous`: what was there; absent: there was no such key.',
+  description: 'With `return_previous`: the previous value; absent if the key did not exist.',
 };
 
-/** An entity tag (RFC 9110, section 8.8.3): the revision of the op that wrote the value. */
+/** The entity tag (RFC 9110, section 8.8.3) of a value: the revision that wrote it. */
 export function etagOf(revision: number): string {
   return `"${revision}"`;
 }
 
-/** Ignoring one would do what the caller wanted to prevent. */
+/** Rejects unsupported headers, because ignoring them would make an unintended write. */
 export function rejectHeaders(headers: FastifyRequest['headers'], names: readonly string[]): void {
   const given = names.find((name) => headers[name] !== undefined);
   if (given === undefined) return;
-  throw rejectedByHttp('UNIMPLEMENTED', `writes do not take ${given}`, { header: given });
+  throw rejectedByHttp('UNIMPLEMENTED', `writes do not support ${given}`, { header: given });
 }

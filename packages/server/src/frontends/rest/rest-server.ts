@@ -1,4 +1,4 @@
-/** The REST surface of a node: what its port serves, and how it begins and ends. */
+/** The REST frontend: creates the HTTP port and registers its routes. */
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import { connectionOrigins } from '../../net/connection-origins.js';
@@ -24,13 +24,13 @@ interface RestServerOptions {
   readonly limits: RestLimits;
   readonly tls: HttpTls | undefined;
   readonly browsers?: BrowserPolicy;
-  /** The routes of the systems that Cashe replaces, too. */
+  /** Also serve the raft-cache, minicacher and minicache compatibility routes. */
   readonly compat: boolean;
-  /** Routes of others on this port, such as health and metrics. */
+  /** Registers additional routes on this port, such as health and metrics. */
   readonly register?: ((app: FastifyInstance) => void) | undefined;
 }
 
-/** Bind it, then `stopAccepting` and `close` it. */
+/** The caller must `bind` the port, and later call `stopAccepting` and `close`. */
 export function createRestServer(options: RestServerOptions): Promise<HttpPort> {
   const { node, httpLimits, tls, register } = options;
   return HttpPort.create({
@@ -58,7 +58,7 @@ function addRest(app: FastifyInstance, options: RestServerOptions): void {
     addOpenApi(app);
     served.authenticate(app);
     rejectUnsupportedPreconditions(app);
-    // Each in a scope of its own: they take different bodies.
+    // Each module gets its own fastify scope, because they use different body parsers.
     app.register(scope((keys) => addKeyRoutes(keys, parts)));
     app.register(scope((keys) => addScanRoute(keys, parts)));
     app.register(scope((watches) => addWatchRoute(watches, parts)));

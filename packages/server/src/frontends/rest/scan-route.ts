@@ -1,4 +1,4 @@
-/** Many keys at once, page by page: to see them, to count them, to remove them. */
+/** Paginated routes over key ranges: scan, count and clear. */
 import {
   decodeClearPage,
   decodeCountPage,
@@ -72,35 +72,35 @@ const text = { type: 'string' };
 
 const keySchema = objectOf(
   {
-    key: { ...text, description: 'Of a folder what its keys begin with, up to the delimiter.' },
-    is_folder: { type: 'boolean', description: 'True of a folder, which has nothing else.' },
-    value: { ...text, description: 'Base64, unless only keys were asked for.' },
-    revision: { type: 'integer', description: 'Of the write that wrote the value.' },
-    version: { type: 'integer', description: 'The counter of the key, 1 when created.' },
-    ttl_ms: { type: 'integer', description: 'Time left; absent: it does not expire.' },
+    key: { ...text, description: 'The key; for a folder, the common prefix of its keys.' },
+    is_folder: { type: 'boolean', description: 'True for a folder, which has only `key`.' },
+    value: { ...text, description: 'The value in base64; absent with `keys_only`.' },
+    revision: { type: 'integer', description: 'The revision that wrote the value.' },
+    version: { type: 'integer', description: 'The version of the key; 1 on creation.' },
+    ttl_ms: { type: 'integer', description: 'Remaining TTL; absent if there is none.' },
   },
   ['key'],
 );
 
 const clearSchema = {
   operationId: 'clear',
-  summary: 'Removes all keys that begin alike, or every key, portion by portion',
+  summary: 'Removes all keys with a prefix, or every key, one batch per request',
   description:
-    'While there is a `next`, others follow. Keys that are written after the first portion began ' +
-    'stay. It takes the rights to read and to write all of the keys.',
+    'Repeat the request while the response has `next`. Keys written after the first batch ' +
+    'began are kept. Requires read and write permission on all of the keys.',
   querystring: query({
     timeout,
-    prefix: { ...text, description: 'Only keys that begin with it.' },
-    all: { type: 'boolean', description: 'Every key there is; not together with `prefix`.' },
-    next: { ...text, description: 'The `next` of the portion before.' },
+    prefix: { ...text, description: 'Only keys with this prefix.' },
+    all: { type: 'boolean', description: 'Remove every key. Cannot be combined with `prefix`.' },
+    next: { ...text, description: 'The `next` from the previous response.' },
   }),
   response: {
     200: jsonResponse(
-      'One portion.',
+      'One batch was removed.',
       objectOf(
         {
           removed: { type: 'integer' },
-          next: { ...text, description: 'Stated for the next portion; absent: the last one.' },
+          next: { ...text, description: 'Pass this to the next request; absent when finished.' },
         },
         ['removed'],
       ),
@@ -112,18 +112,18 @@ const clearSchema = {
 
 const countSchema = {
   operationId: 'count',
-  summary: 'How many keys there are, page by page',
-  description: 'The count is the sum of all pages: while there is a `cursor`, others follow.',
+  summary: 'Counts keys, one page per request',
+  description: 'Repeat the request while the response has a `cursor`, and add up the counts.',
   querystring: query({
     timeout,
-    prefix: { ...text, description: 'Only keys that begin with it.' },
-    start: { ...text, description: 'From this key on: the `cursor` of the page before.' },
+    prefix: { ...text, description: 'Only keys with this prefix.' },
+    start: { ...text, description: 'The first key (inclusive), or the previous `cursor`.' },
     end: { ...text, description: 'Only keys before this one.' },
     limit: {
       type: 'integer',
       minimum: 1,
       maximum: 8192,
-      description: 'Keys to examine for this page, at most.',
+      description: 'The maximum number of keys to examine for this page.',
     },
   }),
   response: {
@@ -132,7 +132,10 @@ const countSchema = {
       objectOf(
         {
           count: { type: 'integer' },
-          cursor: { ...text, description: 'The `start` of the next page; absent: the last one.' },
+          cursor: {
+            ...text,
+            description: 'The `start` of the next page; absent on the last page.',
+          },
         },
         ['count'],
       ),
@@ -143,25 +146,25 @@ const countSchema = {
 
 const scanSchema = {
   operationId: 'scan',
-  summary: 'Keys in the order of their bytes, page by page',
+  summary: 'Lists keys in byte order, one page per request',
   description:
-    'A page may have no keys although others follow: only `cursor` tells. A key that is there ' +
-    'from the first page to the last is in exactly one of them.',
+    'A page can be empty before the end: the scan is complete only when `cursor` is absent. ' +
+    'A key that exists throughout the scan appears in exactly one page.',
   querystring: query({
     timeout,
-    prefix: { ...text, description: 'Only keys that begin with it.' },
-    start: { ...text, description: 'From this key on: the `cursor` of the page before.' },
+    prefix: { ...text, description: 'Only keys with this prefix.' },
+    start: { ...text, description: 'The first key (inclusive), or the previous `cursor`.' },
     end: { ...text, description: 'Only keys before this one.' },
     delimiter: {
       ...text,
-      description: 'Keys with this behind the prefix are shown as one folder, up to and with it.',
+      description: 'Groups keys into folders that end at the first delimiter after the prefix.',
     },
-    keys_only: { type: 'boolean', description: 'Without values.' },
+    keys_only: { type: 'boolean', description: 'Omit the values.' },
     limit: {
       type: 'integer',
       minimum: 1,
       maximum: 1024,
-      description: 'Keys to examine for this page, at most.',
+      description: 'The maximum number of keys to examine for this page.',
     },
   }),
   response: {
@@ -170,7 +173,10 @@ const scanSchema = {
       objectOf(
         {
           keys: { type: 'array', items: keySchema },
-          cursor: { ...text, description: 'The `start` of the next page; absent: the last one.' },
+          cursor: {
+            ...text,
+            description: 'The `start` of the next page; absent on the last page.',
+          },
         },
         ['keys'],
       ),

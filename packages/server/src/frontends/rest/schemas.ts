@@ -1,9 +1,11 @@
-/** Parts of the routes' schemas: what is validated is what the OpenAPI document says. */
+/**
+ * Shared schema fragments. The same schemas validate requests and generate the OpenAPI document.
+ */
 import { KEY_BYTES_MAX } from '@cashe/codec';
 import { nodeIdAllowed, nodeIdPattern } from '../../wire/ids.js';
 import { publicCodes } from './status.js';
 
-/** A JSON schema, or a part of one. */
+/** A JSON schema or a fragment of one. */
 export type Schema = Readonly<Record<string, unknown>>;
 
 export const timeout: Schema = {
@@ -11,29 +13,29 @@ export const timeout: Schema = {
   minimum: 1,
   maximum: Number.MAX_SAFE_INTEGER,
   description:
-    'Time for the answer, ms, counted from the head of the request; longer ones are cut. ' +
-    'The header `Cashe-Timeout-Ms` says the same.',
+    'Timeout in ms, measured from receipt of the request headers and capped by the server. ' +
+    'The `Cashe-Timeout-Ms` header is equivalent.',
 };
 
 export const ttl: Schema = {
   type: 'integer',
   minimum: 1,
   maximum: Number.MAX_SAFE_INTEGER,
-  description: 'Time to live, ms. Without it the setting `cache.default_ttl_ms` counts.',
+  description: 'Time to live in ms. Default: the `cache.default_ttl_ms` setting.',
 };
 
 const consistency: Schema = {
   type: 'string',
   enum: ['linearizable', 'stale'],
   description:
-    'Default linearizable: sees every write answered before. `stale` is answered by the node ' +
-    'that is asked, from what it has applied.',
+    '`linearizable` (default) sees every previously acknowledged write. `stale` is served ' +
+    'from the local state of the node that receives the request.',
 };
 
 export const timeoutQuery: Schema = query({ timeout });
 export const removalQuery: Schema = query({
   timeout,
-  replace: { type: 'boolean', description: 'Let one new data directory join under the id.' },
+  replace: { type: 'boolean', description: 'Let one replacement node join under the same id.' },
 });
 export const readQuery: Schema = query({ timeout, consistency });
 
@@ -63,14 +65,14 @@ export const nodeId: Schema = {
 export const revision: Schema = {
   type: 'integer',
   minimum: 0,
-  description: 'Where the write stands among all writes of its group.',
+  description: 'The position of the write in the order of all writes to its shard.',
 };
 
 export const outcomeHeader: Schema = {
   'Cashe-Outcome': {
     type: 'string',
     enum: ['committed', 'not_committed', 'unknown'],
-    description: 'What became of a write: `not_committed` is safe to repeat; absent means unknown.',
+    description: 'The outcome of a write. `not_committed` is safe to retry; absent means unknown.',
   },
 };
 
@@ -80,7 +82,7 @@ const errorBody: Schema = {
   required: ['code', 'message', 'details'],
   properties: {
     code: { type: 'string', enum: Object.keys(publicCodes) },
-    message: { type: 'string', description: 'For people: what was wrong and what is allowed.' },
+    message: { type: 'string', description: 'A human-readable description of the error.' },
     details: { type: 'object', additionalProperties: true },
   },
 };
@@ -100,7 +102,7 @@ export function jsonResponse(description: string, schema: Schema, headers: Schem
   return { description, headers, content };
 }
 
-/** The schema under a name of its own. */
+/** Gives a schema a title, which makes it a named component in the OpenAPI document. */
 export function named(title: string, schema: Schema): Schema {
   return { title, ...schema };
 }
@@ -112,7 +114,7 @@ export function objectOf(
   return { type: 'object', required, properties };
 }
 
-/** An object that a request sends: nothing else may be in it. */
+/** The schema of a request object, which rejects unknown properties. */
 export function body(properties: Schema, required: readonly string[]): Schema {
   return { type: 'object', additionalProperties: false, required, properties };
 }

@@ -1,4 +1,4 @@
-/** REST calls: a request of fastify is handed to the front, once it is known who sends it. */
+/** Authenticates REST requests and passes them to the dispatcher. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import type { Authenticated } from '../shared/authenticate.js';
@@ -9,7 +9,7 @@ type Work = (request: FastifyRequest, reply: FastifyReply, call: ServedCall) => 
 
 type Handler = (request: FastifyRequest, reply: FastifyReply) => Promise<unknown>;
 
-/** As `authenticate` leaves it. */
+/** A request as decorated by `authenticate`. */
 interface ServedRequest extends FastifyRequest {
   caller?: Caller;
 }
@@ -28,9 +28,9 @@ export class ServedRoutes {
     this.#originOf = originOf;
   }
 
-  /** Authenticates every request of the scope, before its body is read. */
+  /** Authenticates every request in the scope before its body is read. */
   authenticate(scope: FastifyInstance): void {
-    // On the request itself: a map of requests costs the garbage collector far more.
+    // Store the caller on the request: a map keyed by request costs far more GC time.
     scope.decorateRequest('caller');
     scope.addHook('onRequest', (request: ServedRequest, _reply, done) => {
       const { headers, raw } = request;
@@ -46,12 +46,12 @@ export class ServedRoutes {
     });
   }
 
-  /** Who sends the request; its scope is authenticated. */
+  /** Returns the request's caller. `authenticate` must have been called on the route's scope. */
   callerOf(request: ServedRequest): Authenticated {
     return callerOf(request).authenticated;
   }
 
-  /** The route handler that does `work`; its scope is authenticated. */
+  /** Wraps `work` as a route handler. `authenticate` must have been called on the route's scope. */
   handle(verb: Verb, work: Work): Handler {
     return (request: ServedRequest, reply) => {
       const caller = callerOf(request);
@@ -59,7 +59,7 @@ export class ServedRoutes {
       const received = {
         verb,
         origin: caller.authenticated.origin,
-        // A stated time counts from the head of the request, the default from its last byte.
+        // An explicit timeout starts when the headers arrive, the default one after the body.
         leftMs:
           statedMs === undefined ? undefined : caller.arrivedMs + statedMs - performance.now(),
         traceparent: request.headers['traceparent'],
@@ -87,13 +87,13 @@ function statedTimeoutMs(request: FastifyRequest): number | undefined {
   const { timeout } = request.query as { readonly timeout?: unknown };
   if (header === undefined) return queryTimeoutMs(timeout);
   if (timeout !== undefined) {
-    throw invalidArgument('Cashe-Timeout-Ms and ?timeout= are given; one of them is allowed');
+    throw invalidArgument('Cashe-Timeout-Ms and ?timeout= cannot be combined');
   }
   if (typeof header === 'string' && timeoutPattern.test(header)) return Number(header);
   throw invalidArgument('Cashe-Timeout-Ms is not a positive integer');
 }
 
-/** The schemas of `/v1` have seen to it; the routes of other systems have none. */
+/** The `/v1` schemas already validate the timeout, but the compatibility routes have no schemas. */
 function queryTimeoutMs(timeout: unknown): number | undefined {
   if (timeout === undefined) return undefined;
   if (typeof timeout === 'number' && timeout >= 1) return timeout;

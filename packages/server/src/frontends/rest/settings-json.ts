@@ -1,4 +1,4 @@
-/** Replicated settings in JSON: their names as in `cluster.proto`, with underscores. */
+/** Replicated settings as JSON, with the snake_case names of `cluster.proto`. */
 import {
   type ChangeableSetting,
   changeableSettings,
@@ -14,7 +14,7 @@ import type { Schema } from './schemas.js';
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Those that the status of a node shows, too. */
+/** The settings that a node's status also shows. */
 export const cacheSettings: readonly ChangeableSetting[] = changeableSettings.filter(
   (name) => !settingRules[name].key.startsWith('sessions.'),
 );
@@ -26,7 +26,7 @@ export function settingsJson(
   return Object.fromEntries(names.map((name) => [jsonName(name), settings[name]]));
 }
 
-/** Of a body that was checked against the schema. */
+/** `body` must already have passed schema validation. */
 export function changesOf(body: Json): SettingsChanges {
   return Object.fromEntries(changeableSettings.map((name) => [name, body[jsonName(name)]]));
 }
@@ -38,8 +38,8 @@ export function settingSchemas(names: readonly SettingName[]): Record<string, Sc
 function schemaOf(rule: SettingRule): Schema {
   const { about: description } = rule;
   if (rule.kind === 'choice') return { type: 'string', enum: [...rule.choices], description };
-  // Smaller settings are uint32 between nodes. What else is wrong the leader says, in the words of
-  // the setting: it has to get there for that.
+  // Enforce only the wire type (uint32 for smaller settings), so that the value can be forwarded.
+  // The leader checks the real range and returns a setting-specific error.
   const maximum = rule.max > UINT32_MAX ? Number.MAX_SAFE_INTEGER : UINT32_MAX;
   return { type: 'integer', minimum: 0, maximum, description };
 }

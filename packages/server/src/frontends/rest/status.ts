@@ -1,4 +1,4 @@
-/** How a failure is told in HTTP: its status by the stable code (RFC 9110, section 15). */
+/** Maps a failure's error code to an HTTP status (RFC 9110, section 15). */
 import {
   CallError,
   type CallFailure,
@@ -7,7 +7,7 @@ import {
   outcomeTexts,
 } from '../shared/failure.js';
 
-/** Codes of HTTP itself, beside those of every surface. */
+/** HTTP-only error codes, in addition to those shared by all frontends. */
 type HttpCode =
   | 'UNKNOWN_ROUTE'
   | 'METHOD_NOT_ALLOWED'
@@ -21,7 +21,7 @@ type HttpCode =
 
 export type HttpFailure = CallFailure<FailureCode | HttpCode>;
 
-/** The request was refused for a reason that only HTTP has, before anything was done. */
+/** Builds the error for a request rejected for an HTTP-only reason, before it had any effect. */
 export function rejectedByHttp(
   code: HttpCode,
   message: string,
@@ -31,14 +31,14 @@ export function rejectedByHttp(
   return new CallError(details === undefined ? failure : { ...failure, details });
 }
 
-/** What clients see; the engine's inner codes are folded into those of `publicCodes`. */
+/** A failure as clients see it: internal codes are mapped to those in `publicCodes`. */
 interface PublicFailure {
   readonly status: number;
   readonly code: PublicCode;
   readonly outcome: OutcomeText;
 }
 
-/** The stable list, with the HTTP status of each. */
+/** The stable list of public error codes, with the HTTP status of each. */
 export const publicCodes = {
   INVALID_ARGUMENT: 400,
   UNAUTHENTICATED: 401,
@@ -56,8 +56,8 @@ export const publicCodes = {
   RESOURCE_EXHAUSTED: 429,
   HEAD_TOO_LARGE: 431,
   INTERNAL: 500,
-  // Not 502 to 504, which proxies and libraries repeat by themselves: an unknown write may have
-  // taken effect, and repeating it would be a second one (R29, three outcomes).
+  // Not 502 to 504, which proxies and HTTP libraries retry automatically. A write with an unknown
+  // outcome may have committed, so a retry could apply it twice.
   UNKNOWN_OUTCOME: 500,
   UNIMPLEMENTED: 501,
   UNAVAILABLE: 503,

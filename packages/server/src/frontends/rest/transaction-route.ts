@@ -1,4 +1,4 @@
-/** `/v1/transaction`: several ops as one, and `/v1/tags`: many keys at once. */
+/** `/v1/transaction` runs several ops atomically; `/v1/tags` invalidates keys by tag. */
 import {
   type KeyCondition,
   type Op,
@@ -89,7 +89,7 @@ function stepAt(step: JsonStep, at: number, list: 'then' | 'else'): Op {
   return incrementOf(step.key, stated, { ttlMs, noTtl }, { prefix });
 }
 
-/** With what the kind of op has to tell. */
+/** Returns only the result fields that apply to the op's kind. */
 function resultJson(
   step: JsonStep | undefined,
   result: StepResult,
@@ -114,20 +114,20 @@ const stepSchema = body(
   {
     ...plain,
     op: { type: 'string', enum: steps },
-    by: countSchema('Increment: what is added; default 1. Beyond 2^53 - 1 it is text.'),
-    initial: countSchema('Increment: the count of a key that does not exist; default 0.'),
-    min: countSchema('Increment: a sum below it refuses the transaction.'),
-    max: countSchema('Increment: a sum above it refuses the transaction.'),
-    renew_ttl: flag('Increment: the time to live is for a key that exists, too.'),
+    by: countSchema('Increment: the amount to add; default 1. A string if beyond 2^53 - 1.'),
+    initial: countSchema('Increment: the starting value if the key does not exist; default 0.'),
+    min: countSchema('Increment: a result below this fails the transaction.'),
+    max: countSchema('Increment: a result above this fails the transaction.'),
+    renew_ttl: flag('Increment: apply the TTL to an existing key too.'),
   },
   ['op', 'key'],
 );
 const conditionSchema = body(
   {
     key: text('1 to 1,024 bytes of UTF-8.'),
-    exists: flag('Whether there is such a key.'),
-    revision: { ...revision, description: 'Of the write that wrote its value; 0: none did.' },
-    version: { ...revision, description: 'The counter of the key; 0: there is no such key.' },
+    exists: flag('Whether the key must exist.'),
+    revision: { ...revision, description: 'The expected revision; 0 if the key must not exist.' },
+    version: { ...revision, description: 'The expected version; 0 if the key must not exist.' },
     value: text('Base64 with padding.'),
   },
   ['key'],
@@ -135,12 +135,12 @@ const conditionSchema = body(
 
 const stepResultSchema = objectOf(
   {
-    found: flag('get, delete and touch: whether the key was there.'),
-    value: text('get that found: base64.'),
-    revision: integer('get that found: of the write that wrote the value.'),
-    version: integer('get that found.'),
-    ttl_ms: integer('get that found, and increment; absent: it does not expire.'),
-    count: countSchema('increment: the sum; text when the op states text.'),
+    found: flag('get, delete and touch: whether the key existed.'),
+    value: text('For a get hit: the value in base64.'),
+    revision: integer('For a get hit: the revision that wrote the value.'),
+    version: integer('For a get hit: the version of the key.'),
+    ttl_ms: integer('For a get hit or an increment: the remaining TTL; absent if there is none.'),
+    count: countSchema('For an increment: the new value; a string if the op used strings.'),
   },
   [],
 );
@@ -149,11 +149,11 @@ const listOf = (items: Schema, maxItems: number): Schema => ({ type: 'array', ma
 
 const transactionSchema = {
   operationId: 'transaction',
-  summary: 'Several ops as one, if conditions hold, or others',
+  summary: 'Atomically runs one of two lists of ops, depending on conditions',
   description:
-    'All of `then` takes effect when every condition of `if` holds, else all of `else`. When one ' +
-    'op is refused nothing does, and the error says which and why. All keys have the same ' +
-    '`{tag}`; a list writes each once.',
+    'Runs `then` if every condition in `if` holds, and `else` otherwise. If any op fails, ' +
+    'nothing takes effect and the error names that op. All keys must have the same `{tag}` ' +
+    'hash tag, and a list may write each key only once.',
   querystring: timeoutQuery,
   body: body(
     {
@@ -165,22 +165,22 @@ const transactionSchema = {
   ),
   response: {
     200: jsonResponse(
-      'Done, with a result per op.',
+      'The transaction committed; there is one result per op.',
       objectOf({
-        succeeded: flag('Whether all conditions held, so that `then` was done.'),
+        succeeded: flag('Whether all conditions held, so that `then` ran.'),
         revision,
         results: { type: 'array', items: stepResultSchema },
       }),
       outcomeHeader,
     ),
-    412: errorResponse('The sum of an increment is out of its bounds; nothing was changed.'),
+    412: errorResponse('An increment went out of bounds; nothing was changed.'),
     ...otherErrors,
   },
 };
 
 const invalidateSchema = {
   operationId: 'invalidateTag',
-  summary: 'Lets all keys go that have a tag now, however many they are',
+  summary: 'Invalidates every key that currently has the tag',
   params: {
     type: 'object',
     required: ['tag'],
@@ -189,7 +189,7 @@ const invalidateSchema = {
   querystring: timeoutQuery,
   response: {
     200: jsonResponse(
-      'None of them is there any more.',
+      'The keys are invalidated.',
       objectOf({ tag: { type: 'string' } }),
       outcomeHeader,
     ),

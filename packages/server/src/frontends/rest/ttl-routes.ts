@@ -1,4 +1,4 @@
-/** How long a key lives: to ask for it, and to change it. */
+/** Routes that read and change a key's TTL. */
 import { opFor } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { ServedCall } from '../shared/dispatcher.js';
@@ -88,14 +88,14 @@ async function touched(
 
 const ttlSchema = {
   operationId: 'ttl',
-  summary: "What is left of a key's time to live",
+  summary: "Returns a key's remaining TTL",
   params: keyParams,
   querystring: readQuery,
   response: {
     200: jsonResponse(
-      'It exists.',
+      'The key exists.',
       objectOf(
-        { ttl_ms: { type: 'integer', description: 'Time left; absent: it does not expire.' } },
+        { ttl_ms: { type: 'integer', description: 'Remaining TTL; absent if there is none.' } },
         [],
       ),
     ),
@@ -106,17 +106,17 @@ const ttlSchema = {
 
 const touchSchema = {
   operationId: 'touch',
-  summary: 'Gives a key a new time to live, or none; its value stays',
-  description: 'One of `ttl` and `no_ttl` is given. A key that does not exist is not made.',
+  summary: 'Sets or removes the TTL of a key without changing its value',
+  description: 'Requires either `ttl` or `no_ttl`. A missing key is not created.',
   params: keyParams,
   querystring: query({
     timeout,
-    ttl: { ...ttl, description: 'Time to live from now on, ms.' },
+    ttl: { ...ttl, description: 'The new TTL in ms, counted from now.' },
     no_ttl: { type: 'boolean', description: 'The key does not expire.' },
   }),
   response: {
     200: jsonResponse(
-      'Changed, or was not there.',
+      'The TTL was changed, or the key does not exist.',
       objectOf({ found: { type: 'boolean' }, revision }),
       outcomeHeader,
     ),
@@ -126,8 +126,8 @@ const touchSchema = {
 
 const getAndTouchSchema = {
   operationId: 'getAndTouch',
-  summary: 'The value of a key, which gets a new time to live, or none, in the same step',
-  description: 'One of `ttl` and `no_ttl` is given.',
+  summary: 'Returns the value of a key and atomically sets or removes its TTL',
+  description: 'Requires either `ttl` or `no_ttl`.',
   params: keyParams,
   querystring: touchSchema.querystring,
   response: {

@@ -1,4 +1,4 @@
-/** `GET /v1/watch`: what changes, as server-sent events (R23). */
+/** `GET /v1/watch`: streams key changes as server-sent events. */
 import { PassThrough } from 'node:stream';
 import {
   type Change,
@@ -28,7 +28,7 @@ interface WatchParameters {
   readonly after?: string;
 }
 
-/** How long a browser waits before it connects again, ms. */
+/** The reconnection delay sent to EventSource clients. */
 const retryMs = 1_000;
 
 export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: RouteParts): void {
@@ -53,7 +53,7 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
       events.destroy();
       throw error;
     }
-    // Nobody may be left who hears it.
+    // If the client has already disconnected, there is nothing to send.
     return events.destroyed ? reply.hijack() : reply.send(events);
   });
 }
@@ -91,7 +91,7 @@ interface Beginning {
   readonly reply: FastifyReply;
 }
 
-/** Resolves once the watch stands; before that a failure still has a status to be told by. */
+/** Resolves once the watch is established. Until then a failure can still set the HTTP status. */
 function begin(
   { asked, caller, events, reply }: Beginning,
   dispatcher: RouteParts['node']['dispatcher'],
@@ -105,7 +105,7 @@ function begin(
         events.write(eventsOf(decodeWatchPart(part), positions), () => taken());
         resolve();
       },
-      // Whoever has heard something comes back with the last id, and is told by then what is wrong.
+      // After the first event the stream just ends. The client reconnects and gets the error then.
       end: (failure) => {
         reject(new CallError(failure));
         events.end();
@@ -126,17 +126,17 @@ function queryOf(request: FastifyRequest): WatchQuery {
   const place = typeof last === 'string' && last !== '' ? last : after;
   const positions = place === undefined ? [] : positionsIn(place);
   if (positions === undefined) {
-    throw invalidArgument('Last-Event-ID, or after, is no id of an event of this watch');
+    throw invalidArgument('Last-Event-ID or after is not a valid event id');
   }
   const isKey = key !== undefined;
   if (isKey && (parameters.prefix ?? start ?? end) !== undefined) {
-    throw invalidArgument('a key is watched alone: without prefix, start and end');
+    throw invalidArgument('key cannot be combined with prefix, start or end');
   }
   const previousValues = parameters.previous_values === true;
   return { isKey, prefix: key ?? prefix, start, end, previousValues, positions };
 }
 
-/** Without changes only the id is new, which costs no event. */
+/** Formats a watch response as SSE. With no changes, it sends only the new id and no event. */
 function eventsOf(part: WatchPart, positions: Map<number, GroupPosition>): string {
   const { changes, gap } = part;
   const [{ group } = { group: 0 }] = part.positions;
@@ -175,19 +175,19 @@ const text = { type: 'string' };
 
 const watchSchema = {
   operationId: 'watch',
-  summary: 'What changes, as it happens',
+  summary: 'Streams key changes',
   description:
-    'Server-sent events, one for each change, in order: `set`, and of removals `delete`, ' +
-    '`expire`, `evict`, `clear` and `invalidate`, with the key, its revision, and of a `set` the ' +
-    'value in base64. `gap` says that some were missed: read what is needed again. A browser ' +
-    'comes back by itself with `Last-Event-ID`, and misses nothing; any node takes it.',
+    'Sends one server-sent event per change, in order: `set`, `delete`, `expire`, `evict`, ' +
+    '`clear` or `invalidate`. Each has the key and its revision; `set` also has the value in ' +
+    'base64. `gap` means that changes were missed, so read the keys again. A browser reconnects ' +
+    'automatically and resumes from `Last-Event-ID`, which any node accepts.',
   querystring: query({
     key: { ...text, minLength: 1, description: 'Only this key.' },
-    prefix: { ...text, description: 'Only keys that begin with it.' },
-    start: { ...text, description: 'From this key on.' },
+    prefix: { ...text, description: 'Only keys with this prefix.' },
+    start: { ...text, description: 'The first key (inclusive).' },
     end: { ...text, description: 'Only keys before this one.' },
-    previous_values: { type: 'boolean', description: 'Tell the value that was there, too.' },
-    after: { ...text, description: 'The id of an event to go on behind; also `Last-Event-ID`.' },
+    previous_values: { type: 'boolean', description: 'Include the previous value.' },
+    after: { ...text, description: 'Resume after this event id, like `Last-Event-ID`.' },
   }),
   response: {
     200: { description: 'The events.', content: { 'text/event-stream': { schema: text } } },

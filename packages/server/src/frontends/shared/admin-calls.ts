@@ -1,6 +1,6 @@
 /**
- * Questions and orders about the cluster, from what a caller states: what is wrong is named with
- * its field and with what is allowed, before the host is asked.
+ * Validates cluster administration requests and builds the calls to the host. An error names the
+ * invalid field and its allowed values.
  */
 import {
   ACCESS_POLICY_BYTES_MAX,
@@ -62,13 +62,13 @@ export function splitGroupCall({ group, into }: Stated<'splitGroup'>): CallOf<'s
   return { kind: 'splitGroup', group, into };
 }
 
-/** Without a node id whoever is fit may lead. */
+/** With an empty `nodeId`, the leader picks a suitable target. */
 export function transferCall(
   { group, nodeId }: Stated<'transferLeadership'>,
   calls: Pick<Calls, 'topology'>,
 ): CallOf<'transferLeadership'> {
   const { groupCount: known, leaders } = calls.topology();
-  // A node that is behind a split has only heard of the new groups.
+  // A node that has not applied a split yet knows the new groups only from their heartbeats.
   const groupCount = Math.max(1, known, leaders.length);
   if (group >= groupCount) {
     throw invalidArgument(`group is ${group}; 0 to ${groupCount - 1} are allowed`);
@@ -82,7 +82,7 @@ export function setAccessCall({
   expectedRevision,
 }: Stated<'setAccess'>): CallOf<'setAccess'> {
   if (expectedRevision < 1) {
-    const wayOut = 'state the revision that GetAccess told';
+    const wayOut = 'pass the revision that GetAccess returned';
     throw invalidArgument(`expected_revision is ${expectedRevision}; ${wayOut}`);
   }
   const bytes = accessPolicyBytes(policy);
@@ -97,7 +97,7 @@ export type AdminResponseOf<Result extends AdminResponse['result']> = Extract<
   { result: Result }
 >;
 
-/** The answer to what was asked; a refusal is thrown with its reason. */
+/** Returns the response if it is of the expected kind; throws a CallError if it is a rejection. */
 export function expectResponse<Result extends AdminResponse['result']>(
   answer: AdminResponse,
   expected: Result,
@@ -105,7 +105,7 @@ export function expectResponse<Result extends AdminResponse['result']>(
   if (answer.result === 'refused') {
     throw new CallError(hostFailure(answer.code, answer.outcome, answer.message));
   }
-  if (!isResult(answer, expected)) throw new Error(`${expected} is answered ${answer.result}`);
+  if (!isResult(answer, expected)) throw new Error(`expected ${expected}, got ${answer.result}`);
   return answer;
 }
 
@@ -131,7 +131,7 @@ function requireUid(field: string, value: string): void {
   throw invalidArgument(`${field} is ${shown(value)}; 32 lower-case hex digits are allowed`);
 }
 
-/** HOST:PORT as others reach it. */
+/** Throws unless `value` is a HOST:PORT that other machines can connect to. */
 export function requireAddress(field: string, value: string): void {
   if (value.length > ADDRESS_BYTES_MAX) {
     throw invalidArgument(`${field} is longer than ${ADDRESS_BYTES_MAX} bytes`, { field });

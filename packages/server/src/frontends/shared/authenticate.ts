@@ -1,7 +1,8 @@
 /**
- * Who calls (R40): decided once per unary call, REST request or stream, by the node the caller
- * reached; forwarded calls carry the answer. A bearer token wins over the certificate. A token that
- * is not known is refused, never taken for an anonymous caller: whoever shows one means it.
+ * Authentication. The node that a client connects to identifies it once per unary call, REST
+ * request or stream, and forwarded calls carry the resulting principal. A bearer token takes
+ * precedence over the client certificate. An unknown token is rejected, never treated as anonymous.
+ * See docs/internals.md#access-control.
  */
 import type { AccessPolicy, Origin } from '@cashe/codec';
 import type { AccessAudit } from '@cashe/host';
@@ -11,14 +12,14 @@ import { bearerToken, TokenTable } from './tokens.js';
 export interface Authenticated {
   readonly ok: true;
   readonly origin: Origin;
-  /** Hash of the token that was shown; undefined: none was. */
+  /** Hash of the presented token; undefined if there was none. */
   readonly tokenSha256: string | undefined;
 }
 
 export type Authentication = Authenticated | { readonly ok: false; readonly failure: CallFailure };
 
 interface AuthenticatorOptions {
-  /** The policy this node has applied; undefined until it has the state of a cluster. */
+  /** The access policy that this node has applied; undefined until it has cluster state. */
   readonly policy: () => AccessPolicy | undefined;
   readonly audit: AccessAudit;
 }
@@ -31,7 +32,7 @@ export class Authenticator {
     this.#options = options;
   }
 
-  /** `connection`: who its certificate names; `authorization`: the header, or metadata. */
+  /** `connection` has the certificate's principal; `authorization` is the Authorization header. */
   authenticate(connection: Origin, authorization: string | undefined): Authentication {
     if (authorization === undefined) {
       return { ok: true, origin: connection, tokenSha256: undefined };
@@ -49,10 +50,12 @@ export class Authenticator {
     return { ok: true, origin: { principal, address }, tokenSha256: sha256 };
   }
 
-  /** Why a stream that was authenticated before must end; undefined: it may go on. */
+  /**
+   * Returns a failure if an open stream's token has since been revoked, and otherwise undefined.
+   */
   revocation({ origin, tokenSha256 }: Authenticated): CallFailure | undefined {
     if (tokenSha256 === undefined || this.#tokens()?.has(tokenSha256) !== false) return undefined;
-    return unauthenticated(`the token that ${origin.principal} showed was removed`);
+    return unauthenticated(`the token of ${origin.principal} was removed`);
   }
 
   #tokens(): TokenTable | undefined {
@@ -76,13 +79,13 @@ function unauthenticated(message: string): CallFailure {
 
 const RETRY_AFTER_MS = 1_000;
 
-/** Tokens are known once the node has the cluster's state. */
+/** Tokens cannot be checked until the node has the cluster's access policy. */
 const notYet: Authentication = {
   ok: false,
   failure: {
     code: 'UNAVAILABLE',
     outcome: 'notCommitted',
-    message: 'this node does not serve yet and cannot check tokens: try again, or another node',
+    message: 'this node does not serve yet and cannot check tokens: retry, or use another node',
     retryAfterMs: RETRY_AFTER_MS,
   },
 };

@@ -1,4 +1,4 @@
-/** What is noted of every batch of a client's Session stream: time, code, and a span if sampled. */
+/** Records the latency, result code and (if sampled) trace span of each client Session batch. */
 import { Code, codeName, type SessionRequest, type SessionResponse } from '@cashe/codec';
 import { realClock } from '../../real-time.js';
 import type { CallReporter } from '../../telemetry/metrics/reporters.js';
@@ -6,9 +6,9 @@ import type { NodeSpan, Tracing } from '../../telemetry/tracing/tracing.js';
 
 type Batch = Exclude<SessionRequest, { readonly kind: 'hello' }>;
 
-/** A batch on its way to the answer. */
+/** An in-flight batch. */
 interface ObservedBatch {
-  /** What is executed: the batch, as a child of the span here if there is one. */
+  /** The batch to execute. If it is sampled, its traceparent points to this node's span. */
   readonly batch: Batch;
   ended(response: SessionResponse): void;
 }
@@ -43,7 +43,10 @@ export class BatchObserver {
   }
 }
 
-/** The batch as a child of another span; its bytes and number stay (R15). */
+/**
+ * Replaces the batch's traceparent. The op bytes and sequence number must stay the same for
+ * deduplication.
+ */
 function within(batch: Batch, traceparent: string): Batch {
   if (batch.kind === 'write') return { ...batch, traceparent };
   return batch.kind === 'read' ? { ...batch, traceparent } : batch;

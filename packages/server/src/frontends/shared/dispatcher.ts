@@ -1,7 +1,7 @@
 /**
- * What all surfaces of a node have in common. A surface reads a request from its wire, lets the
- * front serve it, and writes down the answer or the failure: who calls, how many may, for how long,
- * what is measured and how the host is asked is decided here, once.
+ * The request dispatcher shared by all frontends. A frontend decodes a request, calls `serve`, and
+ * encodes the response or failure. Concurrency quotas, deadlines, metrics, tracing and access to
+ * the host are implemented once, here.
  */
 import type { CallTrace } from '@cashe/client/core';
 import { type Op, type OpKind, type Origin, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
@@ -24,10 +24,10 @@ import { piecesOf, type SettledOp } from './ops.js';
 import { createOwnSessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
 import { runWithin } from './response-size.js';
 
-/** Calls for keys, questions about the cluster, and changes of it, which wait for catch-up. */
+/** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
 type Kind = 'keys' | 'question' | 'change';
 
-/** Calls without a session of their own that are no single op, as metrics and traces name them. */
+/** The sessionless calls other than single ops, under the names used in metrics and traces. */
 const kinds = {
   getMany: 'keys',
   setMany: 'keys',
@@ -53,25 +53,27 @@ const kinds = {
 
 export type Verb = OpKind | keyof typeof kinds;
 
-/** A call as its surface has read it. */
+/** A call as decoded by its frontend. */
 interface ReceivedCall {
   readonly verb: Verb;
   readonly origin: Origin;
-  /** Time until the caller gives up; undefined: it does not say. */
+  /** Time left until the caller's deadline; undefined if the call has none. */
   readonly leftMs: number | undefined;
   /** The caller's trace context, if it sent one. */
   readonly traceparent: unknown;
-  /** Calls back once if the caller goes away before the answer. */
+  /**
+   * Registers a listener that runs once if the caller cancels or disconnects before the response.
+   */
   readonly onCancelled: (listener: () => void) => void;
 }
 
 interface DispatcherOptions {
   readonly calls: Calls;
-  /** Read anew at each call: they may change while the node runs. */
+  /** Read on every call, because the limits can change at runtime. */
   readonly limits: CallLimits;
   readonly authenticator: Authenticator;
   readonly sessions: Pick<ProxySessions, 'run' | 'close'>;
-  /** Bytes of ops in flight over all Session streams, the node's own among them. */
+  /** Quota for in-flight op bytes across all Session streams, including the proxy sessions. */
   readonly load: Quotas;
   readonly reporters?: Reporters | undefined;
   readonly tracing?: Tracing | undefined;
@@ -81,7 +83,7 @@ export class Dispatcher {
   readonly calls: Calls;
   readonly authenticator: Authenticator;
   readonly load: Quotas;
-  /** What watchers have not taken. */
+  /** Quota for watch output that clients have not read yet. */
   readonly untaken: Quotas;
   readonly reporters: Reporters | undefined;
   readonly tracing: Tracing | undefined;
@@ -101,12 +103,12 @@ export class Dispatcher {
     this.#quotas = new Quotas('unaryCalls', () => options.limits.unaryCallsMax);
   }
 
-  /** Calls without an answer. */
+  /** Number of in-flight calls. */
   get openCount(): number {
     return this.#open.size;
   }
 
-  /** Rejects with what the call failed with: `failureOf` reads it. */
+  /** Runs `work` under the call quota and deadline. Pass a rejection's error to `failureOf`. */
   async serve<Reply>(
     surface: Frontend,
     received: ReceivedCall,
@@ -144,18 +146,18 @@ export class Dispatcher {
     }
   }
 
-  /** Calls back once no call is in flight. */
+  /** Calls `listener` as soon as no call is in flight. */
   onIdle(listener: () => void): void {
     this.#idleListener = listener;
     this.#maybeIdle();
   }
 
-  /** Ends every call in flight; what it did or still does is left to `failure` to say. */
+  /** Fails every in-flight call with `failure`. Work that has already started is not undone. */
   endAll(failure: CallFailure): void {
     for (const { reject } of this.#open.all) reject(new CallError(failure));
   }
 
-  /** Gives back the sessions of calls that brought none; further calls are refused. */
+  /** Closes the proxy sessions; later key operations are rejected. */
   close(): Promise<void> {
     return this.#options.sessions.close();
   }
@@ -167,24 +169,24 @@ export class Dispatcher {
     listener?.();
   }
 
-  /** Until the answer must leave, so that it arrives while the caller waits. */
+  /** The time allowed for serving the call, less a margin for the response to reach the caller. */
   #remainingMs(kind: Kind, leftMs: number | undefined): number {
     const { limits } = this.#options;
     if (leftMs === undefined) {
       return kind === 'change' ? limits.adminDeadlineMs : limits.callDeadlineMs;
     }
-    // Half of a very short time stays for the work.
+    // The margin takes at most half of a very short deadline.
     const marginMs = Math.min(limits.deadlineMarginMs, leftMs / 2);
     const mostMs = kind === 'keys' ? limits.callDeadlineMsMax : limits.adminDeadlineMsMax;
     return Math.max(0, Math.min(Math.floor(leftMs - marginMs), mostMs));
   }
 }
 
-/** A call while it is served: who asks, and what the node can do for them. */
+/** The context of one in-flight call: its caller, its deadline and access to the node. */
 export class ServedCall {
   readonly origin: Origin;
   readonly #received: ReceivedCall;
-  /** As the call began. */
+  /** The time that was left when the call began. */
   readonly #remainingMs: number;
   readonly #deadlineMs: number;
   readonly #trace: CallTrace | undefined;
@@ -205,8 +207,8 @@ export class ServedCall {
   }
 
   /**
-   * Runs the ops in the node's own session of the caller (R30); one outcome each, in order. A
-   * refusal may be thrown at once.
+   * Runs the ops in the caller's proxy session and resolves to one result per op, in order. May
+   * throw synchronously if the call is rejected.
    */
   run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;
@@ -227,7 +229,7 @@ export class ServedCall {
     return settled;
   }
 
-  /** As `run`, for an answer with so many bytes of values at most. */
+  /** Like `run`, but limits the total size of the previous values that writes return. */
   runWithin(
     ops: readonly Op[],
     answerBytesMax: number,
@@ -239,7 +241,7 @@ export class ServedCall {
     return runWithin(run, ops, { answerBytesMax, valueBytesMax });
   }
 
-  /** Asks the host, which forwards to the leader; a refusal is thrown with its reason. */
+  /** Sends an admin call to the host, which forwards it to the leader. Throws on rejection. */
   async ask<Result extends AdminResponse['result']>(
     call: AdminCall,
     expected: Result,
@@ -253,14 +255,14 @@ export class ServedCall {
     return expectResponse(answer, expected);
   }
 
-  /** The caller, for what asks the host itself. */
+  /** The caller's origin, deadline and abort signal, for code that calls the host directly. */
   requester(): Requester {
     const caller = new AbortController();
     this.#received.onCancelled(() => caller.abort());
     return { origin: this.origin, remainingMs: this.#remainingMs, signal: caller.signal };
   }
 
-  /** What this node knows of itself and the cluster, if the caller may see it. */
+  /** Returns this node's status. Throws if the caller lacks permission to view it. */
   status(): ReturnType<Calls['status']> {
     const { calls } = this.#node;
     throwRejection(calls.checkView(this.origin, 'status'));

@@ -1,27 +1,26 @@
 /**
- * How calls fail, whatever surface they came in on: a stable code, what became of the call (R29,
- * three outcomes), and a text. A surface adds how it tells that, and codes that only it has.
+ * Protocol-independent call failures: a stable code, an outcome (committed, not committed or
+ * unknown) and a message. Each frontend encodes them for its protocol and may add its own codes.
  */
 import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/client/core';
 import { type Code, type CodeName, codeName, Outcome } from '@cashe/codec';
 import type { Calls } from '@cashe/host';
 
-/** What a namespace says of its values is for the client alone. */
+/** Excludes INVALID_VALUE, which only the SDK's client-side schema validation raises. */
 export type FailureCode = CodeName | Exclude<CasheErrorCode, 'INVALID_VALUE'>;
 
-/** A call that ends with an error. */
 export interface CallFailure<Code extends string = FailureCode> {
   readonly code: Code;
   readonly outcome: CasheOutcome;
-  /** Names what was wrong and what is allowed. */
+  /** States what was wrong and what is allowed. */
   readonly message: string;
-  /** What was wrong, for programs, where the surface has a place for it. */
+  /** Machine-readable details, sent if the protocol has a field for them. */
   readonly details?: Readonly<Record<string, unknown>>;
-  /** When to ask again, where that is known. */
+  /** Suggested delay before a retry, if known. */
   readonly retryAfterMs?: number;
 }
 
-/** Thrown by what serves a call; anything else that is thrown there is a bug. */
+/** An expected failure of a call. Frontends report unexpected exceptions as internal errors. */
 export class CallError<Code extends string = FailureCode> extends Error {
   override readonly name = 'CallError';
   readonly failure: CallFailure<Code>;
@@ -32,7 +31,7 @@ export class CallError<Code extends string = FailureCode> extends Error {
   }
 }
 
-/** The call was refused before anything was done. */
+/** Builds the error for a call that was rejected before it had any effect. */
 export function refused<Code extends string = FailureCode>(
   code: Code,
   message: string,
@@ -42,30 +41,30 @@ export function refused<Code extends string = FailureCode>(
   return new CallError(details === undefined ? failure : { ...failure, details });
 }
 
-/** The call is wrong whoever serves it. */
+/** Builds the error for a request that every node would reject. */
 export function invalidArgument(message: string, details?: CallFailure['details']): CallError {
   return refused('INVALID_ARGUMENT', message, details);
 }
 
-/** What was thrown by what served a call; undefined: it was a bug. */
+/** Extracts the failure from a thrown error; undefined if the error is unexpected (a bug). */
 export function failureOf(error: unknown): CallFailure | undefined {
   if (error instanceof CallError) return error.failure;
   return error instanceof CasheError ? failureOfOp(error) : undefined;
 }
 
-/** What an op in the node's own session failed with. */
+/** Converts the error of an op that ran in a proxy session. */
 export function failureOfOp({ code, outcome, message }: CasheError): CallFailure {
-  // The text without the code in front, which has a place of its own.
+  // Strip the "CODE: " prefix, since the failure has a separate field for the code.
   const text = message.replace(`${code}: `, '');
   return { code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code, outcome, message: text };
 }
 
-/** A refusal of the host. */
+/** Converts a rejection by the host. */
 export function hostFailure(code: Code, outcome: Outcome, message: string): CallFailure {
   return { code: codeName(code), outcome: outcomeOf(outcome), message };
 }
 
-/** Absent means unknown (R29, three outcomes). */
+/** An unspecified outcome must be treated as unknown: the write may have committed. */
 function outcomeOf(outcome: Outcome): CasheOutcome {
   if (outcome === Outcome.COMMITTED) return 'committed';
   return outcome === Outcome.NOT_COMMITTED ? 'notCommitted' : 'unknown';
@@ -73,14 +72,14 @@ function outcomeOf(outcome: Outcome): CasheOutcome {
 
 export type OutcomeText = 'committed' | 'not_committed' | 'unknown';
 
-/** As trailers, headers and bodies spell them. */
+/** The outcomes as spelled in gRPC trailers, HTTP headers and JSON bodies. */
 export const outcomeTexts: Readonly<Record<CasheOutcome, OutcomeText>> = {
   committed: 'committed',
   notCommitted: 'not_committed',
   unknown: 'unknown',
 };
 
-/** Of a node that cannot serve anybody yet. */
+/** The failure returned by a node that has not bootstrapped or joined a cluster yet. */
 export function notInCluster(calls: Pick<Calls, 'status'>): CallFailure {
   const { waitingFor } = calls.status();
   const reason = waitingFor === '' ? '' : `; it waits for ${waitingFor}`;
@@ -90,7 +89,7 @@ export function notInCluster(calls: Pick<Calls, 'status'>): CallFailure {
 
 const shownCharactersMax = 80;
 
-/** As much of what a caller sent as is shown to it again. */
+/** Truncates and quotes client input for use in an error message. */
 export function shown(text: string): string {
   const cut = text.length > shownCharactersMax ? `${text.slice(0, shownCharactersMax)}…` : text;
   return JSON.stringify(cut);

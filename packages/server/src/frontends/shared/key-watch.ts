@@ -1,4 +1,6 @@
-/** A watch of keys, whatever carries it: who may have it, and for how long (R23). */
+/**
+ * Protocol-independent key watches: validates the query and ends the watch if its token is revoked.
+ */
 import { type Code, type GapReason, Outcome, validateKey, type WatchQuery } from '@cashe/codec';
 import { Watch } from '@cashe/host';
 import { realClock, realScheduler } from '../../real-time.js';
@@ -7,13 +9,13 @@ import type { Dispatcher } from './dispatcher.js';
 import { type CallFailure, hostFailure, notInCluster } from './failure.js';
 
 interface KeyWatchSink {
-  /** An encoded WatchResponse; calls back once the watcher took it. */
+  /** Sends an encoded WatchResponse and calls back once it is flushed to the client. */
   send(part: Uint8Array, taken: () => void): void;
-  /** Nothing is sent after that; whoever watches can go on at another node. */
+  /** Ends the watch. The client can resume it on another node. */
   end(failure: CallFailure): void;
 }
 
-/** Returns how to stop it, once the watcher is gone. */
+/** Starts the watch. Returns a function that stops it, to call when the client disconnects. */
 export function watchKeys(
   dispatcher: Dispatcher,
   caller: Authenticated,
@@ -64,7 +66,7 @@ function errorOf(query: WatchQuery, ownClusterId: string): CallFailure | undefin
     const message = `CLUSTER_MISMATCH: this node belongs to cluster ${ownClusterId}`;
     return { code: 'CLUSTER_MISMATCH', outcome: 'notCommitted', message };
   }
-  // What is empty was not stated.
+  // An empty string means that the field is unset.
   const stated = [prefix, start, end].filter((text) => text !== '');
   const refusal = stated.map(validateKey).find((problem) => problem !== undefined);
   return refusal && hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message);

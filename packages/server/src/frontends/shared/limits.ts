@@ -1,24 +1,24 @@
 const MIB = 1024 * 1024;
 
-/** Bounds and times of calls without a session, on whatever surface (R35); ms unless named. */
+/** Limits and deadlines of sessionless calls (unary gRPC and REST). */
 export interface CallLimits {
-  /** Calls in flight on this node; more are refused as RESOURCE_EXHAUSTED. */
+  /** Maximum in-flight calls on this node; more are rejected with RESOURCE_EXHAUSTED. */
   readonly unaryCallsMax: number;
   /**
-   * Principals whose calls without a session run on this node at a time; the one idle for longest
-   * makes room, and when none is idle further ones are refused as RESOURCE_EXHAUSTED.
+   * Maximum principals with a proxy session on this node. At the limit, the least recently used
+   * idle session is closed; if none is idle, the call is rejected with RESOURCE_EXHAUSTED.
    */
   readonly ownSessionPrincipalsMax: number;
-  /** A call for keys, or a question about the cluster, without a deadline. */
+  /** Default deadline of key operations and cluster queries. */
   readonly callDeadlineMs: number;
-  /** A longer deadline of a call for keys is cut to this. */
+  /** Upper limit on the deadline of key operations. */
   readonly callDeadlineMsMax: number;
-  /** Changes of members, leadership, settings and access, which may wait for catch-up. */
+  /** Default deadline of cluster changes, which may have to wait for a replica to catch up. */
   readonly adminDeadlineMs: number;
   readonly adminDeadlineMsMax: number;
-  /** Changes that watchers have not taken; above this they are told later. */
+  /** Quota for unsent watch output. Above it, further changes are delayed. */
   readonly untakenBytesMax: number;
-  /** How much before the caller's deadline its answer leaves: it is to arrive, with an outcome. */
+  /** Respond this long before the caller's deadline, so that the caller learns the outcome. */
   readonly deadlineMarginMs: number;
 }
 
@@ -33,25 +33,30 @@ export const defaultCallLimits: CallLimits = {
   deadlineMarginMs: 20,
 };
 
-/** Bounds and times of one Session stream, of a client or of the node itself; ms unless named. */
+/** Limits and timeouts of one Session stream, whether a client's or a proxy session's. */
 export interface SessionLimits {
-  /** Granted by hello (R32): batches and bytes of ops in flight; more ends the stream. */
+  /**
+   * The flow-control window granted in the hello: in-flight batches and op bytes. Exceeding it ends
+   * the stream.
+   */
   readonly batchesMax: number;
   readonly bytesMax: number;
-  /** Bytes of ops in flight over all streams; beyond it batches are refused as BUSY. */
+  /** Quota for in-flight op bytes across all streams; further batches are rejected with BUSY. */
   readonly totalBytesMax: number;
   readonly helloMs: number;
-  /** A longer remaining time of a batch is cut to this. */
+  /** Upper limit on a batch's deadline. */
   readonly batchDeadlineMsMax: number;
-  /** Read batches of one stream that are served at a time; others wait, within the window. */
+  /** Read batches served concurrently per stream. Further ones queue, within the window. */
   readonly readsInFlightMax: number;
-  /** And more of them, while their ops take no more than this and their answers are small. */
+  /**
+   * More reads may run concurrently if their ops total at most this and responses have been small.
+   */
   readonly readBytesMax: number;
-  /** Of answers that the client has not taken; above this, reads are to be asked for again. */
+  /** With more unsent response bytes than this, reads fail with RETRY. */
   readonly readAnswersBytesMax: number;
-  /** Answers the client has not taken: above this, no more is read from it. */
+  /** With more unsent response bytes than this, the node stops reading from the client. */
   readonly outputPauseBytes: number;
-  /** And above this its stream ends (R32). */
+  /** With more unsent response bytes than this, the stream is reset. */
   readonly outputBytesMax: number;
 }
 
@@ -63,10 +68,10 @@ export const defaultSessionLimits: SessionLimits = {
   batchDeadlineMsMax: 60_000,
   readsInFlightMax: 16,
   outputPauseBytes: 4 * MIB,
-  // About the ops that a replica serves in one turn.
+  // Roughly what a replica serves in one iteration of the host loop.
   readBytesMax: 256 * 1024,
-  // Usual full answers to readsInFlightMax read batches.
+  // Fits readsInFlightMax full responses at the default message limit.
   readAnswersBytesMax: 64 * MIB,
-  // Holds these, one more, and what else is answered meanwhile.
+  // Fits the read responses above, one more of maximum size, and other responses meanwhile.
   outputBytesMax: 192 * MIB,
 };

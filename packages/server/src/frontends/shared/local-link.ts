@@ -1,6 +1,7 @@
 /**
- * The link of a node to itself (R30): calls without a session of their own run in this one, so
- * that a leader change does not repeat them. Same stream rules as for a client, without the wire.
+ * The in-process link that connects a proxy session to its own node. Sessionless calls use it so
+ * that retries after a leader change are deduplicated. It runs the same SessionStream as a client
+ * connection, without serialization.
  */
 import type {
   CasheErrorCode,
@@ -24,7 +25,7 @@ interface LocalConnectorOptions {
   readonly scheduler: Scheduler;
 }
 
-/** Whatever the endpoint, the link leads to this node. */
+/** Returns a connector that connects to this node regardless of the endpoint. */
 export function localConnector(options: LocalConnectorOptions): Connector {
   return { connect: (endpoint, handler) => connect(options, endpoint, handler) };
 }
@@ -37,7 +38,7 @@ function connect(options: LocalConnectorOptions, endpoint: string, handler: Link
     handler.onClosed(linkFailure(failure));
   };
   const sink: SessionSink = {
-    // What is sent is taken at once.
+    // Responses are delivered synchronously, so nothing is ever buffered.
     bufferedBytes: 0,
     send: (response) => {
       if (isOpen) handler.onMessage(towardsHere(response, options.calls, endpoint));
@@ -57,7 +58,10 @@ function connect(options: LocalConnectorOptions, endpoint: string, handler: Link
   };
 }
 
-/** Every leader is reached through this node, which forwards; its changes still matter (R31). */
+/**
+ * Rewrites leader notifications to name this node, which forwards to the real leader. They are
+ * still delivered, because the SDK core resends its batches when the leader changes.
+ */
 function towardsHere(response: SessionResponse, calls: Calls, endpoint: string): SessionResponse {
   if (response.kind !== 'leader' || response.nodeId === '') return response;
   return { ...response, nodeId: calls.hello()?.nodeId ?? '', clientAddress: endpoint };

@@ -1,12 +1,11 @@
 /**
- * The calls that have no answer yet. Not a Set: one that keeps changing leaves a chain of former
- * tables behind, and once one of them is among V8's old objects, all that passes through the later
- * ones gets there, too. That was every request, with all it refers to (docs/performance.md, "Unary
- * calls and REST").
+ * The in-flight calls, kept in an array. A Set with high churn leaves a chain of old hash tables
+ * behind. Once one of them reaches V8's old generation, everything that passes through the later
+ * tables is promoted too, which here meant every request and all that it references.
  */
 
 export interface OpenCall {
-  /** Ends it before its answer is there. */
+  /** Fails the call without waiting for its result. */
   readonly reject: (error: Error) => void;
   at: number;
 }
@@ -18,7 +17,7 @@ export class OpenCalls {
     return this.#calls.length;
   }
 
-  /** In no order. */
+  /** In no particular order. */
   get all(): readonly OpenCall[] {
     return [...this.#calls];
   }
@@ -29,7 +28,7 @@ export class OpenCalls {
     return call;
   }
 
-  /** Once for each that was added. */
+  /** Must be called exactly once for each added call. */
   remove(call: OpenCall): void {
     const last = this.#calls.pop();
     if (last === undefined || last === call) return;

@@ -1,4 +1,4 @@
-/** From what a caller states to an op, and from what became of the op to an answer. */
+/** Validates request fields and builds ops from them, and converts op results for responses. */
 import type { CasheError } from '@cashe/client/core';
 import {
   BATCH_OPS_MAX,
@@ -23,18 +23,18 @@ import {
 } from '@cashe/codec';
 import { type CallFailure, failureOfOp, invalidArgument } from './failure.js';
 
-/** An op as a caller states it; which fields a kind takes is checked here. */
+/** An op as given in a request. `opOf` checks that its fields are valid for its kind. */
 interface OpInput extends ProvidedFields {
   readonly kind: OpKind;
   readonly key: string;
 }
 
-/** Where the op stands in its request, for whoever has to mend it. */
+/** Locates an op within its request, for error messages. */
 interface Place {
-  /** `entry 3: ` before what is wrong. */
+  /** Prefix for error messages, such as `entry 3: `. */
   readonly prefix?: string;
   readonly details?: CallFailure['details'];
-  /** What the surface calls the TTL. */
+  /** The name of the TTL field in this frontend. */
   readonly ttlName?: string;
 }
 
@@ -51,19 +51,19 @@ export function opOf(stated: OpInput, place: Place = {}): Op {
   const extra = fields.find((field) => stated[field] !== undefined && !takes.includes(field));
   if (extra !== undefined) throw bad(`${kind} does not take ${nameOf(extra)}`);
   if (value === undefined && takes.includes('value')) throw bad(`${kind} needs a value`);
-  // 0 stands for "none stated" inside; for callers it is out of range.
+  // Internally a TTL of 0 means "unset", so callers may not pass it.
   if (ttlMs !== undefined && ttlMs < 1) {
     throw bad(`${ttlName} is ${ttlMs}; 1 to 2^53 - 1 is allowed`);
   }
   const [first, second] = expiries.filter((field) => stated[field]);
   if (first !== undefined && second !== undefined) {
-    throw bad(`${nameOf(first)} and ${nameOf(second)} are given; one of them is allowed`);
+    throw bad(`${nameOf(first)} and ${nameOf(second)} cannot be combined`);
   }
   const conditions = conditionFields.filter((field) => stated[field] || stated[field] === 0);
   if (conditions.length > 1) {
-    throw bad(`${conditions.map(nameOf).join(' and ')} are given; one of them is allowed`);
+    throw bad(`${conditions.map(nameOf).join(' and ')} cannot be combined`);
   }
-  // Whoever read that there is no value was told revision 0.
+  // Reads report revision 0 for a missing key, so ifRevision 0 means "only if absent".
   const isNew = stated.ifRevision === 0 && takes.includes('ifAbsent');
   if (stated.ifRevision !== undefined && stated.ifRevision < 1 && !isNew) {
     throw bad(`if_revision is ${stated.ifRevision}; 1 to 2^53 - 1 is allowed`);
@@ -79,8 +79,8 @@ export function requireOpCount(count: number, what: string): void {
 }
 
 /**
- * A session's reads see the writes before them, and may see those after them, too: a write to a key
- * that was read before waits until that read is answered. Ops go in one piece where they can.
+ * Splits ops into runs that must execute one after another. Within a session a read sees earlier
+ * writes but may also see later ones, so a write to a key that was read earlier starts a new run.
  */
 export function piecesOf(ops: readonly Op[]): readonly (readonly Op[])[] {
   if (ops.length <= 1) return [ops];
@@ -98,13 +98,13 @@ export function piecesOf(ops: readonly Op[]): readonly (readonly Op[])[] {
   return pieces;
 }
 
-/** What became of one op. */
+/** The result of one op. */
 export type SettledOp =
   | ({
       readonly kind: 'written';
       readonly revision: number;
       readonly found: boolean;
-      /** False: its condition did not hold; the revision is that of the value there. */
+      /** False if the op's condition failed; `revision` is then that of the current value. */
       readonly isApplied: boolean;
     } & OpPayload)
   | { readonly kind: 'read'; readonly result: ReadResult; readonly ageMs: number }
@@ -113,28 +113,28 @@ export type SettledOp =
 type Read = Extract<SettledOp, { kind: 'read' }>;
 type Written = Extract<SettledOp, { kind: 'written' }>;
 
-/** Throws what the op failed with. */
+/** Returns a read's result, or throws its error. */
 export function readOf(op: SettledOp | undefined): Read {
   if (op?.kind === 'failed') throw op.error;
-  if (op?.kind !== 'read') throw new Error('a read was settled as something else');
+  if (op?.kind !== 'read') throw new Error('expected a read result');
   return op;
 }
 
-/** Throws what the op failed with. */
+/** Returns a write's result, or throws its error. */
 export function writtenOf(op: SettledOp | undefined): Written {
   if (op?.kind === 'failed') throw op.error;
-  if (op?.kind !== 'written') throw new Error('a write was settled as something else');
+  if (op?.kind !== 'written') throw new Error('expected a write result');
   return op;
 }
 
-/** What an increment was answered with; throws what it failed with. */
+/** Returns an increment's result, or throws its error. */
 export function countedOf(op: SettledOp | undefined): Counted & Written {
   const written = writtenOf(op);
-  if (written.counted === undefined) throw new Error('an increment was settled without its count');
+  if (written.counted === undefined) throw new Error('an increment result has no count');
   return { ...written, ...written.counted };
 }
 
-/** The op of a stated step; throws what is wrong with that. */
+/** Builds an increment op; throws INVALID_ARGUMENT if its arguments are invalid. */
 export function incrementOf(
   key: string,
   step: IncrementInput,
@@ -147,33 +147,33 @@ export function incrementOf(
   return opOf({ kind: 'increment', key, value: encodeStep(step), ...stated }, place);
 }
 
-/** One portion of clearing; `next` is what the one before said. */
+/** Builds the op for one batch of a clear. `next` is the cursor from the previous batch. */
 export function clearOf(prefix: string, all: boolean, next: Uint8Array): Op {
-  if (all === (prefix !== '')) throw invalidArgument('clear takes a prefix, or all for every key');
+  if (all === (prefix !== '')) throw invalidArgument('clear needs either a prefix or all');
   try {
     decodeClearRange(next);
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
-    throw invalidArgument('next is what the portion before answered with');
+    throw invalidArgument('next must be the value returned by the previous clear response');
   }
   return opFor.clear(prefix, next);
 }
 
-/** What an answer has beside each value. */
+/** Estimated per-result overhead in a response, in addition to the value. */
 export const RESULT_BYTES = 64;
 
-/** How a surface writes down what became of one op. */
+/** How a frontend encodes per-op results. */
 interface ResultWriter<Result> {
-  /** Of all values in the answer together; only answers to reads have some. */
+  /** Limit on the total size of the read values in the response. */
   readonly bytesMax?: number;
   readonly show: (op: Read | Written, index: number) => Result;
   readonly refuse: (failure: CallFailure) => Result;
 }
 
 /**
- * A result for each op, in order. The answer is one message: values beyond `bytesMax` are refused,
- * each for itself, so that a caller gets what fits and knows what to ask for again. The first
- * always fits.
+ * Returns one result per op, in order. The response is a single message, so reads beyond `bytesMax`
+ * fail individually: the caller gets what fits and knows which keys to request again. The first
+ * value always fits.
  */
 export function resultsOf<Result>(
   settled: readonly SettledOp[],
@@ -192,6 +192,6 @@ export function resultsOf<Result>(
 }
 
 function tooMuch(bytesMax: number): CallFailure {
-  const message = `the values have more than ${bytesMax} bytes together; ask for fewer keys`;
+  const message = `the values exceed ${bytesMax} bytes in total; request fewer keys`;
   return { code: 'RESOURCE_EXHAUSTED', outcome: 'notCommitted', message };
 }

@@ -1,7 +1,7 @@
 /**
- * The node's own sessions (R30): calls that bring none, unary and REST, run in one per principal.
- * A session has one owner (R14), so callers with different names never share a batch, a sequence
- * or a retry. Made once per node, used by every surface that answers such calls.
+ * Proxy sessions: the node runs sessionless calls (unary gRPC and REST) in sessions of its own,
+ * each driven by an SDK core, to execute them exactly once. A session has a single owner, so there
+ * is one per principal, and different principals never share a batch, sequence or retry.
  */
 import {
   type Caller,
@@ -22,7 +22,7 @@ import type { SettledOp } from './ops.js';
 
 type OwnSessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'>;
 
-/** What an op counts for beside its value: a core has room for so many (waitingOpsMax). */
+/** Quota charge per op on top of its value, so that the byte quota also enforces waitingOpsMax. */
 const OP_BYTES = Math.ceil(coreDefaults.waitingBytesMax / coreDefaults.waitingOpsMax);
 
 interface OwnSessionsOptions {
@@ -34,11 +34,13 @@ interface OwnSessionsOptions {
 
 export class ProxySessions {
   readonly #options: OwnSessionsOptions;
-  /** By principal, the one that called last at the end. */
+  /** Keyed by principal, in LRU order with the most recent last. */
   readonly #cores = new Map<string, Core>();
-  /** Made room for others, and give their sessions back; as many as there may be open ones. */
+  /** Evicted cores that are still closing their sessions; at most ownSessionPrincipalsMax. */
   readonly #closing = new Set<Core>();
-  /** So that no core is ever full, which all callers of its principal would suffer from. */
+  /**
+   * Keeps any core's queue from filling up, which would affect every caller with that principal.
+   */
   readonly #callBytes = new Quotas('callBytes', () => coreDefaults.waitingBytesMax);
   #lastPrincipal = '';
   #lastCore: Core | undefined;
@@ -49,9 +51,9 @@ export class ProxySessions {
   }
 
   /**
-   * The core to submit this principal's ops to, in this very turn: one without open ops may be
-   * closed in a later one. Throws CallError while there is no cluster to have a session in, and
-   * when all of the `ownSessionPrincipalsMax` cores are busy.
+   * Returns the principal's core. Submit ops to it synchronously, because an idle core can be
+   * evicted later. Throws CallError if the node is stopping or not in a cluster yet, or if all
+   * `ownSessionPrincipalsMax` cores are busy.
    */
   core(principal: string): Core {
     const { calls } = this.#options;
@@ -67,7 +69,9 @@ export class ProxySessions {
     return core;
   }
 
-  /** Runs the ops of a call in the caller's session; throws as `core`, and beyond its share. */
+  /**
+   * Runs a call's ops in the caller's session. Throws like `core`, or if over the caller's quota.
+   */
   run(origin: Origin, ops: readonly Op[], options: OpRunOptions): Promise<readonly SettledOp[]> {
     const core = this.core(origin.principal);
     const bytes = ops.reduce((sum, op) => sum + OP_BYTES + op.value.length, 0);
@@ -79,7 +83,7 @@ export class ProxySessions {
     return runOps(core, ops, options).finally(() => this.#callBytes.give(origin, bytes));
   }
 
-  /** Answers what is open and gives the sessions back; the cores' own time limit bounds it. */
+  /** Settles the open ops and closes all sessions, within the cores' own close timeout. */
   close(): Promise<void> {
     this.#closed ??= this.#closeAll();
     return this.#closed;
@@ -92,14 +96,14 @@ export class ProxySessions {
       const { ownSessionPrincipalsMax } = limits;
       throw refused(
         'RESOURCE_EXHAUSTED',
-        `this node runs calls of ${ownSessionPrincipalsMax} principals at a time; ` +
+        `this node serves at most ${ownSessionPrincipalsMax} principals at a time; ` +
           'use the Session stream, another node, or wait',
       );
     }
     return createCore(principal);
   }
 
-  /** Closes the core that was idle for longest; false when none is. */
+  /** Evicts the least recently used idle core; returns false if none can be evicted. */
   #makeRoom(): boolean {
     if (this.#closing.size >= this.#options.limits.ownSessionPrincipalsMax) return false;
     for (const [principal, core] of this.#cores) {
@@ -145,9 +149,9 @@ export function createOwnSessions(options: NodeSessionsOptions): ProxySessions {
         endpoints: ['this node'],
         clientName: 'unary calls',
         linksMax: 1,
-        // Its callers have nothing to do with each other.
+        // Do not wait to coalesce: the calls come from unrelated clients.
         gatherMs: 0,
-        // The host answers every batch by its deadline: this link is never silently dead.
+        // The host responds to every batch by its deadline, so this link cannot fail silently.
         silenceMs: limits.batchDeadlineMsMax * 2,
         silenceMaxMs: limits.batchDeadlineMsMax * 2,
       });
@@ -156,15 +160,15 @@ export function createOwnSessions(options: NodeSessionsOptions): ProxySessions {
 }
 
 export interface OpRunOptions {
-  /** By the core's clock. */
+  /** An absolute time on the core's clock. */
   readonly deadlineMs: number;
   readonly isStale: boolean;
   readonly trace?: CallTrace | undefined;
-  /** The caller went away: what is not numbered yet is given up (R15). */
+  /** Registers a listener for cancellation, which aborts ops that have no sequence number yet. */
   readonly onCancelled: (listener: () => void) => void;
 }
 
-/** Runs the ops through the node's own session; resolves once all are settled, in their order. */
+/** Submits the ops to `core` and resolves to their results, in order, once all have settled. */
 export function runOps(
   core: Core,
   ops: readonly Op[],

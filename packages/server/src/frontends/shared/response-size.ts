@@ -1,20 +1,20 @@
 /**
- * Writes that answer with the value before them, many in one call. The answer is one message, and
- * what a write found cannot be asked for again: so each is done only while there is room for the
- * largest value.
+ * Limits the response size of calls whose writes return the previous value. A previous value cannot
+ * be fetched again after the write, so each such write runs only while the response still has room
+ * for a maximum-size value.
  */
 import { CasheError } from '@cashe/client/core';
 import type { Op } from '@cashe/codec';
 import { RESULT_BYTES, type SettledOp } from './ops.js';
 
 interface Room {
-  /** Of all values that the answer may have; the first always fits. */
+  /** Limit on the total size of the values in the response. The first value always fits. */
   readonly answerBytesMax: number;
-  /** Of one value. */
+  /** Maximum size of one value. */
   readonly valueBytesMax: number;
 }
 
-/** One outcome each, in order; `run` does some of the ops. */
+/** Returns one result per op, in order. `run` is called with consecutive slices of `ops`. */
 export async function runWithin(
   run: (ops: readonly Op[]) => Promise<readonly SettledOp[]>,
   ops: readonly Op[],
@@ -40,7 +40,9 @@ export async function runWithin(
   return settled;
 }
 
-/** Behind so many ops that answer with a value. */
+/**
+ * Returns the end of the longest slice from `start` with at most `valuesMax` returnPrevious ops.
+ */
 function endOfPiece(ops: readonly Op[], start: number, telling: number): number {
   let left = telling;
   for (let at = start; at < ops.length; at++) {
@@ -50,6 +52,6 @@ function endOfPiece(ops: readonly Op[], start: number, telling: number): number 
 }
 
 function tooMuch(key: string | undefined, bytes: number): CasheError {
-  const message = `the answer may have no room: ${bytes} bytes of values at most; ask for fewer`;
+  const message = `previous values could exceed the ${bytes}-byte response limit; send fewer ops`;
   return new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted', key });
 }

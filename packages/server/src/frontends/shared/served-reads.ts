@@ -1,21 +1,21 @@
 /**
- * How many read batches of one stream are served at a time. Few when they ask for much, or may do
- * so. More while they are small and answers have been: each waits for a round among the nodes, and
- * none should wait for the rounds of others.
+ * Limits the concurrent read batches of one stream. The limit is low when responses are, or may be,
+ * large. It is higher while requests and recent responses are small, so that a read does not queue
+ * behind the ReadIndex rounds of other reads.
  */
 import type { SessionLimits } from './limits.js';
 
 type ReadLimits = Pick<SessionLimits, 'readsInFlightMax' | 'readBytesMax' | 'readAnswersBytesMax'>;
 
-/** How much of what a large answer let expect remains after a small one. */
+/** Decay factor applied to the response size estimate after each response. */
 const memory = 0.9;
 
 export class ServedReads {
   readonly #limits: ReadLimits;
   #count = 0;
-  /** Of their ops. */
+  /** Total op bytes of the reads being served. */
   #bytes = 0;
-  /** What an answer is expected to take, by those before it. */
+  /** Estimated size of the next response: a decaying maximum of earlier ones. */
   #responseBytes: number;
 
   constructor(limits: ReadLimits) {

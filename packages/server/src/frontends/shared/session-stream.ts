@@ -1,7 +1,7 @@
 /**
- * One Session stream as a state machine, whatever carries it: a gRPC stream of a client or the link
- * of this node's own session. Hello first and once, a window that is kept (R32), an answer for
- * every batch, leaders pushed at once after the hello and on each change (R31).
+ * The state machine of one Session stream, for both a client's gRPC stream and a proxy session's
+ * local link. It requires exactly one hello first, enforces the flow-control window, responds to
+ * every batch, and pushes the leaders after the hello and on every leader change.
  */
 import { Buffer } from 'node:buffer';
 import type { Scheduler, TimerHandle } from '@cashe/client/core';
@@ -25,14 +25,14 @@ import { ServedReads } from './served-reads.js';
 
 const sessionProtocolVersion = 1;
 
-/** Where a stream's answers go. */
+/** The output side of a stream. */
 export interface SessionSink {
-  /** Bytes given to `send` and not yet taken by the client. */
+  /** Bytes passed to `send` that the client has not read yet. */
   readonly bufferedBytes: number;
   send(response: SessionResponse): void;
-  /** Ends the stream after what was sent; `undefined`: as the client asked. */
+  /** Ends the stream after flushing its output. `undefined` is a normal end. */
   end(failure: CallFailure | undefined): void;
-  /** Ends the stream now and drops what was not taken. */
+  /** Ends the stream immediately and drops unsent output. */
   reset(failure: CallFailure): void;
 }
 
@@ -40,21 +40,21 @@ interface SessionStreamOptions {
   readonly calls: Calls;
   readonly origin: Origin;
   readonly limits: SessionLimits;
-  /** Bytes of ops in flight over all streams of this node. */
+  /** Quota for in-flight op bytes across all streams of this node. */
   readonly load: Quotas;
   readonly scheduler: Scheduler;
   readonly sink: SessionSink;
-  /** Absent for the node's own sessions: their calls are counted where they come in. */
+  /** Absent for proxy sessions, whose calls the dispatcher already measures. */
   readonly observer?: BatchObserver | undefined;
   readonly rejections?: RejectionReporter | undefined;
   /** The client may be unable to follow a split. */
   readonly isOldClient?: boolean;
-  /** Called once, when the stream is over for whatever reason. */
+  /** Called once, when the stream ends for any reason. */
   readonly onClosed: () => void;
 }
 
 type Batch = Exclude<SessionRequest, ClientHello>;
-/** How the node ends a stream, and answers batches that still come. */
+/** Why the node is ending a stream, and the code with which it rejects batches until then. */
 interface Ending {
   readonly code: CallFailure['code'];
   readonly refusal: Code;
@@ -76,12 +76,12 @@ export class SessionStream {
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #servedReads: ServedReads;
-  /** Reads that wait for others to be answered or taken; bounded by the window. */
+  /** Reads queued behind other reads or behind unsent output; bounded by the window. */
   #waitingReads: WaitingRead[] = [];
   #isStartingReads = false;
-  /** No further batches: the client half-closed, or the node ends the stream. */
+  /** Set when the client half-closes or the node starts to end the stream. */
   #isEnding = false;
-  /** Why the node ends it once what is in flight is answered. */
+  /** Set if the node will end the stream once the in-flight batches complete. */
   #ending: Ending | undefined;
   #unsubscribe: (() => void) | undefined;
 
@@ -98,7 +98,7 @@ export class SessionStream {
   receive(request: SessionRequest): void {
     if (this.#state === 'closed') return;
     if (request.kind === 'hello') {
-      if (this.#state === 'open') this.fail('INVALID_ARGUMENT', 'a second hello; one is allowed');
+      if (this.#state === 'open') this.fail('INVALID_ARGUMENT', 'a stream may send only one hello');
       else this.#onHello(request);
     } else if (this.#state === 'awaitingHello') {
       this.fail('INVALID_ARGUMENT', `the first message is ${request.kind}; it must be hello`);
@@ -107,23 +107,23 @@ export class SessionStream {
     }
   }
 
-  /** The client will send nothing more; what is in flight is still answered. */
+  /** The client will send nothing more. In-flight batches still get their responses. */
   halfClosed(): void {
     this.#isEnding = true;
     this.#maybeEnd();
   }
 
-  /** The node is stopping: refuse what comes, answer what is in flight, then end. */
+  /** On shutdown: rejects new batches, completes the in-flight ones, then ends the stream. */
   drain(): void {
     this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: stopping });
   }
 
-  /** The connection has become too old: answer what is in flight, then end. */
+  /** Like `drain`, for a connection that has reached its maximum age. */
   retire(): void {
     this.#endAfterResponses({ code: 'UNAVAILABLE', refusal: Code.UNAVAILABLE, message: tooOld });
   }
 
-  /** The client's credentials count no longer: answer what is in flight, then end, saying why. */
+  /** Like `drain`, for revoked credentials; the stream ends with UNAUTHENTICATED. */
   revoke(message: string): void {
     const refusal = Code.PERMISSION_DENIED;
     this.#endAfterResponses({ code: 'UNAUTHENTICATED', refusal, message });
@@ -135,12 +135,12 @@ export class SessionStream {
     this.#maybeEnd();
   }
 
-  /** The client took some of the output. */
+  /** Call this when the client has read some of the output. */
   drained(): void {
     this.#startReads();
   }
 
-  /** Ends the stream because of something the client did. */
+  /** Ends the stream because of a client error. */
   fail(code: CallFailure['code'], message: string): void {
     if (this.#state === 'closed') return;
     const failure = this.#failure(code, message);
@@ -148,7 +148,7 @@ export class SessionStream {
     this.#options.sink.end(failure);
   }
 
-  /** The stream is gone: answers still to come are dropped. */
+  /** Marks the stream as closed; responses that arrive later are dropped. */
   closed(): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
@@ -252,9 +252,12 @@ export class SessionStream {
     }
   }
 
-  /** Answers to reads may be large: so many at a time, and none while the client takes nothing. */
+  /**
+   * Starts queued reads. Responses can be large, so concurrency is limited and no read starts while
+   * too much output is unsent.
+   */
   #startReads(): void {
-    // An answer that comes at once (a stale read, a refusal) asks for the next in this loop.
+    // A synchronous response (stale read, rejection) re-enters here; the running loop continues.
     if (this.#isStartingReads) return;
     this.#isStartingReads = true;
     const { calls, origin, limits, sink } = this.#options;
@@ -274,7 +277,7 @@ export class SessionStream {
   #serveRead({ batch, answer }: WaitingRead, response: SessionResponse): void {
     const { limits, sink } = this.#options;
     const before = sink.bufferedBytes;
-    // More of them are large than was expected: no reason to end the stream of who reads them.
+    // Responses were larger than estimated: return RETRY instead of overflowing and resetting.
     const isFull = before > limits.readAnswersBytesMax;
     answer(isFull ? refusal(batch, Code.RETRY, fullOutput) : response);
     this.#servedReads.ended(bytesOf(batch), sink.bufferedBytes - before);
@@ -287,7 +290,7 @@ export class SessionStream {
   }
 
   #answered(response: SessionResponse, bytes: number): void {
-    // The node held the bytes until now, also when the stream ended meanwhile.
+    // Release the node-wide quota even if the stream has ended in the meantime.
     this.#release(bytes);
     if (this.#state === 'closed') return;
     this.#batchesInFlight -= 1;
@@ -305,7 +308,7 @@ export class SessionStream {
     const { sink, limits } = this.#options;
     sink.send(response);
     if (sink.bufferedBytes <= limits.outputBytesMax) return;
-    const message = `more than ${limits.outputBytesMax} bytes of answers were not taken`;
+    const message = `more than ${limits.outputBytesMax} bytes of responses were left unread`;
     this.#refused('slowReader');
     const failure = this.#failure('RESOURCE_EXHAUSTED', message);
     this.closed();
@@ -324,7 +327,7 @@ export class SessionStream {
     this.#options.sink.end(failure);
   }
 
-  /** What is in flight may still execute; nothing in flight means that nothing was lost (R29). */
+  /** In-flight batches may still commit, so the outcome is unknown unless there are none. */
   #failure(code: CallFailure['code'], message: string): CallFailure {
     const outcome = this.#batchesInFlight > 0 ? 'unknown' : 'notCommitted';
     return { code, outcome, message };
@@ -332,16 +335,16 @@ export class SessionStream {
 }
 
 const stopping = 'this node is stopping; use another one';
-const tooOld = 'this connection has reached its maximum age: connect again';
-const fullOutput = 'too many answers were not taken yet: ask again';
+const tooOld = 'this connection has reached its maximum age: reconnect';
+const fullOutput = 'too many responses are unread: retry';
 const versionsShownMax = 8;
 
-/** What counts against the window. */
+/** The bytes that a batch counts against the window. */
 function bytesOf(batch: Batch): number {
   return batch.kind === 'write' || batch.kind === 'read' ? batch.ops.length : 0;
 }
 
-/** Nothing was done; the client may send it again, here or elsewhere. */
+/** Builds the response for a batch that was not executed and is safe to resend to any node. */
 function refusal(batch: Batch, code: Code, message: string): SessionResponse {
   const { transmission } = batch;
   switch (batch.kind) {

@@ -1,33 +1,33 @@
 /**
- * Bearer tokens (RFC 6750). The cluster stores SHA-256 of them alone, which is enough for secrets
- * with 256 bits of randomness: there is nothing to guess, so no slow hash is needed.
+ * Bearer tokens (RFC 6750). The cluster stores only their SHA-256 hashes. Tokens have 256 random
+ * bits and cannot be guessed, so a slow password hash is not needed.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AccessPolicy } from '@cashe/codec';
 
 const TOKEN_BYTES = 32;
-/** Longer ones are not looked at (R35). */
+/** A longer Authorization header is rejected without being parsed. */
 const TOKEN_CHARACTERS_MAX = 512;
 /** RFC 6750, section 2.1: b64token. */
 const BEARER = /^bearer +([A-Za-z0-9\-._~+/]+=*)$/i;
 
-/** A new token: 43 characters of base64url. */
+/** Generates a token: 43 characters of base64url. */
 export function newToken(): string {
   return randomBytes(TOKEN_BYTES).toString('base64url');
 }
 
-/** What a policy has of it. */
+/** The hash under which the access policy stores a token. */
 export function tokenSha256(token: string): string {
   return digestOf(token).toString('hex');
 }
 
-/** The token of an Authorization header; undefined when it is not one of a bearer. */
+/** Extracts the token from an Authorization header; undefined if it is not a bearer token. */
 export function bearerToken(authorization: string): string | undefined {
   if (authorization.length > TOKEN_CHARACTERS_MAX) return undefined;
   return BEARER.exec(authorization)?.[1];
 }
 
-/** The tokens of one policy, ready to be compared with. */
+/** The tokens of one access policy, prepared for lookup. */
 export class TokenTable {
   readonly policy: AccessPolicy;
   readonly #tokens: readonly KnownToken[];
@@ -43,7 +43,7 @@ export class TokenTable {
     this.#hashes = new Set(policy.tokens.map(({ sha256 }) => sha256));
   }
 
-  /** Which token it is. Takes the same time whatever of it is right: every one is compared. */
+  /** Looks up a token in constant time: every entry is compared, to prevent timing attacks. */
   find(token: string): KnownToken | undefined {
     const digest = digestOf(token);
     let found: KnownToken | undefined;
@@ -54,7 +54,7 @@ export class TokenTable {
     return found;
   }
 
-  /** Whether a token with this hash counts still: names may be given a new secret. */
+  /** Whether a token is still valid. Checks the hash, because a name can be given a new secret. */
   has(sha256: string): boolean {
     return this.#hashes.has(sha256);
   }

@@ -1,6 +1,6 @@
 /**
- * Pictures of the cluster for one watcher, whatever carries them: one at once, then one after each
- * change. A slow reader skips pictures: each replaces the one before, so only the latest waits.
+ * Protocol-independent topology watch: sends the topology immediately and after each change. Each
+ * update replaces the previous one, so a slow reader skips to the latest.
  */
 import { Outcome } from '@cashe/codec';
 import type { TopologyView } from '@cashe/host';
@@ -9,20 +9,22 @@ import type { Dispatcher } from './dispatcher.js';
 import { type CallFailure, hostFailure, notInCluster } from './failure.js';
 
 interface TopologySink {
-  /** Calls back once the watcher took it. */
+  /** Calls back once the update is flushed to the client. */
   send(topology: TopologyView, taken: () => void): void;
-  /** The watcher may not, or no longer, see them; nothing is sent after that. */
+  /** Ends the watch because the caller is not, or no longer, authorized. */
   end(failure: CallFailure): void;
 }
 
-/** Why nobody, or not this caller, can watch here; undefined: `watchTopology` may be called. */
+/**
+ * Returns why the caller cannot watch on this node, or undefined if `watchTopology` may be called.
+ */
 export function watchError(dispatcher: Dispatcher, caller: Authenticated): CallFailure | undefined {
   const denied = denial(dispatcher, caller);
   if (denied !== undefined || dispatcher.calls.hello() !== undefined) return denied;
   return notInCluster(dispatcher.calls);
 }
 
-/** Returns how to stop it, once the watcher is gone. */
+/** Starts the watch. Returns a function that stops it, to call when the client disconnects. */
 export function watchTopology(
   dispatcher: Dispatcher,
   caller: Authenticated,

@@ -1,4 +1,4 @@
-/** Transactions, from what a caller states to what became of them. */
+/** Builds transaction and tag invalidation ops, and decodes transaction results. */
 import {
   decodeTransactionResult,
   encodeTransaction,
@@ -12,7 +12,7 @@ import {
 import { invalidArgument } from './failure.js';
 import { type SettledOp, writtenOf } from './ops.js';
 
-/** Throws what is wrong with it. */
+/** Throws INVALID_ARGUMENT if the transaction is invalid. */
 export function transactionOp(stated: Transaction): Op {
   const problem = transactionError(stated);
   if (problem !== undefined) throw invalidArgument(problem);
@@ -20,14 +20,14 @@ export function transactionOp(stated: Transaction): Op {
   return opFor.transaction(first?.key ?? '', encodeTransaction(stated));
 }
 
-/** Throws what it failed with. */
+/** Returns a transaction's result, or throws its error. */
 export function transactionResultOf(settled: SettledOp | undefined): TransactionResult {
   const { result } = writtenOf(settled);
-  if (result === undefined) throw new Error('a transaction was settled without its result');
+  if (result === undefined) throw new Error('a transaction completed without a result');
   return decodeTransactionResult(result);
 }
 
-/** Throws what is wrong with the tag. */
+/** Throws INVALID_ARGUMENT if the tag is invalid. */
 export function invalidationOp(tag: string): Op {
   const problem = tagsError([tag]);
   if (problem !== undefined) throw invalidArgument(problem);

@@ -1,14 +1,16 @@
 /**
- * The HTTP/2 stream and connection that a call of a grpc-js server came on, which grpc-js does not
- * offer. `call` is the call object that a handler was given; what is found there is checked.
+ * Reaches into grpc-js internals for the HTTP/2 stream and session behind a server call. `call` is
+ * the object passed to a handler. Every access is checked, since the internals may change.
  */
 import { constants } from 'node:http2';
 import { Duplex, type Writable } from 'node:stream';
 
-/** One object for all calls of a connection; undefined when this grpc-js hides it. */
+/**
+ * Returns the call's HTTP/2 session, or undefined if this version of grpc-js stores it elsewhere.
+ */
 export function connectionOf(call: object): object | undefined {
   let inner = propertyOf(call, 'call');
-  // Interceptors wrap what carries the stream.
+  // Interceptors wrap the call object that holds the stream.
   for (let depth = 0; depth < DEPTH_MAX && inner !== undefined; depth++) {
     const session = propertyOf(propertyOf(inner, 'stream'), 'session');
     if (typeof session === 'object' && session !== null) return session;
@@ -19,17 +21,17 @@ export function connectionOf(call: object): object | undefined {
 
 const DEPTH_MAX = 8;
 
-/** undefined once the connection is over. */
+/** Returns undefined once the connection is closed. */
 export function socketOf(session: object): object | undefined {
   const socket = propertyOf(session, 'socket');
   return typeof socket === 'object' && socket !== null ? socket : undefined;
 }
 
 /**
- * Ends the stream of a streaming call at once, dropping what was written to it and not yet taken:
- * the public ways to end it wait for that, which for a client that does not read is for ever. gRPC
- * clients see RESOURCE_EXHAUSTED (ENHANCE_YOUR_CALM). Returns false when this grpc-js hides the
- * stream elsewhere: then nothing happened.
+ * Resets a streaming call immediately and drops its unsent output. The public ways to end a call
+ * flush the output first, which never completes if the client is not reading. gRPC clients see
+ * RESOURCE_EXHAUSTED (ENHANCE_YOUR_CALM). Returns false, doing nothing, if this version of grpc-js
+ * stores the stream elsewhere.
  */
 export function resetStream(call: object): boolean {
   const stream = propertyOf(propertyOf(call, 'call'), 'stream');
@@ -39,8 +41,8 @@ export function resetStream(call: object): boolean {
 }
 
 /**
- * As `call.write`, which hands a message on only when the one before has left: each would have a
- * packet and a pass of the event loop of its own. Here those of one turn leave together.
+ * Like `call.write`, but coalesces the messages written in one tick. `call.write` waits for each
+ * message to flush, so each would take its own packet and event-loop iteration.
  */
 export function writeTogether(call: Writable, message: Buffer, written: () => void): void {
   const stream = propertyOf(propertyOf(call, 'call'), 'stream');

@@ -1,9 +1,8 @@
 /**
- * Channels that are over when they are closed. grpc-js (1.14) ends the connection of a closed
- * channel, and an attempt that is under way; but where the last attempt failed it makes one more
- * when its backoff is over, and keeps what it gets without ever making a request on it. Of what
- * belongs to a channel only its connector is told of the end: from then on this one connects to
- * nobody.
+ * Works around a connection leak in grpc-js 1.14. Closing a channel ends its connection and any
+ * attempt in progress, but if the last attempt failed, grpc-js reconnects once more after the
+ * backoff and keeps that connection unused. Only the channel's connector learns of the close, so
+ * these credentials supply a connector that rejects every later attempt.
  */
 import type { Socket } from 'node:net';
 import { ChannelCredentials } from '@grpc/grpc-js';
@@ -11,14 +10,14 @@ import { ChannelCredentials } from '@grpc/grpc-js';
 type ConnectorArguments = Parameters<ChannelCredentials['_createSecureConnector']>;
 type Connector = ReturnType<ChannelCredentials['_createSecureConnector']>;
 
-/** Looks at the connections of a channel, for as long as that is there. */
+/** Checks each connection of a channel until the channel is closed. */
 interface Guard {
-  /** False: the connection may not be used. */
+  /** Returns false if the connection must not be used. */
   take(socket: Socket): boolean;
   close(): void;
 }
 
-/** Credentials for one channel, which shares no connection with others and ends all of its own. */
+/** Wraps credentials for one channel, so that it shares no connections and leaks none on close. */
 export function endingWithChannel(
   credentials: ChannelCredentials,
   guarding: () => Guard = () => noGuard,
@@ -54,12 +53,12 @@ class EndingCredentials extends ChannelCredentials {
       const result = await made;
       if (guard.take(result.socket)) return result;
       result.socket.destroy();
-      throw new Error('the certificate found there was revoked');
+      throw new Error('the peer certificate was revoked');
     };
     const unlessOver = <T>(next: () => Promise<T>): Promise<T> =>
       isOver ? Promise.reject(new Error('the channel is closed')) : next();
     return {
-      // Asked before there is a socket, and once there is one, which a rejection closes.
+      // waitForReady runs before the socket exists; a rejection by connect closes the socket.
       waitForReady: () => unlessOver(() => inner.waitForReady()),
       connect: (socket) => unlessOver(() => accepted(inner.connect(socket))),
       getCallCredentials: () => inner.getCallCredentials(),

@@ -1,38 +1,37 @@
 /**
- * The http2 servers behind a grpc-js server, which are private: what is found is checked. Their
- * receive window is raised here (R32, flow control is ours): grpc-js leaves Node's 64 KiB, which
- * caps a connection at 64 KiB per round trip, and has no server option for it.
+ * Reaches into grpc-js internals for its HTTP/2 servers, mainly to raise their receive window.
+ * grpc-js has no server option for the window and keeps Node's default, which caps a connection at
+ * 64 KiB per round trip. Every access is checked, since the internals may change.
  */
 import type { Http2Server, Http2Session, ServerHttp2Stream } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
 
 /**
- * Raises the window of every stream to `windowBytes` and that of every connection to twice as
- * much, for connections accepted from now on. Call it once, after the server is bound or has a
- * connection injector. Returns the number of http2 servers raised: 0 means that this grpc-js hides
- * them elsewhere and the server runs with small windows.
+ * Sets the stream window to `windowBytes` and the connection window to twice that, for new
+ * connections. Call it once, after the server is bound or has a connection injector. Returns the
+ * number of HTTP/2 servers changed; 0 means that none was found and the windows stay small.
  */
 export function raiseReceiveWindow(server: Server, windowBytes: number): number {
   const servers = http2ServersOf(server);
   for (const http2Server of servers) {
     http2Server.updateSettings({ initialWindowSize: windowBytes });
     http2Server.on('session', (session: Http2Session) => {
-      // Several streams share the connection; one that is full must not stop the others.
+      // Streams share the connection window, so one full stream must not block the others.
       if (!session.destroyed) session.setLocalWindowSize(windowBytes * 2);
     });
   }
   return servers.length;
 }
 
-/** None when this grpc-js hides them elsewhere. */
+/** Returns an empty list if this version of grpc-js stores its HTTP/2 servers elsewhere. */
 export function http2ServersOf(server: Server): readonly Http2Server[] {
   const servers: unknown = server['http2Servers'];
   return servers instanceof Map ? [...servers.keys()].filter(isHttp2Server) : [];
 }
 
 /**
- * Tells grpc-js of a stream that somebody else serves: a connection with streams is not idle. False
- * when this grpc-js counts them otherwise.
+ * Registers a stream that bypasses grpc-js, so that grpc-js does not close its connection as idle.
+ * Returns false if this version of grpc-js tracks streams differently.
  */
 export function countStream(server: Server, stream: ServerHttp2Stream): boolean {
   const count: unknown = Reflect.get(server, 'onStreamOpened');

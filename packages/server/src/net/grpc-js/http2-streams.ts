@@ -1,4 +1,4 @@
-/** What grpc-js is told of new streams, and what it is spared. */
+/** Filters new HTTP/2 streams before grpc-js sees them. */
 import {
   constants,
   type Http2Server,
@@ -9,26 +9,24 @@ import { status } from '@grpc/grpc-js';
 import { capTimeout } from '../grpc-timeout.js';
 import { ownPieces } from './own-pieces.js';
 
-/** False: it is for others to answer. */
+/** Returns false to leave the stream to grpc-js. */
 export type ServeStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;
 
-/** A broken stream may still end by itself, with its status, when all of it is written. */
+/** Grace period in which a stream that emitted an error may still flush its status and end. */
 const brokenMsMax = 1_000;
 
 /**
- * Listeners that are there now hear of a stream only while it can be answered. Node tells of a
- * stream a moment after it came: a client that opens a call and resets it, or breaks its
- * connection, in the same packet has ended the stream by then. grpc-js answers all the same, Node
- * throws, and nobody is there to catch it.
+ * Wraps the server's existing 'stream' listeners so that they see only live streams. Node emits
+ * 'stream' slightly late, so a client that opens and resets a call in one packet has already ended
+ * it. grpc-js would respond anyway, and Node would throw an uncaught exception.
  *
- * Calls of `untimedPaths`, whose answer is a stream, come without their deadline: it is left to the
- * client, which ends the call by then. When grpc-js ends one in the middle of its answers, what is
- * written next breaks the stream without the client, or anybody, being told. The same happens when
- * it ends a call for a message it cannot take while answers are written; a stream that broke is
- * therefore ended here, with what gRPC clients see as RESOURCE_EXHAUSTED.
+ * Calls to `untimedPaths` (streaming responses) have their deadline removed, and the client
+ * enforces it instead. If grpc-js ends such a call in mid-response, the next write breaks the
+ * stream and the client is never notified. The same happens when grpc-js rejects a request message
+ * in mid-response, so a broken stream is reset here; clients see RESOURCE_EXHAUSTED.
  *
- * Streams for which `take` returns false are ended by it, and those for which `serve` returns true
- * are answered by it: nobody else hears of them.
+ * The listeners are skipped if `take` returns false (it has rejected the stream) or `serve` returns
+ * true (it responds itself).
  */
 export function serveLiveStreams(
   server: Http2Server,
@@ -40,7 +38,7 @@ export function serveLiveStreams(
   server.removeAllListeners('stream');
   server.on('stream', (stream, headers, ...rest) => {
     if (stream.destroyed || stream.closed) {
-      stream.on('error', () => undefined); // It comes yet, and nobody else listens.
+      stream.on('error', () => undefined); // An error is still to come and has no other listener.
       return;
     }
     if (!take(stream, headers[':path'])) return;
@@ -63,7 +61,7 @@ export function serveLiveStreams(
 const IDENTITY = 'identity';
 const SHOWN_MAX = 32;
 
-/** grpc-js says in each answer that it takes gzip: a client may compress its next call then. */
+/** Advertises `identity` only. grpc-js advertises gzip, inviting clients to compress requests. */
 function tellEncodings(stream: ServerHttp2Stream): void {
   const { respond } = stream;
   stream.respond = (head, options) =>
@@ -71,13 +69,13 @@ function tellEncodings(stream: ServerHttp2Stream): void {
 }
 
 /**
- * A compressed message is small where it is counted and as large as any may be where it is held,
- * before anybody asked who sends it. Refused as gRPC's compression specification says, with what
- * is accepted.
+ * Rejects a compressed request as the gRPC compression spec prescribes, listing the accepted
+ * encodings. A compressed message would be charged to the quota at its small size and then expand
+ * in memory, before the client is authenticated.
  */
 function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
-  stream.on('error', () => undefined); // The client's doing; the stream ends anyway.
-  const message = `messages are taken uncompressed, not with ${encoding.slice(0, SHOWN_MAX)}`;
+  stream.on('error', () => undefined); // Client-caused; the stream is ending anyway.
+  const message = `compressed messages are not supported (got ${encoding.slice(0, SHOWN_MAX)})`;
   const head = { ':status': 200, 'content-type': 'application/grpc' };
   const trailers = {
     'grpc-status': String(status.UNIMPLEMENTED),
@@ -86,11 +84,11 @@ function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
     'cashe-outcome': 'not_committed',
   };
   stream.respond({ ...head, ...trailers }, { endStream: true });
-  // Nothing of its request is wanted.
+  // Ask the client to stop sending the request.
   stream.close(constants.NGHTTP2_NO_ERROR);
 }
 
-/** Node leaves a stream half open for ever when it is written to after its end. */
+/** Node leaves a stream half-open forever if it is written to after it has ended. */
 function endBroken(stream: ServerHttp2Stream): void {
   if (stream.destroyed || stream.closed) return;
   const end = (): void => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);

@@ -1,21 +1,21 @@
 /**
- * What a stream receives is a view of the packet that brought it, and whoever keeps a byte keeps up
- * to 64 KiB. Nobody counts the rest of a packet: one client could fill the memory of a node with
- * messages that it never ends.
+ * Copies small received chunks out of their network packet. A chunk is a view of its packet, so
+ * holding one byte can pin 64 KiB that no quota counts. One client could otherwise exhaust a node's
+ * memory with messages that it never finishes.
  */
 import type { ServerHttp2Stream } from 'node:http2';
 import { Readable } from 'node:stream';
 
-/** As much may be kept with a piece, or as many times its own size. */
+/** A chunk is not copied if its packet is at most this many bytes, or this multiple of its size. */
 const BESIDE_BYTES = 512;
 const BESIDE_TIMES = 4;
 
-/** Pieces of the stream that are a small part of their packet have memory of their own. */
+/** Makes the stream copy every chunk that is only a small part of its packet. */
 export function ownPieces(stream: ServerHttp2Stream): void {
   stream.push = pushOwn;
 }
 
-/** One function for all streams. */
+/** Shared by all streams, to avoid a closure per stream. */
 function pushOwn(this: Readable, piece: Buffer | null, encoding?: BufferEncoding): boolean {
   return Readable.prototype.push.call(this, piece && owned(piece), encoding);
 }

@@ -1,10 +1,10 @@
-/** Calls, batches and refusals, as the surfaces report them. */
+/** Metrics for calls, batches and rejections, reported by the frontends. */
 import type { GapReason } from '@cashe/codec';
 import type { Counter, Histogram } from 'prom-client';
 import { countBuckets, type Instruments, secondsBuckets } from './instruments.js';
 import type { CallReporter, Frontend, RefusalReason, Reporters } from './reporters.js';
 
-/** Values of one label; more than the public verbs and codes there are. */
+/** Cardinality limit per label; higher than the number of public commands or error codes. */
 const labelValuesMax = 64;
 const other = 'other';
 
@@ -19,17 +19,17 @@ export class CallMetrics implements Reporters {
   constructor(instruments: Instruments) {
     this.#durations = instruments.histogram(
       'cashe_call_duration_seconds',
-      'Time from receiving a call or batch to its answer',
+      'Time from receiving a call or batch to responding',
       { names: ['surface', 'verb', 'outcome'], buckets: secondsBuckets },
     );
     this.#failures = instruments.counter(
       'cashe_call_failures_total',
-      'Calls and batches that were not answered OK, by stable code',
+      'Failed calls and batches, by error code',
       ['surface', 'verb', 'code'],
     );
     this.#refused = instruments.counter(
       'cashe_refused_total',
-      'What was refused before it became a call, by reason',
+      'Connections, streams and requests rejected before execution, by reason',
       ['reason'],
     );
     this.#batchOps = instruments.histogram(
@@ -39,7 +39,7 @@ export class CallMetrics implements Reporters {
     );
     this.#gaps = instruments.counter(
       'cashe_watch_gaps_total',
-      'Times that a watcher was told that it missed changes',
+      'Gap events sent to watchers that missed changes',
       ['reason'],
     );
     const surfaces: readonly Frontend[] = ['session', 'unary', 'rest'];
@@ -68,7 +68,7 @@ export class CallMetrics implements Reporters {
   }
 }
 
-/** Keeps the bound series of each verb: one look-up and one observe per call. */
+/** Caches each command's labelled series, so that a call costs one lookup and one observation. */
 class FrontendCalls implements CallReporter {
   readonly #surface: Frontend;
   readonly #durations: Histogram;

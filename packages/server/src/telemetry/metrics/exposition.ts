@@ -1,7 +1,7 @@
-/** The text of a scrape: one is made at a time, and shared by whoever asks meanwhile. */
+/** Renders the text of a metrics scrape. Concurrent scrapes share one rendering. */
 import type { Registry } from 'prom-client';
 
-/** A text is handed out again for this long, so that scrapes cost the same however many ask. */
+/** The rendered text is cached for this long, which caps the cost of frequent scrapes. */
 const reuseMs = 250;
 
 export const textType = 'text/plain; version=0.0.4; charset=utf-8';
@@ -36,7 +36,7 @@ export class Exposition {
       this.#refresh();
       return await this.#registry.metrics();
     } catch (error) {
-      // Whoever waits for it is told; the next one asks anew.
+      // Do not cache a failure: the waiting scrapes fail and the next one renders again.
       this.#text = undefined;
       throw error;
     }
@@ -44,8 +44,8 @@ export class Exposition {
 }
 
 /**
- * Prometheus' text as OpenMetrics. prom-client's own switch renames the counters of a registry for
- * good, and one registry serves both kinds of scraper here.
+ * Converts Prometheus text to OpenMetrics. prom-client's own option permanently renames a
+ * registry's counters, but this registry must serve both formats.
  */
 export function toOpenMetrics(text: string): string {
   const lines = text
@@ -55,7 +55,7 @@ export function toOpenMetrics(text: string): string {
   return `${lines.join('\n')}\n# EOF\n`;
 }
 
-/** Whether an Accept header prefers OpenMetrics, as Prometheus does. */
+/** Whether an Accept header lists OpenMetrics, as Prometheus's does. */
 export function wantsOpenMetrics(accept: string | undefined): boolean {
   return accept?.includes('application/openmetrics-text') === true;
 }

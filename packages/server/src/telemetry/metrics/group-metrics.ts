@@ -1,4 +1,4 @@
-/** Consensus and state machine of each group, copied from the node's status at every scrape. */
+/** Per-group Raft and state machine metrics, copied from the node's status at every scrape. */
 
 import type { GroupView, HostCondition, NodeView } from '@cashe/host';
 import type { RaftStatus } from '@cashe/raft';
@@ -32,12 +32,12 @@ const gauges: readonly GroupSeries[] = [
   { name: 'cashe_sessions', help: 'Open client sessions', read: ({ stats }) => stats.sessions },
   {
     name: 'cashe_session_bytes',
-    help: 'Bytes of answers remembered for sessions',
+    help: 'Bytes of responses cached in the session deduplication table',
     read: ({ stats }) => stats.sessionBytes,
   },
   {
     name: 'cashe_watched_bytes',
-    help: 'Bytes of changes remembered for watches, with who waits for more',
+    help: 'Bytes of change history kept for watches, including waiting watch requests',
     read: ({ watchedBytes }) => watchedBytes,
   },
   { name: 'cashe_revision', help: 'Revision of the group', read: ({ stats }) => stats.revision },
@@ -88,12 +88,12 @@ const gauges: readonly GroupSeries[] = [
 const counters: readonly GroupSeries[] = [
   {
     name: 'cashe_hits_total',
-    help: 'Keys that reads of this node found',
+    help: 'Read hits served by this node',
     read: ({ hits }) => hits,
   },
   {
     name: 'cashe_misses_total',
-    help: 'Keys that reads of this node did not find',
+    help: 'Read misses served by this node',
     read: ({ misses }) => misses,
   },
   {
@@ -135,33 +135,33 @@ export class GroupMetrics {
     ]);
     this.#failed = instruments.gauge(
       'cashe_replicas_failed',
-      'Replicas of this node that stopped by a fault of their own, while the others go on',
+      'Replicas on this node that stopped after an error while the node kept running',
     );
     this.#moving = instruments.gauge(
       'cashe_replicas_moving',
-      'Replicas of the cluster that leave their node, or that their group has yet to take in',
+      'Replicas in the cluster that are leaving a node or waiting to join their group',
     );
     this.#placementWaits = instruments.gauge(
       'cashe_placement_waits',
-      'Leader of group 0 only: what is still to come until every node has its share of the groups',
+      'Leader of group 0 only: pending steps until the shards are balanced across the nodes',
     );
-    this.#role = instruments.gauge('cashe_raft_role', '1 for the role the replica has', [
+    this.#role = instruments.gauge('cashe_raft_role', '1 for the current Raft role', [
       'group',
       'role',
     ]);
     this.#leaderSilent = instruments.gauge(
       'cashe_raft_leader_silent_seconds',
-      'Time since the leader was heard from; 0 on the leader',
+      'Time since the last message from the leader; 0 on the leader',
       labels,
     );
     this.#electionTimeout = instruments.gauge(
       'cashe_raft_election_timeout_seconds',
-      'Silence after which a leader counts as lost here; it grows while living nodes are late',
+      'Current election timeout; it adapts upwards while live nodes respond slowly',
       labels,
     );
     this.#age = instruments.gauge(
       'cashe_raft_state_age_seconds',
-      'Time since this replica held all that the leader had committed when last heard',
+      'Staleness: time since this replica was last known to be caught up with the leader',
       labels,
     );
     this.#peerLag = instruments.gauge(
@@ -171,12 +171,12 @@ export class GroupMetrics {
     );
     this.#peerSilent = instruments.gauge(
       'cashe_raft_peer_silent_seconds',
-      'Leader only: time since the peer last answered',
+      'Leader only: time since the peer last responded',
       peerLabels,
     );
     this.#peerState = instruments.gauge(
       'cashe_raft_peer_state',
-      'Leader only: 1 for how the peer is being replicated to',
+      'Leader only: 1 for the current replication state of the peer',
       [...peerLabels, 'state'],
     );
   }
@@ -215,7 +215,7 @@ export class GroupMetrics {
     this.#refreshPeers(view, condition?.tickMs ?? 0);
   }
 
-  /** Peers are named by node id: there are as many as members. Each group has ids of its own. */
+  /** Labels peers by node id, which is the same in every group, unlike the replica id. */
   #refreshPeers({ groups, replicas }: NodeView, tickMs: number): void {
     const nodes = new Map(
       replicas.map(({ group, replicaId, nodeId }) => [`${group}/${replicaId}`, nodeId]),
@@ -260,7 +260,7 @@ function seconds(group: number, ms: number): Sample {
   return { labels: { group: String(group) }, value: ms / 1000 };
 }
 
-/** One series per possible value, 1 for the one that holds. */
+/** One series of an enum gauge: 1 if `value` is the current state, and otherwise 0. */
 function oneOf(
   labels: Readonly<Record<string, string>>,
   name: string,

@@ -1,19 +1,19 @@
 /**
- * What /livez and /readyz answer. Alive: the process would not be better off restarted. Ready:
- * calls sent here are served well; a node that is not ready still serves what reaches it.
+ * The checks behind /livez and /readyz. A node is live unless a restart would help, and ready if it
+ * can serve calls promptly. A node that is not ready still serves the calls that reach it.
  */
 import type { HostCondition, ReplicaCondition } from '@cashe/host';
 import type { NodeSources } from './sources.js';
 
 export interface Check {
   readonly name: string;
-  /** Why it fails; undefined: it passes. */
+  /** Why the check fails; undefined if it passes. */
   readonly problem: string | undefined;
 }
 
-/** State older than this does not count as followed (R24). */
+/** A replica whose state is staler than this is not ready. */
 const stateAgeMsMax = 5_000;
-/** Committed entries that wait to be applied; more, and reads here are slow. */
+/** A replica with more unapplied committed entries than this is not ready: reads would be slow. */
 const applyLagEntriesMax = 10_000;
 
 export function livenessChecks(sources: NodeSources): readonly Check[] {
@@ -21,7 +21,7 @@ export function livenessChecks(sources: NodeSources): readonly Check[] {
   const logFailed = sources.condition()?.log.state === 'failed';
   return [
     { name: 'ping', problem: undefined },
-    { name: 'node', problem: failed ? 'the node failed and is ending' : undefined },
+    { name: 'node', problem: failed ? 'the node failed and is shutting down' : undefined },
     { name: 'log', problem: logFailed ? 'a write or sync failed' : undefined },
   ];
 }
@@ -51,22 +51,22 @@ function membership(
   return waitingFor === '' ? 'not in a cluster yet' : `waits for ${waitingFor}`;
 }
 
-/** R9: whoever cannot sync in time is not ready, whatever its role. */
+/** A node whose WAL cannot sync in time is not ready, whether it leads or follows. */
 function log(condition: HostCondition | undefined): string | undefined {
   if (condition === undefined) return 'not open yet';
   const { state } = condition.log;
   if (state !== 'ready') return `the log is ${logStates[state]}`;
   if (!condition.stalled) return undefined;
-  return `the disk has not answered for ${Math.round(condition.syncWaitingMs)} ms`;
+  return `a disk sync has been pending for ${Math.round(condition.syncWaitingMs)} ms`;
 }
 
 const logStates = {
   waitingForSpace: 'waiting for space on the disk',
-  full: 'at its bound until snapshots free some of it',
+  full: 'at its size limit until a snapshot frees space',
   failed: 'broken: a write or sync failed',
 } as const;
 
-/** The node is of use as long as one of its groups is (R49). */
+/** Fails only if `check` fails for every replica: a node is useful while any of its groups is. */
 function everyGroup(
   condition: HostCondition | undefined,
   check: (replica: ReplicaCondition) => string | undefined,
@@ -93,7 +93,7 @@ function applied({ applyLagEntries, ageMs }: ReplicaCondition): string | undefin
   if (applyLagEntries > applyLagEntriesMax) {
     return `${applyLagEntries} committed entries are not applied`;
   }
-  if (ageMs === undefined) return 'nothing was heard from a leader yet';
+  if (ageMs === undefined) return 'no message from a leader yet';
   if (ageMs <= stateAgeMsMax) return undefined;
   return `the state is ${Math.round(ageMs)} ms old`;
 }
@@ -105,7 +105,7 @@ function staying(sources: NodeSources): string | undefined {
     case 'removed':
       return 'the node was removed from the cluster';
     case 'failed':
-      return 'the node failed and is ending';
+      return 'the node failed and is shutting down';
     default:
       return undefined;
   }
@@ -120,7 +120,7 @@ function certificateError(
   return { problem: wallMs > certificate.notAfterMs ? 'expired' : undefined };
 }
 
-/** The text of Kubernetes' own health endpoints. */
+/** Formats the checks like Kubernetes' own health endpoints. */
 export function checksText(
   endpoint: string,
   checks: readonly Check[],

@@ -1,4 +1,4 @@
-/** What the turn loop and the log report while they work. */
+/** Metrics that the host loop and the WAL report as events happen. */
 
 import type { HostObserver, SnapshotKind } from '@cashe/host';
 import type { ReadState, SoftState } from '@cashe/raft';
@@ -25,7 +25,7 @@ export class HostMetrics implements HostObserver {
     const counts = { buckets: countBuckets };
     this.#confirmed = instruments.counter(
       'cashe_read_batches_confirmed_total',
-      'Batches of reads that this node could answer as leader',
+      'Read batches for which this node confirmed its leadership, by method',
       ['by'],
     );
     this.#entryBatches = instruments.histogram(
@@ -96,7 +96,7 @@ export class HostMetrics implements HostObserver {
     const before = this.#states.get(group);
     this.#states.set(group, state);
     const labels = { group: String(group) };
-    // It hears only of changes: a candidate that is one again is one of another term.
+    // This is called only on changes, so a repeated `candidate` means a new election in a new term.
     if (state.role === 'candidate') this.#elections.inc(labels);
     const same = before?.leaderId === state.leaderId && before.term === state.term;
     if (state.leaderId !== 0 && !same) this.#leaderChanges.inc(labels);

@@ -1,4 +1,4 @@
-/** Makes metrics in one registry: never the global one, since several nodes may share a process. */
+/** Creates metrics in a per-node registry, not the global one, since nodes may share a process. */
 import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 
 interface HistogramShape {
@@ -6,19 +6,18 @@ interface HistogramShape {
   readonly buckets: readonly number[];
 }
 
-/** From 100 µs to 30 s: what calls, syncs and snapshots take. */
+/** Latency buckets from 100 µs to 30 s, for calls, syncs and snapshots. */
 export const secondsBuckets: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
   30,
 ];
-/** Powers of two up to the most ops a batch may have. */
+/** Powers of two up to the maximum number of ops in a batch. */
 export const countBuckets: readonly number[] = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024];
-/** Powers of four from one block boundary up to the largest block. */
+/** Powers of four from the smallest WAL block to the largest. */
 export const bytesBuckets: readonly number[] = [
   4096, 16_384, 65_536, 262_144, 1_048_576, 4_194_304,
 ];
 
-/** What there is to know of a metric before it has a value. */
 export interface MetricDescription {
   readonly name: string;
   readonly type: 'gauge' | 'counter' | 'histogram';
@@ -33,7 +32,7 @@ export class Instruments {
     this.#registers = [registry];
   }
 
-  /** Everything that was made. */
+  /** Descriptions of all metrics created so far. */
   get all(): readonly MetricDescription[] {
     return this.#made;
   }
@@ -58,19 +57,19 @@ export class Instruments {
 
 type Labels = Readonly<Record<string, string>>;
 
-/** One value of a metric whose truth is kept elsewhere and copied at every scrape. */
+/** One value of a metric that is maintained elsewhere and copied at every scrape. */
 export interface Sample {
   readonly labels?: Labels;
   readonly value: number;
 }
 
-/** Replaces all values of a gauge, so that what is gone is not reported any more. */
+/** Replaces all series of a gauge, so that obsolete ones disappear. */
 export function setAll(gauge: Gauge, samples: readonly Sample[]): void {
   gauge.reset();
   for (const { labels = {}, value } of samples) gauge.set(labels, value);
 }
 
-/** Replaces all values of a counter that is counted elsewhere. */
+/** Replaces all series of a counter whose totals are maintained elsewhere. */
 export function countAll(counter: Counter, samples: readonly Sample[]): void {
   counter.reset();
   for (const { labels, value } of samples) {

@@ -1,4 +1,4 @@
-/** All metrics of one node, in a registry of its own: several nodes may share a process. */
+/** All metrics of one node, in its own registry because several nodes may share a process. */
 
 import type { HostObserver } from '@cashe/host';
 import { Registry } from 'prom-client';
@@ -14,9 +14,9 @@ import type { Reporters } from './reporters.js';
 import type { NodeSources } from './sources.js';
 
 export class Metrics {
-  /** What the public surfaces report to. */
+  /** Receives events from the frontends. */
   readonly reporters: Reporters;
-  /** What the host reports to. */
+  /** Receives events from the host. */
   readonly host: HostObserver;
   readonly #instruments: Instruments;
   readonly #sources: NodeSources;
@@ -43,12 +43,12 @@ export class Metrics {
     );
   }
 
-  /** Every metric there is, also before it has a value. */
+  /** Describes every metric, including those that have no value yet. */
   get descriptions(): readonly MetricDescription[] {
     return this.#instruments.all;
   }
 
-  /** The text format of Prometheus. */
+  /** Renders the metrics in the Prometheus text format. */
   text(): Promise<string> {
     return this.#exposition.text();
   }
@@ -61,7 +61,7 @@ export class Metrics {
     return readinessChecks(this.#sources, Date.now());
   }
 
-  /** Ends what watches the process. */
+  /** Stops the GC and event-loop monitors. */
   close(): void {
     this.#process.close();
   }

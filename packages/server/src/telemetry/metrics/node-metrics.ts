@@ -1,4 +1,4 @@
-/** The node itself: readiness, log, peers, load, certificate; read at every scrape. */
+/** Node-level metrics (readiness, WAL, peers, load, certificate), read at every scrape. */
 
 import type { WalState } from '@cashe/host';
 import type { Gauge } from 'prom-client';
@@ -38,12 +38,12 @@ export class NodeMetrics {
 
 function buildInfo(instruments: Instruments, { version, nodeVersion }: BuildInfo): void {
   instruments
-    .gauge('cashe_build_info', 'Always 1; the labels say what runs', ['version', 'node_version'])
+    .gauge('cashe_build_info', 'Always 1; labels give the versions', ['version', 'node_version'])
     .set({ version, node_version: nodeVersion }, 1);
 }
 
 function identity(instruments: Instruments): Refresh {
-  const info = instruments.gauge('cashe_node_info', 'Always 1; the labels say who this is', [
+  const info = instruments.gauge('cashe_node_info', 'Always 1; labels identify the node', [
     'node_id',
     'cluster_id',
   ]);
@@ -75,13 +75,13 @@ function readiness(instruments: Instruments): Refresh {
 }
 
 function log(instruments: Instruments): Refresh {
-  const state = instruments.gauge('cashe_wal_state', '1 for the state the log is in', ['state']);
+  const state = instruments.gauge('cashe_wal_state', '1 for the current WAL state', ['state']);
   const disk = instruments.gauge('cashe_wal_disk_bytes', 'Bytes of the log on disk');
-  const diskMax = instruments.gauge('cashe_wal_disk_bytes_max', 'Bound of the log on disk');
+  const diskMax = instruments.gauge('cashe_wal_disk_bytes_max', 'Size limit of the log on disk');
   const segments = instruments.gauge('cashe_wal_segments', 'Segment files of the log');
   const waiting = instruments.gauge(
     'cashe_wal_sync_waiting_seconds',
-    'How long the write in flight has waited for its sync; 0 when none is',
+    'How long the in-flight WAL write has waited for its sync; 0 if there is none',
   );
   const stalled = instruments.gauge(
     'cashe_wal_stalled',
@@ -110,12 +110,12 @@ function peers(instruments: Instruments): Refresh {
   );
   const queued = instruments.gauge(
     'cashe_peer_queued_bytes',
-    'Bytes that wait to leave for the peer',
+    'Bytes queued for sending to the peer',
     ['peer'],
   );
   const dropped = instruments.counter(
     'cashe_peer_messages_dropped_total',
-    'Messages to peers that were not delivered; Raft repeats what still matters',
+    'Messages to peers that were not delivered; Raft retransmits as needed',
     ['reason'],
   );
   return (sources) => {
@@ -140,7 +140,7 @@ function peers(instruments: Instruments): Refresh {
 function load(instruments: Instruments): Refresh {
   const connections = instruments.gauge('cashe_connections', 'Open connections', ['port']);
   const streams = instruments.gauge('cashe_streams', 'Open streams of clients', ['kind']);
-  const calls = instruments.gauge('cashe_unary_calls_in_flight', 'Unary calls without an answer');
+  const calls = instruments.gauge('cashe_unary_calls_in_flight', 'Unary calls in flight');
   const bytes = instruments.gauge(
     'cashe_ops_in_flight_bytes',
     'Bytes of ops in flight over all streams',
@@ -164,7 +164,7 @@ function load(instruments: Instruments): Refresh {
 function capacity(instruments: Instruments): Refresh {
   const keys = instruments.gauge('cashe_keys_max', 'Capacity in keys; 0: no limit');
   const bytes = instruments.gauge('cashe_stored_bytes_max', 'Capacity in bytes');
-  const sessions = instruments.gauge('cashe_sessions_max', 'Most open sessions per group');
+  const sessions = instruments.gauge('cashe_sessions_max', 'Session limit per group');
   return (sources) => {
     const { settings } = sources.view();
     keys.set(settings?.entriesMax ?? 0);
@@ -180,7 +180,7 @@ function certificate(instruments: Instruments): Refresh {
   );
   const stale = instruments.gauge(
     'cashe_tls_files_unusable',
-    '1 while the certificate files are newer than what is in use and cannot be used',
+    '1 while changed certificate files fail to load and the previous ones stay in use',
   );
   return (sources) => {
     const view = sources.certificate();

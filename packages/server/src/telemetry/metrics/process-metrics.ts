@@ -1,7 +1,7 @@
 /**
- * The process, under the names every Prometheus client uses, and what stops its loop (R34). Own
- * collectors instead of prom-client's defaults: those can never be switched off again, and a
- * process may start and stop many nodes.
+ * Process metrics under the standard Prometheus names, plus GC pauses and event-loop delay.
+ * prom-client's default collectors are not used because they cannot be stopped, and a process may
+ * start and stop many nodes.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import {
@@ -13,9 +13,9 @@ import {
 import type { Counter, Gauge } from 'prom-client';
 import { countAll, type Instruments, type Sample, setAll } from './instruments.js';
 
-/** The loop's delay is sampled this often. */
+/** Sampling interval of the event-loop delay. */
 const loopResolutionMs = 20;
-/** Quantiles are those of the last one to two windows, however often somebody scrapes. */
+/** Quantiles cover the last one to two windows, regardless of the scrape interval. */
 const loopWindowMs = 30_000;
 const gcBuckets: readonly number[] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
@@ -47,7 +47,7 @@ export class ProcessMetrics {
     this.#loop = new LoopDelay();
     this.#loopDelay = instruments.gauge(
       'cashe_loop_delay_seconds',
-      'How late the event loop was over the last 30 to 60 s: median, 99th percentile, maximum',
+      'Event-loop delay over the last 30 to 60 s: median, 99th percentile, maximum',
       ['stat'],
     );
     this.#cpu = instruments.counter(
@@ -80,10 +80,10 @@ function gcKind(entry: object): string {
   return (typeof detail.kind === 'number' && gcKinds.get(detail.kind)) || 'other';
 }
 
-/** Seconds that the loop was late. */
+/** Event-loop delay in seconds, by statistic (p50, p99, max). */
 type Delays = ReadonlyMap<string, number>;
 
-/** The worse of the window that runs and the one before it, whoever scrapes when. */
+/** Reports the higher of the current and the previous window, so that no scrape misses a spike. */
 class LoopDelay {
   readonly #monitor: IntervalHistogram = monitorEventLoopDelay({ resolution: loopResolutionMs });
   readonly #timer: NodeJS.Timeout;
@@ -126,7 +126,7 @@ class LoopDelay {
   }
 }
 
-/** The monitor counts its own resolution as part of the delay. */
+/** Subtracts the sampling interval, which the monitor includes in every delay. */
 function lateSeconds(nanoseconds: number): number {
   return Math.max(0, nanoseconds / 1e9 - loopResolutionMs / 1000);
 }
@@ -144,7 +144,7 @@ function processGauges(instruments: Instruments): (readonly [Gauge, () => number
       () => process.memoryUsage.rss(),
     ],
     ['process_open_fds', 'Open file descriptors', openFiles],
-    ['process_max_fds', 'Most file descriptors that may be open', () => filesMax],
+    ['process_max_fds', 'Limit on open file descriptors', () => filesMax],
     ['nodejs_heap_size_used_bytes', 'Used V8 heap', () => process.memoryUsage().heapUsed],
     ['nodejs_heap_size_total_bytes', 'Committed V8 heap', () => process.memoryUsage().heapTotal],
     [
@@ -156,7 +156,7 @@ function processGauges(instruments: Instruments): (readonly [Gauge, () => number
   return readings.map(([name, help, read]) => [instruments.gauge(name, help), read]);
 }
 
-/** Only where there is a /proc; elsewhere the series is absent. */
+/** Returns undefined on systems without /proc, which omits the series. */
 function openFiles(): number | undefined {
   try {
     return readdirSync('/proc/self/fd').length;

@@ -1,22 +1,22 @@
 /**
- * What the surfaces and ports report to a node's metrics. Labels come from bounded sets and never
- * carry keys, addresses or principals; what would be one too many counts as `other` (R35).
+ * The interfaces through which frontends and ports report metrics. Label values come from bounded
+ * sets and never contain keys, addresses or principals; excess values are counted as `other`.
  */
 import type { GapReason } from '@cashe/codec';
 
-/** Where a call came in. */
+/** The frontend through which a call arrived. */
 export type Frontend = 'session' | 'unary' | 'rest';
 
 export interface CallReporter {
   /**
-   * A call, or a batch of a Session stream, was answered after `ms`. `verb` is the public verb
-   * (`get`, `setMany`, `addMember` …) or the kind of batch (`write`, `read`, `open`, `close`);
-   * `code` is the stable code, `OK` for success.
+   * Records a call or Session batch that completed after `ms`. `verb` is the command (`get`,
+   * `setMany`, `addMember` …) or the batch kind (`write`, `read`, `open`, `close`). `code` is the
+   * error code, or `OK`.
    */
   answered(verb: string, code: string, ms: number): void;
 }
 
-/** Why something was refused before it became a call. */
+/** Why a connection, stream or request was rejected before execution. */
 export type RefusalReason =
   | 'connections'
   | 'handshakes'
@@ -38,9 +38,9 @@ export interface RejectionReporter {
   refused(reason: RefusalReason): void;
 }
 
-/** What is handed to the surfaces; `metrics.ts` implements it. */
+/** The reporters given to the frontends; implemented in `call-metrics.ts`. */
 export interface Reporters extends RejectionReporter {
   calls(surface: Frontend): CallReporter;
-  /** A watcher was told that changes are missing. */
+  /** Records a gap event sent to a watcher. */
   missed(reason: GapReason): void;
 }

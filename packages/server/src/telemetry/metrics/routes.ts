@@ -1,6 +1,6 @@
 /**
- * GET /livez, /readyz and /metrics, to be registered on whichever app serves them. They are open:
- * they tell nothing of keys or principals, and probes have no credentials.
+ * GET /livez, /readyz and /metrics. They need no authentication, because probes have no credentials
+ * and the responses reveal no keys or principals.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { openMetricsType, textType, toOpenMetrics, wantsOpenMetrics } from './exposition.js';
@@ -22,7 +22,7 @@ export function addHealthRoutes(app: FastifyInstance, metrics: Metrics): void {
   });
 }
 
-/** `?verbose`, with or without a value, lists the checks also when all of them pass. */
+/** With `?verbose` (any value), lists the checks even if all of them pass. */
 function answerChecks(
   name: string,
   checks: readonly Check[],

@@ -1,4 +1,4 @@
-/** Where a node's metrics and checks read what is true now; asked at scrape time only. */
+/** The sources from which metrics and health checks read a node's current state on demand. */
 import type { HostCondition, NodeView } from '@cashe/host';
 
 interface PeerView {
@@ -7,19 +7,19 @@ interface PeerView {
   readonly queuedBytes: number;
 }
 
-/** What the client port carries now. */
+/** Current load on the client port. */
 interface FrontendLoad {
   readonly connections: number;
   readonly streams: readonly { readonly kind: string; readonly count: number }[];
-  /** Calls without a session: unary and REST. */
+  /** In-flight sessionless calls: unary gRPC and REST. */
   readonly unaryCalls: number;
-  /** Bytes of ops in flight over all streams. */
+  /** Total bytes of in-flight ops across all streams. */
   readonly opsBytes: number;
 }
 
 interface CertificateView {
   readonly notAfterMs: number;
-  /** Why newer files are not in use; undefined when there are none. */
+  /** Why changed certificate files failed to load; undefined if nothing failed. */
   readonly problem: string | undefined;
 }
 
@@ -28,13 +28,13 @@ export interface NodeSources {
   /** undefined until the node belongs to a cluster. */
   condition(): HostCondition | undefined;
   peers(): readonly PeerView[];
-  /** Messages to peers that were not delivered, by reason. */
+  /** Counts of undelivered peer messages, by reason. */
   drops(): Readonly<Record<string, number>>;
   load(): FrontendLoad;
-  /** Open connections of the HTTP ports there are. */
+  /** Open connections per HTTP port. */
   httpConnections(): readonly { readonly port: string; readonly count: number }[];
-  /** The certificate new handshakes get; undefined without TLS. */
+  /** The certificate used for new handshakes; undefined without TLS. */
   certificate(): CertificateView | undefined;
-  /** Why the node is going away; undefined while it is not. */
+  /** Why the node is shutting down; undefined while it is running normally. */
   ending(): 'draining' | 'removed' | 'failed' | undefined;
 }

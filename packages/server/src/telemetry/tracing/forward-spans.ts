@@ -1,6 +1,6 @@
 /**
- * What nodes say to each other, with spans: forwarded calls (R30) have one on the node that sends
- * and one on the leader, sampled entries one on each follower.
+ * Tracing of traffic between nodes. A forwarded call gets a span on the sender and one on the
+ * leader; a sampled log entry gets a span on each follower.
  */
 import { Code, codeName, type ReadBatch, type WriteBatch } from '@cashe/codec';
 import type { ForwardedCall, ForwardedResponse, Transport } from '@cashe/host';
@@ -16,7 +16,7 @@ interface Spans {
   readonly appends: AppendSpans;
 }
 
-/** The transport, with spans for what is sampled. */
+/** Wraps the transport to add spans for sampled calls and entries. */
 export function tracedTransport(transport: Transport, spans: Spans): Transport {
   const { tracing, replicated, appends } = spans;
   return {
@@ -39,7 +39,7 @@ export function tracedTransport(transport: Transport, spans: Spans): Transport {
   };
 }
 
-/** Calls `serve` with the call, inside the span of its receipt. */
+/** Runs `serve` for a forwarded call, inside a server span if the call is sampled. */
 export function tracedForwarded(
   tracing: Tracing,
   call: ForwardedCall,
@@ -77,7 +77,10 @@ function traceparentOf(call: ForwardedCall): string | undefined {
   return isBatch(call) ? call.batch.traceparent : undefined;
 }
 
-/** The call as a child of another span; the batch's bytes and number stay (R15). */
+/**
+ * Replaces the call's traceparent. The op bytes and sequence number must stay the same for
+ * deduplication.
+ */
 function within(call: ForwardedCall, traceparent: string): ForwardedCall {
   if (call.kind === 'write') {
     const batch: WriteBatch = { ...call.batch, traceparent };

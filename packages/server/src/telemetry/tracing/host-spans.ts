@@ -1,4 +1,6 @@
-/** The spans of a batch inside the node that serves it: propose, sync, replicate, apply; read. */
+/**
+ * Spans within the serving node: propose, sync, replicate and apply for a write; read for a read.
+ */
 import { Code, codeName } from '@cashe/codec';
 import type { HostTracer, WriteTrace } from '@cashe/host';
 import type { ReplicatedTraces } from './replication-spans.js';
@@ -56,7 +58,7 @@ class WriteSpans implements WriteTrace {
     this.#sync = undefined;
   }
 
-  /** By replica id: a follower may acknowledge the same entry again with a later one. */
+  /** Records one event per follower, although later acknowledgements cover the same entry again. */
   acknowledged(replicaId: number): void {
     if (this.#acknowledged.has(replicaId)) return;
     this.#acknowledged.add(replicaId);
@@ -68,10 +70,10 @@ class WriteSpans implements WriteTrace {
     this.#apply = this.#start('apply', undefined);
   }
 
-  /** Whatever did not come to its end is ended with the answer's code. */
+  /** Ends every span that is still open with the response's code. */
   answered(code: Code): void {
     const name = nameOf(code);
-    // R2: a majority may have it before the leader's own disk has.
+    // The sync span may still be open: a majority can commit before the leader's own sync ends.
     for (const span of [this.#propose, this.#sync, this.#apply]) span?.end(name);
     this.#propose = undefined;
     this.#sync = undefined;

@@ -1,13 +1,13 @@
 /**
- * Replication of sampled entries as the followers see it. The trace context travels beside the
- * entries of a message, never inside: logs are the same with and without tracing.
+ * Tracing of log replication on followers. The trace context is a separate field of AppendEntries,
+ * never part of an entry, so the log is identical with and without tracing.
  */
 
 import type { EntryTrace, PeerMessage } from '@cashe/host';
 import type { LogIndex } from '@cashe/raft';
 import type { NodeSpan, Tracing } from './tracing.js';
 
-/** Entries of this leader that are sampled and not committed yet; as many as the host follows. */
+/** Trace contexts of this leader's sampled, uncommitted entries. The host limits their number. */
 export class ReplicatedTraces {
   readonly #byGroup = new Map<number, Map<LogIndex, string>>();
 
@@ -23,7 +23,7 @@ export class ReplicatedTraces {
     if (traces?.size === 0) this.#byGroup.delete(group);
   }
 
-  /** The message as it leaves: with the contexts of those of its entries that are sampled. */
+  /** Attaches the trace contexts of any sampled entries to an outgoing AppendEntries message. */
   beside(group: number, message: PeerMessage): PeerMessage {
     if (this.#byGroup.size === 0 || message.kind !== 'appendEntriesRequest') return message;
     const open = this.#byGroup.get(group);
@@ -44,10 +44,10 @@ interface Open {
   readonly span: NodeSpan;
 }
 
-/** Entries being made durable here; the oldest one is given up for one more. */
+/** Maximum open append spans; at the limit, the oldest is aborted. */
 const openMax = 1024;
 
-/** On a follower: from receiving an entry to the answer that says it is durable here. */
+/** Follower spans, from receiving an entry to acknowledging it as durable. */
 export class AppendSpans {
   readonly #tracing: Tracing;
   readonly #open = new Map<string, Open>();
@@ -71,7 +71,7 @@ export class AppendSpans {
     }
   }
 
-  /** What is sent again is one entry; what another leader puts there is another. */
+  /** A resent entry keeps its span. A different entry at the same index aborts and replaces it. */
   #start(group: number, index: LogIndex, traceparent: string): void {
     const key = `${group}/${index}`;
     const before = this.#open.get(key);

@@ -1,6 +1,6 @@
 /**
- * Spans of a node, with the API package of OpenTelemetry only. A node never starts a trace: it
- * continues one that a caller sampled, when a tracer provider is registered in this process.
+ * Creates a node's spans, using only the OpenTelemetry API package. A node never starts a trace: it
+ * continues those sampled by a caller, if a tracer provider is registered in the process.
  */
 import { formatTraceparent, parseTraceparent } from '@cashe/codec';
 import {
@@ -18,7 +18,7 @@ import {
 
 const noProvider: TracerProvider = new ProxyTracerProvider().getDelegate();
 
-/** The attribute that is one of few values: which node this is. */
+/** The span attribute that holds the node id. */
 const nodeAttribute = 'cashe.node';
 
 export class Tracing {
@@ -30,17 +30,17 @@ export class Tracing {
     this.#version = version;
   }
 
-  /** A call that came in; undefined: not sampled, or nobody would see it. */
+  /** Starts a server span. Returns undefined if the call is not sampled or there is no provider. */
   received(name: string, traceparent: unknown, attributes: Attributes): NodeSpan | undefined {
     return this.#start(name, SpanKind.SERVER, traceparent, attributes);
   }
 
-  /** A call that is sent to another node. */
+  /** Starts a client span, for a call to another node. */
   sent(name: string, traceparent: unknown, attributes: Attributes): NodeSpan | undefined {
     return this.#start(name, SpanKind.CLIENT, traceparent, attributes);
   }
 
-  /** What this node does itself. */
+  /** Starts an internal span, for work within this node. */
   done(name: string, traceparent: unknown, attributes: Attributes): NodeSpan | undefined {
     return this.#start(name, SpanKind.INTERNAL, traceparent, attributes);
   }
@@ -57,7 +57,7 @@ export class Tracing {
     const parent = contextOf(traceparent);
     if (parent === undefined) return undefined;
     const named = { ...attributes, [nodeAttribute]: this.#nodeId };
-    // Asked for each time: a tracer that was kept would outlive its provider.
+    // Fetch the tracer every time: a cached one would be stale if the provider were replaced.
     const tracer = provider.getTracer('@cashe/server', this.#version);
     const span = tracer.startSpan(`cashe.${name}`, { kind, attributes: named }, parent);
     if (isSampled(span)) return new NodeSpan(span);
@@ -66,7 +66,7 @@ export class Tracing {
   }
 }
 
-/** A sampled span; it is ended exactly once. */
+/** A sampled span, which must be ended exactly once. */
 export class NodeSpan {
   readonly #span: Span;
 
@@ -74,13 +74,13 @@ export class NodeSpan {
     this.#span = span;
   }
 
-  /** What a child of it is started with, here or on another node. */
+  /** The W3C traceparent for child spans, on this node or another. */
   get traceparent(): string {
     const { traceId, spanId } = this.#span.spanContext();
     return formatTraceparent({ traceId, spanId, sampled: true });
   }
 
-  /** Calls in one batch with a call of another trace: each is told of the other. */
+  /** Links this span to a call from another trace that shares its batch. */
   joined(traceparent: string): void {
     const other = parseTraceparent(traceparent);
     if (other === undefined) return;
@@ -96,7 +96,7 @@ export class NodeSpan {
     this.#span.setAttributes(attributes);
   }
 
-  /** `code` is the stable code; whatever is not OK is an error. */
+  /** Ends the span. Any `code` other than OK marks it as an error. */
   end(code = 'OK'): void {
     if (code !== 'OK') {
       this.#span.setAttribute('cashe.code', code);
@@ -106,7 +106,7 @@ export class NodeSpan {
   }
 }
 
-/** Without a registered provider the API answers with one that does nothing. */
+/** Whether `provider` is the no-op that the API returns when none is registered. */
 function isNothing(provider: TracerProvider): boolean {
   return provider instanceof ProxyTracerProvider && provider.getDelegate() === noProvider;
 }

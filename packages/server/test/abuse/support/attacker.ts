@@ -1,4 +1,4 @@
-/** A client that speaks HTTP/2 frame by frame, reads only when told to, and keeps to no rule. */
+/** A misbehaving HTTP/2 test client that writes raw frames and can stop reading. */
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { until } from '../../support/until.js';
@@ -20,7 +20,7 @@ export const endStream = 0x1;
 const ack = 0x1;
 export const endHeaders = 0x4;
 
-/** HTTP/2's name for what gRPC calls RESOURCE_EXHAUSTED. */
+/** The HTTP/2 error code that gRPC maps to RESOURCE_EXHAUSTED. */
 export const enhanceYourCalm = 11;
 
 export function frame(type: number, flags: number, stream: number, body: Buffer): Buffer {
@@ -65,7 +65,7 @@ export function callHeaders(path: string): Buffer {
   ]);
 }
 
-/** gRPC's frame around a message; the length may lie. */
+/** Adds the gRPC length prefix. `length` may differ from the real length. */
 export function grpcMessage(message: Buffer, length: number = message.length): Buffer {
   return Buffer.concat([Buffer.from([0]), uint32(length), message]);
 }
@@ -78,7 +78,7 @@ export interface ReceivedFrame {
 
 export class Attacker {
   readonly frames: ReceivedFrame[] = [];
-  /** Frames of a stream that were kept: not their content. */
+  /** Total bytes received. */
   receivedBytes = 0;
   isClosed = false;
   readonly #socket: Socket;
@@ -93,7 +93,7 @@ export class Attacker {
     });
   }
 
-  /** `first` leaves in one piece with the preface. */
+  /** `first` is sent in the same write as the connection preface. */
   static connect(
     port: number,
     settings: Buffer = Buffer.alloc(0),
@@ -109,7 +109,7 @@ export class Attacker {
     });
   }
 
-  /** The same over TLS, as far as the server verifies nobody. */
+  /** Connects over TLS, without a client certificate. */
   static connectTls(port: number, ca: string): Promise<Attacker> {
     const options = { host: 'localhost', port, ca, ALPNProtocols: ['h2'] };
     return new Promise((resolve, reject) => {
@@ -123,8 +123,8 @@ export class Attacker {
   }
 
   /**
-   * Resolves once the server takes more than HTTP/2's first 65,535 bytes. Node.js 24 ends the
-   * connection of who sends more before that: whatever it held is gone, and no bound is reached.
+   * Resolves once the server has raised the initial 65,535-byte window. Node.js 24 closes the
+   * connection of a client that sends more before that, so a test would never reach its limit.
    */
   async greeted(): Promise<this> {
     const isGreeted = (): boolean =>
@@ -133,7 +133,7 @@ export class Attacker {
     return this;
   }
 
-  /** Reads nothing until `listen`: what the server sends stays where it is. */
+  /** Stops reading until `listen` is called, so that the server's output backs up. */
   deafen(): void {
     this.#socket.pause();
   }
@@ -146,7 +146,7 @@ export class Attacker {
     if (!this.#socket.destroyed) this.#socket.write(Buffer.concat(frames));
   }
 
-  /** The same until the system takes it; false when the server ended the connection meanwhile. */
+  /** Writes `chunk` repeatedly, with backpressure; false if the server closed the connection. */
   async flood(chunk: Buffer, times: number): Promise<boolean> {
     for (let sent = 0; sent < times && !this.isClosed; sent += 1) {
       if (this.#socket.destroyed) break;
@@ -155,7 +155,7 @@ export class Attacker {
     return !this.isClosed;
   }
 
-  /** Opens a call; its request goes on. */
+  /** Opens a call without ending its request. */
   open(stream: number, path: string): void {
     this.send(frame(frameType.headers, endHeaders, stream, callHeaders(path)));
   }
@@ -164,17 +164,17 @@ export class Attacker {
     this.send(frame(frameType.data, flags, stream, body));
   }
 
-  /** Streams the server reset, with the code. */
+  /** The error code of each stream that the server reset. */
   resets(): ReadonlyMap<number, number> {
     const found = this.frames.filter(({ type }) => type === frameType.reset);
     return new Map(found.map(({ stream, body }) => [stream, body.readUInt32BE(0)]));
   }
 
-  /** Says that nothing more comes; resolves once the server read all of it. */
+  /** Half-closes the connection; resolves once the server has read everything. */
   halfClosed(): Promise<void> {
     return new Promise((resolve) => {
       this.#socket.once('close', () => resolve());
-      // After a broken connection the server reads no more: what it said is the end.
+      // After a connection error the server stops reading, so its reply marks the end.
       this.#socket.once('data', () => setImmediate(resolve));
       this.#socket.end();
     });
@@ -184,7 +184,7 @@ export class Attacker {
     this.#socket.destroy();
   }
 
-  /** A deaf client learns of the end only by writing: no answer is a bound, too. */
+  /** Waits for 'drain', with a timeout: a client that is not reading may never see a close. */
   #drained(): Promise<void> {
     return new Promise((resolve) => {
       const done = (): void => {
@@ -194,7 +194,7 @@ export class Attacker {
         resolve();
       };
       const timer = setTimeout(() => {
-        // The server reads no more: that bounds what it holds as well as an end does.
+        // The server has stopped reading, which limits its memory just as closing would.
         this.#socket.destroy();
         done();
       }, stuckMs);
@@ -213,7 +213,7 @@ export class Attacker {
       const stream = rest.readUInt32BE(5) & 0x7fff_ffff;
       const type = rest.readUInt8(3);
       this.frames.push({ type, stream, body });
-      // The server's larger windows count once they are acknowledged.
+      // The server's larger windows take effect only once its SETTINGS are acknowledged.
       if (type === frameType.settings && body.length > 0) {
         this.send(frame(frameType.settings, ack, 0, Buffer.alloc(0)));
       }

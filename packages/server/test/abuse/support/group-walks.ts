@@ -1,4 +1,6 @@
-/** The bounds of a group's leader: somebody greedy fills them, somebody honest calls (R35). */
+/**
+ * Quota scenarios for a group's leader: a greedy caller fills a limit, then an honest one calls.
+ */
 
 import { Code } from '@cashe/codec';
 import { type AdminCall, type AdminResponse, Quotas } from '@cashe/host';
@@ -18,7 +20,7 @@ import { originOf } from '../../support/origins.js';
 
 type Send = (refused: (code: Code) => void) => void;
 
-/** Sends until something is refused at once, before the node gets to do any of it. */
+/** Sends until a call is rejected synchronously, before the node can process any of them. */
 function fill(send: Send): void {
   let refusal: Code | undefined;
   for (let sent = 0; refusal === undefined && sent < 2 * BOUND; sent += 1) {
@@ -29,7 +31,7 @@ function fill(send: Send): void {
   expect(refusal).toBe(Code.BUSY);
 }
 
-/** The honest call comes while all that somebody greedy sent is still there. */
+/** Makes the honest call while all of the greedy caller's calls are still pending. */
 async function callsBetween(here: Place, sends: readonly Send[]): Promise<void> {
   const { leader, honest } = here;
   await honest.open(leader);
@@ -66,7 +68,9 @@ export async function readBatches(): Promise<void> {
   ]);
 }
 
-/** As another node forwards it: the node that a caller reaches would ask again when refused. */
+/**
+ * Sends the call as if forwarded by another node, because the entry node would retry rejections.
+ */
 function asking({ leader }: Place, call: AdminCall): Send {
   const origin = originOf('client/greedy');
   return (refused) => {
@@ -77,7 +81,7 @@ function asking({ leader }: Place, call: AdminCall): Send {
   };
 }
 
-/** One operator asks again and again that a node leaves which the others cannot do without. */
+/** One operator repeatedly requests the removal of a node that the cluster cannot lose yet. */
 export async function clusterWaits(): Promise<void> {
   const sim = await HostCluster.start({ nodes: 3 });
   const leader = await sim.waitForLeader();
@@ -103,7 +107,7 @@ export async function sessionCalls(): Promise<void> {
   await succeeds(here);
 }
 
-/** Sessions that nobody closes, until there are no more for whoever opens them. */
+/** One caller opens sessions, without closing any, until it reaches its quota. */
 export async function sessions(): Promise<void> {
   const here = await place(undefined, { sessionsMax: BOUND });
   const { greedy, leader } = here;
@@ -121,14 +125,14 @@ export async function sessionBytes(): Promise<void> {
   const { leader, greedy } = here;
   const sequence = await fillResponses(greedy, leader);
   await succeeds(here);
-  // What it was told is remembered, and settling it makes room again.
+  // The response is cached for deduplication, and acknowledging it frees the quota.
   const again = await greedy.write(leader, misses, { sequence: 1, firstOutstanding: 1 });
   expect(again.code).toBe(Code.OK);
   const settled = await greedy.write(leader, misses, { sequence, firstOutstanding: sequence });
   expect(settled.code).toBe(Code.OK);
 }
 
-/** Watches everything there is to watch, and has it changed, while the other one watches a key. */
+/** The greedy caller watches and changes every key, while the honest one watches a single key. */
 export async function changeBytes(): Promise<void> {
   const here = await place({ changeBytesMax: BOUND * 1024 });
   const { greedy, honest, leader, sim } = here;
@@ -149,7 +153,7 @@ export async function changeBytes(): Promise<void> {
   expect(watcher.gaps).toEqual([]);
 }
 
-/** Takes nothing of what it is told, while the other one takes all. */
+/** The greedy watcher reads none of its events, while the honest one reads all of its own. */
 export async function untakenBytes(): Promise<void> {
   const { greedy, honest, leader, sim } = await place({});
   const untaken = new Quotas('untakenBytes', () => BOUND * 1024);

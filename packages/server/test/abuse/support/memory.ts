@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-/** Bytes this process holds, on and off the heap, after a collection. */
+/** Heap plus off-heap bytes in use by this process, after a garbage collection. */
 export function heldBytes(): number {
   setFlagsFromString('--expose-gc');
   const collect: () => void = runInNewContext('gc');

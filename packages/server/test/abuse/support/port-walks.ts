@@ -1,4 +1,4 @@
-/** The bounds of a node's ports: somebody greedy fills them, somebody honest calls (R35). */
+/** Quota scenarios for a node's ports: a greedy caller fills a limit, then an honest one calls. */
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
@@ -24,14 +24,14 @@ const KIB = 1024;
 const TIMES = [1, 2, 3];
 const odd = (index: number): number => 2 * index + 1;
 
-/** Large pieces fill most of a bound in bytes, ever smaller ones what they leave. */
+/** Decreasing chunk sizes: large chunks fill most of a byte limit and smaller ones the rest. */
 const pieces = (bytes: number): readonly number[] =>
   bytes < 1 ? [0, 0] : [bytes, bytes, ...pieces(Math.floor(bytes / 2))];
 
-/** `a`, as a GetRequest. */
+/** A GetRequest for the key `a`. */
 const getRequest = grpcMessage(Buffer.from([0x0a, 1, 0x61]));
 
-/** One Get on a connection of its own; `from` is the address it comes from. */
+/** Makes one Get on a new connection from the local address `from`. */
 async function get(port: AttackedPort, from = '127.0.0.1'): Promise<string> {
   const session: ClientHttp2Session = connectHttp2(`http://${port.fixture.address}`, {
     createConnection: () =>
@@ -172,7 +172,7 @@ export function sessionStreams(): Promise<void> {
   });
 }
 
-/** Every kind of gRPC stream has a guard of the same class; REST counts by itself. */
+/** All gRPC stream kinds use the same guard class; REST has a separate quota. */
 export async function watchStreams(): Promise<void> {
   await grpcWatches();
   await withRest({ watchesMax: 20 }, async (rest) => {
@@ -241,7 +241,7 @@ async function withRest(
   }
 }
 
-/** Of bodies and answers only addresses are told apart. */
+/** The upload and output quotas distinguish clients by address only. */
 async function restStatus(rest: RestFixture, method: 'GET' | 'PUT'): Promise<number | undefined> {
   const options = { method, localAddress: '127.0.0.2', agent: false };
   const asked = request(rest.url('/v1/keys/b'), options);
@@ -274,7 +274,7 @@ export function answerBytes(): Promise<void> {
       const found = op?.key === 'large' ? large : value(8 * KIB);
       return [{ kind: 'read', result: { ...found, ...rest5 }, ageMs: 0 }];
     };
-    // More than the system takes for a connection that is not read.
+    // More output than the kernel buffers for a connection that is not read.
     const greedy = await Promise.all(Array.from({ length: 12 }, () => rest.connect()));
     for (const { socket } of greedy.slice(0, 7)) socket.pause();
     for (const connection of greedy) {

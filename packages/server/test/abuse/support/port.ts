@@ -1,4 +1,4 @@
-/** The client port over fake calls, an attacker's connections to it, and a client that behaves. */
+/** A client port backed by a fake host, with attacker connections and one well-behaved client. */
 
 import type { GrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { defaultTrafficLimits, type TrafficLimits } from '../../../src/net/traffic-guard.js';
@@ -35,7 +35,7 @@ export class AttackedPort {
     return attacker.greeted();
   }
 
-  /** Another client is answered. */
+  /** Whether the well-behaved client still gets a response. */
   async serves(): Promise<boolean> {
     const kv = this.fixture.cluster();
     const { nodeId } = await answer<{ nodeId: string }>((done) => kv.status({}, done));

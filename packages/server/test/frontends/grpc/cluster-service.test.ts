@@ -1,4 +1,4 @@
-// The Cluster service: views, checked arguments, refusals with reasons, topology for slow readers.
+// The Cluster service: status views, argument validation, errors, and slow topology readers.
 
 import { Code, Outcome } from '@cashe/codec';
 import {
@@ -169,7 +169,7 @@ describe('members', () => {
     });
   });
 
-  it('whose caller leaves are waited for by nobody', async () => {
+  it('changes are abandoned when their caller cancels', async () => {
     const { calls } = fixture;
     calls.hold();
     const call = cluster.removeMember({ nodeId: 'raft1', replace: true }, () => undefined);
@@ -181,7 +181,7 @@ describe('members', () => {
     calls.release();
   });
 
-  it('are refused with the reason of the host', async () => {
+  it('changes fail with the reason given by the host', async () => {
     fixture.calls.adminResponse = {
       kind: 'admin',
       result: 'refused',
@@ -207,7 +207,7 @@ describe('members', () => {
     ['format_version_max', { formatVersionMax: 0 }, 'format_version_max is 0'],
     ['zone', { zone: 'z'.repeat(65) }, 'at most 64 printable characters are allowed'],
     ['zone', { zone: 'a\nb' }, 'at most 64 printable characters are allowed'],
-  ])('with a bad %s are refused here', async (_, part, details) => {
+  ])('with a bad %s are rejected by the frontend', async (_, part, details) => {
     const error = await failure((done) => cluster.addMember({ ...joiner, ...part }, done));
     expect(summary(error)).toEqual(['INVALID_ARGUMENT', 'INVALID_ARGUMENT', 'not_committed']);
     expect(error.details).toContain(details);
@@ -223,7 +223,7 @@ describe('members', () => {
 });
 
 describe('TransferLeadership', () => {
-  it('names the leader reached', async () => {
+  it('returns the new leader', async () => {
     const { group, term, nodeId, clientAddress } = leader;
     const reached = { group, term, nodeId, clientAddress };
     fixture.calls.adminResponse = { kind: 'admin', result: 'transferred', ...reached };
@@ -233,7 +233,7 @@ describe('TransferLeadership', () => {
     expect(response).toEqual({ leader: reached });
   });
 
-  it('of a group that does not exist is refused', async () => {
+  it('is rejected for a group that does not exist', async () => {
     const error = await failure((done) =>
       cluster.transferLeadership({ group: 1, nodeId: '' }, done),
     );
@@ -242,7 +242,7 @@ describe('TransferLeadership', () => {
 });
 
 describe('WatchTopology', () => {
-  it('sends the picture at once and after each change', async () => {
+  it('sends the topology immediately and after each change', async () => {
     const messages = new Messages<WatchTopologyResponse>(cluster.watchTopology({}));
     const first = await messages.next();
     expect(first).toMatchObject({ clusterId, appliedIndex: 17, members: [memberMessage] });
@@ -253,7 +253,7 @@ describe('WatchTopology', () => {
     expect(await messages.next()).toMatchObject({ appliedIndex: 18, leaders: [] });
   });
 
-  it('skips to the latest picture for a reader that was slow', async () => {
+  it('skips to the latest topology for a slow reader', async () => {
     const stream = cluster.watchTopology({});
     const messages = new Messages<WatchTopologyResponse>(stream);
     const first = await messages.next();
@@ -273,7 +273,7 @@ describe('WatchTopology', () => {
     expect(count).toBeLessThan(100);
   });
 
-  it('serves a bounded number of watchers and forgets those that left', async () => {
+  it('limits the number of watchers and releases those that disconnect', async () => {
     const { size: ownListeners } = fixture.calls.topologyListeners;
     const first = cluster.watchTopology({});
     const firstMessages = new Messages(first);

@@ -1,4 +1,4 @@
-// Binding, draining, closing, and what connections that are not gRPC do to a server.
+// The gRPC server's bind, drain and close, and its handling of non-gRPC connections.
 
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -90,7 +90,7 @@ describe('drain', () => {
     expect(calls.servingListeners.size).toBe(0);
   });
 
-  it('answers what a Session stream has in flight, refuses what follows and ends it', async () => {
+  it('completes in-flight Session batches, rejects new ones, then ends', async () => {
     const { calls, server } = await start();
     const client = new SessionClient(fixture as ApiFixture);
     await client.greet();
@@ -112,7 +112,7 @@ describe('drain', () => {
     await drained;
   });
 
-  it('tells watchers of health NOT_SERVING and ends every watch', async () => {
+  it('sends NOT_SERVING to health watchers and ends every watch', async () => {
     const { server, health, cluster } = bound(await start());
     const healthWatch = new Messages(health().watch({ service: 'cashe.v1.KV' }));
     const topologyWatch = new Messages(cluster().watchTopology({}));
@@ -125,7 +125,7 @@ describe('drain', () => {
     await drained;
   });
 
-  it('ends at its deadline when a call does not', async () => {
+  it('ends at its deadline even if a call is still in flight', async () => {
     const { calls, server, kv, lines } = bound(await start());
     calls.hold();
     const client = kv();
@@ -140,7 +140,7 @@ describe('drain', () => {
     expect(lines.some(({ message }) => message.includes('still in flight'))).toBe(true);
   });
 
-  it('is done at once on a server that was never bound', async () => {
+  it('completes immediately on a server that was never bound', async () => {
     const api = newServer();
     await api.drain(10_000);
   });
@@ -176,7 +176,7 @@ describe('connections', () => {
         Buffer.from('ffffff04ffffffffff0102', 'hex'),
       ]),
     ],
-  ])('with %s are closed, and the server goes on', async (_, bytes) => {
+  ])('with %s are closed, and the server keeps serving', async (_, bytes) => {
     const { port, kv } = bound(await start());
     const socket = await raw(port);
     socket.resume();
@@ -187,7 +187,7 @@ describe('connections', () => {
     expect(await answer((done) => client.set(entry, done))).toEqual(written);
   });
 
-  it('beyond the bound are refused, with one line in the log', async () => {
+  it('over the limit are rejected, with a single log line', async () => {
     const { port, lines } = await start({ connectionsMax: 1 });
     const first = await raw(port);
     for (let attempt = 0; attempt < 3; attempt++) {

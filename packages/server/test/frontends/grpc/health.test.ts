@@ -1,4 +1,4 @@
-// grpc.health.v1: "" follows the process, cashe.v1.KV follows the node.
+// grpc.health.v1: "" reports the process, and cashe.v1.KV whether the node serves keys.
 
 import {
   type HealthCheckResponse,
@@ -22,7 +22,7 @@ const check = (service: string) =>
   answer<HealthCheckResponse>((done) => health.check({ service }, done));
 
 describe('health', () => {
-  it('of the process is SERVING, that of the service follows the node', async () => {
+  it('is SERVING for the process, and follows the node for the KV service', async () => {
     expect(await check('')).toEqual({ status: Serving.SERVING });
     expect(await check('cashe.v1.KV')).toEqual({ status: Serving.SERVING });
     fixture.calls.setServing(false);
@@ -35,20 +35,20 @@ describe('health', () => {
     expect(status[error.code]).toBe('NOT_FOUND');
   });
 
-  it('is watched', async () => {
+  it('can be watched', async () => {
     const messages = new Messages(health.watch({ service: 'cashe.v1.KV' }));
     expect(await messages.next()).toEqual({ status: Serving.SERVING });
     fixture.calls.setServing(false);
     expect(await messages.next()).toEqual({ status: Serving.NOT_SERVING });
   });
 
-  it('is watched by a bounded number of streams', async () => {
+  it('limits the number of watch streams', async () => {
     await new Messages(health.watch({ service: '' })).next();
     const error = await new Messages(health.watch({ service: '' })).failure();
     expect(status[error.code]).toBe('RESOURCE_EXHAUSTED');
   });
 
-  it('is NOT_SERVING for both once the node announces its stop, whatever follows', async () => {
+  it('stays NOT_SERVING for both services once shutdown is announced', async () => {
     fixture.server.announceStop();
     fixture.calls.setServing(true);
     expect(await check('')).toEqual({ status: Serving.NOT_SERVING });

@@ -1,4 +1,4 @@
-// Every unary KV method through the generated client: answers, errors with their trailers, limits.
+// Every unary KV method through the generated client: responses, errors, trailers and limits.
 
 import { Code, Consistency, Outcome } from '@cashe/codec';
 import { type KVClient, KVService } from '@cashe/proto';
@@ -19,7 +19,7 @@ let fixture: ApiFixture;
 let kv: KVClient;
 
 beforeEach(async () => {
-  // A wide margin: on a busy machine the answer must still beat the caller's own timer.
+  // A wide margin, so that the response beats the client's own timer on a busy machine.
   fixture = await ApiFixture.start({ deadlineMarginMs: MARGIN_MS });
   kv = fixture.kv();
 });
@@ -40,7 +40,7 @@ const getOf = (key: string) =>
   );
 
 describe('one key', () => {
-  it('does not expire when the call says so, whatever others do', async () => {
+  it('does not expire with no_ttl, regardless of the default TTL', async () => {
     fixture.calls.defaultTtlMs = 7000;
     await answer((done) => kv.set(set('k'), done));
     expect(await getOf('k')).toMatchObject({ ttlMs: 7000 });
@@ -71,7 +71,7 @@ describe('one key', () => {
     expect(await answer((done) => kv.has(has, done))).toEqual({ found: false });
   });
 
-  it('is touched: another ttl or none, and the same value', async () => {
+  it('gets a new TTL or none from touch, and keeps its value', async () => {
     fixture.calls.defaultTtlMs = 7000;
     const { revision } = await answer<{ revision: number }>((done) => kv.set(set('k'), done));
     const touched = await answer((done) => kv.touch({ key: 'k', ttlMs: 5000 }, done));
@@ -86,14 +86,14 @@ describe('one key', () => {
     expect(error.details).toContain('touch needs ttl_ms or no_ttl');
   });
 
-  it('that is absent is an answer, not an error', async () => {
+  it('that is absent is a miss, not an error', async () => {
     const miss = { found: false, value: Buffer.alloc(0), revision: 0, version: 0 };
     expect(await getOf('nobody')).toEqual({ ...miss, ttlMs: undefined });
     const deleted = await answer((done) => kv.delete({ key: 'nobody' }, done));
     expect(deleted).toEqual({ found: false, revision: 0, conditionFailed: false });
   });
 
-  it('is read as anonymous without TLS, and STALE reads say so to the host', async () => {
+  it('is read as anonymous without TLS, and STALE is passed to the host', async () => {
     await answer((done) => kv.get({ key: 'k', consistency: Consistency.STALE }, done));
     expect([...fixture.calls.principals]).toEqual(['anonymous']);
     expect(fixture.calls.reads[0]?.consistency).toBe(Consistency.STALE);
@@ -130,11 +130,11 @@ describe('many keys', () => {
     ]);
   });
 
-  it('that are none have no results', async () => {
+  it('return no results for an empty list', async () => {
     expect(await answer((done) => kv.setMany({ entries: [] }, done))).toEqual({ results: [] });
   });
 
-  it('whose values do not fit into one answer are refused one by one', async () => {
+  it('fail individually when their values do not fit into the response', async () => {
     const value = new Uint8Array(1024 * 1024);
     const keys = ['1', '2', '3', '4', '5', '6'];
     for (const key of keys) await answer((done) => kv.set(set(key, value), done));
@@ -143,10 +143,10 @@ describe('many keys', () => {
     );
     const { OK, RESOURCE_EXHAUSTED: full } = Code;
     expect(many.results.map(({ code }) => code)).toEqual([OK, OK, OK, full, full, full]);
-    expect(many.results[3]?.message).toContain('ask for fewer keys');
+    expect(many.results[3]?.message).toContain('request fewer keys');
   });
 
-  it('that are too many are refused, naming the limit', async () => {
+  it('are rejected above the count limit, which the error names', async () => {
     const keys = Array.from({ length: 1025 }, (_, index) => `k${index}`);
     const error = await failure((done) => kv.deleteMany({ keys, entries: [] }, done));
     expectError(error, status.INVALID_ARGUMENT, 'INVALID_ARGUMENT', 'not_committed');
@@ -179,7 +179,7 @@ describe('bad arguments', () => {
     expect(error.details).toContain(details);
   });
 
-  it('that a newer client may send are skipped', async () => {
+  it('do not include unknown fields from a newer client, which are skipped', async () => {
     const bytes = Buffer.concat([
       KVService.set.requestSerialize(set('newer')),
       Buffer.from([0xfa, 0x07, 1, 0]),
@@ -190,7 +190,7 @@ describe('bad arguments', () => {
   });
 });
 
-describe('failures (R29)', () => {
+describe('failures', () => {
   const deadlineMs = MARGIN_MS + 1_000;
   const within = () => ({ deadline: Date.now() + deadlineMs });
 
@@ -201,7 +201,7 @@ describe('failures (R29)', () => {
     expect(error.details).toBe('this node does not serve yet; it waits for founder raft1');
   });
 
-  it('of a read without an answer are DEADLINE_EXCEEDED with an outcome', async () => {
+  it('of a read that times out are DEADLINE_EXCEEDED, with an outcome', async () => {
     fixture.calls.hold();
     const error = await failure((done) =>
       kv.get({ key: 'k', consistency: 0 }, new Metadata(), within(), done),
@@ -209,13 +209,13 @@ describe('failures (R29)', () => {
     expectError(error, status.DEADLINE_EXCEEDED, 'DEADLINE_EXCEEDED', 'not_committed');
   });
 
-  it('of a numbered write without an answer are UNKNOWN with outcome unknown', async () => {
+  it('of a sent write that gets no response are UNKNOWN, outcome unknown', async () => {
     fixture.calls.hold();
     const error = await failure((done) => kv.set(set('k'), new Metadata(), within(), done));
     expectError(error, status.UNKNOWN, 'UNKNOWN_OUTCOME', 'unknown');
   });
 
-  it('of a write that every transmission refused are not committed', async () => {
+  it('of a write that was rejected on every attempt are not committed', async () => {
     const outcome = Outcome.NOT_COMMITTED;
     fixture.calls.writeRejection = { code: Code.RESOURCE_EXHAUSTED, outcome, message: 'full' };
     const error = await failure((done) => kv.set(set('k'), done));
@@ -223,7 +223,7 @@ describe('failures (R29)', () => {
     expect(error.details).toContain('full');
   });
 
-  it('of a leader change are repeated with the same number: nothing executes twice', async () => {
+  it('caused by a leader change are retried and deduplicated', async () => {
     const outcome = Outcome.UNKNOWN;
     fixture.calls.hold();
     const done = answer<{ revision: number }>((callback) => kv.set(set('once'), callback));
@@ -240,7 +240,7 @@ describe('failures (R29)', () => {
     expect(numbers).toEqual([numbers[0], numbers[0]]);
   });
 
-  it('beyond the bound of calls in flight are RESOURCE_EXHAUSTED', async () => {
+  it('over the in-flight call limit are RESOURCE_EXHAUSTED', async () => {
     const small = await ApiFixture.start({ unaryCallsMax: 1 });
     try {
       small.calls.hold();
@@ -265,11 +265,11 @@ describe('failures (R29)', () => {
     expect((await cancelled).code).toBe(status.CANCELLED);
     fixture.calls.release();
     await getOf('k');
-    // Drains at once only if the cancelled call is not counted any more.
+    // The drain completes immediately only if the cancelled call is no longer counted.
     await fixture.server.drain(60_000);
   });
 
-  it('of the port with anything but gRPC leave it serving', async () => {
+  it('caused by non-gRPC input leave the port serving', async () => {
     await expect(fetch(`http://${fixture.address}/`)).rejects.toThrow();
     expect((await getOf('k')).found).toBe(false);
   });

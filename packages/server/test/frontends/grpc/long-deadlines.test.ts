@@ -24,7 +24,7 @@ describe('a very long gRPC deadline', () => {
         });
       }
       const closed = once(stream.resume(), 'close');
-      // A round trip between the head and the message lets an overflowed timer fire first.
+      // A round trip between the headers and the message lets an overflowed timer fire first.
       await new Promise((resolve) => session.ping(resolve));
       stream.end(Buffer.from([0, 0, 0, 0, message.length, ...message]));
       await closed;

@@ -1,4 +1,4 @@
-// What ConfigureNode changes: one object of limits that everybody holds, and the level of the log.
+// ConfigureNode changes the shared limits object and the log level.
 import { LogLevel } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
@@ -7,7 +7,7 @@ import { NodeConfiguration } from '../../../src/frontends/grpc/node-configuratio
 const unchanged = { logLevel: LogLevel.UNSPECIFIED };
 
 describe('the configuration of a node', () => {
-  it('changes the limits for whoever holds them already, and not the defaults', () => {
+  it('updates the limits in place and leaves the defaults unchanged', () => {
     const set = undefined;
     const configuration = new NodeConfiguration(defaultGrpcLimits, { level: 'info', set });
     const { limits } = configuration;
@@ -17,7 +17,7 @@ describe('the configuration of a node', () => {
     expect(configuration.view('n1')).toMatchObject({ nodeId: 'n1', unaryCallsMax: 3 });
   });
 
-  it('sets the level of the log, and remembers it', () => {
+  it('sets the log level and reports it', () => {
     const levels: string[] = [];
     const set = (level: string): number => levels.push(level);
     const configuration = new NodeConfiguration(defaultGrpcLimits, { level: 'warn', set });
@@ -27,7 +27,7 @@ describe('the configuration of a node', () => {
     expect([levels, configuration.view('n1').logLevel]).toEqual([['debug'], LogLevel.DEBUG]);
   });
 
-  it('refuses a level that is none, or that is not its own, and then changes nothing', () => {
+  it('rejects an invalid level or a foreign logger, and changes nothing', () => {
     const configuration = new NodeConfiguration(defaultGrpcLimits, {
       level: 'info',
       set: undefined,

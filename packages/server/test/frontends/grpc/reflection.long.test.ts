@@ -1,5 +1,5 @@
-// Clients that were not built here: `buf curl` knows the services by reflection alone, and a
-// dynamic client reads the .proto files at run time.
+// Third-party clients: `buf curl`, which relies only on reflection, and a dynamic client that loads
+// the .proto files at runtime.
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { type Client, credentials, loadPackageDefinition } from '@grpc/grpc-js';
@@ -36,7 +36,7 @@ function curl(version: string, path: string, ...args: readonly string[]): Promis
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-/** In order: each method with a request and a part of its answer. */
+/** Run in order: each method with a request and part of its expected response. */
 const unaryCalls: readonly (readonly [string, object, object])[] = [
   ['cashe.v1.KV/Set', { key: 'a', value: base64('1'), ttlMs: '9000' }, { revision: '1' }],
   ['cashe.v1.KV/Get', { key: 'a' }, { found: true, value: base64('1'), ttlMs: '9000' }],
@@ -155,7 +155,7 @@ describe.each(['grpc-v1', 'grpc-v1alpha'])('buf curl over reflection %s', (versi
 
   it('shows the status of a failed call', async () => {
     const run = await curl(version, '/cashe.v1.KV/Get', '-d', '{"key":""}');
-    // 8 times the gRPC code: INVALID_ARGUMENT.
+    // buf exits with 8 times the gRPC code, here INVALID_ARGUMENT.
     expect(run.code).toBe(24);
     expect(run.stderr).toContain('the key is empty');
   });

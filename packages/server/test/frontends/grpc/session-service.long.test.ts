@@ -1,4 +1,4 @@
-// The Session stream over gRPC: hello rules, window, pushes, malformed frames, output bounds.
+// The Session stream over gRPC: hello, flow control, leader pushes, bad frames and output limits.
 
 import { Code, Outcome, type SessionResponse } from '@cashe/codec';
 import { type ServiceError, status } from '@grpc/grpc-js';
@@ -26,7 +26,7 @@ function summary(error: ServiceError): readonly string[] {
 }
 
 describe('hello', () => {
-  it('is answered with the window and at once followed by the leaders', async () => {
+  it('returns the window and is immediately followed by the leaders', async () => {
     const client = await start({ batchesMax: 7, bytesMax: 2 * MIB });
     client.send(clientHello);
     expect(await client.messages.next()).toEqual({
@@ -56,7 +56,7 @@ describe('hello', () => {
     const client = await start();
     await client.greet();
     client.send(clientHello);
-    expect((await client.failure()).details).toBe('a second hello; one is allowed');
+    expect((await client.failure()).details).toBe('a stream may send only one hello');
   });
 
   it('must come in time', async () => {
@@ -66,7 +66,7 @@ describe('hello', () => {
     expect(error.details).toBe('no hello within 30 ms');
   });
 
-  it('may name other protocol versions beside ours', async () => {
+  it('may list other protocol versions in addition to ours', async () => {
     const client = await start();
     client.send({ ...clientHello, protocolVersions: [2, 1] });
     expect(await client.messages.next()).toMatchObject({ protocolVersion: 1 });
@@ -75,7 +75,7 @@ describe('hello', () => {
   it.each([
     ['of another protocol', { protocolVersions: [2, 3] }, 'versions 2, 3; this node speaks 1'],
     ['with a long name', { clientName: 'x'.repeat(65) }, 'longer than 64 bytes'],
-  ])('%s is refused', async (_, part, details) => {
+  ])('%s is rejected', async (_, part, details) => {
     const client = await start();
     client.send({ ...clientHello, ...part });
     const error = await client.failure();
@@ -102,7 +102,7 @@ describe('hello', () => {
 });
 
 describe('batches', () => {
-  it('are answered each with its transmission', async () => {
+  it('each get a response with their transmission number', async () => {
     const client = await start();
     await client.greet();
     client.send({ kind: 'open', transmission: 1, group: 0, remainingMs: 1000 });
@@ -125,7 +125,7 @@ describe('batches', () => {
     expect(await client.messages.next()).toMatchObject({ kind: 'session', transmission: 4 });
   });
 
-  it('wait no longer than the node allows', async () => {
+  it('have their deadline capped by the node', async () => {
     const client = await start({ batchDeadlineMsMax: 1234 });
     await client.greet();
     client.write(1);
@@ -152,7 +152,7 @@ describe('batches', () => {
     expect((await client.failure()).details).toContain(`more than the ${bytesMax} bytes`);
   });
 
-  it('free the window when they are answered', async () => {
+  it('free the window when they complete', async () => {
     const client = await start({ batchesMax: 1 });
     await client.greet();
     for (const transmission of [1, 2, 3]) {
@@ -161,7 +161,7 @@ describe('batches', () => {
     }
   });
 
-  it('beyond what the node holds for all streams are refused as BUSY', async () => {
+  it('over the node-wide byte limit are rejected with BUSY', async () => {
     const client = await start({ totalBytesMax: 100 });
     await client.greet();
     fixture.calls.hold();
@@ -181,7 +181,7 @@ describe('batches', () => {
     expect(await client.messages.next()).toMatchObject({ transmission: 4, code: Code.OK });
   });
 
-  it('in flight are still answered when the client half-closes', async () => {
+  it('in flight still get responses after the client half-closes', async () => {
     const client = await start();
     await client.greet();
     fixture.calls.hold();
@@ -241,7 +241,7 @@ describe('a client that does not read', () => {
     return client;
   }
 
-  /** A grpc-js client on Node.js 24 says it of a request that was still leaving, as UNAVAILABLE. */
+  /** On Node.js 24, grpc-js reports the reset as UNAVAILABLE if it was still sending a request. */
   async function expectReset(client: SessionClient): Promise<void> {
     const error = await client.failure();
     expect(`${status[error.code]} ${error.details}`).toMatch(
@@ -249,16 +249,16 @@ describe('a client that does not read', () => {
     );
   }
 
-  it('loses its stream at the output bound', async () => {
+  it('loses its stream at the output limit', async () => {
     const bounds = { outputPauseBytes: 64 * MIB, outputBytesMax: 4 * MIB, readsInFlightMax: 16 };
     const client = await silentReader(bounds, 12);
     await expectReset(client);
     expect(fixture.calls.leaderListeners.size).toBe(0);
   });
 
-  it('is not served further reads until it reads, and then gets every answer', async () => {
+  it('has its reads paused until it resumes, and then gets every response', async () => {
     const client = await silentReader({ outputPauseBytes: 2 * MIB, readsInFlightMax: 2 }, 60);
-    // A turn of another stream: what the silent one could get served it has by then.
+    // After a round trip on another stream, every read that could start has started.
     const other = new SessionClient(fixture);
     await other.greet();
     for (let turn = 1; turn <= 20; turn++) {
@@ -274,7 +274,7 @@ describe('a client that does not read', () => {
     );
   });
 
-  it('loses its stream when it takes nothing for too long', async () => {
+  it('loses its stream if it reads nothing for too long', async () => {
     const client = await silentReader({ outputPauseBytes: MIB, outputStallMs: 60 }, 60);
     await until(() => fixture.calls.leaderListeners.size === 0);
     client.stream.resume();
@@ -282,8 +282,8 @@ describe('a client that does not read', () => {
   });
 });
 
-describe('more streams than the bound', () => {
-  it('are refused', async () => {
+describe('streams over the limit', () => {
+  it('are rejected', async () => {
     const client = await start({ sessionStreamsMax: 1 });
     await client.greet();
     const second = new SessionClient(fixture);

@@ -1,4 +1,4 @@
-// Services of libraries behind a guard: their streams are counted, paced and can be ended.
+// StreamGuard on library services: stream quota, backpressure, and ending streams.
 import { Duplex } from 'node:stream';
 import type { Server, ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
@@ -8,7 +8,7 @@ import { anonymous } from '../../support/origins.js';
 
 type Handler = (call: StreamingCall) => void;
 
-/** A call whose client sends `requestCount` messages and takes none of the answers. */
+/** A call whose client sends `requestCount` messages and reads no responses. */
 class SilentReader extends Duplex {
   #left: number;
 
@@ -23,11 +23,11 @@ class SilentReader extends Duplex {
   }
 
   override _write(): void {
-    // Never taken.
+    // The write never completes.
   }
 }
 
-/** Adds an echoing service and returns what the server was given for its method. */
+/** Registers an echo service and returns the wrapped handler that the server received. */
 function guarded(guard: StreamGuard, handled: () => void): Handler {
   const echo: Handler = (call) => {
     call.on('data', () => {
@@ -60,7 +60,7 @@ function guarded(guard: StreamGuard, handled: () => void): Handler {
 const callOf = (stream: Duplex): StreamingCall => stream as Duplex & StreamingCall;
 
 describe('a guarded stream', () => {
-  it('is not read further while its client takes no answers', async () => {
+  it('is paused while its client reads no responses', async () => {
     let handledCount = 0;
     const handler = guarded(
       new StreamGuard(
@@ -76,7 +76,7 @@ describe('a guarded stream', () => {
     expect(handledCount).toBeLessThan(50);
   });
 
-  it('beyond the bound is refused, until one of the others has ended', () => {
+  it('over the limit is rejected until another one ends', () => {
     const handler = guarded(
       new StreamGuard(
         'echo',
@@ -100,7 +100,7 @@ describe('a guarded stream', () => {
     expect(errors).toHaveLength(1);
   });
 
-  it('ends with all others when asked', () => {
+  it('is ended by endAll', () => {
     const guard = new StreamGuard(
       'echo',
       () => 2,

@@ -1,5 +1,5 @@
-// Goal: unary calls for keys keep to gRPC whoever makes them, also without grpc-js at both ends.
-// Method: plain HTTP/2 streams, byte by byte, to a node that is a map.
+// The unary fast path follows the gRPC protocol for any client, not only grpc-js. Writes raw HTTP/2
+// streams to a server backed by an in-memory map.
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { GetRequest, GetResponse, SetRequest } from '@cashe/proto';
@@ -59,7 +59,7 @@ function ask(method: string, body: Buffer, headers: object = {}): Promise<Reply>
 }
 
 describe('a unary call', () => {
-  it('may come in pieces of any size', async () => {
+  it('may arrive in chunks of any size', async () => {
     const stream = open('Set', { 'grpc-timeout': '10S' });
     for (const byte of framed(set)) stream.write(Buffer.of(byte));
     stream.end();
@@ -73,7 +73,7 @@ describe('a unary call', () => {
     expect(Buffer.from(GetResponse.decode(body.subarray(5)).value).toString()).toBe('v');
   });
 
-  it('is refused unless it brings exactly one message', async () => {
+  it('is rejected unless it has exactly one message', async () => {
     const bodies = [
       Buffer.alloc(0),
       framed(set).subarray(0, 7),
@@ -85,17 +85,17 @@ describe('a unary call', () => {
     expect(fixture.calls.stored.size).toBe(0);
   });
 
-  it('is refused by its first bytes when its message is too long', async () => {
+  it('is rejected by its length prefix if the message is too long', async () => {
     const stream = open('Set');
     stream.write(framed(set, 0, 0xffff_ffff));
     expect((await responseOf(stream)).code).toBe(status.RESOURCE_EXHAUSTED);
   });
 
-  it('with a time that cannot be read is an error, not a call without one', async () => {
+  it('with a malformed timeout fails instead of running without a deadline', async () => {
     expect((await ask('Set', framed(set), { 'grpc-timeout': 'soon' })).code).toBe(status.INTERNAL);
   });
 
-  it('is given up when its stream ends', async () => {
+  it('is cancelled when its stream closes', async () => {
     const { calls, server } = fixture;
     calls.hold();
     const stream = open('Set');

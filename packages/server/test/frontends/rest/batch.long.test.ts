@@ -1,5 +1,5 @@
-// Goal: a batch does each op alone and in order, and refuses what it cannot read as a whole.
-// Method: real requests to a real node of one.
+// A REST batch runs its ops independently and in order, and a malformed batch is rejected whole.
+// Sends real requests to a single-node cluster.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
 import { ask, post, RestNodes } from './support/rest-nodes.js';
@@ -17,7 +17,7 @@ const batch = (ops: unknown, more = {}) => post(node, '/v1/batch', { ops, ...mor
 const resultsOf = (json: unknown) => (json as { results: Record<string, unknown>[] }).results;
 
 describe('a batch', () => {
-  it('answers each op, in the order of the ops on a key', async () => {
+  it('returns a result per op and keeps the order of ops on a key', async () => {
     const answer = await batch([
       { op: 'set', key: 'a', value: base64('1') },
       { op: 'get', key: 'a' },
@@ -50,7 +50,7 @@ describe('a batch', () => {
     ]);
   });
 
-  it('lets one op fail alone, and says so where the ops differ', async () => {
+  it('lets one op fail alone and reports mixed outcomes', async () => {
     const ops = [
       { op: 'set', key: 'fine', value: '' },
       { op: 'set', key: '', value: '' },
@@ -74,7 +74,7 @@ describe('a batch', () => {
     expect([more.status, more.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
   });
 
-  it('answers the values that fit and refuses the others one by one', async () => {
+  it('returns the values that fit and fails the others individually', async () => {
     const value = Buffer.alloc(1024 * 1024, 1);
     for (const key of ['x', 'y', 'z']) {
       await ask(node, 'PUT', `/v1/keys/${key}`, { body: value });
@@ -90,13 +90,13 @@ describe('a batch', () => {
     expect(missing).toEqual({ code: 'OK', found: false });
   });
 
-  it('reads stale when asked to', async () => {
+  it('supports stale reads', async () => {
     const answer = await batch([{ op: 'get', key: 'a' }], { consistency: 'stale' });
     expect(answer.status).toBe(200);
   });
 });
 
-describe('what a batch gets wrong', () => {
+describe('an invalid batch', () => {
   it.each([
     [{ ops: 5 }, 'body/ops'],
     [{}, "required property 'ops'"],
@@ -138,7 +138,7 @@ describe('what a batch gets wrong', () => {
     ['{"ops":[{"op":"get","key":"k","__proto__":{}}]}', 'application/json', 400, 'unknown field'],
     [`{"ops":${'['.repeat(1_000_000)}`, 'application/json', 400, 'nested too deeply'],
     [`["${'['.repeat(100)}\\"[", ${'['.repeat(20)}`, 'application/json', 400, 'not JSON'],
-    ['{"ops":[]}', 'text/plain', 415, 'takes application/json'],
+    ['{"ops":[]}', 'text/plain', 415, 'must be application/json'],
     [`{"ops":[],"x":"${'x'.repeat(2 * 1024 * 1024)}"}`, 'application/json', 413, 'more than'],
   ])('%.30p as %s: %d', async (body, type, status, message) => {
     const init = { body, headers: { 'content-type': type } };
@@ -147,7 +147,7 @@ describe('what a batch gets wrong', () => {
     expect(answer.json).toMatchObject({ message: expect.stringContaining(message) });
   });
 
-  it('a lone surrogate in a key is that op’s failure', async () => {
+  it('a lone surrogate in a key fails only that op', async () => {
     const body = '{"ops":[{"op":"get","key":"\\ud800"}]}';
     const init = { body, headers: { 'content-type': 'application/json' } };
     const answer = await ask(node, 'POST', '/v1/batch', init);

@@ -1,5 +1,5 @@
-// Goal: any node serves REST as the leader does, and members and leadership change through it.
-// Method: three real nodes in this process, and a fourth that waits to be added.
+// Every node serves REST like the leader, including membership changes and leader transfer. Uses
+// three real nodes in this process, and a fourth that waits to be added.
 import { waitUntil } from '@cashe/bench';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
@@ -30,7 +30,7 @@ async function leaderAndFollower(): Promise<readonly [RunningNode, RunningNode]>
   return [all[leads] as RunningNode, all[(leads + 1) % 3] as RunningNode];
 }
 
-/** One attempt ends soon, also when a disk is slow; as its answer says, one may ask again. */
+/** Retries a leader transfer, because a single attempt can time out when a disk is slow. */
 function untilMoved(attempt: () => ReturnType<typeof ask>): ReturnType<typeof ask> {
   return waitUntil('leadership to move', 100_000, async () => {
     const answer = await attempt();
@@ -49,7 +49,7 @@ describe('any node', () => {
     }
   });
 
-  it('tells its own status and the members', async () => {
+  it('returns its own status and the members', async () => {
     const status = await statusOf(all[1] as RunningNode);
     expect(status.node_id).toBe('r1');
     expect(status.members.map((member) => member.node_id).sort()).toEqual(['r0', 'r1', 'r2']);
@@ -63,7 +63,7 @@ describe('any node', () => {
     ['POST', '/v1/cluster/split', { group: 2 ** 53 - 1 }],
     ['POST', '/v1/cluster/move', { group: 2 ** 40, from: 'r0', to: 'r1' }],
     ['POST', '/v1/cluster/transfer', { group: 2 ** 40 }],
-  ])('refuses numbers that no node could pass on: %s %s', async (method, path, body) => {
+  ])('rejects numbers that are too large to forward: %s %s', async (method, path, body) => {
     const init = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
     for (const node of all) {
       const { json, status } = await ask(node, method, path, init);
@@ -71,7 +71,7 @@ describe('any node', () => {
     }
   });
 
-  it('hands leadership over', async () => {
+  it('transfers leadership', async () => {
     const [leader, follower] = await leaderAndFollower();
     const moved = await untilMoved(() =>
       post(leader, '/v1/cluster/transfer', { node_id: follower.id }),
@@ -79,7 +79,7 @@ describe('any node', () => {
     expect([moved.status, moved.json]).toMatchObject([200, { node_id: follower.id, group: 0 }]);
     expect(moved.headers.get('cashe-outcome')).toBe('committed');
     expect((await statusOf(follower)).groups[0]?.role).toBe('leader');
-    // Without a name it goes to whoever is furthest, asked of a node that does not lead.
+    // Without a node id the most up-to-date voter is chosen. The request goes to a follower.
     const back = await untilMoved(() => ask(leader, 'POST', '/v1/cluster/transfer'));
     expect(back.status).toBe(200);
     const { node_id } = back.json as { node_id: string };
@@ -92,7 +92,7 @@ describe('any node', () => {
     [{ group: 7 }, 'group is 7'],
     [{ node_id: 'no/id' }, 'body/node_id'],
     [{ node: 'r0' }, 'unknown field "node"'],
-  ])('refuses to hand over to %j', async (body, message) => {
+  ])('rejects a leader transfer to %j', async (body, message) => {
     const answer = await post(all[0] as RunningNode, '/v1/cluster/transfer', body);
     expect(answer.status).toBe(400);
     expect(answer.json).toMatchObject({ message: expect.stringContaining(message) });
@@ -103,8 +103,8 @@ describe('members', () => {
   const add = (node: RunningNode, nodeId: string, address: string) =>
     post(node, '/v1/cluster/members', { node_id: nodeId, raft_address: address });
 
-  it('have a position in the log that is on their disk, the leader too', async () => {
-    // A new leader knows nobody's position before it has heard from them.
+  it('report a durable log position, including the leader', async () => {
+    // A new leader does not know its followers' positions until they respond.
     const members = await waitUntil('positions of all', 100_000, async () => {
       const [leader] = await leaderAndFollower();
       const list = await ask(leader, 'GET', '/v1/cluster/members');
@@ -114,7 +114,7 @@ describe('members', () => {
     expect(members).toHaveLength(3);
   });
 
-  it('come with the replicas that they have, and who leads them', async () => {
+  it('are listed with their replicas and leaders', async () => {
     const [leader, follower] = await leaderAndFollower();
     const { json } = await ask(follower, 'GET', '/v1/cluster/members');
     const { replicas, waits_for: waitsFor } = json as { replicas: object[]; waits_for: string[] };
@@ -125,7 +125,7 @@ describe('members', () => {
     expect(waitsFor).toEqual([]);
   });
 
-  it('take a node that waits by its raft address, asked of any node, once or twice', async () => {
+  it('can be added by Raft address through any node, idempotently', async () => {
     const joiner = await nodes.start({ id: 'r3', waitForJoin: true });
     const blank = await statusOf(joiner);
     expect([blank.cluster_id, blank.members]).toEqual(['', []]);
@@ -147,7 +147,7 @@ describe('members', () => {
     expect((await joiner.closed).kind).toBe('removed');
   });
 
-  it('refuse to remove who is none', async () => {
+  it('that do not exist cannot be removed', async () => {
     const answer = await ask(all[0] as RunningNode, 'DELETE', '/v1/cluster/members/nobody');
     expect([answer.status, answer.json]).toMatchObject([404, { code: 'NOT_FOUND' }]);
   });

@@ -1,5 +1,5 @@
-// Goal: nodes are added, removed and made to step down the way the replaced systems do it.
-// Method: a real node founds a cluster; real blank nodes wait to be added.
+// Adding nodes, removing nodes and stepping down through the compatibility routes. One real node
+// bootstraps a cluster, and others with empty data directories wait to be added.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
 import { ask, post, type Reply, RestNodes } from './support/rest-nodes.js';
@@ -18,7 +18,7 @@ const waiting = (id: string): Promise<RunningNode> =>
   nodes.start({ id, compat: true, waitForJoin: true });
 
 describe('a cluster grown by raft addresses', () => {
-  it('takes nodes by /join and /api/v1/node, steps down, and lets them leave', async () => {
+  it('adds nodes via /join and /api/v1/node, steps down, and removes them', async () => {
     const first = await nodes.one({ id: 'n1', compat: true });
     const second = await waiting('n2');
     const third = await waiting('n3');
@@ -49,7 +49,7 @@ describe('a cluster grown by raft addresses', () => {
   });
 });
 
-/** The leader hands over once another node votes; the others refuse, as they do not lead. */
+/** The leader steps down once there is another voter; followers reject the request. */
 async function stepDown(leader: RunningNode, others: readonly RunningNode[]): Promise<void> {
   for (const other of others) {
     const refused = await post(other, '/stepdown', {});

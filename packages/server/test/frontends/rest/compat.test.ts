@@ -1,5 +1,5 @@
-// Goal: users of raft-cache, minicacher and minicache switch by changing a port.
-// Method: each of their routes, with status codes and bodies, on one real node and on three.
+// Users of raft-cache, minicacher and minicache can migrate by changing a port. Checks the status
+// codes and bodies of each of their routes against real nodes.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
 import { ask, type Reply, RestNodes } from './support/rest-nodes.js';
@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.stopAll());
 
-/** As `curl -d` sends it, with a Content-Type that is not JSON's. */
+/** The Content-Type that `curl -d` sends, even for a JSON body. */
 const form = { 'content-type': 'application/x-www-form-urlencoded' };
 const send = (path: string, body: unknown, to = node): Promise<Reply> =>
   ask(to, 'POST', path, { headers: form, body: JSON.stringify(body) });
@@ -27,7 +27,7 @@ describe('raft-cache', () => {
     const other = await ask(node, 'POST', '/api/v1/key/name/value/other');
     expect([other.status, other.text]).toEqual([200, '']);
     expect((await ask(node, 'GET', '/api/v1/key/name')).text).toBe('other\n');
-    // Of two segments the second is the value, also when it is the word.
+    // With two segments the second is the value, even if it is the literal word "value".
     await ask(node, 'POST', '/api/v1/key/name/value');
     expect((await ask(node, 'GET', '/api/v1/key/name')).text).toBe('value\n');
     const gone = await ask(node, 'DELETE', '/api/v1/key/name');
@@ -62,7 +62,7 @@ describe('raft-cache', () => {
     expect(answer.json).toEqual({ error: expect.stringContaining(error) });
   });
 
-  it('a node that does not answer is 503', async () => {
+  it('adding an unreachable node is 503', async () => {
     const answer = await send('/api/v1/node', { node_id: 'n', addr: '127.0.0.1:1' });
     expect(answer.status).toBe(503);
     expect(answer.json).toEqual({ error: expect.stringContaining('no node answers') });
@@ -70,7 +70,7 @@ describe('raft-cache', () => {
 });
 
 describe('minicacher', () => {
-  it('stores JSON, reads it, knows HEAD and DELETE', async () => {
+  it('stores and reads JSON, and supports HEAD and DELETE', async () => {
     const set = await send('/store', { key: 'k/1', value: 'ä' });
     expect([set.status, set.json]).toEqual([
       201,
@@ -112,7 +112,7 @@ describe('minicacher', () => {
     },
   );
 
-  it('tells its health and who leads', async () => {
+  it('reports its health and the leader', async () => {
     const health = await ask(node, 'GET', '/health');
     expect([health.status, health.json]).toEqual([
       200,
@@ -141,7 +141,7 @@ describe('minicacher', () => {
 });
 
 describe('minicache', () => {
-  it('puts a pair and gets the value, and a miss is an answer', async () => {
+  it('puts and gets a value, and a miss is not an error', async () => {
     const put = await send('/put', { key: 'k', value: 'v' });
     expect([put.status, put.json]).toEqual([201, { key: 'k', value: 'v' }]);
     const get = await ask(node, 'GET', '/get/k');
@@ -185,7 +185,7 @@ describe('values that are not text', () => {
 });
 
 describe('without --compat', () => {
-  it('none of the routes is there', async () => {
+  it('none of the routes exists', async () => {
     const plain = await nodes.one({ id: 'plain' });
     for (const path of ['/store/k', '/get/k', '/api/v1/key/k', '/health']) {
       const answer = await ask(plain, 'GET', path);

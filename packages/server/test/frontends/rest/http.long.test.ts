@@ -1,5 +1,5 @@
-// Goal: whatever happens on a connection has a defined end, in one form, with an outcome.
-// Method: raw connections to the REST server alone; the rest of the node is the test's.
+// Every event on an HTTP connection ends in a defined way, in the standard error format and with an
+// outcome. Uses raw connections to the REST server, with the rest of the node faked.
 
 import type { Op } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
@@ -16,7 +16,7 @@ afterEach(() => rest.stop());
 const get = (path: string, headers = '') => `GET ${path} HTTP/1.1\r\nHost: x\r\n${headers}\r\n`;
 const put = (path: string, body: string) =>
   `PUT ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
-/** Everything of an error's answer that callers look at. */
+/** The parts of an error response that clients rely on. */
 const errorOf = (answer: string | undefined) => {
   const [head = '', body = ''] = (answer ?? '').split('\r\n\r\n');
   const { code, details, message } = JSON.parse(body) as Record<string, unknown>;
@@ -24,7 +24,7 @@ const errorOf = (answer: string | undefined) => {
   const outcome = /^cashe-outcome: (.*)$/im.exec(head)?.[1];
   return [Number(head.split(' ')[1]), code, outcome];
 };
-/** A door that a test opens. */
+/** A promise that the test resolves by calling `open`. */
 function gate(): { readonly passed: Promise<void>; open(): void } {
   let open = (): void => undefined;
   const passed = new Promise<void>((resolve) => {
@@ -34,7 +34,7 @@ function gate(): { readonly passed: Promise<void>; open(): void } {
 }
 
 describe('a connection', () => {
-  it('is kept alive, and answers pipelined requests in their order', async () => {
+  it('is kept alive and responds to pipelined requests in order', async () => {
     await rest.start();
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a'));
@@ -51,7 +51,7 @@ describe('a connection', () => {
     expect(answers[1]).toContain('{"revision":8}');
   });
 
-  it('ends after as many requests as it may make', async () => {
+  it('closes after the maximum number of requests', async () => {
     await rest.start({ requestsPerConnectionMax: 2 });
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a'));
@@ -61,7 +61,7 @@ describe('a connection', () => {
     await raw.closed();
   });
 
-  it('owes no answer when it ends, also when requests were pipelined', async () => {
+  it('sends every pending response before it closes, even with pipelining', async () => {
     await rest.start({ requestsPerConnectionMax: 2 });
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a') + get('/v1/keys/b') + get('/v1/keys/c'));
@@ -75,7 +75,7 @@ describe('a connection', () => {
     expect(rest.ran).toHaveLength(3);
   });
 
-  it('may not have too many requests without an answer', async () => {
+  it('is limited in its number of pipelined requests', async () => {
     await rest.start({ pipelinedMax: 2 });
     const held = gate();
     rest.run = async (ops) => {
@@ -90,7 +90,7 @@ describe('a connection', () => {
     expect(answers.map((answer) => answer.slice(9, 12))).toEqual(['200', '200', '429']);
   });
 
-  it('may not make a node hold more answers than it can, and others wait no longer', async () => {
+  it('is limited in unsent output, without delaying other clients', async () => {
     await rest.start({ outputBytesMax: 40 * 1024 * 1024 });
     const value = Buffer.alloc(8 * 1024 * 1024);
     rest.run = async ([op]) => {
@@ -108,14 +108,14 @@ describe('a connection', () => {
     await until(async () => (await askUrl(rest.url('/v1/keys/a'), 'GET')).status === 200);
   });
 
-  it('ends with the answer that finds it too old', async () => {
+  it('closes with the first response after its maximum age', async () => {
     await rest.start({ connectionAgeMsMax: 0 });
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a'));
     expect((await raw.answers(1))[0]).toMatch(/connection: close/i);
   });
 
-  it('beyond the bound is refused, and logged', async () => {
+  it('over the limit is rejected and logged', async () => {
     await rest.start({ connectionsMax: 1 });
     await rest.connect();
     await (await rest.connect()).closed();
@@ -123,7 +123,7 @@ describe('a connection', () => {
   });
 });
 
-describe('what is not a request', () => {
+describe('malformed input', () => {
   it.each([
     ['\x16\x03\x01\r\n\r\n', 400, 'INVALID_ARGUMENT'],
     ['GET / HTTP/1.1\r\n\r\n', 400, 'INVALID_ARGUMENT'],
@@ -141,7 +141,7 @@ describe('what is not a request', () => {
     expect(errorOf(answer)).toEqual([status, code, 'not_committed']);
   });
 
-  it('does not take away the answer to the request before it', async () => {
+  it('does not suppress the response to the preceding request', async () => {
     await rest.start();
     const raw = await rest.connect();
     const answered = gate();
@@ -157,7 +157,7 @@ describe('what is not a request', () => {
     expect(await raw.answers(1)).toHaveLength(1);
   });
 
-  it('an expectation that is not known is ignored, a known one is met', async () => {
+  it('an unknown Expect header is ignored, and a known one is honoured', async () => {
     await rest.start();
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a', 'Expect: more\r\n'));
@@ -185,19 +185,19 @@ describe('an upload', () => {
     expect(rest.ran).toEqual([]);
   });
 
-  it('that is given up by its client leaves nothing behind', async () => {
+  it('that its client aborts releases its quota', async () => {
     await rest.start({ uploadBytesMax: 8 });
     const raw = await rest.connect();
     raw.send(slow);
     await until(() => rest.credentials.length === 1);
     raw.socket.destroy();
-    // The bytes it had are free again: 8 fit.
+    // The quota was released, so 8 bytes fit again.
     await until(async () => (await askUrl(rest.url('/v1/keys/b'), 'PUT', eight)).status === 200);
     expect(rest.ran).toHaveLength(1);
     expect(rest.logged).toEqual([]);
   });
 
-  it('about the cluster ends its wait when its client leaves', async () => {
+  it('for a cluster change is cancelled when its client disconnects', async () => {
     await rest.start();
     rest.calls.hold();
     const raw = await rest.connect();
@@ -212,18 +212,18 @@ describe('an upload', () => {
 
   const eight = { body: '12345678' };
 
-  it('beyond what a node receives at a time is refused', async () => {
+  it('over the upload quota is rejected', async () => {
     await rest.start({ uploadBytesMax: 7 });
     const raw = await rest.connect();
     raw.send('PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n12345678');
-    // Until those eight bytes are there.
+    // Retry until the first upload's eight bytes have arrived.
     let answer = await askUrl(rest.url('/v1/keys/b'), 'PUT', eight);
     while (answer.status === 200) answer = await askUrl(rest.url('/v1/keys/b'), 'PUT', eight);
     expect([answer.status, answer.json]).toMatchObject([429, { code: 'RESOURCE_EXHAUSTED' }]);
     expect(answer.headers.get('retry-after')).toBe('1');
   });
 
-  it('counts for what its pieces take, however small those are', async () => {
+  it('is charged for per-chunk overhead, however small the chunks', async () => {
     await rest.start({ uploadBytesMax: 64 * 1024 });
     const raw = await rest.connect();
     const head = 'PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n';
@@ -250,14 +250,14 @@ describe('a call', () => {
     expect(remainingMs >= least && remainingMs <= most).toBe(true);
   });
 
-  it('with two deadlines is refused', async () => {
+  it('with two deadlines is rejected', async () => {
     await rest.start();
     const headers = { 'cashe-timeout-ms': '5' };
     const answer = await askUrl(rest.url('/v1/keys/a?timeout=5'), 'GET', { headers });
     expect(answer.json).toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 
-  it('whose client goes away is given up', async () => {
+  it('is cancelled when its client disconnects', async () => {
     await rest.start();
     const cancelled = gate();
     rest.run = async (ops, { onCancelled }) => {
@@ -273,7 +273,7 @@ describe('a call', () => {
     await until(() => rest.dispatcher.openCount === 0);
   });
 
-  it('beyond the bound of calls is refused', async () => {
+  it('over the in-flight call limit is rejected', async () => {
     await rest.start();
     rest.unaryCallsMax = 0;
     const answer = await askUrl(rest.url('/v1/keys/a'), 'GET');
@@ -281,7 +281,7 @@ describe('a call', () => {
     expect(rest.ran).toEqual([]);
   });
 
-  it('of nobody known is refused before its body is read', async () => {
+  it('that fails authentication is rejected before its body is read', async () => {
     await rest.start();
     const message = 'the token is not known';
     rest.principal = { code: 'UNAUTHENTICATED', outcome: 'notCommitted', message };
@@ -318,7 +318,7 @@ describe('a call', () => {
     expect(answer.headers.get('cashe-outcome')).toBe(text);
   });
 
-  it('that meets a bug of ours is INTERNAL, unknown and logged', async () => {
+  it('that throws unexpectedly is logged and is INTERNAL, outcome unknown', async () => {
     await rest.start();
     rest.run = () => Promise.reject(new Error('secret'));
     const answer = await askUrl(rest.url('/v1/keys/a'), 'DELETE');
@@ -330,7 +330,7 @@ describe('a call', () => {
 });
 
 describe('a port that stops', () => {
-  it('answers what is in flight, refuses what comes on the same connection, and ends', async () => {
+  it('completes in-flight requests, rejects later ones, and closes', async () => {
     await rest.start();
     const idle = await rest.connect();
     idle.send(get('/v1/keys/a'));
@@ -352,19 +352,19 @@ describe('a port that stops', () => {
     await rest.server.close();
   });
 
-  it('asks for an answer now, which says that the outcome is unknown', async () => {
+  it('fails the remaining calls with an unknown outcome', async () => {
     await rest.start();
     rest.run = () => new Promise(() => undefined);
     const raw = await rest.connect();
     raw.send(put('/v1/keys/a', 'x'));
     await until(() => rest.dispatcher.openCount === 1);
-    const message = 'this node stopped before the answer was there';
+    const message = 'this node stopped before the call completed';
     rest.dispatcher.endAll({ code: 'UNAVAILABLE', outcome: 'unknown', message });
     expect(errorOf((await raw.answers(1))[0])).toEqual([503, 'UNAVAILABLE', 'unknown']);
     expect(rest.dispatcher.openCount).toBe(0);
   });
 
-  it('ends connections that never do by themselves', async () => {
+  it('closes connections that would otherwise stay open', async () => {
     await rest.start({ flushMs: 50 });
     rest.run = () => new Promise(() => undefined);
     const raw = await rest.connect();
@@ -375,7 +375,7 @@ describe('a port that stops', () => {
   });
 });
 
-/** Looks again each time the loop has come round. */
+/** Polls the condition once per event-loop iteration. */
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,5 +1,5 @@
-// Goal: /v1/keys says what the cache holds, exactly, and every refusal has one form.
-// Method: real requests to a real node of one.
+// /v1/keys returns exactly what the cache holds, and every error has the same format. Sends real
+// requests to a single-node cluster.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { RunningNode } from '../../../src/index.js';
@@ -30,7 +30,7 @@ describe('PUT and GET of a key', () => {
     }
   });
 
-  it('take an empty value, and a body without a length', async () => {
+  it('accept an empty value and a body without Content-Length', async () => {
     expect((await ask(node, 'PUT', '/v1/keys/empty')).status).toBe(200);
     const empty = await get('empty');
     expect([empty.status, empty.bytes.length]).toEqual([200, 0]);
@@ -57,7 +57,7 @@ describe('PUT and GET of a key', () => {
     );
   });
 
-  it('keep slashes and percent signs of a key apart from those of the path', async () => {
+  it('distinguish slashes and percent signs in a key from those in the path', async () => {
     await put('a%2Fb%2Fc', 'slashes');
     await put('100%25', 'percent');
     await put('%2541', 'encoded twice');
@@ -68,7 +68,7 @@ describe('PUT and GET of a key', () => {
     expect((await get('a/b/c')).json).toMatchObject({ code: 'UNKNOWN_ROUTE' });
   });
 
-  it('tell revision, version and time to live in headers', async () => {
+  it('return the revision, version and TTL in headers', async () => {
     const first = await put('told', 'one');
     expect(first.headers.get('cashe-outcome')).toBe('committed');
     const second = await put('told?ttl=60000', 'two');
@@ -86,7 +86,7 @@ describe('PUT and GET of a key', () => {
     expect((await get('told')).headers.has('cashe-ttl-ms')).toBe(false);
   });
 
-  it('live as long as the settings say, unless they say themselves that they stay', async () => {
+  it('apply the default TTL unless no_ttl is given', async () => {
     const headers = { 'content-type': 'application/json' };
     const change = (ms: number) => {
       const body = JSON.stringify({ default_ttl_ms: ms });
@@ -103,7 +103,7 @@ describe('PUT and GET of a key', () => {
     expect((await change(0)).status).toBe(200);
   });
 
-  it('answer a stale read with its age', async () => {
+  it('return the age of a stale read', async () => {
     await put('stale', 'v');
     const read = await get('stale?consistency=stale');
     expect([read.status, read.text]).toEqual([200, 'v']);
@@ -123,7 +123,7 @@ describe('PUT and GET of a key', () => {
 });
 
 describe('DELETE of a key', () => {
-  it('says whether it was there, and that is no error', async () => {
+  it('reports whether the key existed, and succeeds either way', async () => {
     await put('gone');
     const first = await ask(node, 'DELETE', '/v1/keys/gone');
     expect([first.status, first.json]).toEqual([200, { found: true, revision: expect.anything() }]);
@@ -144,7 +144,7 @@ describe('DELETE of a key', () => {
 describe('POST of a touch', () => {
   const touch = (path: string) => ask(node, 'POST', `/v1/keys/${path}`);
 
-  it('gives another time to live, or none, and the value stays as it is', async () => {
+  it('sets or removes the TTL and keeps the value', async () => {
     const etag = (await put('touched', 'v')).headers.get('etag');
     const first = await touch('touched/touch?ttl=60000');
     expect([first.status, first.json]).toEqual([200, { found: true, revision: expect.anything() }]);
@@ -156,7 +156,7 @@ describe('POST of a touch', () => {
     expect((await get('touched')).headers.has('cashe-ttl-ms')).toBe(false);
   });
 
-  it('makes no key, and has to say what it gives', async () => {
+  it('does not create a key, and requires ttl or no_ttl', async () => {
     const absent = await touch('untouched/touch?ttl=5');
     expect([absent.status, absent.json]).toEqual([200, { found: false, revision: 0 }]);
     expect((await get('untouched')).status).toBe(404);
@@ -169,7 +169,7 @@ describe('POST of a touch', () => {
 });
 
 describe('conditions', () => {
-  it('of reads are held against the entity tag', async () => {
+  it('on reads are checked against the entity tag', async () => {
     const etag = (await put('tagged')).headers.get('etag') ?? '';
     for (const tags of [etag, `W/${etag}`, `"0", ${etag}`, '*']) {
       const same = await get('tagged', { 'if-none-match': tags });
@@ -182,7 +182,7 @@ describe('conditions', () => {
     expect([other.status, other.json]).toMatchObject([412, { code: 'PRECONDITION_FAILED' }]);
   });
 
-  it('of writes hold, or nothing is written', async () => {
+  it('on writes must hold, or nothing is written', async () => {
     const absent = { 'if-none-match': '*' };
     const present = { 'if-match': '*' };
     expect((await put('guarded', 'v', present)).status).toBe(412);
@@ -260,7 +260,7 @@ describe('conditions', () => {
   });
 });
 
-describe('what a key request gets wrong', () => {
+describe('an invalid key request', () => {
   const long = 'k'.repeat(1025);
   it.each([
     ['PUT', 'k?ttl=0', 400, 'INVALID_ARGUMENT', 'query/ttl must be >= 1'],
@@ -290,7 +290,7 @@ describe('what a key request gets wrong', () => {
     expect(answer.headers.get('cashe-outcome')).toBe('not_committed');
   });
 
-  it('a method that is not served there is told which are', async () => {
+  it('an unsupported method gets the list of allowed ones', async () => {
     const answer = await ask(node, 'POST', '/v1/keys/k', { body: 'v' });
     expect([answer.status, answer.json]).toMatchObject([405, { code: 'METHOD_NOT_ALLOWED' }]);
     expect(answer.headers.get('allow')?.split(', ').sort()).toEqual([
@@ -301,19 +301,19 @@ describe('what a key request gets wrong', () => {
     ]);
   });
 
-  it('a Content-Encoding is refused: there is no place to keep it', async () => {
+  it('a Content-Encoding is rejected because it cannot be stored', async () => {
     const answer = await put('zip', 'x', { 'content-encoding': 'gzip' });
     expect([answer.status, answer.json]).toMatchObject([415, { code: 'UNSUPPORTED_MEDIA_TYPE' }]);
   });
 
-  it.each(['0', 'soon', '1.5'])('the deadline %s is not one', async (text) => {
+  it.each(['0', 'soon', '1.5'])('the deadline %s is invalid', async (text) => {
     const answer = await get('k', { 'cashe-timeout-ms': text });
     expect(answer.json).toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 });
 
 describe('values', () => {
-  it('are taken up to the limit and not beyond, with a length or without', async () => {
+  it('are accepted up to the limit, with or without Content-Length', async () => {
     const full = Buffer.alloc(1024 * 1024, 7);
     expect((await put('full', full)).status).toBe(200);
     expect((await get('full')).bytes.equals(full)).toBe(true);
@@ -327,11 +327,11 @@ describe('values', () => {
   });
 });
 
-describe('a port that is taken', () => {
-  it('is refused with its address, and the node leaves nothing behind', async () => {
+describe('a port that is in use', () => {
+  it('fails the start, names the address, and leaks nothing', async () => {
     const rest = node.restAddress ?? '';
     await expect(nodes.start({ id: 'other', rest })).rejects.toThrow(`${rest} is in use`);
-    // Its directory and its other ports are free again.
+    // The failed node's directory and other ports are free again.
     const other = await nodes.one({ id: 'other' });
     expect((await ask(other, 'GET', '/v1/cluster')).status).toBe(200);
   });

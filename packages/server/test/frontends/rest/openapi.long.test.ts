@@ -1,6 +1,6 @@
-// Goal: the OpenAPI document is valid, is the committed one, and promises nothing untested.
-// Method: it is fetched from a running server; the committed copy is rewritten with REWRITE=1 (then
-// `npx biome check --write docs`); every operation, status and error code is met by a request.
+// The OpenAPI document that a running server returns is valid and matches the committed copy, and a
+// request exercises every operation, status and error code in it. To update the copy, run with
+// REWRITE=1 and then `npx biome check --write docs`.
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { askUrl, type Reply } from './support/rest-nodes.js';
 const root = join(__dirname, '../../../../..');
 const committed = join(root, 'docs/openapi.json');
 
-/** In a process of its own, because the validator is an ES module and tests are CommonJS. */
+/** Runs in a child process, because the validator is an ES module and the tests are CommonJS. */
 const validation = `
 import { Validator } from '@seriousme/openapi-schema-validator';
 const document = JSON.parse(process.argv[1]);
@@ -51,7 +51,7 @@ describe('the OpenAPI document', () => {
     expect(document.openapi).toBe('3.1.0');
   });
 
-  it('is the one in docs/openapi.json (written anew with REWRITE=1)', async () => {
+  it('matches docs/openapi.json (regenerate with REWRITE=1)', async () => {
     const document = await served();
     if (process.env['REWRITE'] === '1') writeFileSync(committed, JSON.stringify(document));
     expect(document).toEqual(JSON.parse(readFileSync(committed, 'utf8')));
@@ -103,7 +103,7 @@ describe('the OpenAPI document', () => {
     expect(new Set(names).size).toBe(names.length);
   });
 
-  it('states for each operation what requests meet', async () => {
+  it('documents the statuses that each operation returns', async () => {
     const { paths } = await served();
     const stated = Object.entries(paths).flatMap(([path, operations]) =>
       Object.entries(operations).flatMap(([method, { responses }]) =>
@@ -305,7 +305,7 @@ function someNode(): unknown {
 describe('every error code', () => {
   const codes = Object.keys(publicCodes) as PublicCode[];
 
-  it.each(codes)('%s is met, with its status', async (code) => {
+  it.each(codes)('%s occurs, with its status', async (code) => {
     const answer = await provoke[code]();
     expect(answer.status).toBe(publicCodes[code]);
     expect(answer.text).toContain(code === 'NOT_ACCEPTABLE' ? '"error"' : `"code":"${code}"`);
@@ -361,7 +361,7 @@ describe('every error code', () => {
     DEADLINE_EXCEEDED: failing('DEADLINE_EXCEEDED'),
   };
 
-  /** What a request that never arrives whole is sent, in the form of an answer. */
+  /** Sends a malformed or incomplete request and parses the raw response. */
   async function rawResponse(request: string, headTimeoutMs: number): Promise<Reply> {
     await rest.stop();
     await rest.start({ headTimeoutMs, requestTimeoutMs: headTimeoutMs });

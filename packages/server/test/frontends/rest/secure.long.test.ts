@@ -1,6 +1,5 @@
-// Goal: with TLS, REST is HTTPS with the node's certificate, callers are who their certificate or
-// token says, the policy decides what they may, and new certificates need no restart.
-// Method: real nodes with certificates made here, requests over https.
+// REST over TLS uses the node's certificate, identifies callers by certificate or token, enforces
+// the access policy, and reloads certificates without a restart. Uses real nodes over HTTPS.
 import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type Agent, request as httpsRequest } from 'node:https';
@@ -96,7 +95,7 @@ const put = (path: string, more: Partial<Asked> = {}): Promise<OpPayload> =>
   ask({ method: 'PUT', path: `/v1/keys/${path}`, body: 'v', ...more });
 
 describe('REST with TLS', () => {
-  it('knows callers by their certificate', async () => {
+  it('identifies callers by their certificate', async () => {
     const pair = ca.client('app');
     expect((await put('app%2F1', { pair })).status).toBe(200);
     const denied = await put('other', { pair });
@@ -107,14 +106,14 @@ describe('REST with TLS', () => {
     expect(denied.headers['cashe-outcome']).toBe('not_committed');
   });
 
-  it('knows callers by their token, which wins over the certificate', async () => {
+  it('identifies callers by their token, in preference to the certificate', async () => {
     const headers = { authorization: `Bearer ${token}` };
     expect((await put('app%2F2', { headers })).status).toBe(200);
     const both = await put('other', { headers, pair: ca.admin('root') });
     expect(both.status).toBe(403);
   });
 
-  it('refuses a token that nobody knows, on every surface, and says what it takes', async () => {
+  it('rejects an unknown token on every route, naming the auth scheme', async () => {
     for (const path of ['/v1/keys/k', '/v1/openapi.json', '/v1/cluster', '/get/k']) {
       const answer = await ask({ path, headers: { authorization: 'Bearer unknown' } });
       expect(answer.status).toBe(401);
@@ -122,7 +121,7 @@ describe('REST with TLS', () => {
     }
   });
 
-  it('gives who is nobody no rights, in compatible routes neither', async () => {
+  it('gives anonymous callers no permissions, even on compatibility routes', async () => {
     expect((await put('app%2F3')).status).toBe(403);
     const answer = await ask({ path: '/get/app%2F1' });
     expect([answer.status, JSON.parse(answer.text)]).toEqual([
@@ -148,7 +147,7 @@ describe('REST with TLS', () => {
     expect(results.map(({ code }) => code)).toEqual(['OK', 'PERMISSION_DENIED', 'OK']);
   });
 
-  it('leaves members to admins, and dials nobody for others', async () => {
+  it('lets only admins change members, and makes no connection for others', async () => {
     const add = (pair: TestPair): Promise<OpPayload> =>
       ask({
         method: 'POST',
@@ -161,7 +160,7 @@ describe('REST with TLS', () => {
     expect((await add(ca.admin('root'))).status).toBe(503);
   });
 
-  it('adds a node that waits, over mutual TLS, for an admin', async () => {
+  it('lets an admin add a waiting node over mutual TLS', async () => {
     const waitingFiles = new TestPairFiles(directory, 's1', ca.cert, ca.node('s1'));
     const { certFile: cert, keyFile: key, caFile } = waitingFiles;
     const joiner = await nodes.start({
@@ -181,13 +180,13 @@ describe('REST with TLS', () => {
     await joiner.ready;
   });
 
-  it('keeps hashes of tokens to itself', async () => {
+  it('never returns token hashes', async () => {
     const answer = await ask({ path: '/v1/cluster/access', pair: ca.admin('root') });
     expect(JSON.parse(answer.text)).toMatchObject({ policy: { tokens: [{ name: 'ci' }] } });
     expect(answer.text).not.toContain('sha256');
   });
 
-  it('replaces the policy only when it is the one that was read', async () => {
+  it('replaces the policy only if the expected revision matches', async () => {
     const pair = ca.admin('root');
     const read = await ask({ path: '/v1/cluster/access', pair });
     const { policy, revision } = JSON.parse(read.text) as { policy: unknown; revision: number };
@@ -203,17 +202,17 @@ describe('REST with TLS', () => {
     expect([stale.status, JSON.parse(stale.text)]).toMatchObject([409, { code: 'ABORTED' }]);
     const written = await write(revision);
     expect([written.status, JSON.parse(written.text)]).toEqual([200, { revision: revision + 1 }]);
-    // Tokens without a hash keep the one they had.
+    // Tokens listed without a hash keep their current hash.
     const headers = { authorization: `Bearer ${token}` };
     expect((await put('app%2F9', { headers })).status).toBe(200);
   });
 
-  it('is no plain HTTP', async () => {
+  it('rejects plain HTTP', async () => {
     const { status, text } = await post(node, '/v1/batch', { ops: [] });
     expect({ status, text }).toEqual({ status: 400, text: 'this port speaks TLS: use https\n' });
   });
 
-  it('ends a handshake that does not go on', async () => {
+  it('closes a stalled handshake', async () => {
     const log = { error: ignore, warn: ignore, info: ignore, debug: ignore };
     const tlsFiles = files.tls('none');
     const from = { files: tlsFiles, nodeId: 's0', log, scheduler: realScheduler };
@@ -224,7 +223,7 @@ describe('REST with TLS', () => {
     const bound = await port.bind([{ host: '127.0.0.1', port: 0 }]);
     const socket = connect(bound, '127.0.0.1');
     socket.on('error', ignore);
-    // The head of a TLS record, whose rest never comes.
+    // The start of a TLS record that is never completed.
     socket.write(Buffer.of(0x16, 3, 1, 2, 0, 1));
     await new Promise((resolve) => socket.once('close', resolve));
     await port.close();

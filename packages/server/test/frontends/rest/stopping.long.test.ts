@@ -1,5 +1,5 @@
-// Goal: a node that stops answers what REST callers have in flight, with an outcome, and a call
-// that cannot be carried out ends by its deadline. Method: three real nodes, of which two stop.
+// A stopping node responds to in-flight REST calls with an outcome, and a call that cannot complete
+// ends by its deadline. Uses three real nodes, two of which stop.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../../src/index.js';
 import { ask, RestNodes } from './support/rest-nodes.js';
@@ -14,14 +14,14 @@ beforeEach(async () => {
 });
 afterEach(() => nodes.stopAll());
 
-/** The node's own count of calls without an answer is past zero. */
+/** Whether the node's in-flight call count is above zero. */
 async function isInFlight(): Promise<boolean> {
   const { text } = await ask(last, 'GET', '/metrics');
   return /^cashe_unary_calls_in_flight [1-9]/m.test(text);
 }
 
 describe('without a majority', () => {
-  it('calls end by their deadline, each with what is known', async () => {
+  it('calls end by their deadline, each with its outcome', async () => {
     const timeout = { 'cashe-timeout-ms': '300' };
     const [read, write, members, health] = await Promise.all([
       ask(last, 'GET', '/v1/keys/k', { headers: timeout }),
@@ -39,7 +39,7 @@ describe('without a majority', () => {
     expect(health.status).toBe(200);
   });
 
-  it('a node that stops answers what waits', async () => {
+  it('a stopping node responds to the calls that are waiting', async () => {
     const waiting = ask(last, 'PUT', '/v1/keys/k?timeout=60000', { body: 'v' });
     while (!(await isInFlight()));
     await last.stop();

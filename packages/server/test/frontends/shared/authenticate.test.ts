@@ -1,4 +1,4 @@
-// Who a caller is (R40): its token, else its certificate, else nobody; never nobody by mistake.
+// A caller is identified by token, else by certificate. A bad token never falls back to anonymous.
 
 import { type AccessPolicy, openPolicy } from '@cashe/codec';
 import type { AuditEvent } from '@cashe/host';
@@ -48,7 +48,7 @@ function authenticated(found: Authentication): Authenticated {
 const refused = (code: string) => ({ ok: false, failure: { code, outcome: 'notCommitted' } });
 
 describe('a caller', () => {
-  it('without token and certificate is anonymous, with a certificate whom that names', () => {
+  it('without a token is identified by its certificate, or is anonymous', () => {
     const { of } = setup();
     expect(of()).toMatchObject({ ok: true, origin: { principal: 'anonymous' } });
     expect(of(undefined, 'client/app')).toMatchObject({
@@ -57,7 +57,7 @@ describe('a caller', () => {
     });
   });
 
-  it('with a token is who the token belongs to, whatever its certificate says', () => {
+  it('with a token is identified by the token, whatever its certificate', () => {
     const { of } = setup();
     expect(of(`Bearer ${ci}`)).toMatchObject({ ok: true, origin: { principal: 'token/ci' } });
     expect(of(`bearer  ${app}`, 'admin/root')).toMatchObject({
@@ -66,7 +66,7 @@ describe('a caller', () => {
     });
   });
 
-  it('with a token that is not known is refused, also with a good certificate, and logged', () => {
+  it('with an unknown token is rejected and audited, despite a certificate', () => {
     const { of, events } = setup();
     expect(of(`Bearer ${newToken()}`)).toMatchObject(refused('UNAUTHENTICATED'));
     expect(of(`Bearer ${newToken()}`, 'admin/root')).toMatchObject(refused('UNAUTHENTICATED'));
@@ -85,11 +85,11 @@ describe('a caller', () => {
     ['a token and more', `Bearer ${ci} x`],
     ['more than a header may have', `Bearer ${'a'.repeat(600)}`],
     ['nothing', ''],
-  ])('that presents %s is refused', (_what, authorization) => {
+  ])('that presents %s is rejected', (_what, authorization) => {
     expect(setup().of(authorization)).toMatchObject(refused('UNAUTHENTICATED'));
   });
 
-  it('cannot be told before the node has a cluster: unavailable, with a time to try again', () => {
+  it('with a token gets UNAVAILABLE until the node has joined a cluster', () => {
     const made = setup();
     made.policy = undefined;
     expect(made.of(`Bearer ${ci}`)).toMatchObject({
@@ -98,7 +98,7 @@ describe('a caller', () => {
     expect(made.of()).toMatchObject({ ok: true, origin: { principal: 'anonymous' } });
   });
 
-  it('loses its token with the next policy, which also ends what it had open', () => {
+  it('loses access and its open streams when a policy removes its token', () => {
     const made = setup();
     const [ciCaller, appCaller, client] = [
       authenticated(made.of(`Bearer ${ci}`)),
@@ -113,7 +113,7 @@ describe('a caller', () => {
     expect(made.authenticator.revocation(client)).toBeUndefined();
   });
 
-  it('is who a new secret of a token belongs to, and the old one ends what it had open', () => {
+  it('needs the new secret after a rotation, which ends its open streams', () => {
     const made = setup();
     const next = newToken();
     const before = authenticated(made.of(`Bearer ${ci}`));
@@ -128,7 +128,7 @@ describe('a caller', () => {
 });
 
 describe('a new token', () => {
-  it('has 256 bits of randomness in 43 characters that a header takes', () => {
+  it('has 256 random bits in 43 header-safe characters', () => {
     const made = new Set(Array.from({ length: 100 }, newToken));
     expect(made.size).toBe(100);
     for (const token of made) expect(token).toMatch(/^[A-Za-z0-9_-]{43}$/);

@@ -1,5 +1,5 @@
-// What every surface gets from the front, seen by the smallest one there can be: a line in, a line
-// out. Whatever it does not do itself is no surface's own work.
+// Tests the dispatcher through a minimal line-based frontend, which shows how little a frontend
+// must implement itself.
 import { noAudit } from '@cashe/host';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
@@ -18,7 +18,7 @@ import { originOf } from '../../support/origins.js';
 
 let calls: FakeCalls;
 let dispatcher: Dispatcher;
-/** Of the next call. */
+/** The time left for the next call. */
 let leftMs: number | undefined;
 let leave: () => void;
 
@@ -39,7 +39,7 @@ afterEach(() => {
   return dispatcher.close();
 });
 
-/** The surface: `get KEY`, `set KEY VALUE`, `removeMember ID`. */
+/** The frontend. Accepts `get KEY`, `set KEY VALUE` and `removeMember ID`. */
 async function ask(line: string): Promise<string> {
   const [verb = '', key = '', value = ''] = line.split(' ');
   const verbs: Readonly<Record<string, (call: ServedCall) => Promise<string>>> = {
@@ -78,15 +78,15 @@ async function ask(line: string): Promise<string> {
   }
 }
 
-describe('a surface that only reads and writes lines', () => {
-  it('serves keys, in one session with whoever else calls for this principal (R30)', async () => {
+describe('a minimal line-based frontend', () => {
+  it('serves keys in one session shared by all calls of a principal', async () => {
     expect(await ask('get a')).toBe('nothing');
     expect(await ask('set a 1')).toBe('revision 1');
     expect(await ask('get a')).toBe('1');
     expect([...calls.principals]).toEqual(['client/lines']);
   });
 
-  it('names what is wrong with a request', async () => {
+  it('reports what is wrong with a request', async () => {
     expect(await ask('get')).toBe('INVALID_ARGUMENT not_committed: the key is empty');
     const refused = await ask('removeMember a/b');
     expect(refused).toMatch(/^INVALID_ARGUMENT not_committed: node_id is "a\/b"; 1 to 64 of/);
@@ -99,7 +99,7 @@ describe('a surface that only reads and writes lines', () => {
     ['removeMember', undefined, 30_000],
     ['removeMember', 1_000, 980],
     ['removeMember', 10, 5],
-  ])('gives %s, of whose time %s ms are left, %d ms', async (verb, left, expected) => {
+  ])('for %s with %s ms left, allows %d ms', async (verb, left, expected) => {
     leftMs = left;
     let remainingMs: number | undefined;
     const received = { verb: verb as Verb, origin: originOf('client/lines'), leftMs };
@@ -110,7 +110,7 @@ describe('a surface that only reads and writes lines', () => {
     expect(remainingMs).toBe(expected);
   });
 
-  it('is told when there are too many calls, and when the node ends them', async () => {
+  it('gets an error when there are too many calls or the node ends them', async () => {
     await dispatcher.close();
     start(1);
     calls.hold();
@@ -124,7 +124,7 @@ describe('a surface that only reads and writes lines', () => {
     await idle;
   });
 
-  it('has only to say that its caller left', async () => {
+  it('only needs to report that its caller has disconnected', async () => {
     calls.hold();
     const held = ask('removeMember raft1');
     await calls.held();

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { type OpenCall, OpenCalls } from '../../../src/frontends/shared/open-calls.js';
 
-it('has those that were added and not removed, in whatever order they end', () => {
+it('holds exactly the calls that were added and not removed, in any order', () => {
   fc.assert(
     fc.property(fc.array(fc.option(fc.nat(), { freq: 2 })), (steps) => {
       const open = new OpenCalls();

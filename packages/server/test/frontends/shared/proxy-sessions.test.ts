@@ -1,4 +1,4 @@
-// Calls without a session of their own: one session per principal, a bounded number of them (R30).
+// Proxy sessions for sessionless calls: one per principal, up to a limit.
 
 import type { Caller, Core } from '@cashe/client/core';
 import { opFor } from '@cashe/codec';
@@ -51,8 +51,8 @@ function rejectionOf(run: () => unknown): string | undefined {
   }
 }
 
-describe('sessions of calls that bring none', () => {
-  it('are one per principal: two callers never share a session, nor its batches', async () => {
+describe('proxy sessions', () => {
+  it('are per principal, so principals never share a session or a batch', async () => {
     const { sessions, calls } = start(8);
     const writes = ['client/a', 'token/b', 'client/a', 'token/b'].map((principal, index) =>
       set(sessions.core(principal), `k${index}`),
@@ -71,7 +71,7 @@ describe('sessions of calls that bring none', () => {
     expect(calls.writes.map(({ sequence }) => sequence)).toEqual([1, 2, 3]);
   });
 
-  it('make room for others when idle, the one idle for longest first', async () => {
+  it('are evicted when idle, least recently used first', async () => {
     const { sessions, calls } = start(2);
     await set(sessions.core('client/a'), 'a1');
     await set(sessions.core('client/b'), 'b1');
@@ -79,14 +79,14 @@ describe('sessions of calls that bring none', () => {
     await set(sessions.core('client/c'), 'c1');
     await set(sessions.core('client/a'), 'a3');
     const byKey = calls.writes.map(({ session }) => session);
-    // a1 b1 a2 c1 a3: a kept its session, b lost its.
+    // The order was a1 b1 a2 c1 a3, so a kept its session and b was evicted.
     expect(byKey[2]).toBe(byKey[0]);
     expect(byKey[4]).toBe(byKey[0]);
     await set(sessions.core('client/b'), 'b2');
     expect(calls.writes.at(-1)?.session).not.toBe(byKey[1]);
   });
 
-  it('are refused beyond the bound while all are busy, and taken again afterwards', async () => {
+  it('are refused at the limit while all are busy, and available afterwards', async () => {
     const { sessions, calls } = start(2);
     calls.hold();
     const busy = [set(sessions.core('client/a'), 'a'), set(sessions.core('client/b'), 'b')];
@@ -99,7 +99,7 @@ describe('sessions of calls that bring none', () => {
     expect(calls.principals.has('client/c')).toBe(true);
   });
 
-  it('do not exist before the node belongs to a cluster, nor after it stopped', async () => {
+  it('do not exist before the node joins a cluster or after it stops', async () => {
     const { sessions, calls } = start(2);
     const { helloView } = calls;
     calls.helloView = undefined;

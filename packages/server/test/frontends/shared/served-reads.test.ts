@@ -1,4 +1,4 @@
-// How many reads of a stream are served at a time, by what is known of them.
+// The read concurrency of a stream adapts to the sizes of its requests and responses.
 import { describe, expect, it } from '@jest/globals';
 import { ServedReads } from '../../../src/frontends/shared/served-reads.js';
 
@@ -17,18 +17,18 @@ function answered(reads: ServedReads, count: number, answerBytes: number): void 
   }
 }
 
-describe('the reads that are served at a time', () => {
-  it('are few at first', () => {
+describe('read concurrency', () => {
+  it('is low at first', () => {
     expect(begin(new ServedReads(limits), 10)).toBe(4);
   });
 
-  it('are as many as their ops allow once answers have been small', () => {
+  it('is limited only by op bytes once responses have been small', () => {
     const reads = new ServedReads(limits);
     answered(reads, 50, 10);
     expect(begin(reads, 10)).toBe(100);
   });
 
-  it('are few again after one large answer, and never none', () => {
+  it('drops after one large response, but never to zero', () => {
     const reads = new ServedReads(limits);
     answered(reads, 50, 10);
     answered(reads, 1, 500);

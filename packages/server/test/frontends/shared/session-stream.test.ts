@@ -1,4 +1,4 @@
-// A Session stream without a transport, for what a real one shows only under load.
+// Tests SessionStream without a transport, for behaviour that a real stream shows only under load.
 
 import type { Scheduler } from '@cashe/client/core';
 import { Code, type SessionRequest, type SessionResponse } from '@cashe/codec';
@@ -32,7 +32,7 @@ class Sink implements SessionSink {
   }
 }
 
-/** Timers that run only when a test says so. */
+/** A scheduler whose timers fire only when the test runs them. */
 function manualScheduler(): Scheduler & { readonly timers: Set<() => void> } {
   const timers = new Set<() => void>();
   return {
@@ -87,7 +87,7 @@ function write(transmission: number): SessionRequest {
 }
 
 describe('reads', () => {
-  it('are served a few at a time while nothing is known of their answers', async () => {
+  it('are served a few at a time while their response size is unknown', async () => {
     const { calls, stream, sink } = start({ readsInFlightMax: 2 });
     stream.receive(clientHello);
     calls.hold();
@@ -98,7 +98,7 @@ describe('reads', () => {
     expect(calls.reads.map(({ transmission }) => transmission)).toEqual([1, 2, 3, 4, 5]);
   });
 
-  it('are all served at a time once answers have been small', async () => {
+  it('are all served concurrently once responses have been small', async () => {
     const { calls, stream } = start();
     stream.receive(clientHello);
     calls.answersAtOnce = true;
@@ -115,7 +115,7 @@ describe('reads', () => {
     calls.release();
   });
 
-  it('whose answers no longer fit are to be asked for again, and the stream goes on', () => {
+  it('get RETRY when their responses no longer fit, and the stream survives', () => {
     const { calls, stream, sink } = start({ readAnswersBytesMax: 100, readsInFlightMax: 3 });
     stream.receive(clientHello);
     calls.hold();
@@ -130,7 +130,7 @@ describe('reads', () => {
     expect(sink.ends).toEqual([]);
   });
 
-  it('are answered one after the other, however many are refused at once', async () => {
+  it('do not recurse, however many are rejected synchronously', async () => {
     const batchesMax = 20_000;
     const { calls, stream, sink } = start({ readsInFlightMax: 1, batchesMax });
     stream.receive(clientHello);
@@ -143,7 +143,7 @@ describe('reads', () => {
     expect(sink.sent).toHaveLength(2 + batchesMax);
   });
 
-  it('wait while the client takes nothing; writes do not', async () => {
+  it('wait while the client is not reading, but writes do not', async () => {
     const { calls, stream, sink } = start({ outputPauseBytes: 100 });
     stream.receive(clientHello);
     sink.bufferedBytes = 101;
@@ -157,7 +157,7 @@ describe('reads', () => {
 });
 
 describe('the end of a stream', () => {
-  it('comes at the output bound, at once and once', () => {
+  it('happens immediately and only once at the output limit', () => {
     const { calls, stream, sink, closedCount } = start({ outputBytesMax: 100 });
     stream.receive(clientHello);
     sink.bufferedBytes = 101;
@@ -168,7 +168,7 @@ describe('the end of a stream', () => {
     expect([calls.leaderListeners.size, calls.writes.length, closedCount()]).toEqual([0, 0, 1]);
   });
 
-  it('keeps counting what the node still holds, until it is answered', async () => {
+  it('keeps in-flight bytes charged until their batches complete', async () => {
     const { calls, stream, sink, load } = start({ readsInFlightMax: 1 });
     stream.receive(clientHello);
     calls.hold();
@@ -182,7 +182,7 @@ describe('the end of a stream', () => {
     expect(sink.sent).toHaveLength(2);
   });
 
-  it('comes when no hello does, and the timer is gone after a hello', () => {
+  it('happens on a hello timeout, whose timer a hello cancels', () => {
     const silent = start();
     for (const run of silent.scheduler.timers) run();
     expect(silent.sink.ends).toMatchObject([{ code: 'DEADLINE_EXCEEDED' }]);
@@ -191,7 +191,7 @@ describe('the end of a stream', () => {
     expect(polite.scheduler.timers.size).toBe(0);
   });
 
-  it('says that nothing was lost when nothing was in flight', () => {
+  it('reports not committed if nothing was in flight', () => {
     const idle = start();
     idle.stream.receive(clientHello);
     idle.stream.fail('INVALID_ARGUMENT', 'x');
@@ -205,7 +205,7 @@ describe('the end of a stream', () => {
 });
 
 describe('the principal', () => {
-  it('is the one of the stream', () => {
+  it('is the one that opened the stream', () => {
     const { calls, stream } = start();
     stream.receive(clientHello);
     stream.receive(write(1));
@@ -213,8 +213,8 @@ describe('the principal', () => {
   });
 });
 
-describe('an answer larger than a message', () => {
-  it('keeps what fits and asks for the rest again', () => {
+describe('a response over the message limit', () => {
+  it('keeps the results that fit and returns RETRY for the rest', () => {
     const value = new Uint8Array(1000);
     const result = { found: true, revision: 1, version: 1, ttlMs: undefined, message: '' };
     const results = new Array(5).fill({ ...result, value, code: Code.UNSPECIFIED });
@@ -225,8 +225,8 @@ describe('an answer larger than a message', () => {
   });
 });
 
-describe('the link of a node to itself', () => {
-  it('sees every leader as reached through this node', () => {
+describe('the local link', () => {
+  it('names this node as the leader of every group', () => {
     const calls = new FakeCalls();
     const received: SessionResponse[] = [];
     const connector = localConnector({
@@ -255,7 +255,7 @@ describe('the link of a node to itself', () => {
     expect(calls.leaderListeners.size).toBe(0);
   });
 
-  it('hears why it ended', () => {
+  it('reports why it ended', () => {
     const calls = new FakeCalls();
     calls.helloView = undefined;
     const failures: object[] = [];

@@ -7,7 +7,7 @@ import { endingWithChannel } from '../../../src/net/grpc-js/ending-credentials.j
 
 const same = (bytes: Buffer): Buffer => bytes;
 
-/** A channel to the port; where nobody listens it tries again after `backoffMs`. */
+/** A client of the port that reconnects after `backoffMs` if the connection fails. */
 function clientOf(port: number, backoffMs: number): Client {
   return new Client(`ipv4:127.0.0.1:${port}`, endingWithChannel(credentials.createInsecure()), {
     'grpc.use_local_subchannel_pool': 1,
@@ -32,8 +32,8 @@ async function portOf(server: Server, port: number): Promise<number> {
 }
 
 describe('a channel', () => {
-  // A second channel that stays open and tries again later than the first would tells the time.
-  it('whose connection failed connects to nobody once it is closed', async () => {
+  // A second, open channel with a longer backoff shows when the first would have retried.
+  it('whose connection failed does not reconnect after it is closed', async () => {
     const reserved = createServer();
     const port = await portOf(reserved, 0);
     await new Promise((resolve) => reserved.close(resolve));

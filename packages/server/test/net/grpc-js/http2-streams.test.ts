@@ -1,4 +1,4 @@
-// What becomes of a stream that grpc-js ends while answers are still being written to it.
+// Streams that grpc-js ends while responses are still being written.
 import { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
@@ -29,7 +29,7 @@ interface EchoCall {
   on(event: 'error', listener: () => void): void;
 }
 
-/** Echoes, and has two answers under way whenever grpc-js is given a packet. */
+/** Starts an echo server that has two responses in flight whenever grpc-js receives a packet. */
 async function startEcho(): Promise<number> {
   const grpc = new Server({ 'grpc.enable_channelz': 0, 'grpc.max_receive_message_length': 64 });
   server = grpc;
@@ -67,7 +67,7 @@ function prefix(length: number): Buffer {
 }
 
 describe('a stream that grpc-js ends for a message that is too large', () => {
-  it('ends for its client too while answers are written', async () => {
+  it('also ends for its client, even while responses are being written', async () => {
     session = connect(`http://127.0.0.1:${await startEcho()}`);
     const headers = { 'content-type': 'application/grpc', te: 'trailers' };
     const stream = session.request({ ':method': 'POST', ':path': path, ...headers });

@@ -1,4 +1,4 @@
-// What src/net/grpc-js reaches for inside grpc-js: a release that hides it fails here.
+// Checks the grpc-js internals that src/net/grpc-js uses, so that an incompatible release fails.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
@@ -42,8 +42,8 @@ async function start(options: ServerOptions = {}): Promise<Server> {
 const knownRelease = '1.14.7';
 
 describe('grpc-js', () => {
-  // Before this number changes: read again, in the new release, what those files say of it.
-  it('is the release whose insides are known, and no install brings another one', () => {
+  // Before changing the version, recheck those files' assumptions against the new release.
+  it('is pinned to the release whose internals we rely on', () => {
     const read = (path: string): Readonly<Record<string, unknown>> =>
       JSON.parse(readFileSync(path, 'utf8'));
     const installed = require.resolve('@grpc/grpc-js/package.json');
@@ -60,20 +60,20 @@ describe('the receive window', () => {
     const session = connect(`http://127.0.0.1:${listener?.port}`);
     const [settings] = await once(session, 'remoteSettings');
     expect(settings.initialWindowSize).toBe(windowBytes);
-    // The connection's window comes in a frame of its own, which an answered ping follows.
+    // The connection window arrives in a separate frame, before the ping is acknowledged.
     await new Promise<void>((resolve) => session.ping(() => resolve()));
     expect(session.state.remoteWindowSize).toBe(windowBytes * 2);
     session.destroy();
   });
 
-  it('is reported as not raised when grpc-js is not as known', () => {
+  it('is reported as not raised if the grpc-js internals differ', () => {
     const other = { http2Servers: new Set() };
     expect(raiseReceiveWindow(other as never, windowBytes)).toBe(0);
   });
 });
 
 describe('a stream that grpc-js does not serve', () => {
-  it('is counted, so that its connection is not ended as idle', async () => {
+  it('is counted, so that its connection is not closed as idle', async () => {
     const grpc = await start({ 'grpc.max_connection_idle_ms': 100 });
     for (const http2Server of http2ServersOf(grpc)) {
       http2Server.removeAllListeners('stream');
@@ -89,7 +89,7 @@ describe('a stream that grpc-js does not serve', () => {
     busy?.destroy();
   });
 
-  it('is left to it when grpc-js is not as known', () => {
+  it('is left to grpc-js if its internals differ', () => {
     expect(countStream({} as never, {} as never)).toBe(false);
   });
 });
@@ -123,14 +123,14 @@ describe('resetting a stream', () => {
     session.destroy();
   });
 
-  it('is reported as impossible when grpc-js is not as known', () => {
+  it('is reported as impossible if the grpc-js internals differ', () => {
     expect(resetStream({ call: { stream: undefined } })).toBe(false);
     expect(resetStream({})).toBe(false);
   });
 });
 
-describe('messages that are written together', () => {
-  it('wait in no queue of grpc-js, and keep their order among others', async () => {
+describe('coalesced messages', () => {
+  it('bypass the grpc-js queue and keep their order', async () => {
     const same = (bytes: Buffer): Buffer => bytes;
     const queued: number[] = [];
     const answer = (call: ServerDuplexStream<Buffer, Buffer>): void => {

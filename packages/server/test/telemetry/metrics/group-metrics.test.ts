@@ -1,4 +1,4 @@
-// Goal: with several groups, metrics name peers and count moves by the places that group 0 records.
+// With several groups, metrics use group 0's placement table to name peers and count moves.
 import type { GroupView, HostCondition, NodeView, ReplicaPlace } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { Registry } from 'prom-client';
@@ -17,7 +17,7 @@ const condition: HostCondition = {
   placementWaits: 2,
 };
 
-/** The fake's replica leads group 2 as replica 1, with one peer whose id is 70. */
+/** A view in which this node leads group 2 as replica 1, with one peer whose replica id is 70. */
 function leading(replicas: readonly ReplicaPlace[]): NodeView {
   const view = new FakeCalls().status();
   const progress: GroupView['raft']['progress'][number] = {
@@ -36,7 +36,7 @@ function leading(replicas: readonly ReplicaPlace[]): NodeView {
 }
 
 describe('metrics of several groups', () => {
-  it('name peers by their ids in the group, and count what moves', async () => {
+  it('resolve replica ids to node ids, and count moving replicas', async () => {
     const registry = new Registry();
     const metrics = new GroupMetrics(new Instruments(registry));
     const view = leading([

@@ -1,5 +1,5 @@
-// Goal: /livez and /readyz say what is wrong, in the form that Kubernetes users know. Method: the
-// checks over made-up conditions, and real nodes asked over HTTP.
+// /livez and /readyz report failed checks in the Kubernetes format. Runs the checks on synthetic
+// conditions, and queries real nodes over HTTP.
 import { waitUntil } from '@cashe/bench';
 import type { HostCondition, ReplicaCondition } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
@@ -65,11 +65,11 @@ const withReplica = (change: Partial<ReplicaCondition>): Given => ({
 const fine: Given = { condition: () => condition };
 
 describe('readiness', () => {
-  it('is there when the log syncs, a leader was heard and its state is followed', () => {
+  it('passes when the log syncs and the replica keeps up with a live leader', () => {
     expect(failing(fine)).toEqual([]);
   });
 
-  it('says what a node waits for that has joined', () => {
+  it('reports what a node that has just joined is waiting for', () => {
     expect(failing({ condition: () => ({ ...condition, isNew: true }) })).toEqual([
       'member: has joined, and waits for its replica of group 0',
     ]);
@@ -77,7 +77,7 @@ describe('readiness', () => {
 
   it.each<[string, Given]>([
     [
-      'log: the disk has not answered for 1200 ms',
+      'log: a disk sync has been pending for 1200 ms',
       { condition: () => ({ ...condition, stalled: true, syncWaitingMs: 1200.4 }) },
     ],
     [
@@ -93,7 +93,7 @@ describe('readiness', () => {
       'applied: group 0: 10001 committed entries are not applied',
       withReplica({ applyLagEntries: 10_001 }),
     ],
-    ['applied: group 0: nothing was heard from a leader yet', withReplica({ ageMs: undefined })],
+    ['applied: group 0: no message from a leader yet', withReplica({ ageMs: undefined })],
     ['applied: group 0: the state is 5001 ms old', withReplica({ ageMs: 5001 })],
     ['staying: the node is stopping', { ...fine, ending: () => 'draining' }],
     ['staying: the node was removed from the cluster', { ...fine, ending: () => 'removed' }],
@@ -105,7 +105,7 @@ describe('readiness', () => {
     expect(failing(given)).toEqual([problem]);
   });
 
-  it('counts a certificate only with TLS', () => {
+  it('checks the certificate only with TLS', () => {
     const certificate = () => ({ notAfterMs: 1_001, problem: undefined });
     const names = (given: Given): string[] =>
       readinessChecks(sources(given), 1_000).map(({ name }) => name);
@@ -116,7 +116,7 @@ describe('readiness', () => {
 });
 
 describe('liveness', () => {
-  it('ends only with what a restart may heal', () => {
+  it('fails only for conditions that a restart might fix', () => {
     const dead = (given: Given): string[] =>
       livenessChecks(sources(given)).flatMap(({ name, problem }) => (problem ? [name] : []));
     expect(dead(withReplica({ leaderKnown: false }))).toEqual([]);
@@ -132,7 +132,7 @@ describe('the text', () => {
     { name: 'leader', problem: 'no leader is known' },
   ];
 
-  it('is ok while all is well, and each check when asked for or when one fails', () => {
+  it('is ok on success, and lists the checks if verbose or on failure', () => {
     const [log] = checks as [(typeof checks)[0]];
     expect(checksText('readyz', [log], false)).toEqual({ status: 200, text: 'ok' });
     expect(checksText('readyz', [log], true).text).toBe('[+]log ok\nreadyz check passed');
@@ -144,7 +144,7 @@ describe('the text', () => {
 });
 
 describe('a node without a port for metrics', () => {
-  it('has health and metrics on the REST port, and REST has none of it otherwise', async () => {
+  it('serves health and metrics on the REST port, unlike other nodes', async () => {
     const cluster = await observedNodes(2, false);
     try {
       const first = await cluster.start(0);
@@ -162,8 +162,8 @@ describe('a node without a port for metrics', () => {
   });
 });
 
-describe('a founder that waits for the others', () => {
-  it('is alive, is ready once they are there, and says meanwhile what it waits for', async () => {
+describe('an initial member that is waiting for the others', () => {
+  it('is live, reports what it waits for, and is ready once they start', async () => {
     const cluster = await observedNodes(2);
     try {
       const first = await cluster.start(0);

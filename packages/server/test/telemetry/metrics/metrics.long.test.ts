@@ -1,5 +1,5 @@
-// Goal: what a scraper reads of a node is what happened there. Method: three real nodes in this
-// process, used through the SDK and a unary client, scraped over HTTP.
+// Scraped metrics reflect what happened on a node. Drives three real in-process nodes through the
+// SDK and a unary client, and scrapes them over HTTP.
 import { connect as openSocket } from 'node:net';
 import { waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
@@ -35,7 +35,7 @@ async function leader(): Promise<RunningNode> {
   throw new Error('no node leads');
 }
 
-/** The series of the leader once they are as wanted: a scrape may be a quarter of a second old. */
+/** Polls the leader's series until `wanted` holds, since a scrape may be cached for 250 ms. */
 async function leaderSeries(wanted: (series: Series) => boolean): Promise<Series> {
   return waitUntil('the series of the leader', caseMs / 2, async () => {
     const series = await scrape(await leader());
@@ -78,7 +78,7 @@ describe('the metrics of a cluster', () => {
     expect(series.get(`cashe_call_duration_seconds_count{${labels}}`)).toBe(1);
   });
 
-  it('tell how many connections each port has', async () => {
+  it('report the connections of each port', async () => {
     const { hostname, port } = new URL(`http://${(await leader()).restAddress}`);
     const silent = openSocket(Number(port), hostname);
     try {
@@ -93,7 +93,7 @@ describe('the metrics of a cluster', () => {
     }
   });
 
-  it('tell of the log, the peers and the process', async () => {
+  it('cover the log, the peers and the process', async () => {
     const followers = cluster.nodes.length - 1;
     const series = await leaderSeries((all) => (all.get('cashe_wal_block_entries_sum') ?? 0) > 0);
     const names = [...series.keys()];

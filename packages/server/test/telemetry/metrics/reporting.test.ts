@@ -1,4 +1,4 @@
-// Goal: metrics stay bounded whatever is reported, and scrapes cost the same however many ask.
+// Label cardinality stays bounded, and the cost of scrapes does not grow with their number.
 import { describe, expect, it } from '@jest/globals';
 import { Registry } from 'prom-client';
 import { CallMetrics } from '../../../src/telemetry/metrics/call-metrics.js';
@@ -13,7 +13,7 @@ function callMetrics(): { readonly registry: Registry; readonly calls: CallMetri
 }
 
 describe('labels', () => {
-  it('of verbs and codes are bounded: what is one too many counts as other', async () => {
+  it('for commands and codes are bounded, with the excess counted as other', async () => {
     const { registry, calls } = callMetrics();
     const reporter = calls.calls('rest');
     for (let i = 0; i < 1000; i++) reporter.answered(`verb${i}`, `CODE${i}`, 1);
@@ -45,7 +45,7 @@ describe('elections and leader changes', () => {
 });
 
 describe('scrapes', () => {
-  it('that come together or shortly after each other share one text', async () => {
+  it('that are concurrent or close together share one rendering', async () => {
     let refreshes = 0;
     let nowMs = 0;
     const exposition = new Exposition(
@@ -64,7 +64,7 @@ describe('scrapes', () => {
     expect(refreshes).toBe(2);
   });
 
-  it('fail only once when reading fails', async () => {
+  it('do not cache a failure', async () => {
     let failures = 1;
     const exposition = new Exposition(
       new Registry(),

@@ -1,5 +1,5 @@
-// Goal: with TLS on, probes and scrapers reach the metrics port without a certificate of their own,
-// and learn when the node's expires. Method: a real node with mutual TLS on its client port.
+// With TLS, probes and scrapers need no client certificate for the metrics port, and can see when
+// the node's certificate expires. Uses a real node with mutual TLS on its client port.
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:https';
@@ -47,19 +47,19 @@ function getWithTls(path: string): Promise<string> {
 }
 
 describe('the metrics port of a node with TLS', () => {
-  it('speaks TLS with the certificate of the node, and asks for none', async () => {
+  it('serves TLS with the node certificate and requests no client one', async () => {
     expect(await getWithTls('/livez')).toBe('ok\n');
     expect(await getWithTls('/readyz?verbose')).toContain('[+]certificate ok\n');
   });
 
-  it('tells when the certificate expires', async () => {
+  it('reports when the certificate expires', async () => {
     const series = seriesOf(await getWithTls('/metrics'));
     const expiry = series.get('cashe_tls_certificate_expiry_timestamp_seconds');
     expect(expiry).toBe(Date.parse(new X509Certificate(pair.cert).validTo) / 1000);
     expect(series.get('cashe_tls_files_unusable')).toBe(0);
   });
 
-  it('tells who speaks plain text that it speaks TLS, and nothing else', async () => {
+  it('responds to plaintext only with an error that says to use TLS', async () => {
     const answer = await get(node, '/livez');
     expect(answer.status).toBe(400);
     expect(answer.body).toContain('TLS');

@@ -1,6 +1,6 @@
-// Goal: one sampled call is one trace, from the SDK through a node that forwards to the leader's
-// disk and back; without a provider, or unsampled, there is nothing. Method: three real nodes and
-// an SDK in this process, with the SDK of OpenTelemetry as a program would register it.
+// A sampled call produces one trace, from the SDK through a forwarding node to the leader's disk
+// and back. Without a provider or sampling there are no spans. Runs three real nodes and the SDK in
+// this process, with the OpenTelemetry SDK registered as an application would.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
@@ -26,9 +26,9 @@ const caseMs = 100_000;
 let cluster: ObservedNodes;
 let leader: RunningNode;
 let follower: RunningNode;
-/** Knows only a follower, and follows no leader elsewhere. */
+/** A client that connects only to a follower and does not follow leader hints. */
 let throughFollower: Cashe;
-/** Each case has its own: what ends after a case went with the provider of that case. */
+/** Recreated for each test, so that spans that end late go to the previous test's exporter. */
 let exporter = new InMemorySpanExporter();
 
 function register(sampler?: Sampler): void {
@@ -65,7 +65,7 @@ afterEach(() => {
   context.disable();
 });
 
-/** Spans that ended; those of the leader's disk may end after the answer. */
+/** Waits for `count` finished spans; the leader's sync span may end after the response. */
 function spans(count: number): Promise<readonly ReadableSpan[]> {
   return waitUntil('the spans', caseMs / 2, async () => {
     const ended = exporter.getFinishedSpans();
@@ -86,7 +86,7 @@ function treeOf(all: readonly ReadableSpan[], parentId?: string): Tree {
   );
 }
 
-/** Of the leader; both followers append, under one name. */
+/** The spans of a write. Both followers' append spans have the same name. */
 const written = {
   'cashe.apply': {},
   'cashe.propose': {},
@@ -96,7 +96,7 @@ const written = {
 
 describe('a sampled call', () => {
   it('through a node that forwards is one trace over all nodes', async () => {
-    // The session of the client is opened before anything is traced.
+    // Open the client's session before tracing starts.
     await throughFollower.set('a', '0');
     register();
     const tracer = trace.getTracer('the application');
@@ -151,7 +151,7 @@ describe('a sampled call', () => {
     ]);
   });
 
-  it('of a reader is a span on the node that serves it', async () => {
+  it('that reads has a span on the serving node', async () => {
     register();
     await throughFollower.get('a');
     expect(treeOf(await spans(5))).toEqual({
@@ -163,7 +163,7 @@ describe('a sampled call', () => {
     });
   });
 
-  it('without the SDK brings its context in the metadata', async () => {
+  it('without the SDK passes its context in gRPC metadata', async () => {
     register();
     const client = new KVClient(leader.clientAddress, credentials.createInsecure());
     const traceId = '0af7651916cd43dd8448eb211c80319c';
@@ -196,7 +196,7 @@ describe('a sampled call that fails', () => {
 });
 
 describe('a sampled REST call', () => {
-  it('brings its context in the header, as W3C Trace Context says', async () => {
+  it('passes its context in the W3C traceparent header', async () => {
     register();
     const traceId = '0af7651916cd43dd8448eb211c80319d';
     const headers = { traceparent: `00-${traceId}-b7ad6b7169203332-01` };
@@ -213,7 +213,7 @@ describe('a sampled REST call', () => {
 });
 
 describe('the trace context', () => {
-  it('reaches no log: what is durable is the same with and without tracing', async () => {
+  it('is never logged: durable data is the same with and without tracing', async () => {
     register();
     const value = 'durable, and found in the log';
     await throughFollower.set('g', value);
@@ -229,15 +229,15 @@ describe('the trace context', () => {
   });
 });
 
-describe('nothing is made', () => {
-  it('of a call that the sampler leaves out, nor on the nodes it reaches', async () => {
+describe('no span is created', () => {
+  it('for an unsampled call, on the client or on any node', async () => {
     register(new AlwaysOffSampler());
     await throughFollower.set('e', '1');
     expect(await throughFollower.get('e')).toBe('1');
     expect(exporter.getFinishedSpans()).toEqual([]);
   });
 
-  it('of a sampled call that the sampler of a node leaves out: it goes on as it came', () => {
+  it('by a node whose sampler drops the call, which is passed on unchanged', () => {
     register(new AlwaysOffSampler());
     const sampled = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
     expect(new Tracing('n1', '1.0.0').received('session.write', sampled, {})).toBeUndefined();
@@ -247,7 +247,7 @@ describe('nothing is made', () => {
     expect(new Tracing('n1', '1.0.0').received('x', unsampled, {})).toBeUndefined();
   });
 
-  it('without a provider, also of what a caller sampled', async () => {
+  it('without a provider, even for a call that the caller sampled', async () => {
     register();
     const unregistered = exporter;
     trace.disable();

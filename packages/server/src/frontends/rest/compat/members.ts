@@ -1,4 +1,6 @@
-/** Adding and removing nodes the way the replaced systems do: by id and raft address. */
+/**
+ * Adds and removes nodes for the compatibility routes, which identify them by id and Raft address.
+ */
 import type { FastifyReply } from 'fastify';
 import { isNodeId, nodeIdAllowed } from '../../../wire/ids.js';
 import { expectResponse, requireAddress } from '../../shared/admin-calls.js';
@@ -30,7 +32,7 @@ export async function removeNode(
   reply: FastifyReply,
 ): Promise<void> {
   requireNodeId('id', nodeId);
-  // The replaced systems let whoever was removed join again.
+  // The emulated systems allow a removed node to rejoin, hence `replace`.
   await call.ask({ kind: 'removeMember', nodeId, replace: true }, 'removed');
   reply.header('cashe-outcome', 'committed');
 }

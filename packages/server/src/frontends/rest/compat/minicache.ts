@@ -1,4 +1,4 @@
-/** minicache: a miss is an answer like any other. */
+/** Compatibility routes for minicache, which returns 200 for a miss. */
 import type { FastifyInstance } from 'fastify';
 import type { RouteParts } from '../parts.js';
 import { bodyOf, pathField, readText, textField, textOrEmpty, writeText } from './values.js';

@@ -1,4 +1,4 @@
-/** minicacher: JSON in and out, and routes for members and leadership. */
+/** Compatibility routes for minicacher: a JSON API for keys, membership and leader transfer. */
 
 import type { NodeView } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
@@ -40,7 +40,7 @@ function addStoreRoutes(scope: FastifyInstance, { served }: RouteParts): void {
     if (value === undefined) throw refused('NOT_FOUND', 'key not found');
     return { key, value };
   });
-  // Its HEAD asks only whether the key is there, also when the value is not text.
+  // HEAD has its own handler: it checks only existence, so it also works for binary values.
   scope.get('/store/:key', { exposeHeadRoute: false }, get);
   const head = served.handle('has', async (request, reply, call) => {
     if (await has(call, pathField(request, 'key'))) return reply.send();
@@ -82,7 +82,7 @@ function addMemberRoutes(scope: FastifyInstance, { node, served }: RouteParts): 
   scope.post('/stepdown', stepDown);
 }
 
-/** Who leads group 0; its client address, since that is what members know of each other. */
+/** The leader of group 0. Reports its client address in place of a Raft address. */
 function leaderOf({ nodeId, groups }: NodeView): { isHere: boolean; address: string } {
   const group = groups.find((one) => one.group === 0);
   const isHere = group?.raft.role === 'leader' && group.leader.nodeId === nodeId;

@@ -1,4 +1,4 @@
-/** raft-cache: key and value in the path, answers without JSON. */
+/** Compatibility routes for raft-cache: key and value are in the path; responses are plain text. */
 import type { FastifyInstance } from 'fastify';
 import { refused } from '../../shared/failure.js';
 import type { RouteParts } from '../parts.js';
@@ -11,7 +11,7 @@ export function addRaftCacheRoutes(scope: FastifyInstance, { node, served }: Rou
     await writeText(call, { key, value: pathField(request, 'value') }, reply);
     return reply.send();
   });
-  // Of two segments the second is the value, be it `value`; of three the third.
+  // With two path segments the second is the value, even if it is the literal word "value".
   scope.post('/api/v1/key/:key/:value', set);
   scope.post('/api/v1/key/:key/value/:value', set);
   const get = served.handle('get', async (request, reply, call) => {

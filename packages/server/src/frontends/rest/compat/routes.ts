@@ -1,6 +1,7 @@
 /**
- * The routes of the systems that Cashe replaces, so that their users switch by changing a port.
- * No two of them, and none of `/v1`, share a method and a path: every request has one meaning.
+ * Compatibility routes that emulate raft-cache, minicacher and minicache, so that their users can
+ * migrate by changing a port. No method and path is shared between these systems or with `/v1`, so
+ * all can be served at once.
  */
 import type { FastifyInstance } from 'fastify';
 import { takeRawBodies } from '../body.js';
@@ -20,7 +21,7 @@ export function compatHint(path: string): string {
 
 export function addCompatRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { node, limits, budget } = options;
-  // Those systems look at no Content-Type, and at a body only where they need one.
+  // The emulated systems ignore Content-Type and parse a body only on routes that need one.
   takeRawBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   scope.setErrorHandler((error, request, reply) => {
     const failure = failureOfRequest(error, request, node.log);

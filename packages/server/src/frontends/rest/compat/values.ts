@@ -1,4 +1,4 @@
-/** What the replaced systems have in common: keys and values are text. */
+/** Helpers for the compatibility routes, in which keys and values are text. */
 import { opFor } from '@cashe/codec';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ServedCall } from '../../shared/dispatcher.js';
@@ -7,7 +7,7 @@ import { readOf, writtenOf } from '../../shared/ops.js';
 import { parseJson } from '../body.js';
 import { rejectedByHttp } from '../status.js';
 
-/** The body, which has to be a JSON object. */
+/** Parses the body, which must be a JSON object. */
 export function bodyOf(request: FastifyRequest): Readonly<Record<string, unknown>> {
   const body = parseJson(request.body as Buffer);
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) {
@@ -16,14 +16,14 @@ export function bodyOf(request: FastifyRequest): Readonly<Record<string, unknown
   throw invalidArgument('the body has to be a JSON object');
 }
 
-/** A field that has to be there and not empty. */
+/** Returns a required, non-empty string field. */
 export function textField(body: Readonly<Record<string, unknown>>, name: string): string {
   const value = textOrEmpty(body, name);
   if (value === '') throw invalidArgument(`${name} is required`);
   return value;
 }
 
-/** A field that has to be there and may be empty. */
+/** Returns a required string field, which may be empty. */
 export function textOrEmpty(body: Readonly<Record<string, unknown>>, name: string): string {
   const value = body[name];
   if (value === undefined) throw invalidArgument(`${name} is required`);
@@ -35,7 +35,7 @@ export function pathField(request: FastifyRequest, name: string): string {
   return textField(request.params as Readonly<Record<string, unknown>>, name);
 }
 
-/** The value of the key, or undefined. */
+/** Returns the key's value as text, or undefined on a miss. */
 export async function readText(call: ServedCall, key: string): Promise<string | undefined> {
   const [settled] = await call.run([opFor.get(key)]);
   const { found, value } = readOf(settled).result;
@@ -64,7 +64,7 @@ export async function writeText(
   reply: FastifyReply,
 ): Promise<void> {
   const bytes = Buffer.from(value);
-  // UTF-8 has no form for a lone surrogate: it would be read as something else.
+  // UTF-8 cannot encode a lone surrogate, so the value would read back differently.
   if (bytes.toString() !== value) {
     throw invalidArgument('value has a lone surrogate, which is not text');
   }

@@ -1,4 +1,4 @@
-/** The REST server alone, over doors that a test holds, and raw connections to it. */
+/** The REST server on a fake node that the test controls, and raw connections to it. */
 import { connect, type Socket } from 'node:net';
 import { CasheError, type CasheErrorCode, type CasheOutcome } from '@cashe/client/core';
 import { type Op, type Origin, opRule, type ReadResult } from '@cashe/codec';
@@ -73,7 +73,7 @@ export class RestFixture {
     return `http://127.0.0.1:${this.#port}${path}`;
   }
 
-  /** A raw connection that collects what it is sent. */
+  /** Opens a raw connection that records what it receives. */
   async connect(): Promise<RawConnection> {
     const socket = connect(this.#port, '127.0.0.1');
     this.#sockets.push(socket);
@@ -111,7 +111,7 @@ export class RestFixture {
   }
 }
 
-/** Knows whoever calls as the test says. */
+/** An authenticator whose result the test chooses. */
 class HeldAuthenticator extends Authenticator {
   readonly #fixture: Pick<RestFixture, 'credentials' | 'principal'>;
 
@@ -149,7 +149,7 @@ const hit: ReadResult = {
 
 export function outcomeOf(op: Op): SettledOp {
   const { does, isRange } = opRule(op.kind);
-  // A page without keys.
+  // Range ops return an empty page.
   const value = isRange ? new Uint8Array(0) : hit.value;
   if (does === 'read') return { kind: 'read', result: { ...hit, value }, ageMs: 0 };
   return { kind: 'written', revision: 8, found: true, isApplied: true };
@@ -175,7 +175,7 @@ export class RawConnection {
       this.#isClosed = true;
       this.#wake();
     });
-    // What the server resets is seen as closed.
+    // A reset by the server is treated as a close.
     socket.on('error', () => undefined);
   }
 
@@ -183,7 +183,7 @@ export class RawConnection {
     this.socket.write(text, 'latin1');
   }
 
-  /** Resolves once `count` answers have begun and the last of them is whole. */
+  /** Resolves once `count` responses have started and the last of them is complete. */
   async answers(count: number): Promise<readonly string[]> {
     await this.#until(() => wholeResponses(this.received).length >= count);
     return wholeResponses(this.received);

@@ -12,7 +12,7 @@ export class RestNodes {
   #directory: string | undefined;
 
   async start(options: EmbeddedNodeOptions = {}): Promise<RunningNode> {
-    // At once: several nodes that start together share it.
+    // Created synchronously, so that nodes started concurrently share the directory.
     this.#directory ??= mkdtempSync(join(tmpdir(), 'cashe-rest-'));
     const { id = 'raft0' } = options;
     const node = await startNode({
@@ -28,14 +28,14 @@ export class RestNodes {
     return node;
   }
 
-  /** One node that serves. */
+  /** Starts a single-node cluster and waits until it serves. */
   async one(options: EmbeddedNodeOptions = {}): Promise<RunningNode> {
     const node = await this.start(options);
     await node.ready;
     return node;
   }
 
-  /** Three founders that serve. */
+  /** Bootstraps a three-node cluster and waits until it serves. */
   async three(options: EmbeddedNodeOptions = {}): Promise<readonly RunningNode[]> {
     const ports = await freePorts(6);
     const founders = [0, 1, 2].map((i) => ({
@@ -52,7 +52,7 @@ export class RestNodes {
     return nodes;
   }
 
-  /** The same, with so many groups of keys. */
+  /** Like `three`, with the given number of shards. */
   async threeWith(groups: number): Promise<readonly RunningNode[]> {
     this.#directory ??= mkdtempSync(join(tmpdir(), 'cashe-rest-'));
     const config = join(this.#directory, 'groups.json');
@@ -82,7 +82,7 @@ export interface Reply {
   readonly json: unknown;
 }
 
-/** One request; the whole answer is read. */
+/** Sends one request and reads the whole response. */
 export async function ask(
   node: RunningNode,
   method: string,
