@@ -8,11 +8,11 @@ import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials, status } from '@grpc/grpc-js';
 import { ConnectionGuard } from './connection-guard.js';
 import { remoteOf } from './connection-origins.js';
-import { type FirstWords, peekFirstWords } from './first-bytes.js';
+import { detectProtocol, type Protocol } from './first-bytes.js';
 import { http2ServersOf, raiseReceiveWindow } from './grpc-js/http2-servers.js';
 import { endOutsideParser } from './http2-end.js';
 import type { ConnectionLimits } from './limits.js';
-import { answerInHttp1, RejectionServer } from './rejection-server.js';
+import { RejectionServer, rejectInHttp1 } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { type PortTls, TlsAcceptor } from './tls-acceptor.js';
 
@@ -62,7 +62,7 @@ export class GrpcConnections {
     if (tls === undefined) return;
     this.#acceptor = new TlsAcceptor(tls, limits, {
       onSecure: (socket) => this.#injector.injectConnection(socket),
-      onRefused: (socket, refusal) => this.#rejections.refuse(socket, refusal),
+      onRefused: (socket, rejectionStatus) => this.#rejections.reject(socket, rejectionStatus),
       onRejected,
     });
   }
@@ -78,9 +78,9 @@ export class GrpcConnections {
     const { limits, tls, onRejected } = this.#options;
     const { handshakeTimeoutMs, firstRequestTimeoutMs } = limits;
     const timeoutMs = tls === undefined ? firstRequestTimeoutMs : handshakeTimeoutMs;
-    peekFirstWords(socket, timeoutMs, (words) => {
-      if (words !== undefined) {
-        this.#route(socket, words);
+    detectProtocol(socket, timeoutMs, (protocol) => {
+      if (protocol !== undefined) {
+        this.#route(socket, protocol);
         return;
       }
       if (socket.destroyed) return;
@@ -102,26 +102,26 @@ export class GrpcConnections {
     for (const socket of [...this.#sockets]) socket.destroy();
   }
 
-  #route(socket: Socket, words: FirstWords): void {
+  #route(socket: Socket, protocol: Protocol): void {
     const acceptor = this.#acceptor;
     if (acceptor === undefined) {
       // Pass on anything but TLS; the HTTP/2 server rejects what it cannot parse.
-      if (words !== 'tls') this.#injector.injectConnection(socket);
-      else this.#refuse(socket, 'tlsOnPlain', words);
-    } else if (words === 'tls') {
+      if (protocol !== 'tls') this.#injector.injectConnection(socket);
+      else this.#reject(socket, 'tlsOnPlain', protocol);
+    } else if (protocol === 'tls') {
       acceptor.accept(socket);
     } else {
-      this.#refuse(socket, 'plainOnTls', words);
+      this.#reject(socket, 'plainOnTls', protocol);
     }
   }
 
-  #refuse(socket: Socket, reason: 'tlsOnPlain' | 'plainOnTls', words: FirstWords): void {
+  #reject(socket: Socket, reason: 'tlsOnPlain' | 'plainOnTls', protocol: Protocol): void {
     const message = reason === 'plainOnTls' ? speaksTls : speaksPlainText;
     this.#options.onRejected({ reason, remote: remoteOf(socket), detail: message });
-    if (words === 'http2') {
-      this.#rejections.refuse(socket, { code: status.FAILED_PRECONDITION, message });
+    if (protocol === 'http2') {
+      this.#rejections.reject(socket, { code: status.FAILED_PRECONDITION, message });
     } else {
-      answerInHttp1(socket, message);
+      rejectInHttp1(socket, message);
     }
   }
 }

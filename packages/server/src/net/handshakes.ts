@@ -13,7 +13,7 @@ type HandshakeLimits = Pick<
   'handshakesInFlightMax' | 'handshakesPerSecondMax' | 'handshakesBurstMax'
 >;
 
-interface Begun {
+interface RecentHandshake {
   readonly origin: Origin;
   /** When this handshake stops counting against the rate limit. */
   readonly untilMs: number;
@@ -21,18 +21,18 @@ interface Begun {
 
 export class Handshakes {
   readonly #inFlight: Quotas;
-  readonly #begun: Quotas;
+  readonly #rate: Quotas;
   /** Length of the sliding window; handshakesBurstMax per window gives the configured rate. */
   readonly #windowMs: number;
   /** Handshakes in the window, oldest first; bounded by handshakesBurstMax. */
-  #recent: Begun[] = [];
+  #recent: RecentHandshake[] = [];
   /** Bounded by handshakesInFlightMax. */
-  readonly #underWay = new Map<string, Origin>();
+  readonly #inProgress = new Map<string, Origin>();
 
   constructor(limits: HandshakeLimits) {
     const { handshakesInFlightMax, handshakesPerSecondMax, handshakesBurstMax } = limits;
     this.#inFlight = new Quotas('handshakes', () => handshakesInFlightMax);
-    this.#begun = new Quotas('recentHandshakes', () => handshakesBurstMax);
+    this.#rate = new Quotas('recentHandshakes', () => handshakesBurstMax);
     this.#windowMs = (handshakesBurstMax / handshakesPerSecondMax) * 1000;
   }
 
@@ -49,13 +49,13 @@ export class Handshakes {
     this.#forget(nowMs);
     const origin = originOfSocket(socket);
     if (!this.#inFlight.take(origin, 1)) return false;
-    if (!this.#begun.take(origin, 1)) {
+    if (!this.#rate.take(origin, 1)) {
       this.#inFlight.give(origin, 1);
       return false;
     }
     this.#recent.push({ origin, untilMs: nowMs + this.#windowMs });
     const key = endsOf(socket);
-    this.#underWay.set(key, origin);
+    this.#inProgress.set(key, origin);
     socket.once('close', () => this.#leave(key));
     return true;
   }
@@ -71,16 +71,16 @@ export class Handshakes {
    * Releases the quota when the handshake completes or the connection closes, whichever is first.
    */
   #leave(key: string): void {
-    const origin = this.#underWay.get(key);
+    const origin = this.#inProgress.get(key);
     if (origin === undefined) return;
-    this.#underWay.delete(key);
+    this.#inProgress.delete(key);
     this.#inFlight.give(origin, 1);
   }
 
   #forget(nowMs: number): void {
     const firstLeft = this.#recent.findIndex(({ untilMs }) => untilMs > nowMs);
     const count = firstLeft < 0 ? this.#recent.length : firstLeft;
-    for (const { origin } of this.#recent.splice(0, count)) this.#begun.give(origin, 1);
+    for (const { origin } of this.#recent.splice(0, count)) this.#rate.give(origin, 1);
   }
 }
 

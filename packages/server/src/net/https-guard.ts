@@ -6,10 +6,10 @@ import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { remoteOf } from './connection-origins.js';
-import { peekFirstWords } from './first-bytes.js';
+import { detectProtocol } from './first-bytes.js';
 import { Handshakes } from './handshakes.js';
 import { type ConnectionLimits, defaultConnectionLimits } from './limits.js';
-import { answerInHttp1 } from './rejection-server.js';
+import { rejectInHttp1 } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { failureText } from './tls-acceptor.js';
 
@@ -45,17 +45,17 @@ export class HttpsGuard {
     const { server, onRejected } = this.#options;
     const { handshakeTimeoutMs } = this.#limits;
     this.#silent.add(socket);
-    peekFirstWords(socket, handshakeTimeoutMs, (words) => {
+    detectProtocol(socket, handshakeTimeoutMs, (protocol) => {
       this.#silent.delete(socket);
       const remote = remoteOf(socket);
-      if (words === undefined) {
+      if (protocol === undefined) {
         if (socket.destroyed) return;
         const detail = `no data received within ${handshakeTimeoutMs} ms`;
         onRejected({ reason: 'noRequest', remote, detail });
         socket.destroy();
-      } else if (words !== 'tls') {
+      } else if (protocol !== 'tls') {
         onRejected({ reason: 'plainOnTls', remote, detail: speaksTls });
-        answerInHttp1(socket, speaksTls);
+        rejectInHttp1(socket, speaksTls);
       } else if (this.#handshakes.begin(socket)) {
         server.emit('connection', socket);
       } else {

@@ -2,7 +2,7 @@
 import type { Buffer } from 'node:buffer';
 
 /** Measured memory overhead of each buffered chunk of an incomplete message. */
-export const PIECE_BYTES = 128;
+export const CHUNK_OVERHEAD_BYTES = 128;
 
 const prefixBytes = 5;
 
@@ -10,14 +10,14 @@ export class MessageProgress {
   /** Bytes received of the current incomplete message; 0 between messages. */
   bytes = 0;
   /** Number of chunks in which those bytes arrived. */
-  pieces = 0;
+  chunks = 0;
   #prefixSeen = 0;
   #length = 0;
   #missing = 0;
 
   take(chunk: Buffer): void {
     let at = 0;
-    this.pieces += 1;
+    this.chunks += 1;
     while (at < chunk.length) {
       if (this.#missing > 0) {
         const taken = Math.min(this.#missing, chunk.length - at);
@@ -30,13 +30,13 @@ export class MessageProgress {
         at += 1;
       }
     }
-    if (this.bytes === 0) this.pieces = 0;
+    if (this.bytes === 0) this.chunks = 0;
   }
 
   /** The rest of the current chunk counts as the first chunk of the next message. */
   #complete(): void {
     this.bytes = 0;
-    this.pieces = 1;
+    this.chunks = 1;
   }
 
   /** The prefix is a 1-byte compression flag followed by a 4-byte length. */

@@ -3,7 +3,7 @@
  * in text about its internals, with addresses and timestamps. Messages from a Cashe server pass
  * through unchanged.
  */
-const words: ReadonlyMap<string, string> = new Map([
+const reasons: ReadonlyMap<string, string> = new Map([
   ['ECONNREFUSED', 'connection refused'],
   ['ECONNRESET', 'connection reset'],
   ['EPIPE', 'connection reset'],
@@ -25,13 +25,14 @@ export function plainReason(details: string): string {
   if (text.startsWith('Deadline exceeded')) return 'timed out';
   if (text.startsWith('Name resolution failed')) return 'unknown host name';
   if (text === 'Connection dropped') return 'connection lost';
-  if (atBound.test(text)) return 'the remote node reset the stream: a resource limit was exceeded';
+  if (overLimit.test(text))
+    return 'the remote node reset the stream: a resource limit was exceeded';
   return coded(text) ?? text;
 }
 
 const timeOfDay = / ?\([0-9T:.-]+Z\)/g;
 /** HTTP/2's ENHANCE_YOUR_CALM, as it appears in a gRPC status and in a write error. */
-const atBound = /^Bandwidth exhausted|NGHTTP2_ENHANCE_YOUR_CALM/;
+const overLimit = /^Bandwidth exhausted|NGHTTP2_ENHANCE_YOUR_CALM/;
 const noConnection =
   /^No connection established(?:\. Last error: (.*?)(?:\. Resolution note: .*)?)?$/s;
 
@@ -44,5 +45,5 @@ function socketReason(text: string): string | undefined {
 
 function coded(text: string): string | undefined {
   const code = /\b(?:connect|read|write|getaddrinfo) (E[A-Z_]+)\b/.exec(text)?.[1];
-  return code === undefined ? undefined : words.get(code);
+  return code === undefined ? undefined : reasons.get(code);
 }

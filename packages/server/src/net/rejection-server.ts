@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import type { status } from '@grpc/grpc-js';
 import { endOutsideParser } from './http2-end.js';
 
-export interface Refusal {
+export interface RejectionStatus {
   readonly code: status.UNAUTHENTICATED | status.PERMISSION_DENIED | status.FAILED_PRECONDITION;
   readonly message: string;
 }
@@ -33,7 +33,7 @@ export class RejectionServer {
   }
 
   /** Takes ownership of the connection. */
-  refuse(socket: Duplex, refusal: Refusal): void {
+  reject(socket: Duplex, rejectionStatus: RejectionStatus): void {
     socket.on('error', () => undefined); // The connection is ending anyway.
     socket.once('close', () => {
       clearTimeout(this.#timers.get(socket));
@@ -43,7 +43,8 @@ export class RejectionServer {
       socket,
       setTimeout(() => socket.destroy(), LINGER_MS),
     );
-    const onSession = (session: ServerHttp2Session): void => answerAll(session, refusal);
+    const onSession = (session: ServerHttp2Session): void =>
+      rejectAllRequests(session, rejectionStatus);
     this.#server.once('session', onSession);
     // Creates the session synchronously. If the client negotiated another protocol, Node rejects
     // it.
@@ -56,7 +57,7 @@ export class RejectionServer {
   }
 }
 
-function answerAll(session: ServerHttp2Session, { code, message }: Refusal): void {
+function rejectAllRequests(session: ServerHttp2Session, { code, message }: RejectionStatus): void {
   session.on('error', () => undefined); // Client-caused; the connection is ending anyway.
   session.on('stream', (stream) => {
     stream.on('error', () => undefined);
@@ -77,7 +78,7 @@ function answerAll(session: ServerHttp2Session, { code, message }: Refusal): voi
  * Rejects in plain HTTP/1.1, for HTTP/1 clients and for TLS clients on a plaintext port. Every TLS
  * library recognizes such a reply as a protocol mismatch.
  */
-export function answerInHttp1(socket: Duplex, message: string): void {
+export function rejectInHttp1(socket: Duplex, message: string): void {
   socket.on('error', () => undefined);
   const body = `${message}\n`;
   const head = [

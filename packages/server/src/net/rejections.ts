@@ -20,7 +20,7 @@ export interface Rejection {
 /**
  * Minimum interval between log lines per reason, so that a connection flood cannot flood the log.
  */
-const QUIET_MS = 10_000;
+const LOG_INTERVAL_MS = 10_000;
 
 const texts: Readonly<Record<RejectionReason, string>> = {
   handshakeLimit: 'a connection was closed: too many TLS handshakes',
@@ -41,7 +41,7 @@ const counted: Readonly<Record<RejectionReason, Parameters<RejectionReporter['re
   noRequest: 'handshakeTimeout',
 };
 
-interface OpPayload {
+interface LastLogged {
   readonly atMs: number;
   /** Rejections since `atMs` that were not logged. */
   more: number;
@@ -52,7 +52,7 @@ export class RejectionLog {
   readonly #port: string;
   readonly #reporter: RejectionReporter | undefined;
   /** At most one entry per reason. */
-  readonly #told = new Map<RejectionReason, OpPayload>();
+  readonly #lastLogged = new Map<RejectionReason, LastLogged>();
 
   constructor(log: Logger, port: string, reporter?: RejectionReporter) {
     this.#log = log;
@@ -63,12 +63,12 @@ export class RejectionLog {
   note({ reason, remote, detail }: Rejection): void {
     this.#reporter?.refused(counted[reason]);
     const nowMs = performance.now();
-    const before = this.#told.get(reason);
-    if (before !== undefined && nowMs - before.atMs < QUIET_MS) {
+    const before = this.#lastLogged.get(reason);
+    if (before !== undefined && nowMs - before.atMs < LOG_INTERVAL_MS) {
       before.more += 1;
       return;
     }
-    this.#told.set(reason, { atMs: nowMs, more: 0 });
+    this.#lastLogged.set(reason, { atMs: nowMs, more: 0 });
     const more = before?.more ?? 0;
     const known = { ...(remote !== '' && { remote }), ...(more > 0 && { more }) };
     const fields = { port: this.#port, reason: detail, ...known };

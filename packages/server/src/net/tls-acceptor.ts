@@ -11,7 +11,7 @@ import { errorText } from './errors.js';
 import { Handshakes } from './handshakes.js';
 import type { ConnectionLimits } from './limits.js';
 import { type CertificateIdentity, identityOfSocket } from './peer-identity.js';
-import type { Refusal } from './rejection-server.js';
+import type { RejectionStatus } from './rejection-server.js';
 import type { Rejection } from './rejections.js';
 import { RevocationGuard, revokedText } from './revocation-guard.js';
 import type { TlsMaterial } from './tls-material.js';
@@ -32,7 +32,7 @@ export interface PortTls {
 interface TlsEvents {
   onSecure(socket: TLSSocket): void;
   /** The handshake succeeded but the client is rejected; send it the reason. */
-  onRefused(socket: TLSSocket, refusal: Refusal): void;
+  onRefused(socket: TLSSocket, rejectionStatus: RejectionStatus): void;
   onRejected(rejection: Rejection): void;
 }
 
@@ -92,17 +92,17 @@ export class TlsAcceptor {
     this.#handshakes.end(socket);
     // Prevents an unhandled 'error' event; the HTTP/2 session notices the close by itself.
     socket.on('error', () => undefined);
-    const refusal = this.#rejectionOf(socket);
-    if (refusal === undefined) {
+    const rejectionStatus = this.#rejectionOf(socket);
+    if (rejectionStatus === undefined) {
       this.#events.onSecure(socket);
       return;
     }
-    const { message } = refusal;
+    const { message } = rejectionStatus;
     this.#events.onRejected({ reason: 'certificate', remote: remoteOf(socket), detail: message });
-    this.#events.onRefused(socket, refusal);
+    this.#events.onRefused(socket, rejectionStatus);
   }
 
-  #rejectionOf(socket: TLSSocket): Refusal | undefined {
+  #rejectionOf(socket: TLSSocket): RejectionStatus | undefined {
     const { clientAuth, rejectionOf } = this.#tls;
     if (clientAuth === 'none') return undefined;
     if (!socket.authorized) {

@@ -7,7 +7,7 @@ import { decodePem, TextInputError } from '@cashe/codec';
 import type { Logger, Scheduler, TimerHandle } from '@cashe/host';
 import { verifyChain } from './chain-check.js';
 import { errorCode, errorText } from './errors.js';
-import { checkedPieces, type TlsFiles, TlsMaterialError, type TlsPieces } from './tls-pieces.js';
+import { checkedBundle, type TlsBundle, type TlsFiles, TlsMaterialError } from './tls-pieces.js';
 
 interface TlsMaterialOptions {
   readonly files: TlsFiles;
@@ -32,21 +32,21 @@ const EXPIRY_WARNING_DAYS = 30;
 
 export class TlsMaterial {
   readonly #options: TlsMaterialOptions;
-  readonly #listeners = new Set<(pieces: TlsPieces) => void>();
+  readonly #listeners = new Set<(bundle: TlsBundle) => void>();
   readonly #timers: readonly TimerHandle[];
-  #current: TlsPieces;
+  #current: TlsBundle;
   /** Fingerprint of the files when they were last loaded successfully. */
-  #settled: string;
+  #loadedFingerprint: string;
   /** Fingerprint of the files when loading last failed, to detect a second failure in a row. */
-  #suspect = '';
-  #problem: string | undefined;
+  #failedFingerprint = '';
+  #loadError: string | undefined;
   #isChecking = false;
   #isClosed = false;
 
-  private constructor(options: TlsMaterialOptions, pieces: TlsPieces, settled: string) {
+  private constructor(options: TlsMaterialOptions, bundle: TlsBundle, loadedFingerprint: string) {
     this.#options = options;
-    this.#current = pieces;
-    this.#settled = settled;
+    this.#current = bundle;
+    this.#loadedFingerprint = loadedFingerprint;
     const { scheduler, pollMs = POLL_MS } = options;
     this.#timers = [
       scheduler.every(pollMs, () => void this.#check()),
@@ -58,11 +58,11 @@ export class TlsMaterial {
 
   /** Rejects with a TlsMaterialError that names the file. */
   static async load(options: TlsMaterialOptions): Promise<TlsMaterial> {
-    const seen = await appearance(options.files);
-    return new TlsMaterial(options, await readPieces(options), seen);
+    const seen = await fingerprint(options.files);
+    return new TlsMaterial(options, await readBundle(options), seen);
   }
 
-  get current(): TlsPieces {
+  get current(): TlsBundle {
     return this.#current;
   }
 
@@ -73,11 +73,11 @@ export class TlsMaterial {
 
   /** Why the files on disk are not in use; undefined if they are. */
   get problem(): string | undefined {
-    return this.#problem;
+    return this.#loadError;
   }
 
   /** Calls `listener` after each reload. Returns a function that unsubscribes. */
-  onChange(listener: (pieces: TlsPieces) => void): () => void {
+  onChange(listener: (bundle: TlsBundle) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -101,39 +101,39 @@ export class TlsMaterial {
   }
 
   async #compare(): Promise<void> {
-    const seen = await appearance(this.#options.files);
+    const seen = await fingerprint(this.#options.files);
     if (this.#isClosed) return;
-    if (seen === this.#settled) {
+    if (seen === this.#loadedFingerprint) {
       this.#forgetError();
       return;
     }
-    let pieces: TlsPieces | undefined;
+    let bundle: TlsBundle | undefined;
     let problem = '';
     try {
-      pieces = await readPieces(this.#options);
+      bundle = await readBundle(this.#options);
     } catch (error) {
       problem = errorText(error);
     }
-    const isStill = seen === (await appearance(this.#options.files));
+    const isUnchanged = seen === (await fingerprint(this.#options.files));
     // If the files changed during the read, the next poll reads them again.
-    if (!isStill || this.#isClosed) return;
-    if (pieces === undefined) this.#keep(seen, problem);
-    else this.#adopt(seen, pieces);
+    if (!isUnchanged || this.#isClosed) return;
+    if (bundle === undefined) this.#keep(seen, problem);
+    else this.#adopt(seen, bundle);
   }
 
-  #adopt(seen: string, pieces: TlsPieces): void {
-    this.#settled = seen;
+  #adopt(seen: string, bundle: TlsBundle): void {
+    this.#loadedFingerprint = seen;
     this.#forgetError();
     const before = this.#current;
-    if (isSame(before, pieces)) return;
-    this.#current = pieces;
+    if (isSame(before, bundle)) return;
+    this.#current = bundle;
     const { log, files } = this.#options;
-    const { serialNumber, notAfterMs } = pieces;
+    const { serialNumber, notAfterMs } = bundle;
     const notAfter = new Date(notAfterMs).toISOString();
     log.info('certificate files read again', { file: files.certFile, serialNumber, notAfter });
     this.#warnOfExpiry();
     this.#warnOfRootlessCas();
-    for (const listener of [...this.#listeners]) listener(pieces);
+    for (const listener of [...this.#listeners]) listener(bundle);
   }
 
   /**
@@ -142,13 +142,13 @@ export class TlsMaterial {
    * every poll, because a certificate that is not valid yet may become valid.
    */
   #keep(seen: string, problem: string): void {
-    if (this.#suspect !== seen) {
-      this.#suspect = seen;
-      this.#problem = undefined;
+    if (this.#failedFingerprint !== seen) {
+      this.#failedFingerprint = seen;
+      this.#loadError = undefined;
       return;
     }
-    if (this.#problem === problem) return;
-    this.#problem = problem;
+    if (this.#loadError === problem) return;
+    this.#loadError = problem;
     const inUse = `until ${new Date(this.#current.notAfterMs).toISOString()}`;
     this.#options.log.error('new certificate files not used: the old ones stay', {
       reason: problem,
@@ -157,8 +157,8 @@ export class TlsMaterial {
   }
 
   #forgetError(): void {
-    this.#suspect = '';
-    this.#problem = undefined;
+    this.#failedFingerprint = '';
+    this.#loadError = undefined;
   }
 
   /** An out-of-date revocation list is still enforced; it only causes a warning. */
@@ -197,7 +197,7 @@ export class TlsMaterial {
 }
 
 /** Rejects with a TlsMaterialError. */
-async function readPieces({ files, nodeId }: TlsMaterialOptions): Promise<TlsPieces> {
+async function readBundle({ files, nodeId }: TlsMaterialOptions): Promise<TlsBundle> {
   const { certFile, keyFile, caFile, crlFile } = files;
   const [cert, key, ca, crl] = await Promise.all([
     readPem(certFile, nodeId),
@@ -205,9 +205,9 @@ async function readPieces({ files, nodeId }: TlsMaterialOptions): Promise<TlsPie
     readPem(caFile, nodeId),
     crlFile === undefined ? undefined : readPem(crlFile),
   ]);
-  const pieces = checkedPieces({ cert, key, ca, crl }, files, nodeId, Date.now());
-  await verifyChain(pieces.context, files);
-  return pieces;
+  const bundle = checkedBundle({ cert, key, ca, crl }, files, nodeId, Date.now());
+  await verifyChain(bundle.context, files);
+  return bundle;
 }
 
 async function readPem(file: string, nodeId?: string): Promise<Buffer> {
@@ -227,13 +227,13 @@ async function readPem(file: string, nodeId?: string): Promise<Buffer> {
 }
 
 /** A fingerprint that changes whenever a file is written, replaced or its symlink is swapped. */
-async function appearance({ certFile, keyFile, caFile, crlFile }: TlsFiles): Promise<string> {
+async function fingerprint({ certFile, keyFile, caFile, crlFile }: TlsFiles): Promise<string> {
   const files = [certFile, keyFile, caFile, ...(crlFile === undefined ? [] : [crlFile])];
-  const looks = await Promise.all(files.map(appearanceOf));
-  return looks.join(' ');
+  const fingerprints = await Promise.all(files.map(fingerprintOf));
+  return fingerprints.join(' ');
 }
 
-async function appearanceOf(file: string): Promise<string> {
+async function fingerprintOf(file: string): Promise<string> {
   try {
     const { dev, ino, size, mtimeMs, ctimeMs } = await stat(file);
     return [dev, ino, size, mtimeMs, ctimeMs].join('/');
@@ -242,7 +242,7 @@ async function appearanceOf(file: string): Promise<string> {
   }
 }
 
-function isSame(one: TlsPieces, other: TlsPieces): boolean {
+function isSame(one: TlsBundle, other: TlsBundle): boolean {
   const names = ['cert', 'key', 'ca', 'crl'] as const;
   return names.every((name) => {
     const [before, after] = [one[name], other[name]];

@@ -29,7 +29,7 @@ interface TlsTexts {
 /**
  * A validated certificate, key and CA: they match each other, and the certificate names this node.
  */
-export interface TlsPieces extends TlsTexts {
+export interface TlsBundle extends TlsTexts {
   /** For `tls.createServer`, `https.createServer` and `setSecureContext`. */
   readonly options: SecureContextOptions;
   /** For outgoing connections. */
@@ -56,12 +56,12 @@ const CERTIFICATES_MAX = 64;
 const usages = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
 
 /** Throws a TlsMaterialError for anything that would make another node reject the handshake. */
-export function checkedPieces(
+export function checkedBundle(
   texts: TlsTexts,
   files: TlsFiles,
   nodeId: string,
   nowMs: number,
-): TlsPieces {
+): TlsBundle {
   const chain = certificatesOf(texts.cert, files.certFile);
   const authorities = certificatesOf(texts.ca, files.caFile);
   const leaf = chain[0]!; // certificatesOf returns at least one.

@@ -13,7 +13,7 @@ import type { Server } from '@grpc/grpc-js';
 import type { OriginOfConnection } from './connection-origins.js';
 import { http2ServersOf } from './grpc-js/http2-servers.js';
 import { type ServeStream, serveLiveStreams } from './grpc-js/http2-streams.js';
-import { MessageProgress, PIECE_BYTES } from './message-progress.js';
+import { CHUNK_OVERHEAD_BYTES, MessageProgress } from './message-progress.js';
 
 export interface TrafficLimits {
   /** Maximum open streams across all connections. */
@@ -84,7 +84,7 @@ interface Watched {
   /** When the current incomplete message began. */
   sinceMs: number;
   /** Unsent output at the last sweep; `stalledSinceMs` is when it last shrank or was empty. */
-  untakenBytes: number;
+  unsentBytes: number;
   stalledSinceMs: number;
 }
 
@@ -143,7 +143,7 @@ export class TrafficGuard {
       progress: isStreaming ? new MessageProgress() : undefined,
       heldBytes: 0,
       sinceMs: nowMs,
-      untakenBytes: 0,
+      unsentBytes: 0,
       stalledSinceMs: nowMs,
     };
     connection.streams.set(stream, watched);
@@ -182,13 +182,13 @@ export class TrafficGuard {
   #onData(watched: Watched, chunk: Buffer): void {
     const { progress, connection } = watched;
     if (!connection.streams.has(watched.stream)) return;
-    let bytes = watched.heldBytes + chunk.length + PIECE_BYTES;
+    let bytes = watched.heldBytes + chunk.length + CHUNK_OVERHEAD_BYTES;
     if (progress !== undefined) {
       const wasBetween = progress.bytes === 0;
       progress.take(chunk);
       // A new message has begun, so restart the timeout.
       if (wasBetween || progress.bytes < chunk.length) watched.sinceMs = performance.now();
-      bytes = progress.bytes + progress.pieces * PIECE_BYTES;
+      bytes = progress.bytes + progress.chunks * CHUNK_OVERHEAD_BYTES;
     }
     const isWithin = this.#hold(watched, bytes);
     if (!isWithin || connection.heldBytes > this.#options.limits.connectionBytesMax) {
@@ -268,9 +268,9 @@ export class TrafficGuard {
     // If input is waiting unread, the delay is caused by this node and not by the sender.
     const isRead = stream.readableLength === 0;
     if (isIncomplete && isRead && nowMs - watched.sinceMs > messageMsMax) return 'slowSender';
-    const untakenBytes = stream.writableLength;
-    if (untakenBytes === 0 || untakenBytes < watched.untakenBytes) watched.stalledSinceMs = nowMs;
-    watched.untakenBytes = untakenBytes;
+    const unsentBytes = stream.writableLength;
+    if (unsentBytes === 0 || unsentBytes < watched.unsentBytes) watched.stalledSinceMs = nowMs;
+    watched.unsentBytes = unsentBytes;
     return nowMs - watched.stalledSinceMs > stallMsMax ? 'slowReader' : undefined;
   }
 

@@ -71,7 +71,7 @@ export class AuditLog implements AccessAudit {
     const totalLines = this.#totalLines.get(kind) ?? 0;
     if (count.lines >= linesMax || totalLines >= totalLinesMax) {
       count.leftOut += 1;
-      this.#timer ??= this.#tellAtWindowEnd();
+      this.#timer ??= this.#reportAtWindowEnd();
       return;
     }
     count.lines += 1;
@@ -81,7 +81,7 @@ export class AuditLog implements AccessAudit {
 
   /** Logs the pending counts of suppressed lines and cancels the timer. */
   close(): void {
-    this.#tellLeftOut();
+    this.#reportLeftOut();
   }
 
   #write({ origin, action, target, ops, outcome, changes }: AuditEvent): void {
@@ -109,19 +109,19 @@ export class AuditLog implements AccessAudit {
   }
 
   #startWindow(): void {
-    this.#tellLeftOut();
+    this.#reportLeftOut();
     this.#counts.clear();
     this.#totalLines.clear();
     this.#windowEndMs = this.#options.clock.nowMs() + this.#limits.windowMs;
   }
 
-  #tellAtWindowEnd(): TimerHandle {
+  #reportAtWindowEnd(): TimerHandle {
     const { scheduler, clock } = this.#options;
     const delayMs = Math.max(1, this.#windowEndMs - clock.nowMs());
-    return scheduler.after(delayMs, () => this.#tellLeftOut());
+    return scheduler.after(delayMs, () => this.#reportLeftOut());
   }
 
-  #tellLeftOut(): void {
+  #reportLeftOut(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     for (const count of this.#counts.values()) {

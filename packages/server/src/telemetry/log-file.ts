@@ -81,7 +81,7 @@ export class LogFile extends Writable {
       }
       await handle.appendFile(batch);
       this.#fileBytes += batch.length;
-      this.#tellDropped();
+      this.#reportDropped();
     }
   }
 
@@ -128,7 +128,7 @@ export class LogFile extends Writable {
     await this.#open('w');
   }
 
-  #tellDropped(): void {
+  #reportDropped(): void {
     if (this.#dropped === 0) return;
     const count = this.#dropped;
     this.#dropped = 0;

@@ -41,9 +41,12 @@ function numbersOf(settings: Settings): Numbers {
  */
 export function settingsOf(message: ClusterSettings | undefined): Settings {
   if (message?.cache === undefined) throw new CodecError('settings are missing');
-  const stated: Partial<Record<SettingName, number | undefined>> = { ...message.cache, ...message };
+  const provided: Partial<Record<SettingName, number | undefined>> = {
+    ...message.cache,
+    ...message,
+  };
   // Older releases omit the settings that were added after them.
-  const numbers = settingNames.map((name) => [name, stated[name] ?? 0]);
+  const numbers = settingNames.map((name) => [name, provided[name] ?? 0]);
   return settingsFrom(Object.fromEntries(numbers));
 }
 
@@ -59,7 +62,7 @@ export function changesMessage(changes: SettingsChanges): ChangesMessage {
 
 /** Throws a CodecError for an enum value unknown to this release. */
 export function changesOf(message: ChangesMessage): SettingsChanges {
-  const stated = changeableSettings.flatMap((name) => {
+  const provided = changeableSettings.flatMap((name) => {
     const number = message[name];
     const rule: SettingRule = settingRules[name];
     if (number === undefined || (rule.kind === 'choice' && number === 0)) return [];
@@ -70,5 +73,5 @@ export function changesOf(message: ChangesMessage): SettingsChanges {
     const known = choices.map((choice) => `${prefix}_${choice}`.toUpperCase()).join(' and ');
     throw new CodecError(`${name} is ${number}; ${known} are allowed`);
   });
-  return Object.fromEntries(stated);
+  return Object.fromEntries(provided);
 }

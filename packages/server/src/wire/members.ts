@@ -34,8 +34,8 @@ export function memberOf(member: Member): MemberView {
   };
 }
 
-export function membersMessage(answer: MembersResponse): ListMembersResponse {
-  const { members, progress, replicas, slots, splitting, waitsFor } = answer;
+export function membersMessage(response: MembersResponse): ListMembersResponse {
+  const { members, progress, replicas, slots, splitting, waitsFor } = response;
   return {
     members: members.map(memberMessage),
     replicas: replicas.map(placeMessage),

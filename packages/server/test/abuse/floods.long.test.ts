@@ -45,14 +45,14 @@ const repeated = (one: Buffer, count: number): Buffer =>
 
 describe('a flood', () => {
   it('of pings with unread acknowledgements is harmless', async () => {
-    attacker.deafen();
+    attacker.stopReading();
     const ping = frame(frameType.ping, 0, 0, Buffer.alloc(8));
     await attacker.flood(repeated(ping, 10_000), 200);
     await expectHarmless();
   });
 
   it('of SETTINGS with unread acknowledgements is harmless', async () => {
-    attacker.deafen();
+    attacker.stopReading();
     const settings = frame(frameType.settings, 0, 0, setting(3, 100));
     await attacker.flood(repeated(settings, 10_000), 200);
     await expectHarmless();
@@ -70,7 +70,7 @@ describe('a flood', () => {
   });
 
   it('of calls over the limit, with unread responses, is harmless', async () => {
-    attacker.deafen();
+    attacker.stopReading();
     for (let stream = 1; stream < 100_000 && !attacker.isClosed; stream += 2_000) {
       const calls: Buffer[] = [];
       for (let next = stream; next < stream + 2_000; next += 2) {

@@ -140,7 +140,7 @@ export class FakeCalls implements Calls {
   writeRejection: Pick<WriteAnswer, 'code' | 'outcome' | 'message'> | undefined;
   readRefusal: Pick<ReadAnswer, 'code' | 'message'> | undefined;
   /** Respond synchronously, as the host does for rejections and stale reads. */
-  answersAtOnce = false;
+  respondsSynchronously = false;
   oldClients = 0;
   readonly leaderListeners: Set<(leader: GroupLeader) => void> = new Set();
   readonly topologyListeners: Set<() => void> = new Set();
@@ -315,7 +315,7 @@ export class FakeCalls implements Calls {
 
   #later(run: () => void): void {
     if (this.#held === undefined) {
-      if (this.answersAtOnce) run();
+      if (this.respondsSynchronously) run();
       else setImmediate(run);
       return;
     }

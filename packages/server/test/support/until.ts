@@ -1,10 +1,10 @@
 const POLL_MS = 2;
 /** Long enough that only a condition that will never hold times out, even on a busy machine. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Waits for a condition. On timeout, the error names `what`. */
 export function until(holds: () => boolean, what = 'a condition'): Promise<void> {
-  const giveUpMs = performance.now() + PATIENCE_MS;
+  const giveUpMs = performance.now() + TIMEOUT_MS;
   return new Promise((resolve, reject) => {
     const poll = setInterval(() => {
       try {

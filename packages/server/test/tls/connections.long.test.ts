@@ -75,10 +75,10 @@ describe('a port with TLS', () => {
     ['require', 'with an expired certificate', withExpiredCert, noVerify],
     ['require', 'that speaks plain text', plain, /^FAILED_PRECONDITION this port speaks TLS/],
     ['require', 'that trusts another CA', () => tls(foreignCa), /^UNAVAILABLE .*certificate/],
-  ])('%s: a client %s', async (clientAuth, _who, creds, answer) => {
+  ])('%s: a client %s', async (clientAuth, _who, creds, response) => {
     const port = await open({ material, clientAuth });
-    expect(await port.ask(creds())).toMatch(answer);
-    const isServed = typeof answer === 'string';
+    expect(await port.ask(creds())).toMatch(response);
+    const isServed = typeof response === 'string';
     if (isServed) expect(port.rejections).toEqual([]);
     else await until(() => port.rejections.length > 0, 'the rejection');
     for (const { reason, remote } of port.rejections) {
@@ -92,8 +92,8 @@ describe('a port with TLS', () => {
     const socket = dial(port);
     const answered = once(socket, 'data');
     socket.end('GET / HTTP/1.1\r\nhost: x\r\n\r\n');
-    const [answer] = await answered;
-    expect(String(answer)).toMatch(/^HTTP\/1\.1 400 [\s\S]*this port speaks TLS/);
+    const [response] = await answered;
+    expect(String(response)).toMatch(/^HTTP\/1\.1 400 [\s\S]*this port speaks TLS/);
     await once(socket, 'close');
   });
 
@@ -153,7 +153,7 @@ describe('a port with TLS', () => {
     const clients = [1, 2, 3].map(() => port.client(tls(ca)));
     const answers = new Set<string>();
     while (port.aged < 8) {
-      for (const answer of await Promise.all(clients.map(who))) answers.add(answer);
+      for (const response of await Promise.all(clients.map(who))) answers.add(response);
     }
     expect([...answers]).toEqual(['anonymous']);
     await until(() => port.connectionCount <= clients.length * 2, 'old connections to end');
@@ -196,8 +196,8 @@ describe('the limits of a port', () => {
     expect((await four()).filter((one) => one === 'anonymous').length).toBeGreaterThanOrEqual(2);
     // Repeat, because on a slow machine four handshakes may not exceed the rate.
     while (!port.reasons().includes('handshakeLimit')) await four();
-    let answer = '';
-    while (answer !== 'anonymous') answer = await port.ask(tls(ca));
+    let response = '';
+    while (response !== 'anonymous') response = await port.ask(tls(ca));
   });
 
   it('count handshakes as in progress until they end, however they end', async () => {

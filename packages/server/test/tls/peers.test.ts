@@ -10,7 +10,7 @@ import {
 } from '@cashe/proto';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { checkedPieces } from '../../src/net/tls-pieces.js';
+import { checkedBundle } from '../../src/net/tls-pieces.js';
 import { encodeFoundRequest } from '../../src/rpc/bootstrap-rpc.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
 import { callUnary, openStream, openUpload } from '../../src/rpc/service.js';
@@ -33,7 +33,7 @@ function materialOf(id: string, from: TestCa = ca): PeerMaterial {
   const { cert, key } = from.node(id);
   const files = { certFile: 'cert', keyFile: 'key', caFile: 'ca' };
   const texts = { cert: Buffer.from(cert), key: Buffer.from(key), ca: Buffer.from(from.cert) };
-  const current = checkedPieces(texts, files, id, Date.now());
+  const current = checkedBundle(texts, files, id, Date.now());
   return { current, onChange: () => () => undefined };
 }
 
@@ -149,9 +149,9 @@ describe('the peer port with TLS', () => {
     ['the past', () => ca.expired('n7'), /^UNAUTHENTICATED .*CERT_HAS_EXPIRED/],
     ['no certificate', () => 'none', /^UNAUTHENTICATED .*none was sent/],
     ['plain text', () => 'plain', /^FAILED_PRECONDITION this port speaks TLS/],
-  ])('rejects a client with %s', async (_who, pair, answer) => {
+  ])('rejects a client with %s', async (_who, pair, response) => {
     const node = await nodes.start(1, withTls);
-    expect(await endOf('appendEntries', dial(node, pair()))).toMatch(answer);
+    expect(await endOf('appendEntries', dial(node, pair()))).toMatch(response);
   });
 
   it('introduces a node that is waiting to join only to other nodes', async () => {
@@ -194,8 +194,8 @@ describe('nodes with TLS', () => {
     const two = await nodes.start(2, { ...withTls, attach: false });
     const found = { nodeUid: 'u', foundersHash: 'h', genesis: undefined };
     const told = { blank: true, joining: false, roomBytes: 0, zone: '' };
-    const answer = { ...found, nodeId: 'n3', ...told };
-    two.transport.serveFounders({ onFound: () => answer });
+    const response = { ...found, nodeId: 'n3', ...told };
+    two.transport.serveFounders({ onFound: () => response });
     const asked = one.transport.queryInitialMember(
       `127.0.0.1:${two.port}`,
       { ...found, nodeId: 'n1' },

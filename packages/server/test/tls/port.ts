@@ -111,8 +111,8 @@ export class TestPort {
 export function who(client: Client): Promise<string> {
   const options = { deadline: Date.now() + 5_000 };
   return new Promise((resolve) => {
-    const done = (error: ServiceError | null, answer?: Buffer): void => {
-      if (error === null) resolve(String(answer));
+    const done = (error: ServiceError | null, response?: Buffer): void => {
+      if (error === null) resolve(String(response));
       else resolve(`${status[error.code]} ${error.details}`);
     };
     client.makeUnaryRequest(path, same, same, Buffer.of(), new Metadata(), options, done);

@@ -6,7 +6,7 @@ import { connect as connectTls } from 'node:tls';
 import { Code, Outcome } from '@cashe/codec';
 import type { ForwardedCall, ForwardedResponse } from '@cashe/host';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { checkedPieces } from '../../src/net/tls-pieces.js';
+import { checkedBundle } from '../../src/net/tls-pieces.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
 import { type TestNode, TestNodes, until } from '../rpc/support/nodes.js';
 import { TestCa } from '../support/certificates.js';
@@ -20,7 +20,7 @@ const tls = (id: string): PeerMaterial => {
   const { cert, key } = ca.node(id);
   const files = { certFile: 'cert', keyFile: 'key', caFile: 'ca' };
   const texts = { cert: Buffer.from(cert), key: Buffer.from(key), ca: Buffer.from(ca.cert) };
-  return { current: checkedPieces(texts, files, id, Date.now()), onChange: () => () => undefined };
+  return { current: checkedBundle(texts, files, id, Date.now()), onChange: () => () => undefined };
 };
 
 const renewals = ({ logger }: TestNode): number =>
@@ -73,8 +73,8 @@ describe('a connection between nodes', () => {
     const [one, two] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
     const answers: (ForwardedResponse | undefined)[] = [];
     const forward = (transmission: number): void =>
-      one.transport.forward({ group: 0, replicaId: 2 }, write(transmission), (answer) =>
-        answers.push(answer),
+      one.transport.forward({ group: 0, replicaId: 2 }, write(transmission), (response) =>
+        answers.push(response),
       );
     forward(1);
     await until(() => two.handler.forwarded.length === 1, 'the first call');
@@ -82,9 +82,9 @@ describe('a connection between nodes', () => {
     await until(() => renewals(one) > before + 1, 'renewals');
     forward(2);
     await until(() => two.handler.forwarded.length === 2, 'the second call');
-    for (const { answer } of two.handler.forwarded) answer(done);
+    for (const { response } of two.handler.forwarded) response(done);
     await until(() => answers.length === 2, 'both answers');
-    expect(answers.map((answer) => answer?.kind)).toEqual(['write', 'write']);
+    expect(answers.map((response) => response?.kind)).toEqual(['write', 'write']);
   });
 
   it('stays in use if it cannot be renewed', async () => {

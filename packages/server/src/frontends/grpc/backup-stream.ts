@@ -53,16 +53,16 @@ export function serveBackup(
     sink.end(toStatus(notInCluster(calls)));
     return;
   }
-  const giveUp = calls.backup(group, origin, OPEN_MS, (answer) => {
-    if (answer.kind === 'backup') {
-      send(sink, answer.backup, hello.clusterId);
+  const giveUp = calls.backup(group, origin, OPEN_MS, (reply) => {
+    if (reply.kind === 'backup') {
+      send(sink, reply.backup, hello.clusterId);
       return;
     }
     const leader = calls.leaders().find((one) => one.group === group)?.nodeId;
-    if (answer.code === Code.NOT_LEADER && relay && leader && leader !== hello.nodeId) {
+    if (reply.code === Code.NOT_LEADER && relay && leader && leader !== hello.nodeId) {
       relay(leader, { $case: 'backup', value: { group } }, origin, sink);
     } else {
-      sink.end(toStatus(hostFailure(answer.code, Outcome.NOT_COMMITTED, answer.message)));
+      sink.end(toStatus(hostFailure(reply.code, Outcome.NOT_COMMITTED, reply.message)));
     }
   });
   sink.onClosed(giveUp);

@@ -60,13 +60,13 @@ import type { NodeConfiguration } from './node-configuration.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receiving } from './received.js';
 import { relayedStatus } from './relayed-calls.js';
-import type { ServedMethods, UnaryHandler } from './served-methods.js';
+import type { UnaryHandler, UnaryMethods } from './served-methods.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
 interface ClusterServiceOptions {
   readonly dispatcher: Dispatcher;
-  readonly unary: ServedMethods;
+  readonly unary: UnaryMethods;
   readonly watches: StreamGuard;
   readonly backups: StreamGuard;
   readonly configuration: NodeConfiguration;
@@ -150,9 +150,9 @@ export class ClusterService {
     request,
     call,
   ) => {
-    const answer = await call.ask(addMemberCall(request), 'added');
-    const { clusterId, replicaId, genesisRecord } = answer;
-    const members = answer.members.map(memberMessage);
+    const response = await call.ask(addMemberCall(request), 'added');
+    const { clusterId, replicaId, genesisRecord } = response;
+    const members = response.members.map(memberMessage);
     return { clusterId, replicaId, genesisRecord: Uint8Array.from(genesisRecord), members };
   };
 
@@ -227,7 +227,7 @@ export class ClusterService {
     request,
     call,
   ) => {
-    const policy = stated('policy', request.policy, policyOf);
+    const policy = requiredField('policy', request.policy, policyOf);
     const { expectedRevision } = request;
     const { revision } = await call.ask(setAccessCall({ policy, expectedRevision }), 'accessSet');
     return { revision };
@@ -245,9 +245,9 @@ export class ClusterService {
     request,
     call,
   ) => {
-    const changes = stated('changes', request.changes, changesOf);
-    const answer = await call.ask({ kind: 'changeSettings', changes }, 'settings');
-    return { revision: answer.revision, settings: settingsMessage(answer.settings) };
+    const changes = requiredField('changes', request.changes, changesOf);
+    const response = await call.ask({ kind: 'changeSettings', changes }, 'settings');
+    return { revision: response.revision, settings: settingsMessage(response.settings) };
   };
 
   readonly #configureNode: UnaryHandler<ConfigureNodeRequest, ConfigureNodeResponse> = async (
@@ -285,7 +285,7 @@ export class ClusterService {
 }
 
 /** Converts a required message field to the host's type; throws INVALID_ARGUMENT if it is bad. */
-function stated<Message, Value>(
+function requiredField<Message, Value>(
   field: string,
   message: Message | undefined,
   translate: (message: Message) => Value,

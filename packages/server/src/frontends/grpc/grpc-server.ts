@@ -23,7 +23,7 @@ import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
-import { ServedMethods } from './served-methods.js';
+import { UnaryMethods } from './served-methods.js';
 import { SessionService, sessionMethod } from './session-service.js';
 import { StreamGuard } from './stream-guard.js';
 import { UnaryStreams } from './unary-streams.js';
@@ -82,7 +82,7 @@ export class GrpcServer {
     const originOf = callOrigins(this.#originOf);
     const principalOf = callPrincipals(authenticator, originOf);
     this.#server = new Server(serverOptions(limits));
-    const unary = new ServedMethods({ dispatcher, principalOf, log });
+    const unary = new UnaryMethods({ dispatcher, principalOf, log });
     const scheduler = realScheduler;
     this.#sessions = new SessionService({ dispatcher, limits, scheduler, principalOf });
     this.#health = new Health(calls);
@@ -155,7 +155,7 @@ export class GrpcServer {
   }
 
   #guardTraffic(): void {
-    const tell = quietly((reason: TrafficRejection) => {
+    const logRejection = quietly((reason: TrafficRejection) => {
       this.#log.warn('a stream was ended', { reason });
     });
     const guard = new TrafficGuard({
@@ -169,7 +169,7 @@ export class GrpcServer {
       ],
       onRefused: (reason) => {
         this.#dispatcher.reporters?.refused(reason);
-        tell(reason);
+        logRejection(reason);
       },
       serve: (stream, headers) => this.#unaryStreams.serve(stream, headers),
     });

@@ -23,8 +23,8 @@ export function getResponse({ found, value, revision, version, ttlMs }: ReadResu
 export function getManyResults(settled: readonly SettledOp[], bytesMax: number): GetManyResult[] {
   return resultsOf<GetManyResult>(settled, {
     bytesMax,
-    show: (op) => ({ code: Code.OK, message: '', ...getResponse(readOf(op).result) }),
-    refuse: ({ code, message }) => ({ ...missResult, code: codeNumber(code), message }),
+    onSuccess: (op) => ({ code: Code.OK, message: '', ...getResponse(readOf(op).result) }),
+    onFailure: ({ code, message }) => ({ ...missResult, code: codeNumber(code), message }),
   });
 }
 
@@ -62,15 +62,15 @@ function previousOf(previous: Previous | undefined): SetResponse['previous'] {
 
 export function setManyResults(settled: readonly SettledOp[]): SetManyResult[] {
   return resultsOf<SetManyResult>(settled, {
-    show: (op) => ({ ...succeeded, ...setResponse(op) }),
-    refuse: (failure) => ({ ...unwritten, ...refusal(failure) }),
+    onSuccess: (op) => ({ ...succeeded, ...setResponse(op) }),
+    onFailure: (failure) => ({ ...unwritten, ...refusal(failure) }),
   });
 }
 
 export function deleteManyResults(settled: readonly SettledOp[]): DeleteManyResult[] {
   return resultsOf<DeleteManyResult>(settled, {
-    show: (op) => ({ ...succeeded, ...deleteResponse(op) }),
-    refuse: (failure) => ({ found: false, ...unwritten, ...refusal(failure) }),
+    onSuccess: (op) => ({ ...succeeded, ...deleteResponse(op) }),
+    onFailure: (failure) => ({ found: false, ...unwritten, ...refusal(failure) }),
   });
 }
 

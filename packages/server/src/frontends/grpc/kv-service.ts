@@ -77,7 +77,7 @@ import {
 } from './kv-results.js';
 import type { GrpcLimits } from './limits.js';
 import { receiving, receivingBytes } from './received.js';
-import type { ServeBytes, ServedMethods, UnaryHandler } from './served-methods.js';
+import type { ServeBytes, UnaryHandler, UnaryMethods } from './served-methods.js';
 import { type SessionCall, type SessionService, sessionMethod } from './session-service.js';
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
@@ -110,7 +110,7 @@ const definition = {
 
 interface KvServiceOptions {
   readonly limits: Pick<GrpcLimits, 'answerBytesMax'>;
-  readonly unary: ServedMethods;
+  readonly unary: UnaryMethods;
   readonly sessions: SessionService;
   readonly watches: WatchService;
 }
@@ -236,8 +236,8 @@ export class KvService {
     return { results: deleteManyResults(await call.runWithin(ops, answerBytesMax)) };
   };
 
-  readonly #transaction: UnaryHandler<Transaction, TransactionResult> = async (asked, call) =>
-    transactionResultOf((await call.run([transactionOp(asked)]))[0]);
+  readonly #transaction: UnaryHandler<Transaction, TransactionResult> = async (request, call) =>
+    transactionResultOf((await call.run([transactionOp(request)]))[0]);
 
   readonly #invalidateTag: UnaryHandler<InvalidateTagRequest, InvalidateTagResponse> = async (
     { tag },

@@ -30,7 +30,7 @@ export function rejectMalformed(server: ServiceHost): ServiceHost {
   };
 }
 
-type Callback = (error: StatusObject | null, answer?: unknown) => void;
+type Callback = (error: StatusObject | null, response?: unknown) => void;
 type Handler = (call: LibraryCall, callback?: Callback) => void;
 
 /** The members of a grpc-js call object that this module uses. */

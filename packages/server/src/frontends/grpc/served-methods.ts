@@ -7,7 +7,7 @@ import type {
   StatusObject,
 } from '@grpc/grpc-js';
 import type { Authentication } from '../shared/authenticate.js';
-import type { Dispatcher, ServedCall, Verb } from '../shared/dispatcher.js';
+import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
 import { CallError, failureOf } from '../shared/failure.js';
 import type { PrincipalOf } from './principal.js';
 import type { Received } from './received.js';
@@ -15,7 +15,7 @@ import { toInternalStatus, toStatus } from './status.js';
 
 export type UnaryHandler<Request, Response> = (
   request: Request,
-  call: ServedCall,
+  call: CallContext,
 ) => Promise<Response>;
 
 /** Per-call context other than the request message. */
@@ -31,16 +31,16 @@ export interface CallHead {
 /** Takes an encoded request; resolves to the encoded response or an error status. Never rejects. */
 export type ServeBytes = (bytes: Buffer, call: CallHead) => Promise<Uint8Array | StatusObject>;
 
-interface ServedMethodsOptions {
+interface UnaryMethodsOptions {
   readonly dispatcher: Dispatcher;
   readonly principalOf: PrincipalOf;
   readonly log: Logger;
 }
 
-export class ServedMethods {
-  readonly #options: ServedMethodsOptions;
+export class UnaryMethods {
+  readonly #options: UnaryMethodsOptions;
 
-  constructor(options: ServedMethodsOptions) {
+  constructor(options: UnaryMethodsOptions) {
     this.#options = options;
   }
 

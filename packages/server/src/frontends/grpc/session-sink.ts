@@ -138,13 +138,13 @@ const noValue = new Uint8Array(0);
  * already limits responses by its own settings; this enforces the wire limit regardless of which
  * node served the read.
  */
-export function boundedResponse(answer: ReadAnswer, bytesMax: number): ReadAnswer {
-  let bytes = resultOverheadBytes + answer.message.length * utf8BytesPerUnitMax;
-  const results = answer.results.map((result) => {
+export function boundedResponse(reply: ReadAnswer, bytesMax: number): ReadAnswer {
+  let bytes = resultOverheadBytes + reply.message.length * utf8BytesPerUnitMax;
+  const results = reply.results.map((result) => {
     bytes += bytesOf(result);
-    return bytes <= bytesMax ? result : askAgain;
+    return bytes <= bytesMax ? result : retryResult;
   });
-  return { ...answer, results };
+  return { ...reply, results };
 }
 
 const utf8BytesPerUnitMax = 3;
@@ -153,7 +153,7 @@ function bytesOf({ value, message }: ReadResult): number {
   return resultOverheadBytes + value.length + message.length * utf8BytesPerUnitMax;
 }
 
-const askAgain: ReadResult = {
+const retryResult: ReadResult = {
   found: false,
   value: noValue,
   revision: 0,

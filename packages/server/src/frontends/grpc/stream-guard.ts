@@ -87,7 +87,7 @@ export function guardStreams(server: ServiceHost, guard: StreamGuard): ServiceHo
         const stream = handler.bind(implementation) as (call: StreamingCall) => void;
         guarded[name] = (call: StreamingCall) => {
           if (!guard.take(call)) return;
-          pace(call);
+          applyBackpressure(call);
           stream(call);
         };
       }
@@ -96,7 +96,7 @@ export function guardStreams(server: ServiceHost, guard: StreamGuard): ServiceHo
   };
 }
 
-function pace(call: StreamingCall): void {
+function applyBackpressure(call: StreamingCall): void {
   if (!('pause' in call)) return;
   const write = call.write.bind(call);
   call.write = (chunk: unknown): boolean => {

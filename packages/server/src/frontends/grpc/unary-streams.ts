@@ -41,22 +41,22 @@ export class UnaryStreams {
     const deadlineMs = performance.now() + timeoutMs;
     const request = new RequestBytes(messageBytesMax);
     stream.on('data', (chunk: Buffer) => {
-      if (!request.take(chunk)) refuse(stream, tooLarge(messageBytesMax));
+      if (!request.take(chunk)) fail(stream, tooLarge(messageBytesMax));
     });
     stream.once('end', () => {
       const message = request.message();
       if (message === undefined) {
-        refuse(stream, notOneMessage);
+        fail(stream, notOneMessage);
         return;
       }
-      this.#answer(stream, headers, deadlineMs, (head) => method(message, head)).catch(
+      this.#respond(stream, headers, deadlineMs, (head) => method(message, head)).catch(
         (error: unknown) => log.error('an answer could not be sent', { error }),
       );
     });
     return true;
   }
 
-  async #answer(
+  async #respond(
     stream: ServerHttp2Stream,
     { authorization, traceparent }: IncomingHttpHeaders,
     deadlineMs: number,
@@ -65,20 +65,20 @@ export class UnaryStreams {
     const { session } = stream;
     if (session === undefined) return;
     const { authenticator, originOf } = this.#options;
-    let isAnswered = false;
+    let hasResponded = false;
     const call = {
       caller: authenticator.authenticate(originOf(session), authorization),
       leftMs: deadlineMs === Number.POSITIVE_INFINITY ? undefined : deadlineMs - performance.now(),
       traceparent,
       onCancelled: (listener: () => void): void => {
         if (stream.destroyed) listener();
-        else stream.once('close', () => (isAnswered ? undefined : listener()));
+        else stream.once('close', () => (hasResponded ? undefined : listener()));
       },
     };
-    const answer = await serve(call);
-    isAnswered = true;
-    if (answer instanceof Uint8Array) succeed(stream, answer);
-    else refuse(stream, answer);
+    const response = await serve(call);
+    hasResponded = true;
+    if (response instanceof Uint8Array) succeed(stream, response);
+    else fail(stream, response);
   }
 }
 
@@ -142,12 +142,12 @@ const head = {
 const headOptions = { waitForTrailers: true, sendDate: false };
 const trailers = { 'grpc-status': status.OK };
 
-function succeed(stream: ServerHttp2Stream, answer: Uint8Array): void {
+function succeed(stream: ServerHttp2Stream, response: Uint8Array): void {
   if (isOver(stream)) return;
-  const framed = Buffer.allocUnsafe(prefixBytes + answer.length);
+  const framed = Buffer.allocUnsafe(prefixBytes + response.length);
   framed.writeUInt8(0, 0);
-  framed.writeUInt32BE(answer.length, 1);
-  framed.set(answer, prefixBytes);
+  framed.writeUInt32BE(response.length, 1);
+  framed.set(response, prefixBytes);
   stream.respond(head, headOptions);
   stream.once('wantTrailers', () => stream.sendTrailers(trailers));
   stream.end(framed);
@@ -162,7 +162,7 @@ const notOneMessage: StatusObject = {
   metadata: new Metadata(),
 };
 
-function refuse(stream: ServerHttp2Stream, { code, details, metadata }: StatusObject): void {
+function fail(stream: ServerHttp2Stream, { code, details, metadata }: StatusObject): void {
   if (isOver(stream)) return;
   const failed = {
     'grpc-status': code,

@@ -16,7 +16,7 @@ import {
   outcomeTexts,
 } from '../shared/failure.js';
 import { opOf, resultsOf, type SettledOp } from '../shared/ops.js';
-import { takeJsonBodies } from './body.js';
+import { acceptJsonBodies } from './body.js';
 import type { RouteParts } from './parts.js';
 import { previousJson, previousSchema, returnPrevious } from './previous.js';
 import {
@@ -51,7 +51,7 @@ interface BatchBody {
 
 export function addBatchRoute(scope: FastifyInstance, options: RouteParts): void {
   const { served, limits, budget } = options;
-  takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  acceptJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   const batch = served.handle('batch', async (request, reply, call) => {
     const { ops, consistency } = request.body as BatchBody;
     const { answerBytesMax } = limits;
@@ -70,7 +70,7 @@ export function addBatchRoute(scope: FastifyInstance, options: RouteParts): void
 /** Converts a JSON op. `list` and `index` locate it in error messages, as in "op 3: ". */
 export function opAt({ op, key, value, ...given }: BatchOp, index: number, list: string): Op {
   const place = { prefix: `${list} ${index}: `, details: { index } };
-  const stated = {
+  const input = {
     kind: op,
     key,
     value: bytesOf(value, place),
@@ -83,7 +83,7 @@ export function opAt({ op, key, value, ...given }: BatchOp, index: number, list:
     ifRevision: given.if_revision,
     returnPrevious: given.return_previous,
   };
-  return opOf(stated, place);
+  return opOf(input, place);
 }
 
 /** Decodes a base64 value. `prefix` and `details` locate it in the error if it is invalid. */
@@ -115,14 +115,15 @@ function resultsJson(
 ): readonly Result[] {
   return resultsOf<Result>(settled, {
     bytesMax,
-    show: (op, index) => {
+    onSuccess: (op, index) => {
       const kind = ops[index]?.op;
       if (op.kind === 'written') {
         const { found, isApplied } = op;
-        const told = { revision: op.revision, ...previousJson(op.previous) };
-        if (!isApplied) return { code: 'PRECONDITION_FAILED', outcome: 'not_committed', ...told };
+        const payload = { revision: op.revision, ...previousJson(op.previous) };
+        if (!isApplied)
+          return { code: 'PRECONDITION_FAILED', outcome: 'not_committed', ...payload };
         const saysFound = kind !== undefined && opRule(kind).needsKey;
-        return saysFound ? { code: 'OK', found, ...told } : { code: 'OK', ...told };
+        return saysFound ? { code: 'OK', found, ...payload } : { code: 'OK', ...payload };
       }
       const { found, value, revision, version, ttlMs } = op.result;
       if (kind === 'has' || !found) return { code: 'OK', found };
@@ -131,7 +132,7 @@ function resultsJson(
       const hit = { code: 'OK', found, value: text, revision, version };
       return ttlMs === undefined ? hit : { ...hit, ttl_ms: ttlMs };
     },
-    refuse: (failure) => {
+    onFailure: (failure) => {
       const { code, outcome } = publicFailure(failure);
       return { code, message: failure.message, outcome };
     },

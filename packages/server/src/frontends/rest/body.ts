@@ -6,7 +6,7 @@ import { checkJson, decodeText, TextInputError } from '@cashe/codec';
 import type { Quotas } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
-import { PIECE_BYTES } from '../../net/message-progress.js';
+import { CHUNK_OVERHEAD_BYTES } from '../../net/message-progress.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
@@ -26,7 +26,7 @@ interface BodyOptions {
 const rawType = 'application/octet-stream';
 
 /** Makes `request.body` in this scope a Buffer, regardless of the Content-Type. */
-export function takeRawBodies(scope: FastifyInstance, options: BodyOptions): void {
+export function acceptRawBodies(scope: FastifyInstance, options: BodyOptions): void {
   anyContentType(scope);
   // Register an exact type: fastify caches that lookup, but would search for `*` on every request.
   scope.addContentTypeParser(rawType, (_request, payload, done) => {
@@ -35,7 +35,7 @@ export function takeRawBodies(scope: FastifyInstance, options: BodyOptions): voi
 }
 
 /** Makes `request.body` in this scope the parsed JSON, or undefined for an empty body. */
-export function takeJsonBodies(scope: FastifyInstance, options: BodyOptions): void {
+export function acceptJsonBodies(scope: FastifyInstance, options: BodyOptions): void {
   scope.removeAllContentTypeParsers();
   scope.addContentTypeParser('application/json', (_request, payload, done) => {
     promisify(readBody)(payload as IncomingMessage, options)
@@ -89,7 +89,7 @@ function readBody(
   const end = (failure?: Error): void => {
     if (isOver) return;
     isOver = true;
-    quotas.give(origin, bytes + chunks.length * PIECE_BYTES);
+    quotas.give(origin, bytes + chunks.length * CHUNK_OVERHEAD_BYTES);
     if (failure === undefined) {
       done(null, chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, bytes));
       return;
@@ -101,7 +101,7 @@ function readBody(
   const take = (chunk: Buffer): void => {
     if (bytes + chunk.length > limit) {
       end(tooLarge(limit));
-    } else if (!quotas.take(origin, chunk.length + PIECE_BYTES)) {
+    } else if (!quotas.take(origin, chunk.length + CHUNK_OVERHEAD_BYTES)) {
       end(refused('RESOURCE_EXHAUSTED', `${quotas.refusal}: wait, or use another node`));
     } else {
       bytes += chunk.length;

@@ -10,15 +10,15 @@ import {
   splitGroupCall,
   transferCall,
 } from '../shared/admin-calls.js';
-import type { ServedCall } from '../shared/dispatcher.js';
-import { takeJsonBodies } from './body.js';
+import type { CallContext } from '../shared/dispatcher.js';
+import { acceptJsonBodies } from './body.js';
 import { memberJson, placeJson, progressJson, statusJson } from './cluster-json.js';
 import { clusterSchemas } from './cluster-schemas.js';
 import type { RestNode, RouteParts } from './parts.js';
 
 export function addClusterRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { node, served, limits, budget } = options;
-  takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  acceptJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   const routes = new ClusterRoutes(node);
   const { status, list, add, remove, readmit, cordon, uncordon, move, split, transfer } =
     clusterSchemas;
@@ -56,32 +56,32 @@ class ClusterRoutes {
   readonly status = async (
     _request: FastifyRequest,
     _reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => statusJson(call.status(), this.#node.version);
 
   readonly list = async (
     _request: FastifyRequest,
     _reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
-    const answer = await call.ask({ kind: 'listMembers' }, 'members');
+    const response = await call.ask({ kind: 'listMembers' }, 'members');
     return {
-      members: answer.members.map(memberJson),
-      replicas: answer.replicas.map(placeJson),
-      waits_for: answer.waitsFor,
-      progress: answer.progress && progressJson(answer.progress),
+      members: response.members.map(memberJson),
+      replicas: response.replicas.map(placeJson),
+      waits_for: response.waitsFor,
+      progress: response.progress && progressJson(response.progress),
     };
   };
 
   readonly add = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
     const { node_id: nodeId, raft_address: raftAddress } = request.body as AddBody;
     requireAddress('raft_address', raftAddress);
-    const answer = await this.#node.addByAddress({ nodeId, raftAddress }, call.requester());
-    const { clusterId, replicaId, members } = expectResponse(answer, 'added');
+    const response = await this.#node.addByAddress({ nodeId, raftAddress }, call.requester());
+    const { clusterId, replicaId, members } = expectResponse(response, 'added');
     reply.header('cashe-outcome', 'committed');
     return { cluster_id: clusterId, replica_id: replicaId, members: members.map(memberJson) };
   };
@@ -89,7 +89,7 @@ class ClusterRoutes {
   readonly remove = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
     const { id: nodeId } = request.params as { readonly id: string };
     const { replace = false } = request.query as { readonly replace?: boolean };
@@ -101,7 +101,7 @@ class ClusterRoutes {
   readonly readmit = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
     const { id: nodeId } = request.params as { readonly id: string };
     await call.ask(readmitMemberCall({ nodeId }), 'readmitted');
@@ -111,7 +111,7 @@ class ClusterRoutes {
 
   readonly cordon =
     (kind: 'cordonMember' | 'uncordonMember') =>
-    async (request: FastifyRequest, reply: FastifyReply, call: ServedCall): Promise<unknown> => {
+    async (request: FastifyRequest, reply: FastifyReply, call: CallContext): Promise<unknown> => {
       const { id: nodeId } = request.params as { readonly id: string };
       await call.ask(cordonCall(kind, { nodeId }), 'cordonSet');
       reply.header('cashe-outcome', 'committed');
@@ -121,7 +121,7 @@ class ClusterRoutes {
   readonly move = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
     const { group, from, to } = request.body as MoveBody;
     await call.ask(moveReplicaCall({ group, from, to }), 'replicaMoving');
@@ -132,7 +132,7 @@ class ClusterRoutes {
   readonly split = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
     const { group, into = 0 } = request.body as SplitBody;
     const { groups } = await call.ask(splitGroupCall({ group, into }), 'splitting');
@@ -143,7 +143,7 @@ class ClusterRoutes {
   readonly transfer = async (
     request: FastifyRequest,
     reply: FastifyReply,
-    call: ServedCall,
+    call: CallContext,
   ): Promise<unknown> => {
     const { group = 0, node_id = '' } = request.body as TransferBody;
     const order = transferCall({ group, nodeId: node_id }, this.#node.dispatcher.calls);

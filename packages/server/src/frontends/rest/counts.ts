@@ -12,9 +12,9 @@ type Name = (typeof names)[number];
 export type JsonCounts = { readonly [N in Name]?: number | string };
 
 /** Parses the increment arguments. `place` is the prefix for error messages. */
-export function countsOf(stated: JsonCounts, place = ''): Pick<IncrementInput, Name> {
+export function countsOf(input: JsonCounts, place = ''): Pick<IncrementInput, Name> {
   const countAs = (name: Name): Count | undefined => {
-    const value = stated[name];
+    const value = input[name];
     if (typeof value !== 'string') return value;
     const count = countOfText(value);
     if (count !== undefined) return count;
@@ -28,8 +28,8 @@ export function countsOf(stated: JsonCounts, place = ''): Pick<IncrementInput, N
   };
 }
 
-export function countJson(stated: JsonCounts, count: Count): number | string {
-  const isText = names.some((name) => typeof stated[name] === 'string');
+export function countJson(input: JsonCounts, count: Count): number | string {
+  const isText = names.some((name) => typeof input[name] === 'string');
   return isText ? String(count) : Number(count);
 }
 

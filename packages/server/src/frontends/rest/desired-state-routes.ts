@@ -2,8 +2,8 @@
 import type { AccessPolicy, AccessVerb } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { setAccessCall } from '../shared/admin-calls.js';
-import type { ServedCall } from '../shared/dispatcher.js';
-import { takeJsonBodies } from './body.js';
+import type { CallContext } from '../shared/dispatcher.js';
+import { acceptJsonBodies } from './body.js';
 import { desiredStateSchemas } from './desired-state-schemas.js';
 import type { RouteParts } from './parts.js';
 import { changesOf, settingsJson } from './settings-json.js';
@@ -19,7 +19,7 @@ interface PolicyJson {
 
 export function addDesiredStateRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { served, limits, budget } = options;
-  takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  acceptJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   const schemaOf = (verb: keyof typeof desiredStateSchemas) => ({
     schema: desiredStateSchemas[verb],
   });
@@ -38,16 +38,16 @@ export function addDesiredStateRoutes(scope: FastifyInstance, options: RoutePart
 async function getSettings(
   _request: FastifyRequest,
   _reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
-  const answer = await call.ask({ kind: 'getSettings' }, 'settings');
-  return { settings: settingsJson(answer.settings), revision: answer.revision };
+  const response = await call.ask({ kind: 'getSettings' }, 'settings');
+  return { settings: settingsJson(response.settings), revision: response.revision };
 }
 
 async function changeSettings(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const changes = changesOf(request.body as Readonly<Record<string, unknown>>);
   const { settings, revision } = await call.ask({ kind: 'changeSettings', changes }, 'settings');
@@ -58,19 +58,19 @@ async function changeSettings(
 async function getAccess(
   _request: FastifyRequest,
   _reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
-  const answer = await call.ask({ kind: 'getAccess' }, 'access');
-  const { roles, bindings, tokens } = answer.policy;
+  const response = await call.ask({ kind: 'getAccess' }, 'access');
+  const { roles, bindings, tokens } = response.policy;
   // Omit the hash field entirely, so that the response can be sent back unchanged in a PUT.
   const names = tokens.map(({ name }) => ({ name }));
-  return { policy: { roles, bindings, tokens: names }, revision: answer.revision };
+  return { policy: { roles, bindings, tokens: names }, revision: response.revision };
 }
 
 async function setAccess(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { policy, expected_revision: expectedRevision } = request.body as AccessBody;
   const order = setAccessCall({ policy: policyOf(policy), expectedRevision });

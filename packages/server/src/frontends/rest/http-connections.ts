@@ -14,7 +14,7 @@ interface Connection {
   /** No more requests are read from the connection; the next response is its last. */
   isEnding: boolean;
   /** Responses not yet fully sent, in request order. With pipelining there can be several. */
-  readonly owed: ServerResponse[];
+  readonly pending: ServerResponse[];
 }
 
 export class HttpConnections {
@@ -54,21 +54,21 @@ export class HttpConnections {
   onRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const connection = this.#of(request.socket);
     connection.requestCount += 1;
-    const { owed } = connection;
-    owed.push(response);
+    const { pending } = connection;
+    pending.push(response);
     response.on('close', () => {
-      const at = owed.indexOf(response);
-      if (at >= 0) owed.splice(at, 1);
+      const at = pending.indexOf(response);
+      if (at >= 0) pending.splice(at, 1);
     });
-    return owed.length <= this.#limits.pipelinedMax;
+    return pending.length <= this.#limits.pipelinedMax;
   }
 
   /**
    * Whether this response should carry `Connection: close`. Never true if another one follows it.
    */
   isLastResponse(request: IncomingMessage): boolean {
-    const { requestCount, openedMs, isEnding, owed } = this.#of(request.socket);
-    if (owed.at(-1)?.req !== request) return false;
+    const { requestCount, openedMs, isEnding, pending } = this.#of(request.socket);
+    if (pending.at(-1)?.req !== request) return false;
     const { requestsPerConnectionMax, connectionAgeMsMax } = this.#limits;
     return (
       this.#isStopping ||
@@ -104,20 +104,20 @@ export class HttpConnections {
       return;
     }
     const connection = this.#of(socket);
-    const [first] = connection.owed;
+    const [first] = connection.pending;
     if (first?.req.complete === true) {
       // The bad bytes follow a complete request, which still gets its response.
       connection.isEnding = true;
       return;
     }
-    const mayAnswer = connection.owed.length <= 1 && first?.headersSent !== true;
-    if (mayAnswer) socket.end(rawResponse(clientFailure(code, error.message)));
+    const mayRespond = connection.pending.length <= 1 && first?.headersSent !== true;
+    if (mayRespond) socket.end(rawResponse(clientFailure(code, error.message)));
     else socket.destroy();
   }
 
   /** On a socket timeout, closes the connection unless the client is waiting for our response. */
   #onStall(socket: Socket): void {
-    const [oldest] = this.#of(socket).owed;
+    const [oldest] = this.#of(socket).pending;
     const isOurs = oldest?.req.complete === true && !oldest.headersSent;
     if (!isOurs) socket.destroy();
   }
@@ -129,7 +129,7 @@ export class HttpConnections {
         openedMs: performance.now(),
         requestCount: 0,
         isEnding: false,
-        owed: [],
+        pending: [],
       };
       this.#connections.set(socket, connection);
     }

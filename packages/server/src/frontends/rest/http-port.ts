@@ -215,8 +215,8 @@ function createHttpServer(options: HttpPortOptions): {
     requestCert: clientAuth !== 'none',
     rejectUnauthorized: clientAuth === 'require',
   });
-  const stop = material.onChange((pieces) => {
-    server.setSecureContext({ ...pieces.options, minVersion: tlsVersionMin });
+  const stop = material.onChange((bundle) => {
+    server.setSecureContext({ ...bundle.options, minVersion: tlsVersionMin });
   });
   return { server: bounded(server, limits), unsubscribe: stop };
 }

@@ -1,10 +1,10 @@
 /** `/v1/keys/{key}`: reads and writes one key, with the value as the raw body. */
 import { opFor, type Previous, type ReadResult, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { ServedCall } from '../shared/dispatcher.js';
+import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { countedOf, incrementOf, opOf, readOf, writtenOf } from '../shared/ops.js';
-import { takeRawBodies } from './body.js';
+import { acceptRawBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
 import type { RouteParts } from './parts.js';
 import {
@@ -50,7 +50,7 @@ export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void 
   const bytesMax = (): number => {
     return node.dispatcher.calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
   };
-  takeRawBodies(scope, { budget, bytesMax });
+  acceptRawBodies(scope, { budget, bytesMax });
   const url = '/keys/:key';
   const get = served.handle('get', getKey);
   scope.get(url, { schema: getSchema, exposeHeadRoute: false }, get);
@@ -69,7 +69,7 @@ const documented = { config: { swagger: { exposeHeadRoute: true } } };
 async function getKey(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { key } = request.params as KeyParams;
   const { consistency } = request.query as { readonly consistency?: string };
@@ -78,17 +78,17 @@ async function getKey(
   const { result, ageMs } = readOf(settled);
   if (isStale) reply.header('cashe-age-ms', ageMs);
   if (!result.found) throw refused('NOT_FOUND', 'the key does not exist', { key });
-  return answerHit(request, reply, result);
+  return sendHit(request, reply, result);
 }
 
 async function putKey(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   rejectHeaders(request.headers, ['content-range']);
   const query = request.query as PutQuery;
-  const stated = {
+  const input = {
     kind: 'set',
     key: (request.params as KeyParams).key,
     value: (request.body as Buffer | null | undefined) ?? noBytes,
@@ -101,7 +101,7 @@ async function putKey(
   const { revision, isApplied, previous } = await writeConditionally(
     request.headers,
     async (condition) => {
-      const op = opOf({ ...stated, ...condition }, { ttlName: 'ttl' });
+      const op = opOf({ ...input, ...condition }, { ttlName: 'ttl' });
       return writtenOf((await call.run([op]))[0]);
     },
   );
@@ -113,7 +113,7 @@ async function putKey(
 async function deleteKey(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { headers } = request;
   const { key } = request.params as KeyParams;
@@ -140,12 +140,12 @@ async function deleteKey(
 async function incrementKey(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { key } = request.params as KeyParams;
   const { ttl: ttlMs, no_ttl: noTtl, renew_ttl: renewTtl, ...step } = request.query as StepQuery;
-  const stated = { ...countsOf(step), renewTtl };
-  const op = incrementOf(key, stated, { ttlMs, noTtl }, { ttlName: 'ttl' });
+  const input = { ...countsOf(step), renewTtl };
+  const op = incrementOf(key, input, { ttlMs, noTtl }, { ttlName: 'ttl' });
   const { count, isApplied, revision, ttlMs: leftMs } = countedOf((await call.run([op]))[0]);
   reply.header('cashe-outcome', isApplied ? 'committed' : 'not_committed');
   return { count: countJson(step, count), applied: isApplied, revision, ttl_ms: leftMs };
@@ -167,7 +167,7 @@ function keyTagsOf({ headers }: FastifyRequest): readonly string[] | undefined {
 const noBytes = new Uint8Array(0);
 
 /** Sends a value, after checking the request's preconditions against that value's revision. */
-function answerHit(request: FastifyRequest, reply: FastifyReply, result: ReadResult): unknown {
+function sendHit(request: FastifyRequest, reply: FastifyReply, result: ReadResult): unknown {
   const etag = etagOf(result.revision);
   reply.header('etag', etag).header('cashe-version', result.version);
   // An HTTP cache may store the response but must revalidate it before reuse.

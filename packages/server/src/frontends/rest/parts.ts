@@ -2,7 +2,7 @@ import type { AdminResponse, Logger, Requester } from '@cashe/host';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { BodyBudget } from './body.js';
 import type { RestLimits } from './limits.js';
-import type { ServedRoutes } from './served-routes.js';
+import type { RouteHandlers } from './served-routes.js';
 
 /** What the REST frontend needs from the node; see `node/wiring/rest.ts`. */
 export interface RestNode {
@@ -22,7 +22,7 @@ interface AddByAddress {
 /** The dependencies passed to every route module. */
 export interface RouteParts {
   readonly node: RestNode;
-  readonly served: ServedRoutes;
+  readonly served: RouteHandlers;
   readonly limits: RestLimits;
   readonly budget: BodyBudget;
 }

@@ -14,7 +14,7 @@ import { addOpenApi, addOpenApiRoute } from './openapi.js';
 import type { RestNode } from './parts.js';
 import { rejectUnsupportedPreconditions } from './preconditions.js';
 import { addScanRoute } from './scan-route.js';
-import { ServedRoutes } from './served-routes.js';
+import { RouteHandlers } from './served-routes.js';
 import { addTransactionRoutes } from './transaction-route.js';
 import { addWatchRoute } from './watch-route.js';
 
@@ -50,7 +50,7 @@ export function createRestServer(options: RestServerOptions): Promise<HttpPort> 
 function addRest(app: FastifyInstance, options: RestServerOptions): void {
   const { node, limits, httpLimits, compat } = options;
   const originOf = connectionOrigins();
-  const served = new ServedRoutes(node.dispatcher, originOf);
+  const served = new RouteHandlers(node.dispatcher, originOf);
   const quotas = new Quotas('uploadBytes', () => httpLimits.uploadBytesMax);
   const budget = { quotas, originOf };
   const parts = { node, served, limits, budget };

@@ -2,15 +2,15 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import type { Authenticated } from '../shared/authenticate.js';
-import type { Dispatcher, ServedCall, Verb } from '../shared/dispatcher.js';
+import type { CallContext, Dispatcher, Verb } from '../shared/dispatcher.js';
 import { CallError, invalidArgument } from '../shared/failure.js';
 
-type Work = (request: FastifyRequest, reply: FastifyReply, call: ServedCall) => Promise<unknown>;
+type Work = (request: FastifyRequest, reply: FastifyReply, call: CallContext) => Promise<unknown>;
 
 type Handler = (request: FastifyRequest, reply: FastifyReply) => Promise<unknown>;
 
 /** A request as decorated by `authenticate`. */
-interface ServedRequest extends FastifyRequest {
+interface AuthenticatedRequest extends FastifyRequest {
   caller?: Caller;
 }
 
@@ -19,7 +19,7 @@ interface Caller {
   readonly arrivedMs: number;
 }
 
-export class ServedRoutes {
+export class RouteHandlers {
   readonly #dispatcher: Dispatcher;
   readonly #originOf: OriginOfConnection;
 
@@ -32,7 +32,7 @@ export class ServedRoutes {
   authenticate(scope: FastifyInstance): void {
     // Store the caller on the request: a map keyed by request costs far more GC time.
     scope.decorateRequest('caller');
-    scope.addHook('onRequest', (request: ServedRequest, _reply, done) => {
+    scope.addHook('onRequest', (request: AuthenticatedRequest, _reply, done) => {
       const { headers, raw } = request;
       const connection = this.#originOf(raw.socket);
       const found = this.#dispatcher.authenticator.authenticate(connection, headers.authorization);
@@ -47,21 +47,23 @@ export class ServedRoutes {
   }
 
   /** Returns the request's caller. `authenticate` must have been called on the route's scope. */
-  callerOf(request: ServedRequest): Authenticated {
+  callerOf(request: AuthenticatedRequest): Authenticated {
     return callerOf(request).authenticated;
   }
 
   /** Wraps `work` as a route handler. `authenticate` must have been called on the route's scope. */
   handle(verb: Verb, work: Work): Handler {
-    return (request: ServedRequest, reply) => {
+    return (request: AuthenticatedRequest, reply) => {
       const caller = callerOf(request);
-      const statedMs = statedTimeoutMs(request);
+      const requestedMs = requestedTimeoutMs(request);
       const received = {
         verb,
         origin: caller.authenticated.origin,
         // An explicit timeout starts when the headers arrive, the default one after the body.
         leftMs:
-          statedMs === undefined ? undefined : caller.arrivedMs + statedMs - performance.now(),
+          requestedMs === undefined
+            ? undefined
+            : caller.arrivedMs + requestedMs - performance.now(),
         traceparent: request.headers['traceparent'],
         onCancelled: (listener: () => void) => onCancelled(reply, listener),
       };
@@ -70,7 +72,7 @@ export class ServedRoutes {
   }
 }
 
-function callerOf({ caller, url }: ServedRequest): Caller {
+function callerOf({ caller, url }: AuthenticatedRequest): Caller {
   if (caller === undefined) throw new Error(`${url} is served without being authenticated`);
   return caller;
 }
@@ -82,7 +84,7 @@ function onCancelled({ raw }: FastifyReply, listener: () => void): void {
 
 const timeoutPattern = /^[1-9][0-9]{0,15}$/;
 
-function statedTimeoutMs(request: FastifyRequest): number | undefined {
+function requestedTimeoutMs(request: FastifyRequest): number | undefined {
   const header = request.headers['cashe-timeout-ms'];
   const { timeout } = request.query as { readonly timeout?: unknown };
   if (header === undefined) return queryTimeoutMs(timeout);

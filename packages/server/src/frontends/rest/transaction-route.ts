@@ -14,7 +14,7 @@ import { invalidArgument } from '../shared/failure.js';
 import { incrementOf, writtenOf } from '../shared/ops.js';
 import { invalidationOp, transactionOp, transactionResultOf } from '../shared/transactions.js';
 import { type BatchOp, bytesOf, opAt, opProperties } from './batch-route.js';
-import { takeJsonBodies } from './body.js';
+import { acceptJsonBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
 import type { RouteParts } from './parts.js';
 import {
@@ -41,20 +41,20 @@ interface JsonTransaction {
 
 export function addTransactionRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { served, limits, budget } = options;
-  takeJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  acceptJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   const transaction = served.handle('transaction', async (request, reply, call) => {
-    const stated = request.body as JsonTransaction;
-    const [steps, elseSteps] = [stated.then ?? [], stated.else ?? []];
+    const input = request.body as JsonTransaction;
+    const [steps, elseSteps] = [input.then ?? [], input.else ?? []];
     const op = transactionOp({
-      conditions: (stated.if ?? []).map(conditionAt),
+      conditions: (input.if ?? []).map(conditionAt),
       ops: steps.map((step, at) => stepAt(step, at, 'then')),
       elseOps: elseSteps.map((step, at) => stepAt(step, at, 'else')),
     });
     const [settled] = await call.run([op]);
     const { results, ...done } = transactionResultOf(settled);
     reply.header('cashe-outcome', 'committed');
-    const asked = done.succeeded ? steps : elseSteps;
-    return { ...done, results: results.map((result, at) => resultJson(asked[at], result)) };
+    const branch = done.succeeded ? steps : elseSteps;
+    return { ...done, results: results.map((result, at) => resultJson(branch[at], result)) };
   });
   scope.post('/transaction', { schema: transactionSchema }, transaction);
   const invalidate = served.handle('invalidateTag', async (request, reply, call) => {
@@ -67,10 +67,10 @@ export function addTransactionRoutes(scope: FastifyInstance, options: RouteParts
 }
 
 function conditionAt(
-  { value, ...stated }: NonNullable<JsonTransaction['if']>[number],
+  { value, ...input }: NonNullable<JsonTransaction['if']>[number],
   at: number,
 ): KeyCondition {
-  return { ...stated, value: bytesOf(value, { prefix: `if ${at}: `, details: { index: at } }) };
+  return { ...input, value: bytesOf(value, { prefix: `if ${at}: `, details: { index: at } }) };
 }
 
 const ofIncrements = ['by', 'initial', 'min', 'max', 'renew_ttl'] as const;
@@ -85,8 +85,8 @@ function stepAt(step: JsonStep, at: number, list: 'then' | 'else'): Op {
   }
   if (step.op !== 'increment') return opAt(step, at, list);
   const { renew_ttl: renewTtl, ttl_ms: ttlMs, no_ttl: noTtl } = step;
-  const stated = { ...countsOf(step, prefix), renewTtl };
-  return incrementOf(step.key, stated, { ttlMs, noTtl }, { prefix });
+  const input = { ...countsOf(step, prefix), renewTtl };
+  return incrementOf(step.key, input, { ttlMs, noTtl }, { prefix });
 }
 
 /** Returns only the result fields that apply to the op's kind. */

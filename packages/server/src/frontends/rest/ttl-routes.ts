@@ -1,7 +1,7 @@
 /** Routes that read and change a key's TTL. */
 import { opFor } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { ServedCall } from '../shared/dispatcher.js';
+import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
 import { etagOf } from './previous.js';
@@ -18,7 +18,7 @@ import {
   timeout,
   ttl,
 } from './schemas.js';
-import type { ServedRoutes } from './served-routes.js';
+import type { RouteHandlers } from './served-routes.js';
 
 interface KeyParams {
   readonly key: string;
@@ -29,7 +29,7 @@ interface TouchQuery {
   readonly no_ttl?: boolean;
 }
 
-export function addTtlRoutes(scope: FastifyInstance, served: ServedRoutes): void {
+export function addTtlRoutes(scope: FastifyInstance, served: RouteHandlers): void {
   const url = '/keys/:key';
   scope.get(`${url}/ttl`, { schema: ttlSchema }, served.handle('ttl', ttlOfKey));
   scope.post(`${url}/touch`, { schema: touchSchema }, served.handle('touch', touchKey));
@@ -40,7 +40,7 @@ export function addTtlRoutes(scope: FastifyInstance, served: ServedRoutes): void
 async function ttlOfKey(
   request: FastifyRequest,
   _reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { key } = request.params as KeyParams;
   const { consistency } = request.query as { readonly consistency?: string };
@@ -53,7 +53,7 @@ async function ttlOfKey(
 async function touchKey(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { found, revision } = await touched('touch', request, call);
   reply.header('cashe-outcome', 'committed');
@@ -63,7 +63,7 @@ async function touchKey(
 async function getAndTouchKey(
   request: FastifyRequest,
   reply: FastifyReply,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<unknown> {
   const { previous } = await touched('getAndTouch', request, call);
   const { key } = request.params as KeyParams;
@@ -77,7 +77,7 @@ async function getAndTouchKey(
 async function touched(
   kind: 'touch' | 'getAndTouch',
   request: FastifyRequest,
-  call: ServedCall,
+  call: CallContext,
 ): Promise<ReturnType<typeof writtenOf>> {
   const { key } = request.params as KeyParams;
   const { ttl: ttlMs, no_ttl: noTtl } = request.query as TouchQuery;

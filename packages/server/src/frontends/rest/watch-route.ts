@@ -40,7 +40,7 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
   });
   scope.get('/watch', { schema: watchSchema }, async (request, reply) => {
     const caller = served.callerOf(request);
-    const asked = queryOf(request);
+    const watchQuery = queryOf(request);
     if (!streams.take(caller.origin, 1)) {
       node.dispatcher.reporters?.refused('streams');
       throw refused('RESOURCE_EXHAUSTED', `${streams.refusal}: use another node`);
@@ -48,7 +48,7 @@ export function addWatchRoute(scope: FastifyInstance, { limits, node, served }: 
     const events = new PassThrough();
     events.once('close', () => streams.give(caller.origin, 1));
     try {
-      await begin({ events, caller, asked, reply }, node.dispatcher);
+      await begin({ events, caller, watchQuery, reply }, node.dispatcher);
     } catch (error) {
       events.destroy();
       throw error;
@@ -84,22 +84,22 @@ function sendRetry(request: FastifyRequest, reply: FastifyReply, failure: HttpFa
     .send(`${lines.join('\n')}\n\n`);
 }
 
-interface Beginning {
+interface WatchStart {
   readonly events: PassThrough;
   readonly caller: Authenticated;
-  readonly asked: WatchQuery;
+  readonly watchQuery: WatchQuery;
   readonly reply: FastifyReply;
 }
 
 /** Resolves once the watch is established. Until then a failure can still set the HTTP status. */
 function begin(
-  { asked, caller, events, reply }: Beginning,
+  { watchQuery, caller, events, reply }: WatchStart,
   dispatcher: RouteParts['node']['dispatcher'],
 ): Promise<void> {
   const positions = new Map<number, GroupPosition>();
   reply.type('text/event-stream').header('cache-control', 'no-store');
   return new Promise((resolve, reject) => {
-    const stop = watchKeys(dispatcher, caller, asked, {
+    const stop = watchKeys(dispatcher, caller, watchQuery, {
       send: (part, taken) => {
         if (positions.size === 0) events.write(`retry: ${retryMs}\n\n`);
         events.write(eventsOf(decodeWatchPart(part), positions), () => taken());
@@ -141,17 +141,17 @@ function eventsOf(part: WatchPart, positions: Map<number, GroupPosition>): strin
   const { changes, gap } = part;
   const [{ group } = { group: 0 }] = part.positions;
   let text = '';
-  const tell = (kind: string, data: object): void => {
+  const appendEvent = (kind: string, data: object): void => {
     text += `id: ${positionsText(positions.values())}\nevent: ${kind}\n`;
     text += `data: ${JSON.stringify(data)}\n\n`;
   };
   for (const change of changes) {
     const { ordinal, revision } = change;
     positions.set(group, { group, revision, ordinal: ordinal + 1 });
-    tell(change.kind, dataOf(change));
+    appendEvent(change.kind, dataOf(change));
   }
   for (const position of part.positions) positions.set(position.group, position);
-  if (gap !== undefined) tell('gap', { reason: gap.reason });
+  if (gap !== undefined) appendEvent('gap', { reason: gap.reason });
   return text === '' ? `id: ${positionsText(positions.values())}\n\n` : text;
 }
 

@@ -14,10 +14,10 @@ import { isNodeId, isUid, isZone, nodeIdAllowed, zoneAllowed } from '../../wire/
 import { CallError, hostFailure, invalidArgument, shown } from './failure.js';
 
 type CallOf<Kind extends AdminCall['kind']> = Extract<AdminCall, { kind: Kind }>;
-type Stated<Kind extends AdminCall['kind']> = Omit<CallOf<Kind>, 'kind'>;
+type Request<Kind extends AdminCall['kind']> = Omit<CallOf<Kind>, 'kind'>;
 
-export function addMemberCall(stated: Stated<'addMember'>): CallOf<'addMember'> {
-  const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, clusterId } = stated;
+export function addMemberCall(request: Request<'addMember'>): CallOf<'addMember'> {
+  const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, clusterId } = request;
   requireNodeId(nodeId);
   requireUid('node_uid', nodeUid);
   if (clusterId !== '') requireUid('cluster_id', clusterId);
@@ -26,45 +26,49 @@ export function addMemberCall(stated: Stated<'addMember'>): CallOf<'addMember'> 
   if (formatVersionMax < 1) {
     throw invalidArgument(`format_version_max is ${formatVersionMax}; at least 1 is allowed`);
   }
-  const { rejoin, roomBytes, zone } = stated;
+  const { rejoin, roomBytes, zone } = request;
   if (!isZone(zone)) throw invalidArgument(`zone is ${shown(zone)}; ${zoneAllowed} are allowed`);
   const node = { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax };
   return { kind: 'addMember', ...node, clusterId, rejoin, roomBytes, zone };
 }
 
-export function removeMemberCall(stated: Stated<'removeMember'>): CallOf<'removeMember'> {
-  const { nodeId, replace } = stated;
+export function removeMemberCall(request: Request<'removeMember'>): CallOf<'removeMember'> {
+  const { nodeId, replace } = request;
   requireNodeId(nodeId);
   return { kind: 'removeMember', nodeId, replace };
 }
 
-export function readmitMemberCall({ nodeId }: Stated<'readmitMember'>): CallOf<'readmitMember'> {
+export function readmitMemberCall({ nodeId }: Request<'readmitMember'>): CallOf<'readmitMember'> {
   requireNodeId(nodeId);
   return { kind: 'readmitMember', nodeId };
 }
 
 export function cordonCall<Kind extends 'cordonMember' | 'uncordonMember'>(
   kind: Kind,
-  { nodeId }: Stated<Kind>,
+  { nodeId }: Request<Kind>,
 ): { readonly kind: Kind; readonly nodeId: string } {
   requireNodeId(nodeId);
   return { kind, nodeId };
 }
 
-export function moveReplicaCall({ group, from, to }: Stated<'moveReplica'>): CallOf<'moveReplica'> {
+export function moveReplicaCall({
+  group,
+  from,
+  to,
+}: Request<'moveReplica'>): CallOf<'moveReplica'> {
   requireNodeId(from, 'from');
   requireNodeId(to, 'to');
   return { kind: 'moveReplica', group, from, to };
 }
 
-export function splitGroupCall({ group, into }: Stated<'splitGroup'>): CallOf<'splitGroup'> {
+export function splitGroupCall({ group, into }: Request<'splitGroup'>): CallOf<'splitGroup'> {
   if (into === 1) throw invalidArgument('into is 1; a split makes 2 groups or more');
   return { kind: 'splitGroup', group, into };
 }
 
 /** With an empty `nodeId`, the leader picks a suitable target. */
 export function transferCall(
-  { group, nodeId }: Stated<'transferLeadership'>,
+  { group, nodeId }: Request<'transferLeadership'>,
   calls: Pick<Calls, 'topology'>,
 ): CallOf<'transferLeadership'> {
   const { groupCount: known, leaders } = calls.topology();
@@ -80,10 +84,10 @@ export function transferCall(
 export function setAccessCall({
   policy,
   expectedRevision,
-}: Stated<'setAccess'>): CallOf<'setAccess'> {
+}: Request<'setAccess'>): CallOf<'setAccess'> {
   if (expectedRevision < 1) {
-    const wayOut = 'pass the revision that GetAccess returned';
-    throw invalidArgument(`expected_revision is ${expectedRevision}; ${wayOut}`);
+    const remedy = 'pass the revision that GetAccess returned';
+    throw invalidArgument(`expected_revision is ${expectedRevision}; ${remedy}`);
   }
   const bytes = accessPolicyBytes(policy);
   if (bytes > ACCESS_POLICY_BYTES_MAX) {
@@ -99,26 +103,27 @@ export type AdminResponseOf<Result extends AdminResponse['result']> = Extract<
 
 /** Returns the response if it is of the expected kind; throws a CallError if it is a rejection. */
 export function expectResponse<Result extends AdminResponse['result']>(
-  answer: AdminResponse,
+  response: AdminResponse,
   expected: Result,
 ): AdminResponseOf<Result> {
-  if (answer.result === 'refused') {
-    throw new CallError(hostFailure(answer.code, answer.outcome, answer.message));
+  if (response.result === 'refused') {
+    throw new CallError(hostFailure(response.code, response.outcome, response.message));
   }
-  if (!isResult(answer, expected)) throw new Error(`expected ${expected}, got ${answer.result}`);
-  return answer;
+  if (!isResult(response, expected))
+    throw new Error(`expected ${expected}, got ${response.result}`);
+  return response;
 }
 
 function isResult<Result extends AdminResponse['result']>(
-  answer: AdminResponse,
+  response: AdminResponse,
   result: Result,
-): answer is AdminResponseOf<Result> {
-  return answer.result === result;
+): response is AdminResponseOf<Result> {
+  return response.result === result;
 }
 
-export function throwRejection(refusal: AccessRejection | undefined): void {
-  if (refusal === undefined) return;
-  throw new CallError(hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message));
+export function throwRejection(rejection: AccessRejection | undefined): void {
+  if (rejection === undefined) return;
+  throw new CallError(hostFailure(rejection.code, Outcome.NOT_COMMITTED, rejection.message));
 }
 
 function requireNodeId(nodeId: string, field = 'node_id'): void {

@@ -20,12 +20,12 @@ import type { Authenticator } from './authenticate.js';
 import { CallError, type CallFailure, failureOf, notInCluster, refused } from './failure.js';
 import type { CallLimits, SessionLimits } from './limits.js';
 import { type OpenCall, OpenCalls } from './open-calls.js';
-import { piecesOf, type SettledOp } from './ops.js';
-import { createOwnSessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
+import { orderedRunsOf, type SettledOp } from './ops.js';
+import { createProxySessions, type OpRunOptions, type ProxySessions } from './proxy-sessions.js';
 import { runWithin } from './response-size.js';
 
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
-type Kind = 'keys' | 'question' | 'change';
+type Kind = 'keys' | 'query' | 'change';
 
 /** The sessionless calls other than single ops, under the names used in metrics and traces. */
 const kinds = {
@@ -33,12 +33,12 @@ const kinds = {
   setMany: 'keys',
   deleteMany: 'keys',
   batch: 'keys',
-  health: 'question',
-  status: 'question',
-  listMembers: 'question',
-  getAccess: 'question',
-  getSettings: 'question',
-  configureNode: 'question',
+  health: 'query',
+  status: 'query',
+  listMembers: 'query',
+  getAccess: 'query',
+  getSettings: 'query',
+  configureNode: 'query',
   addMember: 'change',
   removeMember: 'change',
   readmitMember: 'change',
@@ -112,7 +112,7 @@ export class Dispatcher {
   async serve<Reply>(
     surface: Frontend,
     received: ReceivedCall,
-    work: (call: ServedCall) => Promise<Reply>,
+    work: (call: CallContext) => Promise<Reply>,
   ): Promise<Reply> {
     const { verb, origin, leftMs, traceparent } = received;
     if (!this.#quotas.take(origin, 1)) {
@@ -126,7 +126,7 @@ export class Dispatcher {
       verb in kinds ? kinds[verb as keyof typeof kinds] : 'keys',
       leftMs,
     );
-    const call = new ServedCall(received, remainingMs, span, { calls, sessions });
+    const call = new CallContext(received, remainingMs, span, { calls, sessions });
     let open: OpenCall | undefined;
     let code = 'OK';
     try {
@@ -183,7 +183,7 @@ export class Dispatcher {
 }
 
 /** The context of one in-flight call: its caller, its deadline and access to the node. */
-export class ServedCall {
+export class CallContext {
   readonly origin: Origin;
   readonly #received: ReceivedCall;
   /** The time that was left when the call began. */
@@ -213,18 +213,18 @@ export class ServedCall {
   run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;
     const options = { deadlineMs: this.#deadlineMs, isStale, trace: this.#trace, onCancelled };
-    const pieces = piecesOf(ops);
-    if (pieces.length === 1) return this.#node.sessions.run(this.origin, ops, options);
-    return this.#runInTurn(pieces, options);
+    const runs = orderedRunsOf(ops);
+    if (runs.length === 1) return this.#node.sessions.run(this.origin, ops, options);
+    return this.#runInTurn(runs, options);
   }
 
   async #runInTurn(
-    pieces: readonly (readonly Op[])[],
+    runs: readonly (readonly Op[])[],
     options: OpRunOptions,
   ): Promise<readonly SettledOp[]> {
     const settled: SettledOp[] = [];
-    for (const piece of pieces) {
-      settled.push(...(await this.#node.sessions.run(this.origin, piece, options)));
+    for (const slice of runs) {
+      settled.push(...(await this.#node.sessions.run(this.origin, slice, options)));
     }
     return settled;
   }
@@ -237,7 +237,7 @@ export class ServedCall {
   ): Promise<readonly SettledOp[]> {
     const limits = this.#node.calls.hello()?.limits;
     const { valueBytesMax = VALUE_BYTES_MAX_DEFAULT } = limits ?? {};
-    const run = (piece: readonly Op[]): Promise<readonly SettledOp[]> => this.run(piece, isStale);
+    const run = (slice: readonly Op[]): Promise<readonly SettledOp[]> => this.run(slice, isStale);
     return runWithin(run, ops, { answerBytesMax, valueBytesMax });
   }
 
@@ -249,10 +249,10 @@ export class ServedCall {
     const { calls } = this.#node;
     if (calls.hello() === undefined) throw new CallError(notInCluster(calls));
     const { origin, remainingMs, signal } = this.requester();
-    const answer = await new Promise<AdminResponse>((resolve) => {
+    const response = await new Promise<AdminResponse>((resolve) => {
       calls.admin(call, origin, remainingMs, resolve, signal);
     });
-    return expectResponse(answer, expected);
+    return expectResponse(response, expected);
   }
 
   /** The caller's origin, deadline and abort signal, for code that calls the host directly. */
@@ -277,6 +277,6 @@ interface NodeDispatcherOptions extends Omit<DispatcherOptions, 'sessions' | 'lo
 export function createDispatcher(options: NodeDispatcherOptions): Dispatcher {
   const { calls, limits, reporters: rejections } = options;
   const load = new Quotas('opBytes', () => limits.totalBytesMax);
-  const sessions = createOwnSessions({ calls, limits, load, rejections });
+  const sessions = createProxySessions({ calls, limits, load, rejections });
   return new Dispatcher({ ...options, load, sessions });
 }

@@ -67,7 +67,7 @@ function errorOf(query: WatchQuery, ownClusterId: string): CallFailure | undefin
     return { code: 'CLUSTER_MISMATCH', outcome: 'notCommitted', message };
   }
   // An empty string means that the field is unset.
-  const stated = [prefix, start, end].filter((text) => text !== '');
-  const refusal = stated.map(validateKey).find((problem) => problem !== undefined);
+  const provided = [prefix, start, end].filter((text) => text !== '');
+  const refusal = provided.map(validateKey).find((problem) => problem !== undefined);
   return refusal && hostFailure(refusal.code, Outcome.NOT_COMMITTED, refusal.message);
 }

@@ -42,35 +42,35 @@ const fields = Object.keys(opFields) as OpField[];
 const expiries: readonly OpField[] = ['ttlMs', 'keepTtl', 'noTtl'];
 const conditionFields: readonly OpField[] = ['ifAbsent', 'ifPresent', 'ifRevision'];
 
-export function opOf(stated: OpInput, place: Place = {}): Op {
-  const { kind, key, value, ttlMs } = stated;
+export function opOf(input: OpInput, place: Place = {}): Op {
+  const { kind, key, value, ttlMs } = input;
   const { prefix = '', details, ttlName = 'ttl_ms' } = place;
   const bad = (message: string): Error => invalidArgument(`${prefix}${message}`, details);
   const nameOf = (field: OpField): string => (field === 'ttlMs' ? ttlName : opFields[field].name);
   const { takes } = opRule(kind);
-  const extra = fields.find((field) => stated[field] !== undefined && !takes.includes(field));
+  const extra = fields.find((field) => input[field] !== undefined && !takes.includes(field));
   if (extra !== undefined) throw bad(`${kind} does not take ${nameOf(extra)}`);
   if (value === undefined && takes.includes('value')) throw bad(`${kind} needs a value`);
   // Internally a TTL of 0 means "unset", so callers may not pass it.
   if (ttlMs !== undefined && ttlMs < 1) {
     throw bad(`${ttlName} is ${ttlMs}; 1 to 2^53 - 1 is allowed`);
   }
-  const [first, second] = expiries.filter((field) => stated[field]);
+  const [first, second] = expiries.filter((field) => input[field]);
   if (first !== undefined && second !== undefined) {
     throw bad(`${nameOf(first)} and ${nameOf(second)} cannot be combined`);
   }
-  const conditions = conditionFields.filter((field) => stated[field] || stated[field] === 0);
+  const conditions = conditionFields.filter((field) => input[field] || input[field] === 0);
   if (conditions.length > 1) {
     throw bad(`${conditions.map(nameOf).join(' and ')} cannot be combined`);
   }
   // Reads report revision 0 for a missing key, so ifRevision 0 means "only if absent".
-  const isNew = stated.ifRevision === 0 && takes.includes('ifAbsent');
-  if (stated.ifRevision !== undefined && stated.ifRevision < 1 && !isNew) {
-    throw bad(`if_revision is ${stated.ifRevision}; 1 to 2^53 - 1 is allowed`);
+  const isNew = input.ifRevision === 0 && takes.includes('ifAbsent');
+  if (input.ifRevision !== undefined && input.ifRevision < 1 && !isNew) {
+    throw bad(`if_revision is ${input.ifRevision}; 1 to 2^53 - 1 is allowed`);
   }
-  const tagError = tagsError(stated.tags ?? []);
+  const tagError = tagsError(input.tags ?? []);
   if (tagError !== undefined) throw bad(tagError);
-  return opWith(kind, key, isNew ? { ...stated, ifAbsent: true } : stated);
+  return opWith(kind, key, isNew ? { ...input, ifAbsent: true } : input);
 }
 
 export function requireOpCount(count: number, what: string): void {
@@ -82,20 +82,20 @@ export function requireOpCount(count: number, what: string): void {
  * Splits ops into runs that must execute one after another. Within a session a read sees earlier
  * writes but may also see later ones, so a write to a key that was read earlier starts a new run.
  */
-export function piecesOf(ops: readonly Op[]): readonly (readonly Op[])[] {
+export function orderedRunsOf(ops: readonly Op[]): readonly (readonly Op[])[] {
   if (ops.length <= 1) return [ops];
-  const pieces: Op[][] = [[]];
+  const runs: Op[][] = [[]];
   let read = new Set<string>();
   for (const op of ops) {
     const isRead = !isWrite(op.kind);
     if (!isRead && read.has(op.key)) {
-      pieces.push([]);
+      runs.push([]);
       read = new Set();
     }
     if (isRead) read.add(op.key);
-    pieces.at(-1)?.push(op);
+    runs.at(-1)?.push(op);
   }
-  return pieces;
+  return runs;
 }
 
 /** The result of one op. */
@@ -138,13 +138,13 @@ export function countedOf(op: SettledOp | undefined): Counted & Written {
 export function incrementOf(
   key: string,
   step: IncrementInput,
-  stated: Pick<ProvidedFields, 'ttlMs' | 'noTtl'>,
+  input: Pick<ProvidedFields, 'ttlMs' | 'noTtl'>,
   place: Place = {},
 ): Op {
   const problem = stepError(step);
   const { details, prefix = '' } = place;
   if (problem !== undefined) throw invalidArgument(`${prefix}${problem}`, details);
-  return opOf({ kind: 'increment', key, value: encodeStep(step), ...stated }, place);
+  return opOf({ kind: 'increment', key, value: encodeStep(step), ...input }, place);
 }
 
 /** Builds the op for one batch of a clear. `next` is the cursor from the previous batch. */
@@ -166,8 +166,8 @@ export const RESULT_BYTES = 64;
 interface ResultWriter<Result> {
   /** Limit on the total size of the read values in the response. */
   readonly bytesMax?: number;
-  readonly show: (op: Read | Written, index: number) => Result;
-  readonly refuse: (failure: CallFailure) => Result;
+  readonly onSuccess: (op: Read | Written, index: number) => Result;
+  readonly onFailure: (failure: CallFailure) => Result;
 }
 
 /**
@@ -177,17 +177,17 @@ interface ResultWriter<Result> {
  */
 export function resultsOf<Result>(
   settled: readonly SettledOp[],
-  { bytesMax = Number.POSITIVE_INFINITY, show, refuse }: ResultWriter<Result>,
+  { bytesMax = Number.POSITIVE_INFINITY, onSuccess, onFailure }: ResultWriter<Result>,
 ): Result[] {
   let bytes = 0;
   return settled.map((op, index) => {
-    if (op.kind === 'failed') return refuse(failureOfOp(op.error));
+    if (op.kind === 'failed') return onFailure(failureOfOp(op.error));
     if (op.kind === 'read' && op.result.value.length > 0) {
       const isFirst = bytes === 0;
       bytes += RESULT_BYTES + op.result.value.length;
-      if (bytes > bytesMax && !isFirst) return refuse(tooMuch(bytesMax));
+      if (bytes > bytesMax && !isFirst) return onFailure(tooMuch(bytesMax));
     }
-    return show(op, index);
+    return onSuccess(op, index);
   });
 }
 

@@ -20,20 +20,20 @@ import type { CallLimits, SessionLimits } from './limits.js';
 import { localConnector } from './local-link.js';
 import type { SettledOp } from './ops.js';
 
-type OwnSessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'>;
+type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'>;
 
 /** Quota charge per op on top of its value, so that the byte quota also enforces waitingOpsMax. */
 const OP_BYTES = Math.ceil(coreDefaults.waitingBytesMax / coreDefaults.waitingOpsMax);
 
-interface OwnSessionsOptions {
+interface ProxySessionsOptions {
   readonly calls: Calls;
-  readonly limits: OwnSessionLimits;
+  readonly limits: ProxySessionLimits;
   readonly createCore: (principal: string) => Core;
   readonly rejections: RejectionReporter | undefined;
 }
 
 export class ProxySessions {
-  readonly #options: OwnSessionsOptions;
+  readonly #options: ProxySessionsOptions;
   /** Keyed by principal, in LRU order with the most recent last. */
   readonly #cores = new Map<string, Core>();
   /** Evicted cores that are still closing their sessions; at most ownSessionPrincipalsMax. */
@@ -46,7 +46,7 @@ export class ProxySessions {
   #lastCore: Core | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor(options: OwnSessionsOptions) {
+  constructor(options: ProxySessionsOptions) {
     this.#options = options;
   }
 
@@ -91,7 +91,7 @@ export class ProxySessions {
 
   #create(principal: string): Core {
     const { limits, createCore, rejections } = this.#options;
-    if (this.#cores.size >= limits.ownSessionPrincipalsMax && !this.#makeRoom()) {
+    if (this.#cores.size >= limits.ownSessionPrincipalsMax && !this.#evictIdle()) {
       rejections?.refused('principals');
       const { ownSessionPrincipalsMax } = limits;
       throw refused(
@@ -104,7 +104,7 @@ export class ProxySessions {
   }
 
   /** Evicts the least recently used idle core; returns false if none can be evicted. */
-  #makeRoom(): boolean {
+  #evictIdle(): boolean {
     if (this.#closing.size >= this.#options.limits.ownSessionPrincipalsMax) return false;
     for (const [principal, core] of this.#cores) {
       if (core.status().openOps > 0) continue;
@@ -127,12 +127,12 @@ export class ProxySessions {
 
 interface NodeSessionsOptions {
   readonly calls: Calls;
-  readonly limits: OwnSessionLimits & SessionLimits;
+  readonly limits: ProxySessionLimits & SessionLimits;
   readonly load: Quotas;
   readonly rejections?: RejectionReporter | undefined;
 }
 
-export function createOwnSessions(options: NodeSessionsOptions): ProxySessions {
+export function createProxySessions(options: NodeSessionsOptions): ProxySessions {
   const { calls, limits, load, rejections } = options;
   const scheduler = realScheduler;
   const connectorFor = (principal: string) =>
@@ -210,10 +210,10 @@ class OpsCaller implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): void {
     const written = { kind: 'written', revision, found, isApplied } as const;
-    this.#settle(index, told === undefined ? written : { ...written, ...toldBy(told) });
+    this.#settle(index, payload === undefined ? written : { ...written, ...payloadOf(payload) });
   }
 
   onRead(index: number, result: ReadResult, ageMs: number): void {
@@ -231,7 +231,7 @@ class OpsCaller implements Caller {
   }
 }
 
-function toldBy({ counted, previous, result }: OpPayload): OpPayload {
+function payloadOf({ counted, previous, result }: OpPayload): OpPayload {
   if (previous !== undefined) return { previous };
   if (result !== undefined) return { result };
   return counted === undefined ? {} : { counted };

@@ -7,7 +7,7 @@ import { CasheError } from '@cashe/client/core';
 import type { Op } from '@cashe/codec';
 import { RESULT_BYTES, type SettledOp } from './ops.js';
 
-interface Room {
+interface ResponseLimits {
   /** Limit on the total size of the values in the response. The first value always fits. */
   readonly answerBytesMax: number;
   /** Maximum size of one value. */
@@ -18,14 +18,14 @@ interface Room {
 export async function runWithin(
   run: (ops: readonly Op[]) => Promise<readonly SettledOp[]>,
   ops: readonly Op[],
-  { answerBytesMax, valueBytesMax }: Room,
+  { answerBytesMax, valueBytesMax }: ResponseLimits,
 ): Promise<readonly SettledOp[]> {
   if (!ops.some(({ returnPrevious }) => returnPrevious)) return run(ops);
   const settled: SettledOp[] = [];
   let bytes = 0;
   while (settled.length < ops.length) {
     const fitting = Math.floor((answerBytesMax - bytes) / (RESULT_BYTES + valueBytesMax));
-    const end = endOfPiece(ops, settled.length, bytes === 0 ? Math.max(1, fitting) : fitting);
+    const end = endOfSlice(ops, settled.length, bytes === 0 ? Math.max(1, fitting) : fitting);
     if (end === settled.length) {
       settled.push({ kind: 'failed', error: tooMuch(ops[end]?.key, answerBytesMax) });
       continue;
@@ -43,8 +43,8 @@ export async function runWithin(
 /**
  * Returns the end of the longest slice from `start` with at most `valuesMax` returnPrevious ops.
  */
-function endOfPiece(ops: readonly Op[], start: number, telling: number): number {
-  let left = telling;
+function endOfSlice(ops: readonly Op[], start: number, valuesMax: number): number {
+  let left = valuesMax;
   for (let at = start; at < ops.length; at++) {
     if (ops[at]?.returnPrevious && left-- <= 0) return at;
   }

@@ -8,9 +8,9 @@ import type { SessionLimits } from './limits.js';
 type ReadLimits = Pick<SessionLimits, 'readsInFlightMax' | 'readBytesMax' | 'readAnswersBytesMax'>;
 
 /** Decay factor applied to the response size estimate after each response. */
-const memory = 0.9;
+const decay = 0.9;
 
-export class ServedReads {
+export class ReadConcurrency {
   readonly #limits: ReadLimits;
   #count = 0;
   /** Total op bytes of the reads being served. */
@@ -35,9 +35,9 @@ export class ServedReads {
     this.#bytes += bytes;
   }
 
-  ended(bytes: number, answerBytes: number): void {
+  ended(bytes: number, responseBytes: number): void {
     this.#count -= 1;
     this.#bytes -= bytes;
-    this.#responseBytes = Math.max(answerBytes, this.#responseBytes * memory);
+    this.#responseBytes = Math.max(responseBytes, this.#responseBytes * decay);
   }
 }

@@ -21,7 +21,7 @@ import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
 import { withUpgradeAdvice } from './old-clients.js';
-import { ServedReads } from './served-reads.js';
+import { ReadConcurrency } from './served-reads.js';
 
 const sessionProtocolVersion = 1;
 
@@ -63,7 +63,7 @@ interface Ending {
 
 interface WaitingRead {
   readonly batch: ReadBatch;
-  readonly answer: (answer: SessionResponse) => void;
+  readonly respond: (response: SessionResponse) => void;
 }
 
 type State = 'awaitingHello' | 'open' | 'closed';
@@ -75,7 +75,7 @@ export class SessionStream {
   #bytesMax = 0;
   #batchesInFlight = 0;
   #bytesInFlight = 0;
-  readonly #servedReads: ServedReads;
+  readonly #readConcurrency: ReadConcurrency;
   /** Reads queued behind other reads or behind unsent output; bounded by the window. */
   #waitingReads: WaitingRead[] = [];
   #isStartingReads = false;
@@ -87,7 +87,7 @@ export class SessionStream {
 
   constructor(options: SessionStreamOptions) {
     this.#options = options;
-    this.#servedReads = new ServedReads(options.limits);
+    this.#readConcurrency = new ReadConcurrency(options.limits);
     const { helloMs } = options.limits;
     this.#helloTimer = options.scheduler.schedule(helloMs, () => {
       this.#refused('helloTimeout');
@@ -182,11 +182,11 @@ export class SessionStream {
       // One batch must always fit into the window.
       this.#bytesMax = Math.max(limits.bytesMax, hello.limits.batchBytesMax);
       if (this.#options.isOldClient) calls.oldClientConnected(this.#options.origin);
-      this.#greet(hello);
+      this.#sendHello(hello);
     }
   }
 
-  #greet(hello: HelloView): void {
+  #sendHello(hello: HelloView): void {
     const { calls, limits } = this.#options;
     this.#emit({
       kind: 'hello',
@@ -236,18 +236,18 @@ export class SessionStream {
     const { calls, origin, observer } = this.#options;
     const observed = observer?.begin(received);
     const batch = observed?.batch ?? received;
-    const answer = (response: SessionResponse): void => {
+    const respond = (response: SessionResponse): void => {
       observed?.ended(response);
-      this.#answered(response, bytes);
+      this.#completed(response, bytes);
     };
     if (batch.kind === 'write') {
-      calls.write(this.#withinDeadline(batch), origin, answer);
+      calls.write(this.#withinDeadline(batch), origin, respond);
     } else if (batch.kind === 'open') {
-      calls.open(this.#withinDeadline(batch), origin, answer);
+      calls.open(this.#withinDeadline(batch), origin, respond);
     } else if (batch.kind === 'close') {
-      calls.close(batch, origin, answer);
+      calls.close(batch, origin, respond);
     } else {
-      this.#waitingReads.push({ batch: this.#withinDeadline(batch), answer });
+      this.#waitingReads.push({ batch: this.#withinDeadline(batch), respond });
       this.#startReads();
     }
   }
@@ -263,24 +263,24 @@ export class SessionStream {
     const { calls, origin, limits, sink } = this.#options;
     while (sink.bufferedBytes <= limits.outputPauseBytes) {
       const read = this.#waitingReads[0];
-      if (read === undefined || !this.#servedReads.hasRoom(bytesOf(read.batch))) break;
+      if (read === undefined || !this.#readConcurrency.hasRoom(bytesOf(read.batch))) break;
       this.#waitingReads.shift();
-      this.#servedReads.begun(bytesOf(read.batch));
-      calls.read(read.batch, origin, (answer) => {
-        this.#serveRead(read, answer);
+      this.#readConcurrency.begun(bytesOf(read.batch));
+      calls.read(read.batch, origin, (response) => {
+        this.#serveRead(read, response);
         this.#startReads();
       });
     }
     this.#isStartingReads = false;
   }
 
-  #serveRead({ batch, answer }: WaitingRead, response: SessionResponse): void {
+  #serveRead({ batch, respond }: WaitingRead, response: SessionResponse): void {
     const { limits, sink } = this.#options;
     const before = sink.bufferedBytes;
     // Responses were larger than estimated: return RETRY instead of overflowing and resetting.
     const isFull = before > limits.readAnswersBytesMax;
-    answer(isFull ? refusal(batch, Code.RETRY, fullOutput) : response);
-    this.#servedReads.ended(bytesOf(batch), sink.bufferedBytes - before);
+    respond(isFull ? refusal(batch, Code.RETRY, fullOutput) : response);
+    this.#readConcurrency.ended(bytesOf(batch), sink.bufferedBytes - before);
   }
 
   #withinDeadline<T extends { readonly remainingMs: number }>(batch: T): T {
@@ -289,7 +289,7 @@ export class SessionStream {
     return { ...batch, remainingMs: batchDeadlineMsMax };
   }
 
-  #answered(response: SessionResponse, bytes: number): void {
+  #completed(response: SessionResponse, bytes: number): void {
     // Release the node-wide quota even if the stream has ended in the meantime.
     this.#release(bytes);
     if (this.#state === 'closed') return;

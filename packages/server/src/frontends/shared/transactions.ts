@@ -13,11 +13,11 @@ import { invalidArgument } from './failure.js';
 import { type SettledOp, writtenOf } from './ops.js';
 
 /** Throws INVALID_ARGUMENT if the transaction is invalid. */
-export function transactionOp(stated: Transaction): Op {
-  const problem = transactionError(stated);
+export function transactionOp(input: Transaction): Op {
+  const problem = transactionError(input);
   if (problem !== undefined) throw invalidArgument(problem);
-  const [first] = [...stated.conditions, ...stated.ops, ...stated.elseOps];
-  return opFor.transaction(first?.key ?? '', encodeTransaction(stated));
+  const [first] = [...input.conditions, ...input.ops, ...input.elseOps];
+  return opFor.transaction(first?.key ?? '', encodeTransaction(input));
 }
 
 /** Returns a transaction's result, or throws its error. */

@@ -7,7 +7,7 @@ import {
 } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { capTimeout } from '../grpc-timeout.js';
-import { ownPieces } from './own-pieces.js';
+import { copySmallChunks } from './own-pieces.js';
 
 /** Returns false to leave the stream to grpc-js. */
 export type ServeStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;
@@ -48,9 +48,9 @@ export function serveLiveStreams(
       return;
     }
     if (untimedPaths.has(headers[':path'] ?? '')) delete headers['grpc-timeout'];
-    ownPieces(stream);
+    copySmallChunks(stream);
     if (!serve(stream, headers)) {
-      tellEncodings(stream);
+      advertiseEncodings(stream);
       capTimeout(headers);
       for (const listener of listeners) Reflect.apply(listener, server, [stream, headers, ...rest]);
     }
@@ -62,7 +62,7 @@ const IDENTITY = 'identity';
 const SHOWN_MAX = 32;
 
 /** Advertises `identity` only. grpc-js advertises gzip, inviting clients to compress requests. */
-function tellEncodings(stream: ServerHttp2Stream): void {
+function advertiseEncodings(stream: ServerHttp2Stream): void {
   const { respond } = stream;
   stream.respond = (head, options) =>
     respond.call(stream, { ...head, 'grpc-accept-encoding': IDENTITY }, options);

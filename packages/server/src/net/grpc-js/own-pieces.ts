@@ -7,23 +7,24 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { Readable } from 'node:stream';
 
 /** A chunk is not copied if its packet is at most this many bytes, or this multiple of its size. */
-const BESIDE_BYTES = 512;
-const BESIDE_TIMES = 4;
+const SMALL_PACKET_BYTES = 512;
+const PACKET_RATIO_MAX = 4;
 
 /** Makes the stream copy every chunk that is only a small part of its packet. */
-export function ownPieces(stream: ServerHttp2Stream): void {
-  stream.push = pushOwn;
+export function copySmallChunks(stream: ServerHttp2Stream): void {
+  stream.push = pushDetached;
 }
 
 /** Shared by all streams, to avoid a closure per stream. */
-function pushOwn(this: Readable, piece: Buffer | null, encoding?: BufferEncoding): boolean {
-  return Readable.prototype.push.call(this, piece && owned(piece), encoding);
+function pushDetached(this: Readable, chunk: Buffer | null, encoding?: BufferEncoding): boolean {
+  return Readable.prototype.push.call(this, chunk && detached(chunk), encoding);
 }
 
-function owned(piece: Buffer): Buffer {
-  const packetBytes = piece.buffer.byteLength;
-  if (packetBytes <= BESIDE_BYTES || packetBytes <= BESIDE_TIMES * piece.length) return piece;
-  const own = Buffer.allocUnsafeSlow(piece.length);
-  piece.copy(own);
-  return own;
+function detached(chunk: Buffer): Buffer {
+  const packetBytes = chunk.buffer.byteLength;
+  if (packetBytes <= SMALL_PACKET_BYTES || packetBytes <= PACKET_RATIO_MAX * chunk.length)
+    return chunk;
+  const copy = Buffer.allocUnsafeSlow(chunk.length);
+  chunk.copy(copy);
+  return copy;
 }

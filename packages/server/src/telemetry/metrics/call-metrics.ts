@@ -14,7 +14,7 @@ export class CallMetrics implements Reporters {
   readonly #refused: Counter;
   readonly #batchOps: Histogram;
   readonly #gaps: Counter;
-  readonly #bySurface: ReadonlyMap<Frontend, FrontendCalls>;
+  readonly #byFrontend: ReadonlyMap<Frontend, FrontendCalls>;
 
   constructor(instruments: Instruments) {
     this.#durations = instruments.histogram(
@@ -42,9 +42,9 @@ export class CallMetrics implements Reporters {
       'Gap events sent to watchers that missed changes',
       ['reason'],
     );
-    const surfaces: readonly Frontend[] = ['session', 'unary', 'rest'];
-    this.#bySurface = new Map(
-      surfaces.map((surface) => [
+    const frontends: readonly Frontend[] = ['session', 'unary', 'rest'];
+    this.#byFrontend = new Map(
+      frontends.map((surface) => [
         surface,
         new FrontendCalls(surface, this.#durations, this.#failures),
       ]),
@@ -52,7 +52,7 @@ export class CallMetrics implements Reporters {
   }
 
   calls(surface: Frontend): CallReporter {
-    return this.#bySurface.get(surface) as FrontendCalls;
+    return this.#byFrontend.get(surface) as FrontendCalls;
   }
 
   refused(reason: RefusalReason): void {
@@ -70,14 +70,14 @@ export class CallMetrics implements Reporters {
 
 /** Caches each command's labelled series, so that a call costs one lookup and one observation. */
 class FrontendCalls implements CallReporter {
-  readonly #surface: Frontend;
+  readonly #frontend: Frontend;
   readonly #durations: Histogram;
   readonly #failures: Counter;
   readonly #verbs = new Map<string, Verb>();
   readonly #codes = new Set<string>();
 
   constructor(surface: Frontend, durations: Histogram, failures: Counter) {
-    this.#surface = surface;
+    this.#frontend = surface;
     this.#durations = durations;
     this.#failures = failures;
   }
@@ -89,14 +89,18 @@ class FrontendCalls implements CallReporter {
       return;
     }
     calls.error.observe(ms / 1000);
-    this.#failures.inc({ surface: this.#surface, verb: calls.name, code: this.#boundedCode(code) });
+    this.#failures.inc({
+      surface: this.#frontend,
+      verb: calls.name,
+      code: this.#boundedCode(code),
+    });
   }
 
   #addVerb(verb: string): Verb {
     if (this.#verbs.size > labelValuesMax && verb !== other) {
       return this.#verbs.get(other) ?? this.#addVerb(other);
     }
-    const labels = { surface: this.#surface, verb };
+    const labels = { surface: this.#frontend, verb };
     const calls: Verb = {
       name: verb,
       ok: this.#durations.labels({ ...labels, outcome: 'ok' }),

@@ -9,7 +9,7 @@ import type { Metrics } from './metrics.js';
 
 export function addHealthRoutes(app: FastifyInstance, metrics: Metrics): void {
   const health = (name: string, checks: () => readonly Check[]): void => {
-    app.get(`/${name}`, (request, reply) => answerChecks(name, checks(), request, reply));
+    app.get(`/${name}`, (request, reply) => sendChecks(name, checks(), request, reply));
   };
   health('livez', () => metrics.liveness());
   health('readyz', () => metrics.readiness());
@@ -23,7 +23,7 @@ export function addHealthRoutes(app: FastifyInstance, metrics: Metrics): void {
 }
 
 /** With `?verbose` (any value), lists the checks even if all of them pass. */
-function answerChecks(
+function sendChecks(
   name: string,
   checks: readonly Check[],
   request: FastifyRequest,

@@ -8,7 +8,7 @@ import type { AppendSpans, ReplicatedTraces } from './replication-spans.js';
 import type { Tracing } from './tracing.js';
 
 type BatchCall = Extract<ForwardedCall, { readonly kind: 'write' | 'read' }>;
-type Done = (answer: ForwardedResponse | undefined) => void;
+type Done = (response: ForwardedResponse | undefined) => void;
 
 interface Spans {
   readonly tracing: Tracing;
@@ -24,7 +24,7 @@ export function tracedTransport(transport: Transport, spans: Spans): Transport {
     isConnected: (replica) => transport.isConnected(replica),
     send: (group, message) => {
       appends.answered(group, message);
-      transport.send(group, replicated.beside(group, message));
+      transport.send(group, replicated.withTraces(group, message));
     },
     flush: () => transport.flush(),
     sendSnapshot: (group, message, source, done) =>
@@ -43,30 +43,30 @@ export function tracedTransport(transport: Transport, spans: Spans): Transport {
 export function tracedForwarded(
   tracing: Tracing,
   call: ForwardedCall,
-  answer: (answer: ForwardedResponse) => void,
-  serve: (call: ForwardedCall, answer: (answer: ForwardedResponse) => void) => void,
+  respond: (response: ForwardedResponse) => void,
+  serve: (call: ForwardedCall, respond: (response: ForwardedResponse) => void) => void,
 ): void {
   const span = tracing.received(`forwarded.${call.kind}`, traceparentOf(call), {});
   if (span === undefined) {
-    serve(call, answer);
+    serve(call, respond);
     return;
   }
   serve(within(call, span.traceparent), (served) => {
     span.end(codeOf(served));
-    answer(served);
+    respond(served);
   });
 }
 
 function ending(span: { end(code: string): void }, done: Done): Done {
-  return (answer) => {
-    span.end(answer === undefined ? 'UNKNOWN_OUTCOME' : codeOf(answer));
-    done(answer);
+  return (response) => {
+    span.end(response === undefined ? 'UNKNOWN_OUTCOME' : codeOf(response));
+    done(response);
   };
 }
 
-function codeOf(answer: ForwardedResponse): string {
-  if (!('code' in answer) || answer.code === Code.OK) return 'OK';
-  return codeName(answer.code);
+function codeOf(response: ForwardedResponse): string {
+  if (!('code' in response) || response.code === Code.OK) return 'OK';
+  return codeName(response.code);
 }
 
 function isBatch(call: ForwardedCall): call is BatchCall {

@@ -24,7 +24,7 @@ export class ReplicatedTraces {
   }
 
   /** Attaches the trace contexts of any sampled entries to an outgoing AppendEntries message. */
-  beside(group: number, message: PeerMessage): PeerMessage {
+  withTraces(group: number, message: PeerMessage): PeerMessage {
     if (this.#byGroup.size === 0 || message.kind !== 'appendEntriesRequest') return message;
     const open = this.#byGroup.get(group);
     if (open === undefined) return message;

@@ -134,7 +134,7 @@ export class Attacker {
   }
 
   /** Stops reading until `listen` is called, so that the server's output backs up. */
-  deafen(): void {
+  stopReading(): void {
     this.#socket.pause();
   }
 

@@ -9,7 +9,7 @@ import { HealthClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { expect } from '@jest/globals';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
-import { createOwnSessions } from '../../../src/frontends/shared/proxy-sessions.js';
+import { createProxySessions } from '../../../src/frontends/shared/proxy-sessions.js';
 import { Handshakes } from '../../../src/net/handshakes.js';
 import { RestFixture } from '../../frontends/rest/support/rest-fixture.js';
 import { TestNodes, until as untilTrue } from '../../rpc/support/nodes.js';
@@ -137,7 +137,7 @@ export function callBytes(): Promise<void> {
     const { calls } = port.fixture;
     const limits = defaultGrpcLimits;
     const load = new Quotas('opBytes', () => limits.totalBytesMax);
-    const sessions = createOwnSessions({ calls, limits, load });
+    const sessions = createProxySessions({ calls, limits, load });
     const options = {
       deadlineMs: performance.now() + 30_000,
       isStale: false,

@@ -18,7 +18,7 @@ const resultsOf = (json: unknown) => (json as { results: Record<string, unknown>
 
 describe('a batch', () => {
   it('returns a result per op and keeps the order of ops on a key', async () => {
-    const answer = await batch([
+    const response = await batch([
       { op: 'set', key: 'a', value: base64('1') },
       { op: 'get', key: 'a' },
       { op: 'set', key: 'a', value: base64('2'), ttl_ms: 60_000 },
@@ -31,11 +31,11 @@ describe('a batch', () => {
       { op: 'get', key: 'a' },
       { op: 'delete', key: 'a' },
     ]);
-    expect(answer.status).toBe(200);
-    expect(answer.headers.get('cashe-outcome')).toBe('committed');
+    expect(response.status).toBe(200);
+    expect(response.headers.get('cashe-outcome')).toBe('committed');
     const revision = expect.any(Number);
     const hit = { code: 'OK', found: true, revision };
-    expect(resultsOf(answer.json)).toEqual([
+    expect(resultsOf(response.json)).toEqual([
       { code: 'OK', revision },
       { ...hit, value: base64('1'), version: 1 },
       { code: 'OK', revision },
@@ -55,10 +55,10 @@ describe('a batch', () => {
       { op: 'set', key: 'fine', value: '' },
       { op: 'set', key: '', value: '' },
     ];
-    const answer = await batch(ops);
-    expect(answer.status).toBe(200);
-    expect(answer.headers.get('cashe-outcome')).toBe('unknown');
-    expect(resultsOf(answer.json)).toMatchObject([
+    const response = await batch(ops);
+    expect(response.status).toBe(200);
+    expect(response.headers.get('cashe-outcome')).toBe('unknown');
+    expect(resultsOf(response.json)).toMatchObject([
       { code: 'OK' },
       { code: 'INVALID_ARGUMENT', outcome: 'not_committed', message: 'the key is empty' },
     ]);
@@ -80,8 +80,8 @@ describe('a batch', () => {
       await ask(node, 'PUT', `/v1/keys/${key}`, { body: value });
     }
     const keys = ['x', 'y', 'z', 'missing'];
-    const answer = await batch(keys.map((key) => ({ op: 'get', key })));
-    const [x, y, z, missing] = resultsOf(answer.json);
+    const response = await batch(keys.map((key) => ({ op: 'get', key })));
+    const [x, y, z, missing] = resultsOf(response.json);
     expect([x?.['value'] === base64(value), y?.['code'], z?.['code']]).toEqual([
       true,
       'RESOURCE_EXHAUSTED',
@@ -91,8 +91,8 @@ describe('a batch', () => {
   });
 
   it('supports stale reads', async () => {
-    const answer = await batch([{ op: 'get', key: 'a' }], { consistency: 'stale' });
-    expect(answer.status).toBe(200);
+    const response = await batch([{ op: 'get', key: 'a' }], { consistency: 'stale' });
+    expect(response.status).toBe(200);
   });
 });
 
@@ -114,8 +114,8 @@ describe('an invalid batch', () => {
     [{ ops: [{ op: 'set', key: 'k', value: '_-8=' }] }, 'op 0: value is not base64'],
     [{ ops: [{ op: 'set', key: 'k', value: '', ttl_ms: 5, keep_ttl: true }] }, 'op 0: ttl_ms and'],
   ])('%j', async (body, message) => {
-    const answer = await post(node, '/v1/batch', body);
-    expect([answer.status, answer.json]).toEqual([
+    const response = await post(node, '/v1/batch', body);
+    expect([response.status, response.json]).toEqual([
       400,
       {
         code: 'INVALID_ARGUMENT',
@@ -123,7 +123,7 @@ describe('an invalid batch', () => {
         details: expect.any(Object),
       },
     ]);
-    expect(answer.headers.get('cashe-outcome')).toBe('not_committed');
+    expect(response.headers.get('cashe-outcome')).toBe('not_committed');
   });
 
   it.each([
@@ -142,15 +142,15 @@ describe('an invalid batch', () => {
     [`{"ops":[],"x":"${'x'.repeat(2 * 1024 * 1024)}"}`, 'application/json', 413, 'more than'],
   ])('%.30p as %s: %d', async (body, type, status, message) => {
     const init = { body, headers: { 'content-type': type } };
-    const answer = await ask(node, 'POST', '/v1/batch', init);
-    expect(answer.status).toBe(status);
-    expect(answer.json).toMatchObject({ message: expect.stringContaining(message) });
+    const response = await ask(node, 'POST', '/v1/batch', init);
+    expect(response.status).toBe(status);
+    expect(response.json).toMatchObject({ message: expect.stringContaining(message) });
   });
 
   it('a lone surrogate in a key fails only that op', async () => {
     const body = '{"ops":[{"op":"get","key":"\\ud800"}]}';
     const init = { body, headers: { 'content-type': 'application/json' } };
-    const answer = await ask(node, 'POST', '/v1/batch', init);
-    expect(resultsOf(answer.json)).toMatchObject([{ code: 'INVALID_ARGUMENT' }]);
+    const response = await ask(node, 'POST', '/v1/batch', init);
+    expect(resultsOf(response.json)).toMatchObject([{ code: 'INVALID_ARGUMENT' }]);
   });
 });

@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { BrowserGuard } from '../../../src/frontends/rest/browser-guard.js';
 import type { RunningNode } from '../../../src/index.js';
 import { RestFixture } from './support/rest-fixture.js';
-import { ask, askUrl, RestNodes } from './support/rest-nodes.js';
+import { ask, RestNodes, requestUrl } from './support/rest-nodes.js';
 
 /** fetch does not let a caller set Host. */
 function statusOf(address, method, path, headers) {
@@ -140,18 +140,18 @@ describe('an EventSource', () => {
     rest = new RestFixture();
     await rest.start();
     rest.principal = { code, outcome: 'notCommitted', message: 'no leader\ndata: forged' };
-    const reply = await askUrl(rest.url('/v1/watch'), 'GET', { headers });
+    const reply = await requestUrl(rest.url('/v1/watch'), 'GET', { headers });
     expect([reply.status, reply.headers.get('content-type')]).toEqual([200, 'text/event-stream']);
     expect(reply.text).toMatch(new RegExp(`^: .*${code}.*\nretry: 1000\nid: 0.42.1\n\n$`));
     // Other clients get the status.
-    expect([429, 503]).toContain((await askUrl(rest.url('/v1/watch'), 'GET')).status);
+    expect([429, 503]).toContain((await requestUrl(rest.url('/v1/watch'), 'GET')).status);
   });
 
   it('is told to reconnect when the watch itself cannot start', async () => {
     rest = new RestFixture();
     await rest.start();
     rest.calls.hello = () => undefined;
-    const reply = await askUrl(rest.url('/v1/watch'), 'GET', {
+    const reply = await requestUrl(rest.url('/v1/watch'), 'GET', {
       headers: { accept: headers.accept },
     });
     expect([reply.status, reply.text]).toEqual([200, expect.stringMatching(/\nretry: 1000\n\n$/)]);
@@ -160,7 +160,7 @@ describe('an EventSource', () => {
   it('gets the status of a permanent error', async () => {
     rest = new RestFixture();
     await rest.start();
-    const reply = await askUrl(rest.url('/v1/watch?key=a&prefix=b'), 'GET', { headers });
+    const reply = await requestUrl(rest.url('/v1/watch?key=a&prefix=b'), 'GET', { headers });
     expect([reply.status, reply.json]).toMatchObject([400, { code: 'INVALID_ARGUMENT' }]);
   });
 });
@@ -171,7 +171,7 @@ describe('a node without --compat', () => {
     await rest.start();
     try {
       for (const path of ['/api/v1/key/k', '/store/k', '/health', '/get/k', '/put', '/getter']) {
-        const { status, text } = await askUrl(rest.url(path), 'GET');
+        const { status, text } = await requestUrl(rest.url(path), 'GET');
         expect([path, status, text.includes('--compat')]).toEqual([path, 404, path !== '/getter']);
       }
     } finally {

@@ -33,8 +33,8 @@ async function leaderAndFollower(): Promise<readonly [RunningNode, RunningNode]>
 /** Retries a leader transfer, because a single attempt can time out when a disk is slow. */
 function untilMoved(attempt: () => ReturnType<typeof ask>): ReturnType<typeof ask> {
   return waitUntil('leadership to move', 100_000, async () => {
-    const answer = await attempt();
-    return answer.status === 409 ? undefined : answer;
+    const response = await attempt();
+    return response.status === 409 ? undefined : response;
   });
 }
 
@@ -53,8 +53,8 @@ describe('any node', () => {
     const status = await statusOf(all[1] as RunningNode);
     expect(status.node_id).toBe('r1');
     expect(status.members.map((member) => member.node_id).sort()).toEqual(['r0', 'r1', 'r2']);
-    const answer = await ask(all[2] as RunningNode, 'GET', '/v1/cluster/members');
-    const { members } = answer.json as { members: readonly { leader: boolean }[] };
+    const response = await ask(all[2] as RunningNode, 'GET', '/v1/cluster/members');
+    const { members } = response.json as { members: readonly { leader: boolean }[] };
     expect(members.filter((member) => member.leader)).toHaveLength(1);
   });
 
@@ -93,9 +93,9 @@ describe('any node', () => {
     [{ node_id: 'no/id' }, 'body/node_id'],
     [{ node: 'r0' }, 'unknown field "node"'],
   ])('rejects a leader transfer to %j', async (body, message) => {
-    const answer = await post(all[0] as RunningNode, '/v1/cluster/transfer', body);
-    expect(answer.status).toBe(400);
-    expect(answer.json).toMatchObject({ message: expect.stringContaining(message) });
+    const response = await post(all[0] as RunningNode, '/v1/cluster/transfer', body);
+    expect(response.status).toBe(400);
+    expect(response.json).toMatchObject({ message: expect.stringContaining(message) });
   });
 });
 
@@ -133,14 +133,17 @@ describe('members', () => {
     expect([early.status, early.json]).toMatchObject([503, { code: 'UNAVAILABLE' }]);
     expect(early.headers.get('retry-after')).toBe('1');
     const [, follower] = await leaderAndFollower();
-    const answer = await add(follower, 'r3', joiner.raftAddress);
-    expect([answer.status, answer.json]).toMatchObject([200, { replica_id: expect.any(Number) }]);
+    const response = await add(follower, 'r3', joiner.raftAddress);
+    expect([response.status, response.json]).toMatchObject([
+      200,
+      { replica_id: expect.any(Number) },
+    ]);
     await joiner.ready;
     expect((await ask(joiner, 'GET', '/v1/keys/from-0')).text).toBe('value 0');
     const again = await add(follower, 'r3', joiner.raftAddress);
     expect([again.status, again.json]).toMatchObject([
       200,
-      { replica_id: (answer.json as { replica_id: number }).replica_id },
+      { replica_id: (response.json as { replica_id: number }).replica_id },
     ]);
     const removed = await ask(follower, 'DELETE', '/v1/cluster/members/r3');
     expect([removed.status, removed.json]).toEqual([200, { node_id: 'r3' }]);
@@ -148,8 +151,8 @@ describe('members', () => {
   });
 
   it('that do not exist cannot be removed', async () => {
-    const answer = await ask(all[0] as RunningNode, 'DELETE', '/v1/cluster/members/nobody');
-    expect([answer.status, answer.json]).toMatchObject([404, { code: 'NOT_FOUND' }]);
+    const response = await ask(all[0] as RunningNode, 'DELETE', '/v1/cluster/members/nobody');
+    expect([response.status, response.json]).toMatchObject([404, { code: 'NOT_FOUND' }]);
   });
 
   it.each([
@@ -157,9 +160,9 @@ describe('members', () => {
     ['r9', 'nowhere', 400, 'raft_address'],
     ['no/id', '127.0.0.1:1', 400, 'body/node_id'],
   ])('%s at %s cannot be added: %d', async (nodeId, address, status, message) => {
-    const answer = await add(all[0] as RunningNode, nodeId, address);
-    expect(answer.status).toBe(status);
-    expect(answer.json).toMatchObject({ message: expect.stringContaining(message) });
-    expect(answer.headers.get('cashe-outcome')).toBe('not_committed');
+    const response = await add(all[0] as RunningNode, nodeId, address);
+    expect(response.status).toBe(status);
+    expect(response.json).toMatchObject({ message: expect.stringContaining(message) });
+    expect(response.headers.get('cashe-outcome')).toBe('not_committed');
   });
 });

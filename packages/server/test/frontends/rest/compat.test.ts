@@ -45,8 +45,8 @@ describe('raft-cache', () => {
     ['DELETE', '/api/v1/node/', 400, 'id is required'],
     ['DELETE', '/api/v1/node/no-such-node', 404, 'no member has the id no-such-node'],
   ])('%s %s: %d', async (method, path, status, error) => {
-    const answer = await ask(node, method, path);
-    expect([answer.status, answer.json]).toEqual([status, { error }]);
+    const response = await ask(node, method, path);
+    expect([response.status, response.json]).toEqual([status, { error }]);
   });
 
   it.each([
@@ -57,15 +57,15 @@ describe('raft-cache', () => {
     [{ node_id: 'n', addr: 'nowhere' }, 'addr: '],
     [[], 'the body has to be a JSON object'],
   ])('POST /api/v1/node with %j is 400', async (body, error) => {
-    const answer = await send('/api/v1/node', body);
-    expect(answer.status).toBe(400);
-    expect(answer.json).toEqual({ error: expect.stringContaining(error) });
+    const response = await send('/api/v1/node', body);
+    expect(response.status).toBe(400);
+    expect(response.json).toEqual({ error: expect.stringContaining(error) });
   });
 
   it('adding an unreachable node is 503', async () => {
-    const answer = await send('/api/v1/node', { node_id: 'n', addr: '127.0.0.1:1' });
-    expect(answer.status).toBe(503);
-    expect(answer.json).toEqual({ error: expect.stringContaining('no node answers') });
+    const response = await send('/api/v1/node', { node_id: 'n', addr: '127.0.0.1:1' });
+    expect(response.status).toBe(503);
+    expect(response.json).toEqual({ error: expect.stringContaining('no node answers') });
   });
 });
 
@@ -99,16 +99,16 @@ describe('minicacher', () => {
     [{ key: 'k', value: '\ud800' }, 'value has a lone surrogate, which is not text'],
     [{ key: '\ud800', value: 'v' }, 'the key has a lone surrogate'],
   ])('POST /store with %j is 400', async (body, error) => {
-    const answer = await send('/store', body);
-    expect([answer.status, answer.json]).toEqual([400, { error }]);
+    const response = await send('/store', body);
+    expect([response.status, response.json]).toEqual([400, { error }]);
   });
 
   it.each(['/store', '/join', '/leave', '/put', '/api/v1/node'])(
     'broken JSON at %s is 400',
     async (path) => {
-      const answer = await ask(node, 'POST', path, { headers: form, body: '{"key":' });
-      expect(answer.status).toBe(400);
-      expect(answer.json).toEqual({ error: expect.stringContaining('the body is not JSON') });
+      const response = await ask(node, 'POST', path, { headers: form, body: '{"key":' });
+      expect(response.status).toBe(400);
+      expect(response.json).toEqual({ error: expect.stringContaining('the body is not JSON') });
     },
   );
 
@@ -134,9 +134,9 @@ describe('minicacher', () => {
     ['/leave', { id: 'raft0' }, 400, 'last member'],
     ['/stepdown', {}, 400, 'no other voter'],
   ])('POST %s with %j is %d', async (path, body, status, error) => {
-    const answer = await send(path, body);
-    expect(answer.status).toBe(status);
-    expect(answer.json).toEqual({ error: expect.stringContaining(error) });
+    const response = await send(path, body);
+    expect(response.status).toBe(status);
+    expect(response.json).toEqual({ error: expect.stringContaining(error) });
   });
 });
 
@@ -154,16 +154,16 @@ describe('minicache', () => {
   });
 
   it.each(['0', 'soon', '5&timeout=6'])('the deadline %s is 400', async (timeout) => {
-    const answer = await ask(node, 'GET', `/get/k?timeout=${timeout}`);
-    expect([answer.status, answer.json]).toEqual([
+    const response = await ask(node, 'GET', `/get/k?timeout=${timeout}`);
+    expect([response.status, response.json]).toEqual([
       400,
       { error: 'timeout is not a positive integer' },
     ]);
   });
 
   it('an empty key is 400', async () => {
-    const answer = await send('/put', { key: '', value: 'v' });
-    expect([answer.status, answer.json]).toEqual([400, { error: 'key is required' }]);
+    const response = await send('/put', { key: '', value: 'v' });
+    expect([response.status, response.json]).toEqual([400, { error: 'key is required' }]);
   });
 });
 
@@ -172,9 +172,9 @@ describe('values that are not text', () => {
     await ask(node, 'PUT', '/v1/keys/raw', {
       body: Uint8Array.of(0xff, 0xfe) as NonNullable<RequestInit['body']>,
     });
-    const answer = await ask(node, 'GET', path);
+    const response = await ask(node, 'GET', path);
     const error = 'the value is not text: read it at /v1/keys/{key}';
-    expect([answer.status, answer.json]).toEqual([406, { error }]);
+    expect([response.status, response.json]).toEqual([406, { error }]);
     expect((await ask(node, 'HEAD', '/store/raw')).status).toBe(200);
   });
 
@@ -188,8 +188,8 @@ describe('without --compat', () => {
   it('none of the routes exists', async () => {
     const plain = await nodes.one({ id: 'plain' });
     for (const path of ['/store/k', '/get/k', '/api/v1/key/k', '/health']) {
-      const answer = await ask(plain, 'GET', path);
-      expect([answer.status, answer.json]).toMatchObject([404, { code: 'UNKNOWN_ROUTE' }]);
+      const response = await ask(plain, 'GET', path);
+      expect([response.status, response.json]).toMatchObject([404, { code: 'UNKNOWN_ROUTE' }]);
     }
   });
 });

@@ -4,7 +4,7 @@
 import type { Op } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { failed, outcomeOf, RestFixture } from './support/rest-fixture.js';
-import { askUrl } from './support/rest-nodes.js';
+import { requestUrl } from './support/rest-nodes.js';
 
 let rest: RestFixture;
 
@@ -17,8 +17,8 @@ const get = (path: string, headers = '') => `GET ${path} HTTP/1.1\r\nHost: x\r\n
 const put = (path: string, body: string) =>
   `PUT ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
 /** The parts of an error response that clients rely on. */
-const errorOf = (answer: string | undefined) => {
-  const [head = '', body = ''] = (answer ?? '').split('\r\n\r\n');
+const errorOf = (response: string | undefined) => {
+  const [head = '', body = ''] = (response ?? '').split('\r\n\r\n');
   const { code, details, message } = JSON.parse(body) as Record<string, unknown>;
   expect(typeof message === 'string' && typeof details === 'object').toBe(true);
   const outcome = /^cashe-outcome: (.*)$/im.exec(head)?.[1];
@@ -47,7 +47,7 @@ describe('a connection', () => {
     };
     raw.send(get('/v1/keys/slow') + put('/v1/keys/b', 'x') + get('/v1/keys/%FF'));
     const answers = (await raw.answers(4)).slice(1);
-    expect(answers.map((answer) => answer.slice(9, 12))).toEqual(['200', '200', '400']);
+    expect(answers.map((response) => response.slice(9, 12))).toEqual(['200', '200', '400']);
     expect(answers[1]).toContain('{"revision":8}');
   });
 
@@ -66,7 +66,7 @@ describe('a connection', () => {
     const raw = await rest.connect();
     raw.send(get('/v1/keys/a') + get('/v1/keys/b') + get('/v1/keys/c'));
     const answers = await raw.answers(3);
-    expect(answers.map((answer) => /connection: close/i.test(answer))).toEqual([
+    expect(answers.map((response) => /connection: close/i.test(response))).toEqual([
       false,
       false,
       true,
@@ -87,7 +87,7 @@ describe('a connection', () => {
     await until(() => rest.ran.length === 2);
     held.open();
     const answers = await raw.answers(3);
-    expect(answers.map((answer) => answer.slice(9, 12))).toEqual(['200', '200', '429']);
+    expect(answers.map((response) => response.slice(9, 12))).toEqual(['200', '200', '429']);
   });
 
   it('is limited in unsent output, without delaying other clients', async () => {
@@ -103,9 +103,9 @@ describe('a connection', () => {
       raw.send(get('/v1/keys/a'));
     }
     await until(() => rest.ran.length === 10 && rest.dispatcher.openCount === 0);
-    expect((await askUrl(rest.url('/v1/keys/a'), 'GET')).status).toBe(429);
+    expect((await requestUrl(rest.url('/v1/keys/a'), 'GET')).status).toBe(429);
     for (const raw of raws) raw.socket.destroy();
-    await until(async () => (await askUrl(rest.url('/v1/keys/a'), 'GET')).status === 200);
+    await until(async () => (await requestUrl(rest.url('/v1/keys/a'), 'GET')).status === 200);
   });
 
   it('closes with the first response after its maximum age', async () => {
@@ -137,8 +137,8 @@ describe('malformed input', () => {
     await rest.start();
     const raw = await rest.connect();
     raw.send(text);
-    const [answer] = await raw.answers(1);
-    expect(errorOf(answer)).toEqual([status, code, 'not_committed']);
+    const [response] = await raw.answers(1);
+    expect(errorOf(response)).toEqual([status, code, 'not_committed']);
   });
 
   it('does not suppress the response to the preceding request', async () => {
@@ -151,8 +151,8 @@ describe('malformed input', () => {
     };
     raw.send(`${put('/v1/keys/a', 'x')}no request\r\n\r\n`);
     answered.open();
-    const [answer] = await raw.answers(1);
-    expect(answer).toContain('{"revision":8}');
+    const [response] = await raw.answers(1);
+    expect(response).toContain('{"revision":8}');
     await raw.closed();
     expect(await raw.answers(1)).toHaveLength(1);
   });
@@ -179,8 +179,8 @@ describe('an upload', () => {
     await rest.start({ headTimeoutMs: 200, requestTimeoutMs: 200 });
     const raw = await rest.connect();
     raw.send(slow);
-    const [answer] = await raw.answers(1);
-    expect(errorOf(answer)).toEqual([408, 'REQUEST_TIMEOUT', 'not_committed']);
+    const [response] = await raw.answers(1);
+    expect(errorOf(response)).toEqual([408, 'REQUEST_TIMEOUT', 'not_committed']);
     await raw.closed();
     expect(rest.ran).toEqual([]);
   });
@@ -192,7 +192,9 @@ describe('an upload', () => {
     await until(() => rest.credentials.length === 1);
     raw.socket.destroy();
     // The quota was released, so 8 bytes fit again.
-    await until(async () => (await askUrl(rest.url('/v1/keys/b'), 'PUT', eight)).status === 200);
+    await until(
+      async () => (await requestUrl(rest.url('/v1/keys/b'), 'PUT', eight)).status === 200,
+    );
     expect(rest.ran).toHaveLength(1);
     expect(rest.logged).toEqual([]);
   });
@@ -217,10 +219,11 @@ describe('an upload', () => {
     const raw = await rest.connect();
     raw.send('PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n12345678');
     // Retry until the first upload's eight bytes have arrived.
-    let answer = await askUrl(rest.url('/v1/keys/b'), 'PUT', eight);
-    while (answer.status === 200) answer = await askUrl(rest.url('/v1/keys/b'), 'PUT', eight);
-    expect([answer.status, answer.json]).toMatchObject([429, { code: 'RESOURCE_EXHAUSTED' }]);
-    expect(answer.headers.get('retry-after')).toBe('1');
+    let response = await requestUrl(rest.url('/v1/keys/b'), 'PUT', eight);
+    while (response.status === 200)
+      response = await requestUrl(rest.url('/v1/keys/b'), 'PUT', eight);
+    expect([response.status, response.json]).toMatchObject([429, { code: 'RESOURCE_EXHAUSTED' }]);
+    expect(response.headers.get('retry-after')).toBe('1');
   });
 
   it('is charged for per-chunk overhead, however small the chunks', async () => {
@@ -228,8 +231,8 @@ describe('an upload', () => {
     const raw = await rest.connect();
     const head = 'PUT /v1/keys/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n';
     raw.send(head + '1\r\nx\r\n'.repeat(1_000));
-    const [answer] = await raw.answers(1);
-    expect(errorOf(answer)).toEqual([429, 'RESOURCE_EXHAUSTED', 'not_committed']);
+    const [response] = await raw.answers(1);
+    expect(errorOf(response)).toEqual([429, 'RESOURCE_EXHAUSTED', 'not_committed']);
   });
 });
 
@@ -245,7 +248,7 @@ describe('a call', () => {
     const [name, value = ''] = header;
     const headers: Record<string, string> = name === undefined ? {} : { [name]: value };
     const path = `/v1/keys/a${typeof query === 'string' ? query : ''}`;
-    expect((await askUrl(rest.url(path), 'GET', { headers })).status).toBe(200);
+    expect((await requestUrl(rest.url(path), 'GET', { headers })).status).toBe(200);
     const { remainingMs = Number.NaN } = rest.ran[0] ?? {};
     expect(remainingMs >= least && remainingMs <= most).toBe(true);
   });
@@ -253,8 +256,8 @@ describe('a call', () => {
   it('with two deadlines is rejected', async () => {
     await rest.start();
     const headers = { 'cashe-timeout-ms': '5' };
-    const answer = await askUrl(rest.url('/v1/keys/a?timeout=5'), 'GET', { headers });
-    expect(answer.json).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    const response = await requestUrl(rest.url('/v1/keys/a?timeout=5'), 'GET', { headers });
+    expect(response.json).toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 
   it('is cancelled when its client disconnects', async () => {
@@ -276,8 +279,8 @@ describe('a call', () => {
   it('over the in-flight call limit is rejected', async () => {
     await rest.start();
     rest.unaryCallsMax = 0;
-    const answer = await askUrl(rest.url('/v1/keys/a'), 'GET');
-    expect([answer.status, answer.json]).toMatchObject([429, { code: 'RESOURCE_EXHAUSTED' }]);
+    const response = await requestUrl(rest.url('/v1/keys/a'), 'GET');
+    expect([response.status, response.json]).toMatchObject([429, { code: 'RESOURCE_EXHAUSTED' }]);
     expect(rest.ran).toEqual([]);
   });
 
@@ -288,9 +291,9 @@ describe('a call', () => {
     const raw = await rest.connect();
     const head = 'Host: x\r\nAuthorization: Bearer t\r\nContent-Length: 100';
     raw.send(`PUT /v1/keys/a HTTP/1.1\r\n${head}\r\n\r\n`);
-    const [answer] = await raw.answers(1);
-    expect(errorOf(answer)).toEqual([401, 'UNAUTHENTICATED', 'not_committed']);
-    expect(answer).toMatch(/www-authenticate: Bearer/i);
+    const [response] = await raw.answers(1);
+    expect(errorOf(response)).toEqual([401, 'UNAUTHENTICATED', 'not_committed']);
+    expect(response).toMatch(/www-authenticate: Bearer/i);
     expect(rest.credentials[0]).toMatchObject({
       authorization: 'Bearer t',
       from: expect.stringMatching(/^127\.0\.0\.1:\d+$/),
@@ -310,21 +313,21 @@ describe('a call', () => {
   ])('that fails with %j', async (outcome, status, code, text) => {
     await rest.start();
     rest.run = async () => [outcome];
-    const answer = await askUrl(rest.url('/v1/keys/a'), 'DELETE');
-    expect([answer.status, answer.json]).toEqual([
+    const response = await requestUrl(rest.url('/v1/keys/a'), 'DELETE');
+    expect([response.status, response.json]).toEqual([
       status,
       { code, message: 'as the test says', details: {} },
     ]);
-    expect(answer.headers.get('cashe-outcome')).toBe(text);
+    expect(response.headers.get('cashe-outcome')).toBe(text);
   });
 
   it('that throws unexpectedly is logged and is INTERNAL, outcome unknown', async () => {
     await rest.start();
     rest.run = () => Promise.reject(new Error('secret'));
-    const answer = await askUrl(rest.url('/v1/keys/a'), 'DELETE');
-    expect([answer.status, answer.json]).toMatchObject([500, { code: 'INTERNAL' }]);
-    expect(answer.headers.get('cashe-outcome')).toBe('unknown');
-    expect(answer.text).not.toContain('secret');
+    const response = await requestUrl(rest.url('/v1/keys/a'), 'DELETE');
+    expect([response.status, response.json]).toMatchObject([500, { code: 'INTERNAL' }]);
+    expect(response.headers.get('cashe-outcome')).toBe('unknown');
+    expect(response.text).not.toContain('secret');
     expect(rest.logged).toEqual(['a request failed unexpectedly']);
   });
 });
@@ -346,8 +349,8 @@ describe('a port that stops', () => {
     rest.server.stopAccepting();
     await idle.closed();
     held.open();
-    const [answer] = await raw.answers(1);
-    expect(answer).toMatch(/^HTTP\/1\.1 200 .*connection: close/is);
+    const [response] = await raw.answers(1);
+    expect(response).toMatch(/^HTTP\/1\.1 200 .*connection: close/is);
     await raw.closed();
     await rest.server.close();
   });

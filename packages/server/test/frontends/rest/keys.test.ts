@@ -280,20 +280,20 @@ describe('an invalid key request', () => {
     ['PUT', long, 413, 'TOO_LARGE', '1025 bytes'],
   ])('%s %p: %d %s', async (method, path, status, code, message) => {
     const body = method === 'PUT' ? { body: 'v' } : {};
-    const answer = await ask(node, method, `/v1/keys/${path}`, body);
-    expect(answer.status).toBe(status);
-    expect(answer.json).toEqual({
+    const response = await ask(node, method, `/v1/keys/${path}`, body);
+    expect(response.status).toBe(status);
+    expect(response.json).toEqual({
       code,
       message: expect.stringContaining(message),
       details: expect.any(Object),
     });
-    expect(answer.headers.get('cashe-outcome')).toBe('not_committed');
+    expect(response.headers.get('cashe-outcome')).toBe('not_committed');
   });
 
   it('an unsupported method gets the list of allowed ones', async () => {
-    const answer = await ask(node, 'POST', '/v1/keys/k', { body: 'v' });
-    expect([answer.status, answer.json]).toMatchObject([405, { code: 'METHOD_NOT_ALLOWED' }]);
-    expect(answer.headers.get('allow')?.split(', ').sort()).toEqual([
+    const response = await ask(node, 'POST', '/v1/keys/k', { body: 'v' });
+    expect([response.status, response.json]).toMatchObject([405, { code: 'METHOD_NOT_ALLOWED' }]);
+    expect(response.headers.get('allow')?.split(', ').sort()).toEqual([
       'DELETE',
       'GET',
       'HEAD',
@@ -302,13 +302,16 @@ describe('an invalid key request', () => {
   });
 
   it('a Content-Encoding is rejected because it cannot be stored', async () => {
-    const answer = await put('zip', 'x', { 'content-encoding': 'gzip' });
-    expect([answer.status, answer.json]).toMatchObject([415, { code: 'UNSUPPORTED_MEDIA_TYPE' }]);
+    const response = await put('zip', 'x', { 'content-encoding': 'gzip' });
+    expect([response.status, response.json]).toMatchObject([
+      415,
+      { code: 'UNSUPPORTED_MEDIA_TYPE' },
+    ]);
   });
 
   it.each(['0', 'soon', '1.5'])('the deadline %s is invalid', async (text) => {
-    const answer = await get('k', { 'cashe-timeout-ms': text });
-    expect(answer.json).toMatchObject({ code: 'INVALID_ARGUMENT' });
+    const response = await get('k', { 'cashe-timeout-ms': text });
+    expect(response.json).toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 });
 

@@ -10,7 +10,7 @@ import { encodeTransactionResult } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type PublicCode, publicCodes } from '../../../src/frontends/rest/status.js';
 import { failed, RestFixture } from './support/rest-fixture.js';
-import { askUrl, type Reply } from './support/rest-nodes.js';
+import { type Reply, requestUrl } from './support/rest-nodes.js';
 
 const root = join(__dirname, '../../../../..');
 const committed = join(root, 'docs/openapi.json');
@@ -39,7 +39,7 @@ beforeEach(async () => {
 afterEach(() => rest.stop());
 
 async function served(): Promise<Document> {
-  return (await askUrl(rest.url('/v1/openapi.json'), 'GET')).json as Document;
+  return (await requestUrl(rest.url('/v1/openapi.json'), 'GET')).json as Document;
 }
 
 describe('the OpenAPI document', () => {
@@ -116,7 +116,7 @@ describe('the OpenAPI document', () => {
     for (const [route, path, init, prepare] of requests) {
       prepare?.(rest);
       const [method = ''] = route.split(' ');
-      const { status } = await askUrl(rest.url(path), method.toUpperCase(), init);
+      const { status } = await requestUrl(rest.url(path), method.toUpperCase(), init);
       met.add(`${route} ${status}`);
     }
     expect([...met].sort()).toEqual(stated.sort());
@@ -306,14 +306,14 @@ describe('every error code', () => {
   const codes = Object.keys(publicCodes) as PublicCode[];
 
   it.each(codes)('%s occurs, with its status', async (code) => {
-    const answer = await provoke[code]();
-    expect(answer.status).toBe(publicCodes[code]);
-    expect(answer.text).toContain(code === 'NOT_ACCEPTABLE' ? '"error"' : `"code":"${code}"`);
-    expect(answer.headers.has('cashe-outcome')).toBe(true);
+    const response = await provoke[code]();
+    expect(response.status).toBe(publicCodes[code]);
+    expect(response.text).toContain(code === 'NOT_ACCEPTABLE' ? '"error"' : `"code":"${code}"`);
+    expect(response.headers.has('cashe-outcome')).toBe(true);
   });
 
   const ask = (method: string, path: string, init: RequestInit = {}): Promise<Reply> =>
-    askUrl(rest.url(path), method, init);
+    requestUrl(rest.url(path), method, init);
   const failing = (code: Parameters<typeof failed>[0]) => (): Promise<Reply> => {
     rest.run = async () => [failed(code, code === 'UNKNOWN_OUTCOME' ? 'unknown' : undefined)];
     return ask('DELETE', '/v1/keys/k');

@@ -43,10 +43,10 @@ describe('without a majority', () => {
     const waiting = ask(last, 'PUT', '/v1/keys/k?timeout=60000', { body: 'v' });
     while (!(await isInFlight()));
     await last.stop();
-    const answer = await waiting;
-    expect([answer.status, answer.json]).toMatchObject([503, { code: 'UNAVAILABLE' }]);
-    expect(answer.headers.get('cashe-outcome')).toBe('unknown');
-    expect(answer.headers.get('connection')).toBe('close');
+    const response = await waiting;
+    expect([response.status, response.json]).toMatchObject([503, { code: 'UNAVAILABLE' }]);
+    expect(response.headers.get('cashe-outcome')).toBe('unknown');
+    expect(response.headers.get('connection')).toBe('close');
     await expect(ask(last, 'GET', '/v1/cluster')).rejects.toThrow();
   });
 });

@@ -6,9 +6,9 @@ import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { removeMemberCall } from '../../../src/frontends/shared/admin-calls.js';
 import { Authenticator } from '../../../src/frontends/shared/authenticate.js';
 import {
+  type CallContext,
   createDispatcher,
   type Dispatcher,
-  type ServedCall,
   type Verb,
 } from '../../../src/frontends/shared/dispatcher.js';
 import { failureOf, outcomeTexts } from '../../../src/frontends/shared/failure.js';
@@ -42,7 +42,7 @@ afterEach(() => {
 /** The frontend. Accepts `get KEY`, `set KEY VALUE` and `removeMember ID`. */
 async function ask(line: string): Promise<string> {
   const [verb = '', key = '', value = ''] = line.split(' ');
-  const verbs: Readonly<Record<string, (call: ServedCall) => Promise<string>>> = {
+  const verbs: Readonly<Record<string, (call: CallContext) => Promise<string>>> = {
     get: async (call) => {
       const { result } = readOf((await call.run([opOf({ kind: 'get', key })]))[0]);
       return result.found ? Buffer.from(result.value).toString() : 'nothing';

@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { defaultGrpcLimits } from '../../../src/frontends/grpc/limits.js';
 import { CallError } from '../../../src/frontends/shared/failure.js';
 import {
-  createOwnSessions,
+  createProxySessions,
   type ProxySessions,
   runOps,
 } from '../../../src/frontends/shared/proxy-sessions.js';
@@ -25,7 +25,7 @@ afterEach(async () => {
 function start(ownSessionPrincipalsMax: number): { sessions: ProxySessions; calls: FakeCalls } {
   const calls = new FakeCalls();
   const limits = { ...defaultGrpcLimits, ownSessionPrincipalsMax };
-  const sessions = createOwnSessions({
+  const sessions = createProxySessions({
     calls,
     limits,
     load: new Quotas('opBytes', () => limits.totalBytesMax),

@@ -1,16 +1,16 @@
 // The read concurrency of a stream adapts to the sizes of its requests and responses.
 import { describe, expect, it } from '@jest/globals';
-import { ServedReads } from '../../../src/frontends/shared/served-reads.js';
+import { ReadConcurrency } from '../../../src/frontends/shared/served-reads.js';
 
 const limits = { readsInFlightMax: 4, readBytesMax: 1_000, readAnswersBytesMax: 4_000 };
 
-function begin(reads: ServedReads, bytes: number): number {
+function begin(reads: ReadConcurrency, bytes: number): number {
   let count = 0;
   for (; count < 1_000 && reads.hasRoom(bytes); count += 1) reads.begun(bytes);
   return count;
 }
 
-function answered(reads: ServedReads, count: number, answerBytes: number): void {
+function answered(reads: ReadConcurrency, count: number, answerBytes: number): void {
   for (let index = 0; index < count; index += 1) {
     reads.begun(1);
     reads.ended(1, answerBytes);
@@ -19,21 +19,21 @@ function answered(reads: ServedReads, count: number, answerBytes: number): void 
 
 describe('read concurrency', () => {
   it('is low at first', () => {
-    expect(begin(new ServedReads(limits), 10)).toBe(4);
+    expect(begin(new ReadConcurrency(limits), 10)).toBe(4);
   });
 
   it('is limited only by op bytes once responses have been small', () => {
-    const reads = new ServedReads(limits);
+    const reads = new ReadConcurrency(limits);
     answered(reads, 50, 10);
     expect(begin(reads, 10)).toBe(100);
   });
 
   it('drops after one large response, but never to zero', () => {
-    const reads = new ServedReads(limits);
+    const reads = new ReadConcurrency(limits);
     answered(reads, 50, 10);
     answered(reads, 1, 500);
     expect(begin(reads, 10)).toBe(8);
-    const large = new ServedReads(limits);
+    const large = new ReadConcurrency(limits);
     answered(large, 1, 100_000);
     expect(begin(large, 100_000)).toBe(1);
   });

@@ -101,12 +101,12 @@ describe('reads', () => {
   it('are all served concurrently once responses have been small', async () => {
     const { calls, stream } = start();
     stream.receive(clientHello);
-    calls.answersAtOnce = true;
+    calls.respondsSynchronously = true;
     const { batchesMax } = defaultSessionLimits;
     for (let transmission = 1; transmission <= 50; transmission += 1) {
       stream.receive(read(transmission));
     }
-    calls.answersAtOnce = false;
+    calls.respondsSynchronously = false;
     calls.hold();
     for (let transmission = 1; transmission <= batchesMax; transmission += 1) {
       stream.receive(read(50 + transmission));
@@ -121,7 +121,7 @@ describe('reads', () => {
     calls.hold();
     for (const transmission of [1, 2]) stream.receive(read(transmission));
     sink.bufferedBytes = 101;
-    calls.answersAtOnce = true;
+    calls.respondsSynchronously = true;
     calls.release();
     expect(sink.sent.slice(2)).toMatchObject([
       { transmission: 1, code: Code.RETRY, results: [] },
@@ -138,7 +138,7 @@ describe('reads', () => {
     for (let transmission = 1; transmission <= batchesMax; transmission += 1) {
       stream.receive(read(transmission));
     }
-    calls.answersAtOnce = true;
+    calls.respondsSynchronously = true;
     calls.release();
     expect(sink.sent).toHaveLength(2 + batchesMax);
   });

@@ -201,9 +201,9 @@ describe('a sampled REST call', () => {
     const traceId = '0af7651916cd43dd8448eb211c80319d';
     const headers = { traceparent: `00-${traceId}-b7ad6b7169203332-01` };
     const url = `http://${leader.restAddress}/v1/keys/f`;
-    const answer = await fetch(url, { method: 'PUT', body: '1', headers });
-    expect(answer.ok).toBe(true);
-    await answer.body?.cancel();
+    const response = await fetch(url, { method: 'PUT', body: '1', headers });
+    expect(response.ok).toBe(true);
+    await response.body?.cancel();
     const all = await spans(7);
     expect(new Set(all.map((span) => span.spanContext().traceId))).toEqual(new Set([traceId]));
     const [[name, children] = []] = Object.entries(treeOf(all, 'b7ad6b7169203332'));

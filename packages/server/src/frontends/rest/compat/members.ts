@@ -4,7 +4,7 @@
 import type { FastifyReply } from 'fastify';
 import { isNodeId, nodeIdAllowed } from '../../../wire/ids.js';
 import { expectResponse, requireAddress } from '../../shared/admin-calls.js';
-import type { ServedCall } from '../../shared/dispatcher.js';
+import type { CallContext } from '../../shared/dispatcher.js';
 import { invalidArgument } from '../../shared/failure.js';
 import type { RestNode } from '../parts.js';
 
@@ -16,7 +16,7 @@ interface AddRequest {
 
 export async function addNode(
   node: RestNode,
-  call: ServedCall,
+  call: CallContext,
   { nodeId, idField, address: raftAddress }: AddRequest,
   reply: FastifyReply,
 ): Promise<void> {
@@ -27,7 +27,7 @@ export async function addNode(
 }
 
 export async function removeNode(
-  call: ServedCall,
+  call: CallContext,
   nodeId: string,
   reply: FastifyReply,
 ): Promise<void> {

@@ -4,7 +4,7 @@
  * all can be served at once.
  */
 import type { FastifyInstance } from 'fastify';
-import { takeRawBodies } from '../body.js';
+import { acceptRawBodies } from '../body.js';
 import { failureOfRequest, sendFailure } from '../error-replies.js';
 import type { RouteParts } from '../parts.js';
 import { addMinicacheRoutes } from './minicache.js';
@@ -22,7 +22,7 @@ export function compatHint(path: string): string {
 export function addCompatRoutes(scope: FastifyInstance, options: RouteParts): void {
   const { node, limits, budget } = options;
   // The emulated systems ignore Content-Type and parse a body only on routes that need one.
-  takeRawBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
+  acceptRawBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   scope.setErrorHandler((error, request, reply) => {
     const failure = failureOfRequest(error, request, node.log);
     sendFailure(reply, failure, ({ message }) => ({ error: message }));

@@ -1,7 +1,7 @@
 /** Helpers for the compatibility routes, in which keys and values are text. */
 import { opFor } from '@cashe/codec';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { ServedCall } from '../../shared/dispatcher.js';
+import type { CallContext } from '../../shared/dispatcher.js';
 import { invalidArgument } from '../../shared/failure.js';
 import { readOf, writtenOf } from '../../shared/ops.js';
 import { parseJson } from '../body.js';
@@ -36,7 +36,7 @@ export function pathField(request: FastifyRequest, name: string): string {
 }
 
 /** Returns the key's value as text, or undefined on a miss. */
-export async function readText(call: ServedCall, key: string): Promise<string | undefined> {
+export async function readText(call: CallContext, key: string): Promise<string | undefined> {
   const [settled] = await call.run([opFor.get(key)]);
   const { found, value } = readOf(settled).result;
   if (!found) return undefined;
@@ -48,7 +48,7 @@ export async function readText(call: ServedCall, key: string): Promise<string | 
   }
 }
 
-export async function has(call: ServedCall, key: string): Promise<boolean> {
+export async function has(call: CallContext, key: string): Promise<boolean> {
   const [settled] = await call.run([opFor.has(key)]);
   return readOf(settled).result.found;
 }
@@ -59,7 +59,7 @@ interface TextWrite {
 }
 
 export async function writeText(
-  call: ServedCall,
+  call: CallContext,
   { key, value }: TextWrite,
   reply: FastifyReply,
 ): Promise<void> {
@@ -74,7 +74,11 @@ export async function writeText(
   reply.header('cashe-outcome', 'committed');
 }
 
-export async function removeKey(call: ServedCall, key: string, reply: FastifyReply): Promise<void> {
+export async function removeKey(
+  call: CallContext,
+  key: string,
+  reply: FastifyReply,
+): Promise<void> {
   const [settled] = await call.run([opFor.delete(key)]);
   writtenOf(settled);
   reply.header('cashe-outcome', 'committed');

@@ -89,10 +89,10 @@ export async function ask(
   path: string,
   init: Omit<RequestInit, 'method'> = {},
 ): Promise<Reply> {
-  return await askUrl(urlOf(node, path), method, init);
+  return await requestUrl(urlOf(node, path), method, init);
 }
 
-export async function askUrl(
+export async function requestUrl(
   url: string,
   method: string,
   init: Omit<RequestInit, 'method'> = {},
