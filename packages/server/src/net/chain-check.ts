@@ -2,7 +2,7 @@
 import { duplexPair } from 'node:stream';
 import { connect, type SecureContext, TLSSocket } from 'node:tls';
 import { errorCode, errorText } from './errors.js';
-import { type TlsFiles, TlsMaterialError } from './tls-pieces.js';
+import { type TlsFiles, TlsMaterialError } from './tls-bundle.js';
 
 /**
  * Runs a handshake of the node with itself, in memory. This catches every rule that OpenSSL applies

@@ -7,7 +7,7 @@ import { decodePem, TextInputError } from '@cashe/codec';
 import type { Logger, Scheduler, TimerHandle } from '@cashe/host';
 import { verifyChain } from './chain-check.js';
 import { errorCode, errorText } from './errors.js';
-import { checkedBundle, type TlsBundle, type TlsFiles, TlsMaterialError } from './tls-pieces.js';
+import { checkedBundle, type TlsBundle, type TlsFiles, TlsMaterialError } from './tls-bundle.js';
 
 interface TlsMaterialOptions {
   readonly files: TlsFiles;

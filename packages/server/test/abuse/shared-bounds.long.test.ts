@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type SharedLimit, sharedLimits } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
-import * as group from './support/group-walks.js';
-import * as port from './support/port-walks.js';
+import * as group from './support/group-quota-scenarios.js';
+import * as port from './support/port-quota-scenarios.js';
 
 // The tests open hundreds of connections and calls, and the machine may be busy.
 

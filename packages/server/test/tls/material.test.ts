@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Scheduler } from '@cashe/host';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import type { TlsFiles } from '../../src/net/tls-bundle.js';
 import { TlsMaterial } from '../../src/net/tls-material.js';
-import type { TlsFiles } from '../../src/net/tls-pieces.js';
 import { MemoryLogger, realScheduler, until } from '../rpc/support/nodes.js';
 import { TestCa, type TestPair, TestPairFiles } from '../support/certificates.js';
 

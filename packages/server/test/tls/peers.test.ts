@@ -10,7 +10,7 @@ import {
 } from '@cashe/proto';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { checkedBundle } from '../../src/net/tls-pieces.js';
+import { checkedBundle } from '../../src/net/tls-bundle.js';
 import { encodeFoundRequest } from '../../src/rpc/bootstrap-rpc.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
 import { callUnary, openStream, openUpload } from '../../src/rpc/service.js';

@@ -6,7 +6,7 @@ import { connect as connectTls } from 'node:tls';
 import { Code, Outcome } from '@cashe/codec';
 import type { ForwardedCall, ForwardedResponse } from '@cashe/host';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { checkedBundle } from '../../src/net/tls-pieces.js';
+import { checkedBundle } from '../../src/net/tls-bundle.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
 import { type TestNode, TestNodes, until } from '../rpc/support/nodes.js';
 import { TestCa } from '../support/certificates.js';

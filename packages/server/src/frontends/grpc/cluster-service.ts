@@ -60,9 +60,9 @@ import type { NodeConfiguration } from './node-configuration.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receiving } from './received.js';
 import { relayedStatus } from './relayed-calls.js';
-import type { UnaryHandler, UnaryMethods } from './served-methods.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
+import type { UnaryHandler, UnaryMethods } from './unary-methods.js';
 
 interface ClusterServiceOptions {
   readonly dispatcher: Dispatcher;

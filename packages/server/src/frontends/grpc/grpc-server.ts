@@ -23,9 +23,9 @@ import type { NodeConfiguration } from './node-configuration.js';
 import { callOrigins, callPrincipals } from './principal.js';
 import { addReflection, reflectionPaths } from './reflection.js';
 import { relayHandler } from './relayed-calls.js';
-import { UnaryMethods } from './served-methods.js';
 import { SessionService, sessionMethod } from './session-service.js';
 import { StreamGuard } from './stream-guard.js';
+import { UnaryMethods } from './unary-methods.js';
 import { UnaryStreams } from './unary-streams.js';
 import { WatchService, watchMethod } from './watch-service.js';
 

@@ -77,8 +77,8 @@ import {
 } from './kv-results.js';
 import type { GrpcLimits } from './limits.js';
 import { receiving, receivingBytes } from './received.js';
-import type { ServeBytes, UnaryHandler, UnaryMethods } from './served-methods.js';
 import { type SessionCall, type SessionService, sessionMethod } from './session-service.js';
+import type { ServeBytes, UnaryHandler, UnaryMethods } from './unary-methods.js';
 import { type WatchCall, type WatchService, watchMethod } from './watch-service.js';
 
 const definition = {

@@ -11,8 +11,8 @@ import { countStream } from '../../net/grpc-js/http2-servers.js';
 import { timeoutOf } from '../../net/grpc-timeout.js';
 import type { Authenticator } from '../shared/authenticate.js';
 import { refused } from '../shared/failure.js';
-import type { CallHead, ServeBytes } from './served-methods.js';
 import { toStatus } from './status.js';
+import type { CallHead, ServeBytes } from './unary-methods.js';
 
 interface UnaryStreamsOptions {
   readonly server: Server;

@@ -2,7 +2,7 @@ import type { AdminResponse, Logger, Requester } from '@cashe/host';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import type { BodyBudget } from './body.js';
 import type { RestLimits } from './limits.js';
-import type { RouteHandlers } from './served-routes.js';
+import type { RouteHandlers } from './route-handlers.js';
 
 /** What the REST frontend needs from the node; see `node/wiring/rest.ts`. */
 export interface RestNode {

@@ -13,8 +13,8 @@ import type { HttpLimits, RestLimits } from './limits.js';
 import { addOpenApi, addOpenApiRoute } from './openapi.js';
 import type { RestNode } from './parts.js';
 import { rejectUnsupportedPreconditions } from './preconditions.js';
+import { RouteHandlers } from './route-handlers.js';
 import { addScanRoute } from './scan-route.js';
-import { RouteHandlers } from './served-routes.js';
 import { addTransactionRoutes } from './transaction-route.js';
 import { addWatchRoute } from './watch-route.js';
 

@@ -5,6 +5,7 @@ import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
 import { etagOf } from './previous.js';
+import type { RouteHandlers } from './route-handlers.js';
 import {
   errorResponse,
   jsonResponse,
@@ -18,7 +19,6 @@ import {
   timeout,
   ttl,
 } from './schemas.js';
-import type { RouteHandlers } from './served-routes.js';
 
 interface KeyParams {
   readonly key: string;

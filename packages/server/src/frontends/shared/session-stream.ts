@@ -21,7 +21,7 @@ import type { BatchObserver } from './batch-observer.js';
 import { type CallFailure, notInCluster } from './failure.js';
 import type { SessionLimits } from './limits.js';
 import { withUpgradeAdvice } from './old-clients.js';
-import { ReadConcurrency } from './served-reads.js';
+import { ReadConcurrency } from './read-concurrency.js';
 
 const sessionProtocolVersion = 1;
 

@@ -7,7 +7,7 @@ import {
 } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 import { capTimeout } from '../grpc-timeout.js';
-import { copySmallChunks } from './own-pieces.js';
+import { copySmallChunks } from './chunk-copies.js';
 
 /** Returns false to leave the stream to grpc-js. */
 export type ServeStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;

@@ -1,6 +1,6 @@
 // The read concurrency of a stream adapts to the sizes of its requests and responses.
 import { describe, expect, it } from '@jest/globals';
-import { ReadConcurrency } from '../../../src/frontends/shared/served-reads.js';
+import { ReadConcurrency } from '../../../src/frontends/shared/read-concurrency.js';
 
 const limits = { readsInFlightMax: 4, readBytesMax: 1_000, readAnswersBytesMax: 4_000 };
 
