@@ -84,7 +84,7 @@ describe('a namespace with a schema', () => {
     const later = cashe.namespace('late', { schema: late });
     await expect(later.set('x', 'x')).rejects.toThrow('the schema answers later');
     const none = (): unknown => Reflect.apply(cashe.namespace, cashe, ['x', { schema: {} }]);
-    expect(none).toThrow(/schema is a validator/);
+    expect(none).toThrow(/schema of namespace must be a validator/);
   });
 });
 

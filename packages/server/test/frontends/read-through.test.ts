@@ -126,7 +126,7 @@ describe('getOrSet', () => {
     const refused = (options: object): Promise<unknown> =>
       cashe.getOrSet('k', brings('v'), options).catch((error: Error) => error.message);
     expect(await refused({ staleIfErrorMs: 5 })).toContain('needs ttlMs');
-    expect(await refused({ ttlMs: 5, staleIfErrorMs: -1 })).toContain('whole number');
+    expect(await refused({ ttlMs: 5, staleIfErrorMs: -1 })).toContain('an integer');
     expect(await refused({ ttl: 5 })).toContain('did you mean ttlMs');
     expect(await refused({ ttlMs: 0.5 })).toContain('ttl');
   });

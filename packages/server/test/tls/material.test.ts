@@ -90,7 +90,11 @@ describe('certificate files', () => {
     ['are no certificates', (files) => writeFileSync(files.certFile, 'x'), 'no certificate'],
     ['hold no key', (files) => writeFileSync(files.keyFile, 'x'), 'no private key'],
     ['are gone', (files) => rmSync(files.certFile), 'cannot be read'],
-    ['are only for clients', (files) => files.replace(forClients()), 'not for serverAuth'],
+    [
+      'are only for clients',
+      (files) => files.replace(forClients()),
+      'lacks the serverAuth key usage',
+    ],
   ])('that %s leave the old ones in use and are logged once', async (_what, spoil, reason) => {
     const files = filesOf(ca.node('n1'));
     const material = await load(files);
@@ -163,7 +167,7 @@ describe('certificate files', () => {
     now.mockRestore();
     const files = filesOf(expired.node('n1'));
     files.replaceCa(expired.cert);
-    await expect(load(files)).rejects.toThrow('fails verification: certificate has expired');
+    await expect(load(files)).rejects.toThrow('is not valid: certificate has expired');
   });
 
   it('cause a warning when another CA in the file lacks its root', async () => {

@@ -82,7 +82,7 @@ describe('a connection between nodes', () => {
     await until(() => renewals(one) > before + 1, 'renewals');
     forward(2);
     await until(() => two.handler.forwarded.length === 2, 'the second call');
-    for (const { response } of two.handler.forwarded) response(done);
+    for (const { answer } of two.handler.forwarded) answer(done);
     await until(() => answers.length === 2, 'both answers');
     expect(answers.map((response) => response?.kind)).toEqual(['write', 'write']);
   });

@@ -33,7 +33,7 @@ describe('the configuration of a node', () => {
       set: undefined,
     });
     const change = { logLevel: LogLevel.DEBUG, watchStreamsMax: 1 };
-    expect(() => configuration.change(change)).toThrow('embedded');
+    expect(() => configuration.change(change)).toThrow('embedding');
     expect(configuration.limits.watchStreamsMax).toBe(defaultGrpcLimits.watchStreamsMax);
     expect(() => configuration.change({ logLevel: 7 as LogLevel })).toThrow('log_level is 7');
   });
