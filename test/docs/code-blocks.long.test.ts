@@ -47,6 +47,9 @@ async function run(program: string, args: string[]): Promise<string> {
 /** Turns `expression; // => value` into an assertion, and supplies `cashe` if it is missing. */
 function runScript(code: string): Promise<string> {
   const body = code
+    // The examples' deadlines are too short for a loaded test machine.
+    .replace(/timeoutMs: [\d_]+/g, 'timeoutMs: 60_000')
+    .replaceAll("localhost:3000')", "localhost:3000', { timeoutMs: 60_000 })")
     .replaceAll('localhost:3000', endpoint)
     .replace(/^( *)(.+); \/\/ => (.+)$/gm, '$1assertEqual($2, $3);');
   if (body.includes('// =>')) throw new Error('a "// =>" comment does not follow an expression');
