@@ -1,4 +1,4 @@
-// Silence is borne for longer while living replicas are heard late (R7).
+// Election timeouts grow while messages from live replicas arrive late.
 import { describe, expect, it } from '@jest/globals';
 import { configuration, ofKind, raftConfig, restored, Single } from './support/fixtures.js';
 import { heartbeat, heartbeatResponse, voteRequest } from './support/messages.js';
@@ -6,10 +6,10 @@ import { heartbeat, heartbeatResponse, voteRequest } from './support/messages.js
 const members = configuration([1, 2, 3]);
 const replica = (): Single => new Single(raftConfig(1), restored(members));
 const patience = (node: Single): number => node.raft.status().patienceTicks;
-/** Of 32 ticks up to the limit of 200. */
+/** The maximum extension: from 32 ticks up to the limit of 200. */
 const patienceMax = 168;
 
-/** A follower whose leader is heard after so many ticks, each time. */
+/** A follower that hears from its leader after each of these silences, in ticks. */
 function followerOf(silences: readonly number[], term = 1): Single {
   const node = replica();
   node.step(heartbeat(term));
@@ -22,12 +22,12 @@ function followerOf(silences: readonly number[], term = 1): Single {
 const late = (times: number): number[] => Array.from({ length: times }, () => 16);
 
 describe('a follower', () => {
-  it('stays as quick as configured while its leader is heard in time, or is late once', () => {
+  it('keeps its configured timeout if its leader is on time or late once', () => {
     expect(patience(followerOf(Array.from({ length: 500 }, () => 6)))).toBe(0);
     expect(patience(followerOf([4, 4, 18, 4, 4]))).toBe(0);
   });
 
-  it('whose leader is late again and again grants it more time, up to the limit', () => {
+  it('extends its timeout up to the limit if its leader is often late', () => {
     const some = patience(followerOf(late(3)));
     expect(some).toBeGreaterThan(32);
     expect(some).toBeLessThan(patienceMax);
@@ -39,20 +39,20 @@ describe('a follower', () => {
     expect(node.raft.status().role).toBe('preCandidate');
   });
 
-  it('denies its vote for as much longer, so that an impatient one cannot win', () => {
+  it('extends stickiness equally, so a follower that times out cannot win', () => {
     const node = followerOf(late(50));
     const ask = (): unknown => {
       const request = voteRequest(2, { from: 3, preVote: true });
       return ofKind(node.step(request), 'requestVoteResponse')[0]?.voteGranted;
     };
-    // It fades while it waits.
+    // The extension decays while the follower waits.
     node.tick(150);
     expect(ask()).toBe(false);
     node.tick(16 + patienceMax - 150);
     expect(ask()).toBe(true);
   });
 
-  it('learns nothing from the end of a leader, nor from an outage', () => {
+  it("does not adapt to a leader's failure or to an outage", () => {
     const node = followerOf([]);
     for (let term = 2; term < 20; term += 1) {
       node.tick(19);
@@ -62,7 +62,7 @@ describe('a follower', () => {
     expect(patience(followerOf([3_000, 3_000]))).toBe(0);
   });
 
-  it('forgets all of it within 30 s', () => {
+  it('returns to its configured timeout within 30 s', () => {
     const node = followerOf(late(50));
     for (let ticks = 0; ticks < 3_000; ticks += 4) {
       node.tick(4);
@@ -83,7 +83,7 @@ describe('a leader', () => {
     return node;
   };
 
-  it('whose quorum answers late leads for longer without it', () => {
+  it('whose quorum is often late waits longer before stepping down', () => {
     const node = leaderOf(late(50), [2, 3]);
     node.tick(150);
     expect(node.raft.status().role).toBe('leader');
@@ -91,7 +91,7 @@ describe('a leader', () => {
     expect(node.raft.status().role).not.toBe('leader');
   });
 
-  it('takes no notice of one slow follower while the others are in time', () => {
+  it('ignores one slow follower while the others are on time', () => {
     const node = replica();
     node.elect([2, 3]);
     for (let turn = 1; turn < 500; turn += 1) {

@@ -55,7 +55,7 @@ describe('changeConfiguration', () => {
     [{ kind: 'joint', voters: [1, 6], learners: [] }, 'unknownReplica'],
     [{ kind: 'joint', voters: [1, 4], learners: [4] }, 'alreadyMember'],
     [{ kind: 'joint', voters: [1, 1], learners: [] }, 'alreadyMember'],
-  ])('%j is refused: %s', (change, reason) => {
+  ])('%j is rejected: %s', (change, reason) => {
     expect(changeConfiguration(current, change)).toEqual({ kind: 'refused', reason });
   });
 
@@ -84,8 +84,8 @@ describe('a joint configuration', () => {
   });
 });
 
-describe('isGone (R8)', () => {
-  it('is true of ids that were or can never become members, not of those above the maximum', () => {
+describe('isGone', () => {
+  it('is true for non-members up to the maximum id, and false above it', () => {
     expect([1, 4, 6, 7, 8].filter((id) => isGone(current, id))).toEqual([6, 7]);
   });
 });

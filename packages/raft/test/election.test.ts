@@ -1,4 +1,4 @@
-// PreVote, stickiness, CheckQuorum and the timing rules of R3 and R7.
+// PreVote, leader stickiness, CheckQuorum and election timing.
 import { describe, expect, it } from '@jest/globals';
 import type { Message } from '../src/types.js';
 import { Cluster } from './support/cluster.js';
@@ -20,8 +20,8 @@ const requests = (messages: readonly Message[]) => ofKind(messages, 'requestVote
 const preVoteFrom = (from: number, term: number, to: number) =>
   voteRequest(term, { from, to, preVote: true });
 
-describe('a pre-vote (thesis 9.6, R3)', () => {
-  it('changes neither term nor vote of who asks and who answers', () => {
+describe('a pre-vote (thesis 9.6)', () => {
+  it('changes neither term nor vote of the sender or the receiver', () => {
     const asking = replica();
     asking.tickToPreVote();
     expect(asking.raft.status()).toMatchObject({ role: 'preCandidate', currentTerm: 0 });
@@ -43,7 +43,7 @@ describe('a pre-vote (thesis 9.6, R3)', () => {
     expect(requests(node.tick(1))).toHaveLength(2);
   });
 
-  it('that gets no answer is repeated after one heartbeat', () => {
+  it('that gets no response is repeated after one heartbeat', () => {
     const node = replica();
     node.tickToPreVote();
     expect(requests(node.tick(4))).toHaveLength(2);
@@ -59,7 +59,7 @@ describe('a pre-vote (thesis 9.6, R3)', () => {
     expect(votes(leader.step(preVoteFrom(3, 2, 1)))).toMatchObject([{ voteGranted: false }]);
   });
 
-  it('is answered with a higher term, which the sender adopts (B10)', () => {
+  it('is denied with a higher term, which the sender adopts', () => {
     const voter = replica(1, [8]);
     const [answer] = votes(voter.step(preVoteFrom(2, 4, 1)));
     expect(answer).toMatchObject({ voteGranted: false, term: 8, requestTerm: 4 });
@@ -67,7 +67,7 @@ describe('a pre-vote (thesis 9.6, R3)', () => {
     asking.tickToPreVote();
     if (answer !== undefined) asking.step(answer);
     expect(asking.raft.status()).toMatchObject({ role: 'follower', currentTerm: 8 });
-    // And asks again in time: its log may be the only one that can win (B11).
+    // The sender retries soon, because its log may be the only one that can win.
     expect(requests(asking.tick(4))).toMatchObject([{ term: 9 }, { term: 9 }]);
   });
 
@@ -78,7 +78,7 @@ describe('a pre-vote (thesis 9.6, R3)', () => {
     expect(node.raft.status()).toMatchObject({ role: 'candidate', currentTerm: 6 });
   });
 
-  it('is ignored when it answers another campaign', () => {
+  it('response for another campaign is ignored', () => {
     const node = replica(1, [5]);
     node.tickToPreVote();
     node.step(voteResponse(2, 3, { preVote: true, requestTerm: 4 }));
@@ -87,7 +87,7 @@ describe('a pre-vote (thesis 9.6, R3)', () => {
 });
 
 describe('a vote (thesis 4.2.3)', () => {
-  it('is denied by who hears from a leader, without adopting the term', () => {
+  it('is denied by a follower with a live leader, which keeps its term', () => {
     const node = replica();
     node.step(heartbeat(1));
     node.tick(15);
@@ -105,7 +105,7 @@ describe('a vote (thesis 4.2.3)', () => {
   });
 });
 
-describe('two replicas whose timers fire together (R7)', () => {
+describe('two replicas whose timers fire together', () => {
   it('do not split the vote: in the first round the higher id goes first', () => {
     const low = replica(1);
     const high = replica(2);
@@ -134,8 +134,8 @@ describe('two replicas whose timers fire together (R7)', () => {
   });
 });
 
-describe('a leader that gave up', () => {
-  it('asks to lead again within two heartbeats, and its followers are not patient with it', () => {
+describe('a leader that stepped down', () => {
+  it('campaigns within two heartbeats, and its followers are not sticky', () => {
     const node = replica();
     node.elect([2, 3]);
     node.tick(32);
@@ -146,7 +146,7 @@ describe('a leader that gave up', () => {
     const ask = (from: number, term: number) =>
       votes(follower.step(voteRequest(term, { from, to: 3, preVote: true })));
     expect(ask(2, 2)).toMatchObject([{ voteGranted: false }]);
-    // From before it won this term: it leads.
+    // A pre-vote from before it won this term does not mean that it has stepped down.
     ask(1, 1);
     expect(follower.raft.status().leaderId).toBe(1);
     expect(ask(1, 2)).toMatchObject([{ voteGranted: true }]);
@@ -155,7 +155,7 @@ describe('a leader that gave up', () => {
 });
 
 describe('a leader', () => {
-  it('that no quorum answers for an election timeout steps down (thesis 6.2, B12)', () => {
+  it('steps down after an election timeout without a quorum (thesis 6.2)', () => {
     const node = replica();
     node.elect([2, 3]);
     node.step(appendSuccess(2, 1, 1));
@@ -170,7 +170,7 @@ describe('a leader', () => {
     expect(node.raft.status()).toMatchObject({ role: 'follower', leaderId: 0, currentTerm: 1 });
   });
 
-  it('of an older term is told the newer one, or nobody could lead its sender again (B10)', () => {
+  it('of an older term is sent the newer term, so the follower can rejoin', () => {
     const node = replica(1, [5]);
     const [answer] = node.step(heartbeat(3));
     expect(answer).toMatchObject({ kind: 'appendEntriesResponse', success: false, term: 5 });
@@ -184,7 +184,7 @@ describe('a lone voter', () => {
     expect(node.raft.status()).toMatchObject({ role: 'leader', commitIndex: 1 });
   });
 
-  it('does not start another term while its vote is on the way to the disk', () => {
+  it('does not start another term until its vote is durable', () => {
     const node = replica(1, [], configuration([1]));
     for (let i = 0; i < 200; i += 1) node.raft.tick();
     const ready = node.take();
@@ -194,7 +194,7 @@ describe('a lone voter', () => {
   });
 });
 
-describe('who does not campaign', () => {
+describe('no campaign is started by', () => {
   it.each([
     ['a learner', configuration([2, 3], { learners: [1] })],
     ['a blank joiner', configuration([])],
@@ -205,7 +205,7 @@ describe('who does not campaign', () => {
     expect(node.raft.status()).toMatchObject({ role: 'follower', currentTerm: 0 });
   });
 
-  it('a replica whose host forbids it, until it may again (R7, R9)', () => {
+  it('a replica whose host forbids it, until it is allowed again', () => {
     const node = replica();
     node.raft.setMayCampaign(false);
     node.tick(200);
@@ -215,7 +215,7 @@ describe('who does not campaign', () => {
     expect(requests(node.tick(1))).toHaveLength(2);
   });
 
-  it('a pre-candidate whose host forbids it stops', () => {
+  it('a pre-candidate once its host forbids it', () => {
     const node = replica();
     node.tickToPreVote();
     node.raft.setMayCampaign(false);
@@ -223,7 +223,7 @@ describe('who does not campaign', () => {
     expect(node.raft.status()).toMatchObject({ role: 'follower', currentTerm: 0 });
   });
 
-  it('a replica that was told GONE, whatever the term of the notice (R8)', () => {
+  it('a replica that received GONE, whatever the term of the notice', () => {
     const node = replica(1, [9]);
     node.step({ kind: 'goneNotice', from: 2, to: 1, term: 3 });
     node.tick(200);
@@ -231,7 +231,7 @@ describe('who does not campaign', () => {
   });
 });
 
-describe('forgetLeader (R7)', () => {
+describe('forgetLeader', () => {
   it('ends stickiness and makes the replica campaign within two heartbeats', () => {
     const node = replica();
     node.step(heartbeat(1));
@@ -290,7 +290,7 @@ describe('a group', () => {
     expect(leader?.raft?.status().currentTerm).toBe(currentTerm);
   });
 
-  it('finds a leader over a bridge: one replica hears everybody, the halves not each other', () => {
+  it('elects a leader when only one replica can reach both halves', () => {
     for (let seed = 1; seed <= 40; seed += 1) {
       const cluster = new Cluster(seed, [1, 2, 3, 4, 5]);
       settled(cluster);

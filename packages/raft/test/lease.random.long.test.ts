@@ -1,7 +1,7 @@
-// Goal: no read that rests on a lease is stale (R57). Method: seeded trouble that comes while
-// promises last, made to let somebody else lead as soon as one is broken; every replica that
-// believes to lead is read all along, and each read must know what was applied anywhere before it.
-// LEASE_SEED=n runs that seed alone, LEASE_SEEDS=n runs more of them.
+// A lease read is never stale. Seeded faults strike during lease grants, designed so that any
+// broken grant lets another replica lead. Every replica that believes it leads is read
+// continuously, and each read must reflect everything applied anywhere before it. LEASE_SEED=n runs
+// one seed, and LEASE_SEEDS=n sets the number of seeds.
 import { describe, expect, it } from '@jest/globals';
 import type { ReplicaId } from '../src/types.js';
 import { appendSuccess } from './support/messages.js';
@@ -11,7 +11,7 @@ const seedsCount = Number(process.env['LEASE_SEEDS'] ?? 150);
 const onlySeed = process.env['LEASE_SEED'];
 const RUN_TICKS = 300;
 
-/** `id` is the leader as often as not; a trouble takes `ticks`, more or less. */
+/** A fault that lasts about `ticks`. `id` is the leader about half the time. */
 type Trouble = (group: TimedGroup, id: ReplicaId, ticks: number) => void;
 
 const othersOf = (group: TimedGroup, id: ReplicaId): ReplicaId[] =>
@@ -21,7 +21,7 @@ const forget = (group: TimedGroup, id: ReplicaId): void => {
   for (const other of othersOf(group, id)) group.node(other).act((raft) => raft.forgetLeader(id));
 };
 
-/** One who hears no leader asks the others again and again, until something happens to them. */
+/** A leaderless replica keeps requesting the others' votes while a fault is injected into them. */
 const askAll = (
   group: TimedGroup,
   id: ReplicaId,
@@ -42,19 +42,19 @@ const troubles: readonly Trouble[] = [
   (group, id, ticks) => group.restart(id, ticks / 10),
   (group, id, ticks) => group.pause(id, ticks),
   (group, id, ticks) => group.isolate(id, ticks),
-  // A refused connection says that the process is gone, and is wrong: it is cut off.
+  // A refused connection wrongly suggests that the process is dead, when it is only partitioned.
   (group, id, ticks) => {
     group.isolate(id, ticks);
     forget(group, id);
   },
-  // The target has its call to take over when its leader is cut off.
+  // The leader is partitioned just after the transfer target has received TimeoutNow.
   (group, id, ticks) => {
     const { leader } = group;
     if (leader === undefined || leader === id) return;
     group.node(leader).act((raft) => raft.transferLeadership(id));
     group.after(0.3, () => group.isolate(leader, ticks));
   },
-  // Those who promised something start again, or hear of a newer term.
+  // The voters that granted a lease restart, or learn of a newer term.
   (group, id, ticks) => askAll(group, id, ticks, (other) => group.restart(other, ticks / 100)),
   (group, id, ticks) =>
     askAll(group, id, ticks, (other) => {
@@ -62,7 +62,7 @@ const troubles: readonly Trouble[] = [
         raft.step({ ...appendSuccess(id, raft.status().currentTerm + 1, 0), to: other });
       });
     }),
-  // The others wake up, answer, and make up for their ticks.
+  // The others resume from a pause, respond, and catch up on their ticks.
   (group, id, ticks) => {
     for (const other of othersOf(group, id)) group.pause(other, 5);
     group.after(5.5, () => {
@@ -70,7 +70,7 @@ const troubles: readonly Trouble[] = [
       forget(group, id);
     });
   },
-  // What they answered comes when it means nothing any more.
+  // Their responses arrive after the grants have expired.
   (group, id, ticks) => {
     group.slow(id, 40);
     group.after(ticks / 4, () => {
@@ -78,7 +78,7 @@ const troubles: readonly Trouble[] = [
       forget(group, id);
     });
   },
-  // Most of the old voters are cut off before they know that the new ones are others.
+  // Most old voters are partitioned before they learn of the new configuration.
   (group, id, ticks) => {
     const { leader } = group;
     const [partner, ...cutOff] = othersOf(group, leader ?? id);
@@ -88,7 +88,7 @@ const troubles: readonly Trouble[] = [
       const change = { kind: 'joint', voters: [leader, partner, third], learners: rest } as const;
       raft.changeMembership(change, raft.status().configurationIndex);
     });
-    // They answer whether they live, and hear no more.
+    // They respond to the liveness check, and then receive nothing more.
     group.after(0.25, () => {
       for (const other of cutOff) group.silence(leader, other, 20 + ticks);
       forget(group, leader);
@@ -122,7 +122,7 @@ const run = (seed: number): TimedGroup => {
   return group;
 };
 
-describe('reads by lease under trouble (R57)', () => {
+describe('lease reads under faults', () => {
   const first = onlySeed === undefined ? 1 : Number(onlySeed);
   const count = onlySeed === undefined ? seedsCount : 1;
 
@@ -140,7 +140,7 @@ describe('reads by lease under trouble (R57)', () => {
     }
     if (process.env['SHOW']) console.log(JSON.stringify(total));
     if (count === 1) return;
-    // Seeds in which little happens would prove little.
+    // Check that the runs did enough work to be meaningful.
     expect(total.leased).toBeGreaterThan(50 * count);
     expect(total.commits).toBeGreaterThan(20 * count);
     expect(total.leaders).toBeGreaterThan(3 * count);

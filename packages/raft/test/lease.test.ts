@@ -1,4 +1,5 @@
-// R57: what a voter promises, what that binds, and when a leader may rest reads on it.
+// Leader leases: what a voter grants, what a grant forbids, and when a leader may serve reads on
+// it.
 import { describe, expect, it } from '@jest/globals';
 import type { RequestVoteRequest } from '../src/types.js';
 import {
@@ -18,10 +19,10 @@ import {
 } from './support/messages.js';
 
 const three = configuration([1, 2, 3]);
-/** By the times of the fixtures: 16 ticks of stickiness, less 4 that may come at once. */
+/** With the fixtures' timers: 16 ticks of stickiness, minus 4 that may fire in a burst. */
 const promisedMs = 120;
 
-describe('a promise to elect nobody (R57)', () => {
+describe('a lease grant', () => {
   const voter = (members = three, mayHavePromised = false): Single => {
     const node = new Single(raftConfig(1), { ...restored(members), mayHavePromised });
     node.raft.allowLeases(0);
@@ -39,7 +40,7 @@ describe('a promise to elect nobody (R57)', () => {
     return ofKind(answers, 'requestVoteResponse').some(({ voteGranted }) => voteGranted);
   };
 
-  it('is given for a numbered heartbeat, and only while leases are allowed', () => {
+  it('is made for a numbered heartbeat, and only while leases are allowed', () => {
     const node = promised();
     const [unnumbered] = ofKind(node.step(heartbeat(1)), 'heartbeatResponse');
     expect(unnumbered).toMatchObject({ promisedMs: 0 });
@@ -48,7 +49,7 @@ describe('a promise to elect nobody (R57)', () => {
     expect(answer).toMatchObject({ promisedMs: 0, readRound: 2 });
   });
 
-  it('outlasts the news of a newer term, in which a vote would be free', () => {
+  it('survives a newer term, in which the vote would be unused', () => {
     const node = promised();
     node.step(appendSuccess(3, 5, 0));
     expect(node.raft.status()).toMatchObject({ currentTerm: 5, votedFor: 0, leaderId: 0 });
@@ -60,7 +61,7 @@ describe('a promise to elect nobody (R57)', () => {
     expect(grants(node, { term: 5 })).toBe(true);
   });
 
-  it('outlasts a leader whose process is gone: no vote, and no campaign either', () => {
+  it("survives the leader's death: the voter neither votes nor campaigns", () => {
     const node = promised();
     node.raft.forgetLeader(2);
     for (let ticks = 0; ticks < 16; ticks += 1) {
@@ -68,12 +69,12 @@ describe('a promise to elect nobody (R57)', () => {
       expect(node.raft.status().role).toBe('follower');
       node.tick();
     }
-    // Within two heartbeats from then on, as without a promise (R7).
+    // After the grant expires, it campaigns within two heartbeats as usual.
     node.tick(8);
     expect(node.raft.status().role).toBe('preCandidate');
   });
 
-  it('binds who votes alone by now', () => {
+  it('also binds a replica that has become the only voter', () => {
     const node = voter(configuration([1]), true);
     node.tick(15);
     expect(node.raft.status().role).toBe('follower');
@@ -81,14 +82,14 @@ describe('a promise to elect nobody (R57)', () => {
     expect(node.raft.status().role).toBe('leader');
   });
 
-  it('is broken by the campaign of a hand-over alone, its own or another’s', () => {
+  it('is overridden only by a leader transfer, to this replica or another', () => {
     expect(grants(promised(), { leadershipTransfer: true })).toBe(true);
     const called = promised();
     called.step(timeoutNow(1));
     expect(called.raft.status()).toMatchObject({ role: 'candidate', currentTerm: 2 });
   });
 
-  it('that may have been given before a start is waited out', () => {
+  it('that may predate a restart is waited out', () => {
     const node = voter(three, true);
     for (let ticks = 0; ticks < 16; ticks += 1) {
       expect(grants(node)).toBe(false);
@@ -99,7 +100,7 @@ describe('a promise to elect nobody (R57)', () => {
   });
 });
 
-describe('a lease (thesis 6.4.1, R57)', () => {
+describe('a lease (thesis 6.4.1)', () => {
   const leader = (members = three): Single => {
     const node = new Single(raftConfig(1), restored(members));
     node.nowMs = 10000;
@@ -118,7 +119,7 @@ describe('a lease (thesis 6.4.1, R57)', () => {
   const answer = (node: Single, from: number, number: number): void => {
     node.step(heartbeatResponse(from, 1, number, 1, promisedMs));
   };
-  /** Whether a read at `nowMs` rests on a lease. */
+  /** Whether a read at `nowMs` is served by lease. */
   const holds = (node: Single, nowMs: number): boolean => {
     node.nowMs = nowMs;
     node.raft.readIndex(1, nowMs);
@@ -128,7 +129,7 @@ describe('a lease (thesis 6.4.1, R57)', () => {
     return states.some(({ by }) => by === 'lease');
   };
 
-  it('lasts from when the round was sent that a quorum answered, by the slower clock', () => {
+  it('runs from when the acknowledged round was sent, allowing for drift', () => {
     const node = leader();
     const number = round(node, 11000);
     node.nowMs = 11050;
@@ -139,7 +140,7 @@ describe('a lease (thesis 6.4.1, R57)', () => {
     expect(holds(node, 11000 + promisedMs * 0.81)).toBe(false);
   });
 
-  it('counts rounds that follow each other closely from the first', () => {
+  it("counts closely spaced rounds from the first one's send time", () => {
     const node = leader();
     expect(holds(node, 11000)).toBe(false);
     expect(holds(node, 11005)).toBe(false);
@@ -165,7 +166,7 @@ describe('a lease (thesis 6.4.1, R57)', () => {
     expect(holds(node, 12010)).toBe(false);
   });
 
-  it('is none before an entry of the own term is applied', () => {
+  it("is not valid before an entry of the leader's term is applied", () => {
     const node = new Single(raftConfig(1), restored(three));
     node.raft.allowLeases(0);
     node.elect([2, 3]);
@@ -177,7 +178,7 @@ describe('a lease (thesis 6.4.1, R57)', () => {
     expect(holds(node, 11010)).toBe(true);
   });
 
-  it('is given up for the rest of the term before a call to take over leaves', () => {
+  it('is abandoned for the rest of the term before TimeoutNow is sent', () => {
     const node = leader();
     answer(node, 2, round(node, 11000));
     expect(holds(node, 11010)).toBe(true);
@@ -188,7 +189,7 @@ describe('a lease (thesis 6.4.1, R57)', () => {
     expect(holds(node, 11410)).toBe(false);
   });
 
-  it('counts no voter whose log lacks the entry that allows it', () => {
+  it('counts no voter whose log lacks the entry that enabled leases', () => {
     const node = leader();
     node.raft.propose([new Uint8Array(1)]);
     node.step(appendSuccess(2, 1, 2));

@@ -10,7 +10,7 @@ const logOf = (terms: readonly number[], commitIndex = 0): Log =>
 const configurationEntry = (index: number, term: number, voters: number[]) =>
   entry(index, term, 'configuration', jsonCodec.encode(configuration(voters)));
 
-/** Hands out, persists, commits and applies everything. */
+/** Persists, commits and applies all entries. */
 const settle = (log: Log): Log => {
   log.handUnpersisted();
   log.persistedTo(log.lastIndex);
@@ -34,11 +34,11 @@ describe('a restored log', () => {
     ]);
   });
 
-  it('refuses a commitIndex beyond its end: durable entries were lost', () => {
+  it('rejects a commitIndex beyond its end: durable entries were lost', () => {
     expect(() => logOf([1, 1], 3)).toThrow(InvariantError);
   });
 
-  it('refuses entries with a gap', () => {
+  it('rejects entries with a gap', () => {
     const state = { ...restored(founders), entries: [entry(2, 1)] };
     expect(() => new Log(jsonCodec, state)).toThrow(InvariantError);
   });
@@ -82,14 +82,14 @@ describe('highestAtMost', () => {
 });
 
 describe('truncateFrom', () => {
-  it('lowers the cursors of what is cut off', () => {
+  it('lowers the cursors into the removed part', () => {
     const log = logOf([1, 1, 1, 1], 1);
     log.truncateFrom(3);
     expect([log.lastIndex, log.handedIndex, log.persistedIndex]).toEqual([2, 2, 2]);
     expect(log.bytes).toBe(2 * (ENTRY_OVERHEAD_BYTES + 3));
   });
 
-  it('reverts to the configuration before (B34)', () => {
+  it('reverts to the previous configuration', () => {
     const log = logOf([1]);
     log.append([configurationEntry(2, 1, [1, 2]), entry(3, 1)]);
     expect([log.configuration.voters, log.configurationIndex]).toEqual([[1, 2], 2]);
@@ -118,7 +118,7 @@ describe('slice', () => {
 });
 
 describe('handCommitted', () => {
-  it('keeps what is handed out and unapplied within the bound, but gives at least one', () => {
+  it('keeps unapplied entries within the limit, but returns at least one', () => {
     const log = logOf([1, 1, 1, 1], 4);
     const bound = 2 * (ENTRY_OVERHEAD_BYTES + 3);
     expect(log.handCommitted(bound).map(({ index }) => index)).toEqual([1, 2]);
@@ -130,12 +130,12 @@ describe('handCommitted', () => {
     expect(log.handCommitted(1).map(({ index }) => index)).toEqual([4]);
   });
 
-  it('refuses a report of what was not handed out', () => {
+  it('rejects an applied index beyond the returned entries', () => {
     expect(() => logOf([1, 1], 2).appliedTo(1)).toThrow(InvariantError);
   });
 });
 
-describe('trim (R6)', () => {
+describe('trim', () => {
   it('drops the oldest entries until the rest fits', () => {
     const log = settle(logOf([1, 1, 2, 2]));
     log.trim(2 * (ENTRY_OVERHEAD_BYTES + 3), Number.MAX_SAFE_INTEGER);
@@ -162,7 +162,7 @@ describe('trim (R6)', () => {
     expect(log.baseIndex).toBe(4);
   });
 
-  it('survives thousands of portions', () => {
+  it('stays correct over thousands of calls', () => {
     const log = logOf([]);
     const bound = 4 * (ENTRY_OVERHEAD_BYTES + 3);
     for (let index = 1; index <= 5000; index += 1) {

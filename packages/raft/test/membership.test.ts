@@ -35,7 +35,7 @@ const acknowledge = (node: Single, ...ids: number[]): void => {
 };
 
 describe('a membership change', () => {
-  it('is in force as soon as it is appended (section 6)', () => {
+  it('takes effect as soon as it is appended (section 6)', () => {
     const node = leader();
     expect(change(node, { kind: 'addLearner', replicaId: 6 })).toBe('appended');
     expect(node.raft.status()).toMatchObject({
@@ -45,7 +45,7 @@ describe('a membership change', () => {
     expect(node.raft.status().progress.map(({ replicaId }) => replicaId)).toContain(6);
   });
 
-  it('is refused before an entry of the own term is committed (thesis 4.1, R3, B33)', () => {
+  it("is rejected until an entry of the leader's term commits (thesis 4.1)", () => {
     const node = replica(withLearners);
     node.elect([2, 3]);
     expect(change(node, { kind: 'removeVoter', replicaId: 2 })).toBe('noOwnTermCommit');
@@ -53,18 +53,18 @@ describe('a membership change', () => {
     expect(change(node, { kind: 'removeVoter', replicaId: 2 })).toBe('appended');
   });
 
-  it('is refused while another is uncommitted or the configuration is joint (thesis 4.1)', () => {
+  it('is rejected during an uncommitted or joint change (thesis 4.1)', () => {
     const node = leader();
     change(node, { kind: 'joint', voters: [1, 2, 4], learners: [] });
     expect(change(node, { kind: 'removeVoter', replicaId: 2 })).toBe('changePending');
     acknowledge(node, 2);
-    // Committed, and the leave entry appended, but not committed yet.
+    // The joint entry is committed. The entry that leaves it is appended but not committed.
     expect(change(node, { kind: 'removeVoter', replicaId: 2 })).toBe('changePending');
     acknowledge(node, 2);
     expect(change(node, { kind: 'removeVoter', replicaId: 2 })).toBe('appended');
   });
 
-  it('is refused when decided on another configuration', () => {
+  it('is rejected if it is based on another configuration', () => {
     const node = leader();
     expect(node.raft.changeMembership({ kind: 'addLearner', replicaId: 6 }, 99)).toEqual({
       kind: 'refused',
@@ -72,11 +72,11 @@ describe('a membership change', () => {
     });
   });
 
-  it('is refused by a follower', () => {
+  it('is rejected by a follower', () => {
     expect(change(replica(withLearners), { kind: 'addLearner', replicaId: 6 })).toBe('notLeader');
   });
 
-  it('is reverted with its entry (thesis 4.1, B34)', () => {
+  it('is reverted with its entry (thesis 4.1)', () => {
     const node = replica(configuration([1, 2, 3]));
     const added = entry(1, 1, 'configuration', jsonCodec.encode(configuration([1, 2])));
     node.step(appendRequest(0, 0, [added]));
@@ -86,11 +86,11 @@ describe('a membership change', () => {
   });
 });
 
-describe('a change of voters (R26)', () => {
+describe('a change of voters', () => {
   const remove: MembershipChange = { kind: 'removeVoter', replicaId: 3 };
   const promote: MembershipChange = { kind: 'joint', voters: [1, 4, 5], learners: [] };
 
-  it('waits until a quorum of those who will vote has shown that it lives', () => {
+  it('waits until a quorum of the new voters has proved to be alive', () => {
     const node = leader();
     expect(change(node, remove, [3, 4, 5])).toBe('asking');
     expect(node.raft.status().configuration.voters).toEqual([1, 2, 3]);
@@ -98,7 +98,7 @@ describe('a change of voters (R26)', () => {
     expect(node.raft.status().configuration.voters).toEqual([1, 2]);
   });
 
-  it('does not count an answer to what was sent before it was asked for', () => {
+  it('ignores responses to heartbeats sent before it was requested', () => {
     const node = leader();
     node.raft.readIndex(1, 0);
     node.settle();
@@ -115,7 +115,7 @@ describe('a change of voters (R26)', () => {
     expect(change(leader(), promote, [2, 4])).toBe('appended');
   });
 
-  it('asks again with every heartbeat, since questions get lost', () => {
+  it('repeats its liveness check with every heartbeat, in case of loss', () => {
     const node = leader();
     change(node, remove, []);
     const again = ofKind(node.tick(raftConfig(1).heartbeatTicks), 'heartbeatRequest');
@@ -124,7 +124,7 @@ describe('a change of voters (R26)', () => {
     expect(node.raft.status().configuration.voters).toEqual([1, 2]);
   });
 
-  it('ends after an election timeout, and another may be asked for then', () => {
+  it('is abandoned after an election timeout, which allows another', () => {
     const node = leader();
     change(node, remove, []);
     expect(change(node, promote)).toBe('changePending');
@@ -137,7 +137,7 @@ describe('a change of voters (R26)', () => {
     expect(change(node, promote)).toBe('appended');
   });
 
-  it('does not take place once another rule forbids it', () => {
+  it('is abandoned if it becomes invalid while it waits', () => {
     const node = leader();
     change(node, remove, []);
     expect(node.raft.transferLeadership(2)).toBe('started');
@@ -145,13 +145,13 @@ describe('a change of voters (R26)', () => {
     expect(node.raft.status().configuration.voters).toEqual([1, 2, 3]);
   });
 
-  it('asks nobody when the leader will decide alone', () => {
+  it('needs no liveness check if the leader will be the only voter', () => {
     const node = leader(configuration([1, 2]));
     expect(change(node, { kind: 'removeVoter', replicaId: 2 }, [])).toBe('appended');
   });
 });
 
-describe('a learner (thesis 4.2.1, R3)', () => {
+describe('a learner (thesis 4.2.1)', () => {
   it('does not count when entries commit', () => {
     const node = replica(withLearners);
     node.elect([2, 3]);
@@ -171,7 +171,7 @@ describe('a learner (thesis 4.2.1, R3)', () => {
     expect(node.raft.status().role).toBe('leader');
   });
 
-  it('votes when it is asked: its promotion may be on its way to it (R8)', () => {
+  it('grants a vote on request, since it may not know of its promotion yet', () => {
     const node = new Single(raftConfig(4), restored(withLearners));
     const [answer] = ofKind(node.step(voteRequest(1, { to: 4 })), 'requestVoteResponse');
     expect(answer).toMatchObject({ to: 2, voteGranted: true });
@@ -190,7 +190,7 @@ describe('promotion (thesis 4.2.1)', () => {
     expect(change(node, promote)).toBe('appended');
   });
 
-  it('needs learners that lack little, measured in bytes', () => {
+  it('needs learners with a small backlog, measured in bytes', () => {
     const node = leader();
     node.raft.propose([new Uint8Array(raftConfig(1).applyLagBytesMax)]);
     node.settle();
@@ -200,7 +200,7 @@ describe('promotion (thesis 4.2.1)', () => {
     expect(change(node, promote)).toBe('appended');
   });
 
-  it('needs learners that have nearly all of the log, or have tried for long', () => {
+  it('needs learners that have nearly caught up, or have tried for long', () => {
     const node = leader();
     const { lastIndex } = node.raft.status();
     const wait = (ticks: number): void => {
@@ -218,12 +218,12 @@ describe('promotion (thesis 4.2.1)', () => {
     node.settle();
     wait(21);
     expect(change(node, promote)).toBe('notCaughtUp');
-    // They take long for each part.
+    // Each catch-up round is slow.
     wait(raftConfig(1).learnerTicksMax - 21);
     expect(change(node, promote)).toBe('appended');
   });
 
-  it('needs learners that answer', () => {
+  it('needs responsive learners', () => {
     const node = leader();
     for (let i = 0; i < 10; i += 1) {
       node.tick(3);
@@ -233,7 +233,7 @@ describe('promotion (thesis 4.2.1)', () => {
   });
 });
 
-describe('a joint configuration (thesis 4.3, R3)', () => {
+describe('a joint configuration (thesis 4.3)', () => {
   it('commits only with both majorities', () => {
     const node = leader();
     change(node, { kind: 'joint', voters: [1, 4, 5], learners: [] });
@@ -244,7 +244,7 @@ describe('a joint configuration (thesis 4.3, R3)', () => {
     expect(node.raft.status().commitIndex).toBe(lastIndex);
   });
 
-  it('is left by itself once committed', () => {
+  it('is left automatically once committed', () => {
     const node = leader();
     change(node, { kind: 'joint', voters: [1, 2, 4], learners: [] });
     acknowledge(node, 2, 4);
@@ -253,7 +253,7 @@ describe('a joint configuration (thesis 4.3, R3)', () => {
     expect(node.raft.status().configurationCommitted.voters).toEqual([1, 2, 4]);
   });
 
-  it('is left by any new leader, after its own no-op committed (B38)', () => {
+  it('is left by any new leader, after its own no-op has committed', () => {
     const joint = configuration([1, 2, 3], { votersOutgoing: [1, 2], replicaIdMax: 3 });
     const node = replica(joint);
     node.elect([2, 3]);
@@ -303,15 +303,15 @@ describe('a leader that is removed (thesis 4.2.2)', () => {
   });
 });
 
-describe('GONE (R8)', () => {
+describe('GONE', () => {
   const members = configuration([1, 2, 3], { replicaIdMax: 6 });
 
-  it('is the answer to a sender that the committed configuration has removed', () => {
+  it('is sent to a sender that the committed configuration has removed', () => {
     const sent = replica(members).step(voteRequest(9, { from: 5 }));
     expect(sent).toEqual([{ kind: 'goneNotice', from: 1, to: 5, term: 0 }]);
   });
 
-  it('reaches a removed learner, which asks for it once it hears of no leader', () => {
+  it('reaches a removed learner, which probes for it once it has no leader', () => {
     const node = replica(configuration([2, 3], { learners: [1] }));
     node.step(heartbeat(1));
     const asked = ofKind(node.tick(200), 'requestVoteRequest');
@@ -328,7 +328,7 @@ describe('GONE (R8)', () => {
     expect(node.tick(200)).toEqual([]);
   });
 
-  it('is asked of learners too: one of them may have taken the place of all voters', () => {
+  it('is also probed for at learners, which may have replaced all voters', () => {
     const node = replica(configuration([2], { learners: [1, 3] }));
     node.step(heartbeat(1));
     const asked = ofKind(node.tick(200), 'requestVoteRequest');
@@ -341,7 +341,7 @@ describe('GONE (R8)', () => {
     expect(node.raft.status()).toMatchObject({ removed: true });
   });
 
-  it('is asked of learners by a voter whose pre-vote stays open', () => {
+  it('is probed for at learners by a voter whose pre-vote is undecided', () => {
     const node = replica(configuration([1, 2], { learners: [3] }));
     node.step(heartbeat(1));
     const asked = ofKind(node.tick(200), 'requestVoteRequest').filter(({ to }) => to === 3);
@@ -350,7 +350,7 @@ describe('GONE (R8)', () => {
     expect(node.raft.status()).toMatchObject({ removed: true });
   });
 
-  it('is the answer to a removed sender that means an earlier replica of this node', () => {
+  it('is sent even if the removed sender addresses an earlier replica id', () => {
     const rejoined = replica(members);
     const notice = { kind: 'goneNotice', from: 1, to: 5, term: 0 };
     expect(rejoined.step(voteRequest(9, { from: 5, to: 4 }))).toEqual([notice]);
@@ -359,7 +359,7 @@ describe('GONE (R8)', () => {
     expect(rejoined.raft.status()).toMatchObject({ removed: false, currentTerm: 0 });
   });
 
-  it('is not asked for by a pre-vote that could be granted', () => {
+  it('is probed for with a pre-vote that cannot be granted', () => {
     const learner = replica(configuration([2, 3], { learners: [1] }));
     learner.step(heartbeat(1));
     const [question] = ofKind(learner.tick(200), 'requestVoteRequest');
@@ -372,12 +372,12 @@ describe('GONE (R8)', () => {
     expect(learner.raft.status()).toMatchObject({ role: 'follower', removed: false });
   });
 
-  it('is not the answer to an unknown id above the maximum: a joiner, perhaps', () => {
+  it('is not sent to an unknown id above the maximum, which may be joining', () => {
     const sent = replica(members).step(voteRequest(9, { from: 7 }));
     expect(ofKind(sent, 'goneNotice')).toEqual([]);
   });
 
-  it('is not the answer to a member whose removal is not committed', () => {
+  it('is not sent to a member whose removal is not committed', () => {
     const node = leader(configuration([1, 2, 3]));
     change(node, { kind: 'removeVoter', replicaId: 3 });
     expect(ofKind(node.step(heartbeat(1, { from: 3 })), 'goneNotice')).toEqual([]);
@@ -385,13 +385,13 @@ describe('GONE (R8)', () => {
     expect(ofKind(node.step(heartbeat(1, { from: 3 })), 'goneNotice')).toHaveLength(1);
   });
 
-  it('is not the answer to a joiner whose addition is not committed', () => {
+  it('is not sent to a joining replica whose addition is not committed', () => {
     const node = leader(configuration([1, 2, 3]));
     change(node, { kind: 'addLearner', replicaId: 4 });
     expect(ofKind(node.step(appendSuccess(4, 1, 0)), 'goneNotice')).toEqual([]);
   });
 
-  it('is not the answer of a blank replica, which knows no configuration', () => {
+  it('is not sent by an empty replica, which has no configuration', () => {
     const sent = replica(configuration([])).step(heartbeat(1, { from: 2 }));
     expect(ofKind(sent, 'goneNotice')).toEqual([]);
   });

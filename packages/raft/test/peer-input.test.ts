@@ -1,5 +1,5 @@
-// Goal: no message of a peer makes the core throw or break an invariant, however stale, foreign or
-// contradictory. Method: arbitrary messages to a replica in an arbitrary role.
+// No peer message makes the core throw or break an invariant, however stale, misaddressed or
+// contradictory. Sends arbitrary messages to a replica in an arbitrary role.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import type { Entry, Message } from '../src/types.js';
@@ -123,14 +123,14 @@ describe('a replica', () => {
     expect(node.raft.status()).toMatchObject({ lastIndex: 5, commitIndex: 5 });
   });
 
-  it('does not campaign for a leader of a term it has not heard of', () => {
+  it('ignores a TimeoutNow from a term that it has not seen', () => {
     const node = new Single(raftConfig(1), restored(configuration([1, 2, 3]), [1, 1]));
     const term = Number.MAX_SAFE_INTEGER;
     node.raft.step(timeoutNow(term));
     expect(node.raft.status()).toMatchObject({ role: 'follower', currentTerm: 1 });
   });
 
-  it('ignores what is meant for another replica', () => {
+  it('ignores messages addressed to another replica', () => {
     const node = new Single(raftConfig(1), restored(configuration([1, 2, 3])));
     node.raft.step(timeoutNow(9, 3));
     node.raft.step({ kind: 'goneNotice', from: 2, to: 3, term: 9 });

@@ -17,7 +17,7 @@ const replicating = (matchIndex: number, nextIndex: number): Progress => {
 };
 
 describe('inflights', () => {
-  it('are full at the number of messages', () => {
+  it('are full at the message limit', () => {
     const inflights = new Inflights(2, 1000);
     inflights.add(1, 10);
     expect(inflights.full).toBe(false);
@@ -25,14 +25,14 @@ describe('inflights', () => {
     expect(inflights.full).toBe(true);
   });
 
-  it('are full at the number of bytes, yet take one message of any size', () => {
+  it('are full at the byte limit, but accept one message of any size', () => {
     const inflights = new Inflights(8, 100);
     expect(inflights.full).toBe(false);
     inflights.add(1, 5000);
     expect(inflights.full).toBe(true);
   });
 
-  it('give back count and bytes of what was acknowledged (B24)', () => {
+  it('release the count and bytes of acknowledged messages', () => {
     const inflights = new Inflights(3, 1000);
     for (let round = 0; round < 10; round += 1) {
       for (const last of [1, 2, 3]) inflights.add(round * 3 + last, 100);
@@ -52,7 +52,7 @@ describe('inflights', () => {
 });
 
 describe('a rejection', () => {
-  it('lets one message out, then two for each that is acknowledged', () => {
+  it('shrinks the window to one message, then grows it per acknowledgement', () => {
     const progress = replicating(5, 9);
     progress.maybeReject(7, 6);
     progress.becomeReplicate();
@@ -83,13 +83,13 @@ describe('a rejection while probing', () => {
     expect(progress.nextIndex).toBe(9);
   });
 
-  it('is stale when it answers another probe', () => {
+  it('is stale if it responds to another probe', () => {
     const progress = probing(10);
     expect(progress.maybeReject(8, 4)).toBe(false);
     expect(progress.nextIndex).toBe(10);
   });
 
-  it('never goes below what matched', () => {
+  it('never goes below matchIndex', () => {
     const progress = probing(10);
     progress.maybeMatch(6);
     progress.becomeProbe(9, false);
@@ -105,7 +105,7 @@ describe('a rejection while replicating', () => {
     expect([progress.state, progress.nextIndex, progress.inflights.count]).toEqual(['probe', 7, 0]);
   });
 
-  it('is stale at or below what matched', () => {
+  it('is stale at or below matchIndex', () => {
     const progress = replicating(5, 9);
     expect(progress.maybeReject(5, 3)).toBe(false);
     expect(progress.state).toBe('replicate');
@@ -119,7 +119,7 @@ describe('an acknowledgement', () => {
     expect([progress.matchIndex, progress.nextIndex, progress.inflights.count]).toEqual([7, 9, 1]);
   });
 
-  it('is no news when it comes late', () => {
+  it('changes nothing if it is stale', () => {
     const progress = replicating(5, 9);
     expect(progress.maybeMatch(4)).toBe(false);
     expect(progress.matchIndex).toBe(5);
@@ -127,7 +127,7 @@ describe('an acknowledgement', () => {
 });
 
 describe('a snapshot', () => {
-  it('stops appends, and rejections say nothing', () => {
+  it('stops appends, and rejections are ignored', () => {
     const progress = replicating(5, 9);
     progress.becomeSnapshot(20);
     expect(progress.maybeReject(8, 2)).toBe(false);
@@ -135,8 +135,8 @@ describe('a snapshot', () => {
   });
 });
 
-describe('a member without a vote (R46)', () => {
-  it('is sent less at a time, until it votes or has tried for long', () => {
+describe('a learner', () => {
+  it('has a smaller window until it is promoted or has lagged for long', () => {
     const config = raftConfig(1, { learnerBytesMax: 100, learnerTicksMax: 3 });
     const progress = new Progress(2, 1, config);
     progress.boundInflights(config);

@@ -42,7 +42,7 @@ describe('quorumReached', () => {
     expect(quorumReached(members, at({ 1: 9, 4: 9, 5: 9 }))).toBe(0);
   });
 
-  it('is zero where nobody votes', () => {
+  it('is zero if there are no voters', () => {
     expect(quorumReached(configuration([]), at({ 1: 9 }))).toBe(0);
   });
 });

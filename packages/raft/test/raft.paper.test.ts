@@ -102,11 +102,11 @@ describe('all servers', () => {
     node.tick(20);
     node.step(message);
     expect(node.raft.status()).toMatchObject({ role: 'follower', currentTerm: 7 });
-    // The vote it gave itself was for its own term.
+    // Its vote for itself applied only to its own term.
     expect(node.raft.status().votedFor).not.toBe(1);
   });
 
-  it('ignore answers of an older term (section 5.1)', () => {
+  it('ignore responses of an older term (section 5.1)', () => {
     const node = leader([2]);
     node.step(appendSuccess(2, 2, 2));
     node.step(appendSuccess(3, 2, 2));
@@ -115,11 +115,11 @@ describe('all servers', () => {
 });
 
 describe('followers', () => {
-  it('start as such (section 5.2)', () => {
+  it('are the initial role (section 5.2)', () => {
     expect(replica([1, 2]).raft.status()).toMatchObject({ role: 'follower', leaderId: 0 });
   });
 
-  it('stay such while they hear from a leader (section 5.2)', () => {
+  it('stay followers while they hear from a leader (section 5.2)', () => {
     const node = replica([1]);
     for (let i = 0; i < 50; i += 1) {
       node.step(heartbeat(1));
@@ -128,7 +128,7 @@ describe('followers', () => {
     expect(node.raft.status()).toMatchObject({ role: 'follower', leaderId: 2, currentTerm: 1 });
   });
 
-  it('answer candidates and leaders, and send nothing by themselves (section 5.2)', () => {
+  it('respond to candidates and leaders, and initiate nothing (section 5.2)', () => {
     const node = replica([1]);
     expect(node.tick(19)).toEqual([]);
     expect(node.step(heartbeat(1))).toHaveLength(1);
@@ -136,7 +136,7 @@ describe('followers', () => {
     expect(node.step(voteRequest(1, { from: 3 }))).toHaveLength(1);
   });
 
-  it('put off their campaign when they grant a vote, not when they deny it (section 5.2)', () => {
+  it('reset their timer on granting a vote, not on denying it (section 5.2)', () => {
     const ticksAfter = (lastLogTerm: number): number => {
       const node = replica([1, 2]);
       node.tick(19);
@@ -149,7 +149,7 @@ describe('followers', () => {
     expect(ticksAfter(1)).toBeLessThanOrEqual(32 - 19);
   });
 
-  it('campaign although a leader of an older term sends (section 5.2)', () => {
+  it("campaign despite messages from an older term's leader (section 5.2)", () => {
     const node = replica([2]);
     for (let i = 0; i < 32; i += 1) {
       node.step(heartbeat(1));
@@ -214,7 +214,7 @@ describe('candidates', () => {
 });
 
 describe('leaders', () => {
-  it('announce themselves to everybody at once when elected (section 5.2)', () => {
+  it('send to all peers immediately when elected (section 5.2)', () => {
     const sent = ofKind(replica([1]).elect([2, 3]), 'appendEntriesRequest');
     expect(sent.map(({ to, term }) => [to, term])).toEqual([
       [2, 2],
@@ -227,14 +227,14 @@ describe('leaders', () => {
     expect(ofKind(node.tick(4), 'heartbeatRequest').map(({ to }) => to)).toEqual([2, 3]);
   });
 
-  it('append what clients ask and answer once it is committed (section 5.3)', () => {
+  it('append client commands and respond once committed (section 5.3)', () => {
     const node = leader();
     expect(node.raft.propose([new Uint8Array([7])])).toEqual({
       kind: 'appended',
       term: 1,
       firstIndex: 2,
     });
-    // Both are still asked for the entry before, one message at a time.
+    // Both followers are still being probed, one message at a time.
     expect(ofKind(node.settle(), 'appendEntriesRequest')).toEqual([]);
     node.step(appendSuccess(2, 1, 1));
     expect(indexes(node.committed)).toEqual([1]);
@@ -287,7 +287,7 @@ describe('leaders', () => {
     expect(node.raft.status()).toMatchObject({ role: 'leader', lastIndex: 3 });
   });
 
-  it('send again and again to a follower that does not acknowledge (sections 5.3, 5.5)', () => {
+  it('keep retrying a follower that does not acknowledge (sections 5.3, 5.5)', () => {
     const node = leader([1]);
     for (let round = 0; round < 20; round += 1) {
       node.tick(4);
@@ -360,7 +360,7 @@ describe('AppendEntries receivers', () => {
     expect(node.readys.flatMap(({ entries }) => entries)).toMatchObject([{ index: 3, term: 3 }]);
   });
 
-  it('3: keep what follows when nothing conflicts: it may be late (section 5.3, B19)', () => {
+  it('3: keep later entries if a delayed message has no conflict (section 5.3)', () => {
     const node = receiver();
     const request = appendRequest(1, 1, log([1], 2), { term: 2 });
     const [reply] = ofKind(node.step(request), 'appendEntriesResponse');
@@ -440,7 +440,7 @@ describe('RequestVote receivers', () => {
     },
   );
 
-  it('vote whoever asks: the own configuration may be old (section 6, R8)', () => {
+  it('vote regardless of their own, possibly stale configuration (section 6)', () => {
     const node = replica();
     const [reply] = ofKind(node.step(voteRequest(1, { from: 9 })), 'requestVoteResponse');
     expect(reply).toMatchObject({ to: 9, voteGranted: true });

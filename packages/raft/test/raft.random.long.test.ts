@@ -1,7 +1,7 @@
-// Goal: no order of messages, crashes, partitions, snapshots and membership changes breaks the
-// properties of Figure 3 or the linearizability of reads, and after the trouble ends the group
-// works again. Method: seeded random events, every invariant after every step; a failure names its
-// seed, and RAFT_SEED=n runs that seed alone. RAFT_SEEDS=n runs more of them.
+// No order of messages, crashes, partitions, snapshots and membership changes breaks the safety
+// properties of the Raft paper's Figure 3 or read linearizability, and the group recovers once the
+// faults end. Runs seeded random events and checks every invariant after every step. A failure
+// names its seed. RAFT_SEED=n runs one seed, and RAFT_SEEDS=n sets the number of seeds.
 import { describe, expect, it } from '@jest/globals';
 import { Random } from '../src/random.js';
 import { Cluster, type Weather } from './support/cluster.js';
@@ -23,7 +23,9 @@ const weatherOf = (random: Random): Weather => ({
   pace: [1, 4, 10][random.between(0, 2)] ?? 0,
 });
 
-/** Small bounds: snapshots, reads of stored entries, full pipelines and tails are common. */
+/**
+ * Small limits, so that snapshots, disk fetches, full pipelines and full in-memory logs are common.
+ */
 const boundsOf = (random: Random) => ({
   heartbeatTicks: 2,
   stickinessTicks: 6,
@@ -39,7 +41,7 @@ const boundsOf = (random: Random) => ({
   applyingBytesMax: random.between(60, 600),
   tailBytesMax: random.between(300, 3000),
   pendingReadsMax: random.between(1, 8),
-  // Leases of three ticks, in which others can be elected.
+  // Leases last three ticks, long enough for another replica to be elected.
   lateTicksMax: 3,
   tickMs: 40,
 });
@@ -72,7 +74,7 @@ const run = (seed: number): Cluster => {
   return cluster;
 };
 
-describe('a group under random trouble (Figure 3, R10)', () => {
+describe('a group under random faults (Figure 3)', () => {
   const first = onlySeed === undefined ? 1 : Number(onlySeed);
   const count = onlySeed === undefined ? seedsCount : 1;
 
@@ -102,7 +104,7 @@ describe('a group under random trouble (Figure 3, R10)', () => {
       }
     }
     if (count === 1) return;
-    // Seeds in which little happens would prove little.
+    // Check that the runs did enough work to be meaningful.
     expect(total.commits).toBeGreaterThan(30 * count);
     expect(total.reads).toBeGreaterThan(20 * count);
     expect(total.leased).toBeGreaterThan(5 * count);

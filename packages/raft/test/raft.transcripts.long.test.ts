@@ -1,7 +1,7 @@
-// Goal: the classic scenarios of the paper and the thesis go exactly as they are told there.
-// Method: each is driven step by step; the whole exchange is compared with the transcript that was
-// reviewed and committed (transcripts/*.txt), and what decides the scenario is asserted beside it.
-// UPDATE_TRANSCRIPTS=1 writes the transcripts anew, never in CI: review the difference.
+// The classic scenarios of the Raft paper and thesis play out exactly as described there. Each is
+// driven step by step, the whole exchange is compared with a committed transcript
+// (transcripts/*.txt), and the key outcome is asserted too. UPDATE_TRANSCRIPTS=1 rewrites the
+// transcripts, except in CI. Review the diff afterwards.
 import { readdirSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { isVoter } from '../src/configuration.js';
@@ -74,7 +74,7 @@ describe('transcript of Figure 8', () => {
       members: configuration(everybody),
       starts: new Map(everybody.map((id) => [id, start])),
       name: (id) => `S${id}`,
-      // One entry per message, so that the two of (c) travel apart.
+      // One entry per message, so that the two entries of step (c) travel separately.
       overrides: { appendBytesMax: 1 },
     });
     figure.note('(a) S1 leads term 2 and replicates index 2 to S2 only');
@@ -196,7 +196,7 @@ describe('transcript of elections', () => {
     }
   });
 
-  it('pre-vote: a replica that was cut off returns and disturbs nobody (thesis 9.6)', () => {
+  it('pre-vote: a partitioned replica returns without disruption (thesis 9.6)', () => {
     const group = new Transcript({ members: three });
     elect(group, 1);
     group.elapse(4);
@@ -227,7 +227,7 @@ const ready = (): Transcript => {
   return group;
 };
 
-/** The change is asked for, and the members show that they live. */
+/** Requests the change and lets the members pass the liveness check. */
 const append = (group: Transcript, wanted: MembershipChange): void => {
   const { configurationIndex } = group.status(1);
   group.change(1, wanted);
@@ -257,7 +257,7 @@ describe('transcript of membership', () => {
     expect([2, 3].map((id) => group.nodes.get(id)?.retired)).toEqual([true, true]);
   });
 
-  /** The leader crashes after `count` messages of the change; then the others go on. */
+  /** Crashes the leader after `count` messages of the change, and lets the others continue. */
   const crashAfter = (count: number, losing: boolean, wanted = swap, first?: number) => {
     const group = ready();
     let over = false;
@@ -267,7 +267,7 @@ describe('transcript of membership', () => {
       group.arrive(count);
       over = group.pending === 0;
       const commitIndex = group.nodes.get(1)?.raft?.status().commitIndex;
-      // A leader that the change removes is gone once all of it is committed.
+      // A leader that the change removes has stopped once the whole change is committed.
       jointCommitted = commitIndex === undefined || commitIndex >= 2;
       group.crash(1, losing);
     });
@@ -288,7 +288,7 @@ describe('transcript of membership', () => {
     return { group, wanted, over, jointCommitted, text: group.text.slice(length) };
   };
 
-  /** Asserts what must hold after the crash; says whether the change took place. */
+  /** Asserts what must hold after the crash. Returns whether the change took effect. */
   const changed = (crash: ReturnType<typeof crashAfter>): boolean => {
     const { group, wanted, jointCommitted } = crash;
     const { configurationCommitted, commitIndex } = group.status(group.leader);
@@ -312,7 +312,8 @@ describe('transcript of membership', () => {
       text += crash.text;
       outcomes.push(changed(crash));
     }
-    // First comes a late answer. Once another has the entry the change goes on without its leader.
+    // A delayed response arrives first. Once a follower has the entry, the change survives its
+    // leader.
     expect(outcomes.slice(0, 3)).toEqual([false, false, true]);
     expect(outcomes.slice(2)).not.toContain(false);
     golden('joint-change-leader-crash', text);
@@ -345,7 +346,7 @@ describe('transcript of membership', () => {
     expect(group.status(1)).toMatchObject({ role: 'leader', commitIndex: 1 });
     group.settle();
     expect(group.nodes.get(1)?.retired).toBe(true);
-    // No tick passed: the successor was told to campaign at once.
+    // No tick has passed, so the successor was elected through TimeoutNow.
     expect(group.leader).toBe(2);
     group.states();
     golden('leader-removed', group.text);

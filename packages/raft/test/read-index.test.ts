@@ -28,8 +28,8 @@ const answered = (node: Single) => {
 };
 const aborted = (node: Single) => node.readys.flatMap(({ readsAborted }) => readsAborted);
 
-describe('a read (section 8, thesis 6.4, R4)', () => {
-  it('is confirmed by a quorum of answers to the round sent after it arrived', () => {
+describe('a read (section 8, thesis 6.4)', () => {
+  it('is confirmed by a quorum of responses to a round sent after it arrived', () => {
     const node = leader();
     expect(node.raft.readIndex(7, 0)).toBe('accepted');
     expect(rounds(node)).toEqual([1, 1]);
@@ -46,7 +46,7 @@ describe('a read (section 8, thesis 6.4, R4)', () => {
     expect(answered(node).map(({ context }) => context)).toEqual([1, 2, 3]);
   });
 
-  it('is not confirmed by an answer to a round that left before it arrived (B3)', () => {
+  it('is not confirmed by a response to a round sent before it arrived', () => {
     const node = leader();
     node.raft.readIndex(1, 0);
     expect(rounds(node)).toEqual([1, 1]);
@@ -68,7 +68,7 @@ describe('a read (section 8, thesis 6.4, R4)', () => {
     expect(answered(node)).toEqual([{ context: 1, index: 1 }]);
   });
 
-  it('is not confirmed by an answer to the round of an earlier term with its number (B4)', () => {
+  it('is not confirmed by the same round number from an earlier term', () => {
     const node = leader();
     node.raft.readIndex(1, 0);
     expect(rounds(node)).toEqual([1, 1]);
@@ -117,7 +117,7 @@ describe('a read (section 8, thesis 6.4, R4)', () => {
     expect(answered(node)).toEqual([{ context: 1, index: 1 }]);
   });
 
-  it('of a lone voter is confirmed at once, but not before its no-op committed (B5)', () => {
+  it('of a lone voter is confirmed immediately once its no-op has committed', () => {
     const node = new Single(raftConfig(1), restored(configuration([1])));
     node.raft.tick();
     const vote = node.take();
@@ -135,7 +135,7 @@ describe('a read (section 8, thesis 6.4, R4)', () => {
   });
 });
 
-describe('before the no-op of the term commits (section 8, R4, B1, B2)', () => {
+describe('before the no-op of the term commits (section 8)', () => {
   it('reads wait and are then confirmed by a round', () => {
     const node = replica();
     node.elect([2, 3]);
@@ -163,7 +163,7 @@ describe('reads are', () => {
     }
   });
 
-  it('refused by a follower', () => {
+  it('rejected by a follower', () => {
     expect(replica().raft.readIndex(1, 0)).toBe('notLeader');
   });
 

@@ -1,4 +1,5 @@
-// The contract of Ready: what leaves before the disk (R1), what counts when (R2), and the bounds.
+// The Ready contract: what may be sent before the fsync, when writes count towards a quorum, and
+// the limits.
 import { describe, expect, it } from '@jest/globals';
 import { InvariantError } from '../src/errors.js';
 import { ENTRY_OVERHEAD_BYTES } from '../src/log.js';
@@ -38,8 +39,8 @@ const kinds = (messages: readonly Message[]): string[] => messages.map(({ kind }
 const sizes = (ready: Ready): number[] =>
   ofKind(ready.messages, 'appendEntriesRequest').map(({ entries }) => entries.length);
 
-describe('before the write of its Ready is durable (R1, thesis 10.2.1)', () => {
-  it("a leader's AppendEntries leave", () => {
+describe('before the write of its Ready is durable (thesis 10.2.1)', () => {
+  it("a leader's AppendEntries are sent", () => {
     const node = leader();
     node.raft.propose([bytes('a')]);
     const ready = node.take();
@@ -47,7 +48,7 @@ describe('before the write of its Ready is durable (R1, thesis 10.2.1)', () => {
     expect(ready).toMatchObject({ mustSync: true, messagesAfterPersist: [] });
   });
 
-  it('a pre-vote request leaves, and a vote request when the log that it names is durable', () => {
+  it('a pre-vote is sent, and a vote request if its log position is durable', () => {
     const requests = ['requestVoteRequest', 'requestVoteRequest'];
     const node = replica();
     node.tickToPreVote();
@@ -81,7 +82,7 @@ describe('before the write of its Ready is durable (R1, thesis 10.2.1)', () => {
     expect(ready.messagesAfterPersist).toHaveLength(1);
   });
 
-  it('GONE leaves: it promises nothing', () => {
+  it('GONE is sent, since it depends on no new durable state', () => {
     const members = configuration([1, 2, 3], { replicaIdMax: 6 });
     const node = new Single(raftConfig(1), restored(members));
     node.raft.step(heartbeat(4));
@@ -89,7 +90,7 @@ describe('before the write of its Ready is durable (R1, thesis 10.2.1)', () => {
     expect(kinds(node.take().messages)).toEqual(['goneNotice']);
   });
 
-  it('a heartbeat response or a rejection waits for its term only', () => {
+  it('a heartbeat response or a rejection waits only for a durable term', () => {
     const node = replica();
     node.raft.step(heartbeat(1));
     node.raft.step(appendRequest(5, 1, []));
@@ -105,7 +106,7 @@ describe('before the write of its Ready is durable (R1, thesis 10.2.1)', () => {
 });
 
 describe('durability', () => {
-  it('a leader counts its own entries once persisted, others theirs at once (R2)', () => {
+  it('a leader counts its own entries only once they are persisted', () => {
     const node = leader();
     node.raft.propose([bytes('a')]);
     const ready = node.take();
@@ -146,7 +147,7 @@ describe('durability', () => {
     expect(node.raft.status().persistedIndex).toBe(3);
   });
 
-  it('an acknowledgement vouches for nothing that was cut off meanwhile (B18)', () => {
+  it('an acknowledgement does not cover entries truncated meanwhile', () => {
     const node = replica();
     node.raft.step(appendRequest(0, 0, log([1, 1, 1])));
     const old = node.take();
@@ -170,19 +171,19 @@ describe('durability', () => {
     expect(node.raft.status()).toMatchObject({ persistedIndex: 5, appliedIndex: 5 });
   });
 
-  it('only the commit index moved: nothing must be synced', () => {
+  it('a change of the commit index alone needs no fsync', () => {
     const node = replica({}, [1, 1]);
     node.raft.step(heartbeat(1, { leaderCommit: 2 }));
     const ready = node.take();
     expect(ready).toMatchObject({ mustSync: false, hardState: { commitIndex: 2 } });
   });
 
-  it('refuses an acknowledgement of what was never handed out', () => {
+  it('an acknowledgement of a Ready that was never issued is rejected', () => {
     expect(() => replica().raft.persisted(1)).toThrow(InvariantError);
   });
 });
 
-describe('replication (R5, thesis 10.2.1)', () => {
+describe('replication (thesis 10.2.1)', () => {
   it('sends one message per follower for everything proposed in a turn, sharing the array', () => {
     const node = leader();
     node.raft.propose([bytes('a')]);
@@ -204,7 +205,7 @@ describe('replication (R5, thesis 10.2.1)', () => {
     expect(kind).toEqual([beat, beat, append, append]);
   });
 
-  it('pipelines without waiting for answers, up to the number in flight', () => {
+  it('pipelines without waiting for responses, up to the in-flight limit', () => {
     const node = leader({ inflightAppendsMax: 2 });
     const sent: number[][] = [];
     for (const payload of ['a', 'b', 'c']) {
@@ -232,7 +233,7 @@ describe('replication (R5, thesis 10.2.1)', () => {
     expect(beat).toMatchObject({ to: 2, leaderCommit: 2 });
   });
 
-  it('tells a follower no commit index beyond what it acknowledged', () => {
+  it('sends a follower no commit index beyond what it acknowledged', () => {
     const node = leader();
     node.raft.propose([bytes('a')]);
     node.settle();
@@ -244,18 +245,18 @@ describe('replication (R5, thesis 10.2.1)', () => {
     ]);
   });
 
-  it('finds out by an empty append what a silent follower has missed', () => {
+  it('uses an empty append to find out what a silent follower missed', () => {
     const node = leader();
     node.raft.propose([bytes('a')]);
     node.settle();
     node.tick(8);
     const [verify] = ofKind(node.step(heartbeatResponse(3, 1)), 'appendEntriesRequest');
     expect(verify).toMatchObject({ to: 3, prevLogIndex: 2, entries: [] });
-    // At most once per heartbeat, however many read rounds are answered.
+    // At most once per heartbeat interval, however many read rounds are acknowledged.
     expect(node.step(heartbeatResponse(3, 1))).toEqual([]);
   });
 
-  it('probes after reportUnreachable, one message per heartbeat answered', () => {
+  it('probes after reportUnreachable, once per heartbeat response', () => {
     const node = leader();
     node.raft.propose([bytes('a')]);
     node.settle();
@@ -271,7 +272,7 @@ describe('replication (R5, thesis 10.2.1)', () => {
     ]);
   });
 
-  it('counts a follower again that was unreachable while there was nothing to send', () => {
+  it('resumes replicating to a follower that was unreachable while idle', () => {
     const node = leader();
     node.step(appendSuccess(2, 1, 1));
     node.raft.reportUnreachable(2);
@@ -287,8 +288,8 @@ describe('replication (R5, thesis 10.2.1)', () => {
   });
 });
 
-describe('bounds', () => {
-  it('proposals wait while the tail is full of what may not go (R6)', () => {
+describe('limits', () => {
+  it('proposals are rejected while the in-memory log cannot shrink', () => {
     const node = leader({ tailBytesMax: 2000 });
     expect(node.raft.propose([new Uint8Array(700)]).kind).toBe('appended');
     const refused = node.raft.propose([new Uint8Array(700)]);
@@ -299,7 +300,7 @@ describe('bounds', () => {
     expect(node.raft.status().tailBytes).toBeLessThanOrEqual(2000);
   });
 
-  it('a follower takes no more entries while twice its tail waits for the host', () => {
+  it('a follower drops appends while it holds twice its in-memory limit', () => {
     const node = replica({ tailBytesMax: 1000, applyingBytesMax: 1 });
     const append = (index: number): Message[] => {
       const request = appendRequest(index - 1, index === 1 ? 0 : 1, log([1], index));
@@ -319,17 +320,18 @@ describe('bounds', () => {
     expect(append(accepted + 1)).toHaveLength(1);
   });
 
-  it('a follower takes what a commit waits for, however full its tail is (section 5.4.2)', () => {
+  it('a full follower accepts entries that a commit needs (section 5.4.2)', () => {
     const node = replica({ tailBytesMax: 1000 });
     const big = entry(1, 1, 'normal', new Uint8Array(4000));
     expect(node.step(appendRequest(0, 0, [big]))).toHaveLength(1);
-    // The leader is gone with its commit; the next one's no-op is what commits both.
+    // The leader died before sending its commit index. The next leader's no-op commits both
+    // entries.
     const noop = { ...appendRequest(1, 1, [entry(2, 2, 'noop')]), from: 3, term: 2 };
     const [answer] = ofKind(node.step(noop), 'appendEntriesResponse');
     expect(answer).toMatchObject({ success: true, matchIndex: 2 });
   });
 
-  it('committed entries are handed out as the host applies them', () => {
+  it('committed entries are returned at the pace the host applies them', () => {
     const node = new Single(
       raftConfig(1, { applyingBytesMax: 100 }),
       restored(three, [1, 1, 1], { commitIndex: 3 }),

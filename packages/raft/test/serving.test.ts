@@ -1,4 +1,5 @@
-// R45: who could not serve at once is not promoted, not handed leadership, and campaigns last.
+// A replica that could not serve immediately is not promoted, is not a transfer target, and
+// campaigns last.
 import { describe, expect, it } from '@jest/globals';
 import type { Configuration, MembershipChange } from '../src/types.js';
 import {
@@ -25,7 +26,10 @@ const { applyLagBytesMax, electionTicksMax, electionTicksMin } = raftConfig(1);
 const members = configuration([1, 2, 3], { learners: [4, 5] });
 const large = new Uint8Array(applyLagBytesMax);
 
-/** Leads with one large entry that 2 and 3 hold; `applied` says how far each is. */
+/**
+ * A leader with one large entry that replicas 2 and 3 have stored. `applied` sets their applied
+ * indexes.
+ */
 function leading(applied: Readonly<Record<number, number | undefined>>): Single {
   const node = new Single(raftConfig(1), restored(members));
   node.elect([2, 3]);
@@ -35,7 +39,7 @@ function leading(applied: Readonly<Record<number, number | undefined>>): Single 
   return node;
 }
 
-describe('a peer whose state machine is behind (R45)', () => {
+describe('a peer with an apply backlog', () => {
   it('is not promoted, however much of the log it holds', () => {
     const promote: MembershipChange = { kind: 'joint', voters: [1, 2, 3, 4, 5], learners: [] };
     const node = leading({ 4: 2, 5: 1 });
@@ -44,7 +48,7 @@ describe('a peer whose state machine is behind (R45)', () => {
     expect(changeMembers(node, promote)).toBe('appended');
   });
 
-  it('is not handed leadership, and does not stop proposals', () => {
+  it('is not a transfer target, and does not block proposals', () => {
     const node = leading({ 2: 1, 3: 2 });
     expect(node.raft.transferLeadership(2)).toBe('behind');
     expect(node.raft.propose([bytes('a')]).kind).toBe('appended');
@@ -60,15 +64,15 @@ describe('a peer whose state machine is behind (R45)', () => {
     expect(ofKind(sent, 'timeoutNowRequest')).toMatchObject([{ to: 3 }]);
   });
 
-  it('counts by its log when its release does not say what it applied', () => {
+  it('is judged by its log if its release does not report an applied index', () => {
     const node = leading({});
     expect(node.raft.ablePeers()).toHaveLength(4);
     expect(node.raft.transferLeadership(2)).toBe('started');
   });
 });
 
-describe('a peer that does not answer (R45)', () => {
-  it('is not handed leadership', () => {
+describe('an unresponsive peer', () => {
+  it('is not a transfer target', () => {
     const node = leading({});
     for (let tick = 0; tick < electionTicksMin; tick += 1) {
       node.tick();
@@ -78,14 +82,14 @@ describe('a peer that does not answer (R45)', () => {
     expect(node.raft.transferLeadership(3)).toBe('started');
   });
 
-  it('nor one that has not answered this leader yet', () => {
+  it('includes a peer that has not responded to this leader yet', () => {
     const node = new Single(raftConfig(1), restored(members));
     node.elect([2]);
     expect(node.raft.transferLeadership(3)).toBe('silent');
   });
 });
 
-/** Follows 2, with more committed than it has applied. */
+/** A follower of replica 2 with an apply backlog. */
 function behind(voters: Configuration = members): Single {
   const node = new Single(raftConfig(1), restored(voters));
   const entries = [entry(1, 1), entry(2, 1, 'normal', large)];
@@ -103,8 +107,8 @@ function ticksToCampaign(node: Single): number {
   throw new Error('it never campaigns');
 }
 
-describe('a replica with much to apply (R45, B15)', () => {
-  it('tells its leader how far it is', () => {
+describe('a replica with an apply backlog', () => {
+  it('reports its applied index to the leader', () => {
     const node = behind();
     node.raft.step(heartbeat(1));
     const { messages } = node.raft.ready(0);
@@ -115,7 +119,7 @@ describe('a replica with much to apply (R45, B15)', () => {
     expect(ofKind(later.messages, 'heartbeatResponse')).toMatchObject([{ appliedIndex: 2 }]);
   });
 
-  it('campaigns once everybody else had the time to, and then does', () => {
+  it('campaigns only after the others have had time to', () => {
     const ticks = ticksToCampaign(behind());
     expect(ticks).toBeGreaterThanOrEqual(electionTicksMin + electionTicksMax);
     expect(ticks).toBeLessThanOrEqual(2 * electionTicksMax);
@@ -135,25 +139,25 @@ describe('a replica with much to apply (R45, B15)', () => {
     expect(answers).toMatchObject([{ voteGranted: true }]);
   });
 
-  it('does not take over when it is asked to', () => {
+  it('ignores TimeoutNow', () => {
     const node = behind();
     node.raft.step(timeoutNow(1));
     expect(node.raft.status().role).toBe('follower');
   });
 
-  it('leads at once when nobody else can', () => {
+  it('leads immediately if it is the only voter', () => {
     expect(ticksToCampaign(behind(configuration([1])))).toBe(1);
   });
 });
 
-describe('a cordoned replica (R46)', () => {
-  it('is the last to be handed leadership, whatever its log', () => {
+describe('a cordoned replica', () => {
+  it('is the last choice of transfer target, whatever its log', () => {
     const node = leading({});
     node.raft.setCordoned(new Set([2]));
     expect(node.raft.ablePeers().map(({ replicaId }) => replicaId)).toEqual([3, 4, 5, 2]);
   });
 
-  it('campaigns once everybody else had the time to, and then does', () => {
+  it('campaigns only after the others have had time to', () => {
     const node = behind();
     node.settle();
     node.raft.applied(2);
@@ -162,8 +166,8 @@ describe('a cordoned replica (R46)', () => {
   });
 });
 
-describe('a replica that restores a snapshot (R45)', () => {
-  it('counts as one that can serve nothing', () => {
+describe('a replica that is restoring a snapshot', () => {
+  it('reports an applied index of 0', () => {
     const node = new Single(raftConfig(1), restored(members, [1, 1], { commitIndex: 2 }));
     node.settle();
     const meta = { lastIncludedIndex: 9, lastIncludedTerm: 1, configuration: members };

@@ -28,7 +28,7 @@ describe('a follower that is sent a snapshot (thesis 5.1)', () => {
   const follower = (terms: number[], commitIndex = 0): Single =>
     new Single(raftConfig(1), restored(three, terms, { commitIndex }));
 
-  it('replaces its log by it (section 7)', () => {
+  it('replaces its log with it (section 7)', () => {
     const node = follower([1, 1, 1], 1);
     const [reply] = node.step(snapshotRequest(3, meta(9, 2)));
     expect(reply).toMatchObject({ kind: 'installSnapshotResponse', matchIndex: 9 });
@@ -46,7 +46,7 @@ describe('a follower that is sent a snapshot (thesis 5.1)', () => {
     expect(node.readys.every(({ snapshot }) => snapshot === undefined)).toBe(true);
   });
 
-  it('answers an old one with its commit index', () => {
+  it('responds to an outdated one with its commit index', () => {
     const node = follower([1, 1, 1], 3);
     const [reply] = node.step(snapshotRequest(3, meta(2, 1)));
     expect(reply).toMatchObject({ kind: 'installSnapshotResponse', matchIndex: 3 });
@@ -61,7 +61,7 @@ describe('a follower that is sent a snapshot (thesis 5.1)', () => {
     expect(node.committed.map(({ index }) => index)).toEqual([10]);
   });
 
-  it('lets nothing that was under way vouch for the new log', () => {
+  it('does not let writes in flight mark the new log durable', () => {
     const node = follower([]);
     node.raft.step(appendRequest(0, 0, log([1, 1, 1])));
     const append = node.take();
@@ -74,8 +74,8 @@ describe('a follower that is sent a snapshot (thesis 5.1)', () => {
   });
 });
 
-describe('a leader (section 7, R6)', () => {
-  /** Its tail holds only the last entries; follower 3 never answered in this term. */
+describe('a leader (section 7)', () => {
+  /** Its in-memory log holds only the last entries. Follower 3 has not responded in this term. */
   const leader = (): Single => {
     const node = new Single(raftConfig(1, { tailBytesMax: 2_450 }), restored(three));
     node.elect([2, 3]);
@@ -91,7 +91,7 @@ describe('a leader (section 7, R6)', () => {
   const stateOf3 = (node: Single) =>
     node.raft.status().progress.find(({ replicaId }) => replicaId === 3);
 
-  it('sends a follower behind its tail one snapshot request, naming its base', () => {
+  it('sends one snapshot request, at its base, to a follower behind that', () => {
     const node = leader();
     const { firstIndex } = node.raft.status();
     expect(firstIndex).toBeGreaterThan(2);
@@ -115,7 +115,7 @@ describe('a leader (section 7, R6)', () => {
     return node;
   };
 
-  it('replicates from what the snapshot brought', () => {
+  it('resumes replication after the snapshot', () => {
     const node = sending();
     const { firstIndex } = node.raft.status();
     const sent = node.step({
@@ -129,14 +129,14 @@ describe('a leader (section 7, R6)', () => {
     expect(stateOf3(node)).toMatchObject({ state: 'replicate', matchIndex: firstIndex + 1 });
   });
 
-  it('does not hand over to who is sent one, whatever it had applied before (R45)', () => {
+  it('does not transfer leadership to a follower that is sent a snapshot', () => {
     const node = sending();
     node.step(heartbeatResponse(3, 1, 0, node.raft.status().commitIndex));
     expect(stateOf3(node)).toMatchObject({ state: 'snapshot' });
     expect(node.raft.transferLeadership(3)).toBe('behind');
   });
 
-  it('tries again after a failed transfer, once the follower answers a heartbeat', () => {
+  it('retries a failed transfer after the next heartbeat response', () => {
     const node = sending();
     node.raft.reportSnapshot(3, false);
     expect(node.settle()).toEqual([]);
@@ -145,12 +145,12 @@ describe('a leader (section 7, R6)', () => {
     expect(installs(node, heartbeatResponse(3, 1))).toHaveLength(1);
   });
 
-  it('sends none to a follower that does not answer', () => {
+  it('sends no snapshot to an unresponsive follower', () => {
     const node = leader();
     expect(ofKind(node.tick(12), 'installSnapshotRequest')).toEqual([]);
   });
 
-  it('sends one when what a silent pipeline may have lost has left the tail', () => {
+  it('sends one if entries lost by a stalled pipeline were compacted', () => {
     const config = raftConfig(1, { tailBytesMax: 2_450, inflightAppendsMax: 1 });
     const node = new Single(config, restored(three));
     node.elect([2, 3]);
@@ -176,7 +176,7 @@ describe('a leader (section 7, R6)', () => {
     expect(() => node.raft.snapshotMeta(appliedIndex + 1)).toThrow(InvariantError);
   });
 
-  it('keeps half of its tail for followers when a snapshot exists', () => {
+  it('keeps half of its in-memory log for followers after a snapshot', () => {
     const node = leader();
     node.step(appendSuccess(2, 1, node.raft.status().lastIndex));
     node.raft.compact(node.raft.status().appliedIndex);

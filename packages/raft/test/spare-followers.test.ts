@@ -14,7 +14,9 @@ function leader(voters = [1, 2, 3]): Single {
 
 const receivers = (messages: readonly Message[]): string => messages.map(({ to }) => to).join('');
 
-/** One entry, which these followers acknowledge; returns who was sent it. */
+/**
+ * Proposes one entry, which the given followers acknowledge. Returns the followers it was sent to.
+ */
 function write(node: Single, answering: readonly number[], bytes = 1): string {
   node.raft.propose([new Uint8Array(bytes)]);
   const sent = receivers(node.settle());
@@ -31,15 +33,15 @@ function read(node: Single, answering: readonly number[]): string {
 
 const four = (step: () => string): string[] => Array.from({ length: 4 }, step);
 
-describe('a follower that no quorum needs (R5)', () => {
-  it('gets the first entries of a tick at once, and the rest together at the next', () => {
+describe('a follower that the quorum does not need', () => {
+  it("gets a tick's first entries immediately, and the rest at the next tick", () => {
     const node = leader();
     expect(four(() => write(node, [2]))).toEqual(['23', '23', '2', '2']);
     expect(node.tick()).toMatchObject([{ to: 3, entries: [{ index: 4 }, { index: 5 }] }]);
     expect(node.tick()).toEqual([]);
   });
 
-  it('takes the place of one that stops answering, after one tick', () => {
+  it('replaces a follower that stops responding, after one tick', () => {
     const node = leader();
     four(() => write(node, [2]));
     write(node, []);
@@ -54,14 +56,14 @@ describe('a follower that no quorum needs (R5)', () => {
     expect(four(() => write(node, [3, 5])).at(-1)).toBe('35');
   });
 
-  it('is not kept waiting for many bytes', () => {
+  it('is not made to wait once many bytes are pending', () => {
     const node = leader();
     four(() => write(node, [2]));
     write(node, [2], 70_000);
     expect(write(node, [])).toContain('3');
   });
 
-  it('is not kept waiting while members change', () => {
+  it('is not made to wait during a membership change', () => {
     const node = leader();
     four(() => write(node, [2]));
     const { configurationIndex } = node.raft.status();
@@ -69,21 +71,21 @@ describe('a follower that no quorum needs (R5)', () => {
     expect(receivers(node.settle())).toContain('3');
   });
 
-  it('gets what it lacks at once when it is to lead', () => {
+  it('gets its pending entries immediately if it is the transfer target', () => {
     const node = leader();
     four(() => write(node, [2]));
     expect(node.raft.transferLeadership(3)).toBe('started');
     expect(receivers(node.settle())).toBe('3');
   });
 
-  it('hears of the first rounds of reads in a tick, and of the last one at the next', () => {
+  it("gets a tick's first read rounds, and the last round at the next tick", () => {
     const node = leader();
     expect(four(() => read(node, [3]))).toEqual(['23', '23', '3', '3']);
     expect(node.tick()).toMatchObject([{ to: 2, readRound: 4 }]);
     expect(node.tick()).toEqual([]);
   });
 
-  it('is asked at the next tick about a read that still waits', () => {
+  it('is sent a still unconfirmed read round at the next tick', () => {
     const node = leader();
     four(() => read(node, [3]));
     read(node, []);

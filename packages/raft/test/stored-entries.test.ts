@@ -1,5 +1,5 @@
-// Entries below the leader's memory tail (R6): asked of the host, sent when they come back, and a
-// snapshot only where the log on disk does not reach either.
+// Entries below the leader's in-memory log are fetched from the host and then sent. A snapshot is
+// sent only if they are no longer on disk either.
 import { describe, expect, it } from '@jest/globals';
 import { InvariantError } from '../src/errors.js';
 import type { AppendEntriesRequest, Entry, Fetch, Message, RaftConfig } from '../src/types.js';
@@ -14,7 +14,9 @@ import {
 const three = configuration([1, 2, 3]);
 const entriesCount = 20;
 
-/** A leader whose tail holds only the last entries, and what it ever handed out for its disk. */
+/**
+ * A leader with only its last entries in memory, plus a record of all entries written to its disk.
+ */
 class Leader extends Single {
   readonly disk: Entry[] = [];
 
@@ -30,7 +32,7 @@ class Leader extends Single {
     for (const { entries } of this.readys) this.disk.push(...entries);
   }
 
-  /** As the host would answer, with at most `countMax` entries. */
+  /** Completes the fetch as the host would, with at most `countMax` entries. */
   answer(fetch: Fetch, countMax: number = entriesCount): void {
     const { fromIndex, toIndex, number } = fetch;
     const entries = this.disk.slice(fromIndex - 1, Math.min(toIndex, fromIndex - 1 + countMax));
@@ -46,7 +48,7 @@ class Leader extends Single {
 const appendsTo3 = (messages: readonly Message[]): AppendEntriesRequest[] =>
   ofKind(messages, 'appendEntriesRequest').filter(({ to }) => to === 3);
 
-/** Follower 3 says that it has everything up to `matchIndex`, and what it needs is asked for. */
+/** Follower 3 acknowledges `matchIndex`. Returns the resulting fetch. */
 const asked = (node: Leader, matchIndex: number): Fetch => {
   node.tick(4);
   node.raft.step(heartbeatResponse(3, 1));
@@ -56,8 +58,8 @@ const asked = (node: Leader, matchIndex: number): Fetch => {
   return fetch;
 };
 
-describe('a follower behind the memory tail', () => {
-  it('gets what the log on disk still holds, not a snapshot', () => {
+describe('a follower behind the in-memory log', () => {
+  it('gets entries from disk instead of a snapshot', () => {
     const node = new Leader();
     const { firstIndex } = node.raft.status();
     expect(firstIndex).toBeGreaterThan(3);
@@ -75,7 +77,7 @@ describe('a follower behind the memory tail', () => {
     expect(node.follower).toMatchObject({ state: 'replicate' });
   });
 
-  it('is asked for once, whatever happens meanwhile', () => {
+  it('causes only one fetch at a time', () => {
     const node = new Leader();
     asked(node, 1);
     node.raft.reportUnreachable(3);
@@ -85,18 +87,18 @@ describe('a follower behind the memory tail', () => {
     expect(node.take().fetches).toEqual([]);
   });
 
-  it('gets it in pieces of one message, each after the read before it', () => {
+  it('gets one message per fetch, one fetch after another', () => {
     const node = new Leader();
     const first = asked(node, 1);
     node.answer(first, 3);
     const { messages, fetches } = node.take();
     expect(appendsTo3(messages).map(({ entries }) => entries.length)).toEqual([3]);
-    // The term before the next piece is known by now: the host need not look for it.
+    // The core now knows the preceding term, so the host need not read it.
     expect(fetches).toMatchObject([{ fromIndex: 5, prevLogTerm: 1 }]);
     expect(fetches[0]?.number).toBeGreaterThan(first.number);
   });
 
-  it('waits when its pipeline is full, and goes on as it answers', () => {
+  it('waits while its pipeline is full, and resumes on acknowledgements', () => {
     const node = new Leader({ inflightAppendsMax: 2 });
     let [fetch] = [asked(node, 1)] as Fetch[];
     for (let i = 0; i < 2; i += 1) {
@@ -109,20 +111,20 @@ describe('a follower behind the memory tail', () => {
     expect(node.take().fetches).toMatchObject([{ fromIndex: 6 }]);
   });
 
-  it('gets a snapshot when the log no longer reaches back so far', () => {
+  it('gets a snapshot if the entries were compacted', () => {
     const node = new Leader();
     const fetch = asked(node, 1);
     node.raft.fetched(fetch.number, undefined);
     const [install] = ofKind(node.take().messages, 'installSnapshotRequest');
     expect(install).toMatchObject({ to: 3 });
     expect(node.follower).toMatchObject({ state: 'snapshot' });
-    // One that is older than the tail: the rest comes from the log.
+    // The snapshot is older than the in-memory log, so the rest is read from disk.
     const sent = node.take.bind(node);
     node.raft.step({ kind: 'installSnapshotResponse', from: 3, to: 1, term: 1, matchIndex: 5 });
     expect(sent().fetches).toMatchObject([{ fromIndex: 6, prevLogTerm: undefined }]);
   });
 
-  it('is probed at what it says it has, also below the tail', () => {
+  it('is probed at its hint, even below the in-memory log', () => {
     const node = new Leader();
     node.answer(asked(node, 1));
     const [, tail] = appendsTo3(node.take().messages);
@@ -136,8 +138,8 @@ describe('a follower behind the memory tail', () => {
   });
 });
 
-describe('an answer of the disk', () => {
-  it('for a place the follower has left is not sent', () => {
+describe('a fetch result', () => {
+  it("is not sent if the follower's position has changed", () => {
     const node = new Leader();
     const fetch = asked(node, 1);
     node.raft.step(appendSuccess(3, 1, 3));
@@ -147,7 +149,7 @@ describe('an answer of the disk', () => {
     expect(fetches).toMatchObject([{ fromIndex: 4 }]);
   });
 
-  it('for a term that is over changes nothing', () => {
+  it('for an earlier term changes nothing', () => {
     const node = new Leader();
     const fetch = asked(node, 1);
     node.step({ ...appendRequest(0, 0, []), term: 9 });
@@ -156,7 +158,7 @@ describe('an answer of the disk', () => {
     expect(node.settle()).toEqual([]);
   });
 
-  it('twice changes nothing', () => {
+  it('delivered twice changes nothing', () => {
     const node = new Leader();
     const fetch = asked(node, 1);
     node.answer(fetch);

@@ -1,4 +1,4 @@
-// Thesis section 3.10.
+// Leader transfer (thesis section 3.10).
 import { describe, expect, it } from '@jest/globals';
 import { Cluster } from './support/cluster.js';
 import { bytes, configuration, ofKind, raftConfig, restored, Single } from './support/fixtures.js';
@@ -20,14 +20,14 @@ const leader = (): Single => {
 };
 const busy = { kind: 'busy', reason: 'transferring' };
 
-describe('transferLeadership (thesis 3.10, R3)', () => {
-  it('tells a target that holds every entry to campaign at once', () => {
+describe('transferLeadership (thesis 3.10)', () => {
+  it('sends TimeoutNow immediately to a target that has every entry', () => {
     const node = leader();
     expect(node.raft.transferLeadership(2)).toBe('started');
     expect(ofKind(node.settle(), 'timeoutNowRequest')).toMatchObject([{ to: 2, term: 1 }]);
   });
 
-  it('goes on with proposals until the target has what it lacked, then waits for the rest', () => {
+  it('accepts proposals until the target has caught up, then blocks them', () => {
     const node = leader();
     expect(node.raft.transferLeadership(3)).toBe('started');
     expect(node.raft.propose([bytes('a')]).kind).toBe('appended');
@@ -38,7 +38,7 @@ describe('transferLeadership (thesis 3.10, R3)', () => {
     expect(ofKind(node.step(appendSuccess(3, 1, 2)), 'timeoutNowRequest')).toEqual([]);
   });
 
-  it('has patience with a target whose disk is slow, as long as it answers', () => {
+  it('waits for a target with a slow disk, as long as it responds', () => {
     const node = leader();
     node.raft.transferLeadership(3);
     const tick = (from: number): void => {
@@ -56,7 +56,7 @@ describe('transferLeadership (thesis 3.10, R3)', () => {
     expect(node.raft.status().transferTarget).toBe(0);
   });
 
-  it('is given up after an election timeout', () => {
+  it('is aborted after an election timeout', () => {
     const node = leader();
     node.raft.transferLeadership(2);
     for (let i = 0; i < 32; i += 1) {
@@ -68,7 +68,7 @@ describe('transferLeadership (thesis 3.10, R3)', () => {
     expect(node.raft.propose([bytes('a')]).kind).toBe('appended');
   });
 
-  it('is given up at once when the target is certainly gone', () => {
+  it('is aborted immediately if the target is certainly dead', () => {
     const node = leader();
     node.raft.transferLeadership(2);
     node.raft.forgetLeader(3);
@@ -81,11 +81,11 @@ describe('transferLeadership (thesis 3.10, R3)', () => {
     [1, 'self'],
     [4, 'notVoter'],
     [9, 'notVoter'],
-  ])('to %d answers %s', (to, expected) => {
+  ])('to %d returns %s', (to, expected) => {
     expect(leader().raft.transferLeadership(to)).toBe(expected);
   });
 
-  it('answers pending while one is under way, and notLeader at a follower', () => {
+  it('returns pending during a transfer, and notLeader on a follower', () => {
     const node = leader();
     node.raft.transferLeadership(3);
     expect(node.raft.transferLeadership(2)).toBe('pending');
@@ -105,7 +105,7 @@ describe('TimeoutNow (thesis 3.10)', () => {
     ]);
   });
 
-  it('lets the campaign win voters that hear from their leader', () => {
+  it('lets the campaign win the votes of followers with a live leader', () => {
     const node = new Single(raftConfig(1), restored(members));
     node.step(heartbeat(1));
     const request = voteRequest(2, { from: 3, leadershipTransfer: true });

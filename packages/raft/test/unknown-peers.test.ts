@@ -1,4 +1,4 @@
-// Whom a replica listens to that its log does not name (R8).
+// When a replica accepts messages from peers that are not in its log.
 import { describe, expect, it } from '@jest/globals';
 import { configuration, entry, raftConfig, restored, Single } from './support/fixtures.js';
 import { appendRequest, heartbeat, voteRequest } from './support/messages.js';
@@ -14,8 +14,8 @@ function follower(): Single {
   return node;
 }
 
-describe('a stranger', () => {
-  it('is heard once there was no leader for the time of two elections', () => {
+describe('an unknown peer', () => {
+  it('is accepted after two election timeouts without a leader', () => {
     const node = follower();
     const claim = heartbeat(7, { from: stranger });
     node.tick(waitTicks - 1);
@@ -26,14 +26,14 @@ describe('a stranger', () => {
     expect(node.raft.status()).toMatchObject({ currentTerm: 7, leaderId: stranger });
   });
 
-  it('gets no vote before, even if it says that the leader wished it', () => {
+  it('gets no vote before that, even if it claims a leader transfer', () => {
     const node = follower();
     const wish = { from: stranger, leadershipTransfer: true, lastLogIndex: 9, lastLogTerm: 9 };
     expect(node.step(voteRequest(7, wish))).toEqual([]);
     expect(node.raft.status()).toMatchObject({ currentTerm: 1, votedFor: 0 });
   });
 
-  it('that leads goes on leading, whoever else comes', () => {
+  it('that has become leader stays accepted, whichever peers appear', () => {
     const node = follower();
     node.tick(waitTicks);
     node.step(heartbeat(7, { from: stranger }));
@@ -42,14 +42,14 @@ describe('a stranger', () => {
     expect(node.raft.status()).toMatchObject({ lastIndex: 2, currentTerm: 7, leaderId: stranger });
   });
 
-  it('takes no lead from one that a quorum answers', () => {
+  it('cannot depose a leader that has a quorum', () => {
     const node = new Single(raftConfig(1), restored(configuration([1, 2, 3]), [1]));
     node.elect([2, 3]);
     node.step(heartbeat(7, { from: stranger }));
     expect(node.raft.status()).toMatchObject({ role: 'leader', currentTerm: 2 });
   });
 
-  it('is heard at once by a replica that has no log yet', () => {
+  it('is accepted immediately by a replica with an empty log', () => {
     const node = new Single(raftConfig(7), restored(configuration([1, 2, 3])));
     node.step({ ...heartbeat(3, { from: stranger }), to: 7 });
     expect(node.raft.status()).toMatchObject({ currentTerm: 3, leaderId: stranger });

@@ -1,5 +1,5 @@
-// The guard alone: what it leaves untouched, how verdicts stand beside those of the decoder, and
-// what it tells the audit log.
+// Unit tests of AccessGuard: what it passes through, how its denials combine with decoder errors,
+// and what it audits.
 
 import {
   type AccessPolicy,
@@ -38,13 +38,13 @@ const batch = {
 };
 
 describe('a batch', () => {
-  it('is handed on as it is while the policy is open, and where nothing of it is denied', () => {
+  it('passes unchanged if the policy is open or no op is denied', () => {
     expect(guardOf(openPolicy).guard.checkOps(originOf('anonymous'), 'write', batch)).toBe(batch);
     const mine = { ops: [write('a'), write('aa')], verdicts: [] };
     expect(guardOf(policy).guard.checkOps(originOf('client/app'), 'write', mine)).toBe(mine);
   });
 
-  it('has verdicts in the order of its ops, those of the decoder with their own reason', () => {
+  it("lists rejections in op order, and keeps the decoder's own errors", () => {
     const { ops, verdicts } = guardOf(policy).guard.checkOps(
       originOf('client/app'),
       'write',
@@ -59,7 +59,7 @@ describe('a batch', () => {
     expect(verdicts[1]).toBe(tooLarge);
   });
 
-  it('is told of once, with how many of its ops were denied and how many were not', () => {
+  it('is audited once, with the counts of denied and permitted ops', () => {
     const { guard, events } = guardOf(policy, true);
     const mixed = { ops: ['a1', 'b', 'a2', 'c', 'd'].map(write), verdicts: [] };
     guard.checkOps(originOf('client/app'), 'write', mixed);
@@ -70,7 +70,7 @@ describe('a batch', () => {
     ]);
   });
 
-  it('that was denied stays denied, and is told of once, when it is looked at again', () => {
+  it('stays denied and is not audited again when it is rechecked', () => {
     const { guard, events } = guardOf(policy);
     const queued = { ...batch, origin: originOf('client/app') };
     const denied = guard.permit(queued);
@@ -80,7 +80,7 @@ describe('a batch', () => {
 });
 
 describe('a transaction', () => {
-  it('needs the right to each key: to read what it depends on and gets, to write the rest', () => {
+  it('needs read permission for conditions and gets, write for the rest', () => {
     const readsB = { verb: 'read', prefix: 'b{t}' } as const;
     const mayRead = { name: 'a', grants: [{ verb: 'write', prefix: 'a' } as const, readsB] };
     const missing = (asked: Partial<Transaction>): string | undefined => {
@@ -99,8 +99,8 @@ describe('a transaction', () => {
   });
 });
 
-describe('the rights that count', () => {
-  it('are those of the policy at that moment', () => {
+describe('the permissions checked', () => {
+  it('are those of the current policy', () => {
     let current: AccessPolicy = openPolicy;
     const audit = { withDataOps: false, record: () => undefined };
     const guard = new AccessGuard(() => current, { tlsOn: true, audit });

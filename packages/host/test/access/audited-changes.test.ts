@@ -1,4 +1,4 @@
-// What the audit log tells of a change: old and new value, never a secret, and not without a bound.
+// Audit records of admin changes: old and new values, no secrets, and a size limit.
 import { type AccessPolicy, initialSettings, openPolicy, type Settings } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -22,15 +22,15 @@ function stateWith(access: AccessPolicy) {
 }
 const state = stateWith(openPolicy);
 
-describe('a change', () => {
-  it('of settings names those that differ', () => {
+describe('the audit record', () => {
+  it('of a settings change names the settings that differ', () => {
     const changes = { entriesMax: 20, bytesMax: 1000 };
     expect(changesOf({ kind: 'changeSettings', changes }, state)).toEqual({
       entriesMax: { from: 10, to: 20 },
     });
   });
 
-  it('of a member names where it was and is', () => {
+  it('of a member update has the old and new addresses', () => {
     const { replicaId: _, leaving: _leaving, ...moved } = { ...node, raftAddress: 'b:2' };
     const call = {
       kind: 'addMember',
@@ -42,7 +42,7 @@ describe('a change', () => {
     expect(changesOf(call, state)).toEqual({ raftAddress: { from: 'a:2', to: 'b:2' } });
   });
 
-  it('of a cordon says what it was and is', () => {
+  it('of a cordon has the old and new state', () => {
     const cordoned = (kind: 'cordonMember' | 'uncordonMember', nodeId = 'n1') =>
       changesOf({ kind, nodeId }, state);
     expect(cordoned('cordonMember')).toEqual({ cordoned: { from: false, to: true } });
@@ -50,7 +50,7 @@ describe('a change', () => {
     expect(cordoned('cordonMember', 'nobody')).toEqual({ cordoned: { to: true } });
   });
 
-  it('of the policy names roles, bindings and tokens, and no hash', () => {
+  it('of a policy change names roles, bindings and tokens, but no hash', () => {
     const [old, fresh] = ['a'.repeat(64), 'b'.repeat(64)];
     const before: AccessPolicy = {
       roles: [{ name: 'app', grants: [{ verb: 'read', prefix: '' }] }],
@@ -79,7 +79,7 @@ describe('a change', () => {
     expect(JSON.stringify(changes)).not.toMatch(/aaaa|bbbb/);
   });
 
-  it('of a large policy is cut, and says by how much', () => {
+  it('of a large policy change is truncated, with a count of the rest', () => {
     const tokens = Array.from({ length: 100 }, (_, i) => ({ name: `t${i}`, sha256: 'a' }));
     const call = { kind: 'setAccess', expectedRevision: 1 } as const;
     const changes = changesOf({ ...call, policy: { ...openPolicy, tokens } }, state) ?? {};

@@ -1,5 +1,5 @@
-// R40: a batch of which the caller may write no key is answered without the log, and exactly-once
-// holds all the same (R14, R15): whatever the policy becomes between two transmissions.
+// A batch whose ops are all forbidden is rejected without a log entry. Exactly-once execution must
+// still hold, however the policy changes between two transmissions.
 import { type AccessPolicy, Code, Outcome, openPolicy, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -10,7 +10,7 @@ import type { SimNode } from '../support/sim-node.js';
 
 const app = originOf('client/app');
 
-/** The app may write what begins with one of these. */
+/** A policy that lets the app write keys with these prefixes. */
 function policyOf(...prefixes: readonly string[]): AccessPolicy {
   const grants = prefixes.map((prefix) => ({ verb: 'write', prefix }) as const);
   const all = [{ verb: 'read', prefix: '' } as const, ...grants];
@@ -42,8 +42,8 @@ async function setAccess(client: HostClient, node: SimNode, policy: AccessPolicy
 const lastIndex = (node: SimNode): number => node.replica.raft.status().lastIndex;
 const denied = { code: Code.PERMISSION_DENIED, outcome: Outcome.NOT_COMMITTED };
 
-describe('a batch of which the caller may write nothing', () => {
-  it('never gets into the log, and each op has its own reason', async () => {
+describe('a batch whose ops are all forbidden', () => {
+  it('never enters the log, and each op gets its own error', async () => {
     const { leader, client } = await start();
     const before = lastIndex(leader);
     for (let count = 0; count < 10; count += 1) {
@@ -57,14 +57,14 @@ describe('a batch of which the caller may write nothing', () => {
     expect(lastIndex(leader)).toBe(before);
   });
 
-  it('leaves a number that the next one skips', async () => {
+  it('leaves a sequence gap that the next batch skips', async () => {
     const { leader, client } = await start();
     expect(await client.write(leader, [set('b', '1')])).toMatchObject(denied);
     expect((await client.write(leader, [set('a', '1')])).code).toBe(Code.OK);
     expect(leader.replica.store.session(client.session)).toMatchObject({ appliedSequence: 2 });
   });
 
-  it('goes through the log in the session of a node, which others share', async () => {
+  it('goes through the log if it is in a shared proxy session', async () => {
     const { sim, leader } = await start();
     const shared = new HostClient(sim, { principal: app.principal, address: '' });
     await shared.open(leader);
@@ -74,7 +74,7 @@ describe('a batch of which the caller may write nothing', () => {
     expect(lastIndex(leader)).toBe(before + 1);
   });
 
-  it('is told that its session is gone, or is somebody else’s, like any other', async () => {
+  it('gets the usual error if its session is unknown or has another owner', async () => {
     const { sim, leader, client } = await start();
     expect((await client.write(leader, [set('a', '1')])).code).toBe(Code.OK);
     const before = lastIndex(leader);
@@ -88,7 +88,7 @@ describe('a batch of which the caller may write nothing', () => {
 });
 
 describe('a policy that changes between two transmissions of a batch', () => {
-  it('takes nothing back: the first one’s answer is given again', async () => {
+  it('does not undo the first: its cached response is returned', async () => {
     const { leader, client } = await start(policyOf('a', 'b'));
     const first = await client.write(leader, [set('b', '1')], { sequence: 1 });
     expect(first).toMatchObject({ code: Code.OK, exceptions: [] });
@@ -99,7 +99,7 @@ describe('a policy that changes between two transmissions of a batch', () => {
     expect(lastIndex(leader)).toBe(before);
   });
 
-  it('lets the second one through, once, where the first was refused', async () => {
+  it('lets the second execute once if the first was denied', async () => {
     const { leader, client } = await start();
     expect(await client.write(leader, [set('b', '1')], { sequence: 1 })).toMatchObject(denied);
     await setAccess(client, leader, openPolicy);
@@ -110,7 +110,7 @@ describe('a policy that changes between two transmissions of a batch', () => {
     expect(leader.replica.store.stats().entries).toBe(1);
   });
 
-  it('is never judged by a leader that was replaced and does not know it', async () => {
+  it('is never enforced by a deposed leader that is unaware of it', async () => {
     const { sim, leader, client } = await start();
     sim.isolate(leader, true);
     const answers: WriteAnswer[] = [];

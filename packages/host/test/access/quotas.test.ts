@@ -1,5 +1,5 @@
-// What callers share is shared fairly: who is alone may use nearly all, several get equal parts,
-// and there is room for a newcomer at once (R35).
+// Fair-share quotas: a lone client may use most of a limit, competing clients get equal shares, and
+// a new client always finds capacity.
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { callerName, Quotas } from '../../src/access/quotas.js';
@@ -14,15 +14,15 @@ function takeAll(quotas: Quotas, origin: ReturnType<typeof of>, amount = 1): num
   return count;
 }
 
-describe('a shared bound', () => {
-  it('gives nearly all to who is alone, and room to a newcomer at once', () => {
+describe('a shared limit', () => {
+  it('gives a lone client most of it, and still admits a new client', () => {
     const quotas = shared();
     expect(takeAll(quotas, of('client/greedy'))).toBeGreaterThan(0.79 * max);
     expect(takeAll(quotas, of('client/honest'))).toBeGreaterThan(0.1 * max);
     expect(quotas.take(of('client/third'), 1)).toBe(true);
   });
 
-  it('refuses the largest holder first, whatever it gives back', () => {
+  it('rejects the heaviest user first, whatever it releases', () => {
     const quotas = shared();
     takeAll(quotas, of('client/greedy'));
     for (let calls = 0; calls < 300; calls += 1) {
@@ -31,7 +31,7 @@ describe('a shared bound', () => {
     }
   });
 
-  it('is shared equally by all who want everything', () => {
+  it('is shared equally among greedy clients', () => {
     const quotas = shared();
     const held = [0, 0, 0, 0];
     for (let round = 0; round < max; round += 1) {
@@ -44,7 +44,7 @@ describe('a shared bound', () => {
     expect(quotas.take(of('client/newcomer'), 1)).toBe(true);
   });
 
-  it('tells apart the connections of one caller', () => {
+  it('gives each connection of a client its own quota', () => {
     const quotas = shared();
     for (let port = 1; port <= 20; port += 1) takeAll(quotas, of('anonymous', port));
     for (let calls = 0; calls < 3; calls += 1) {
@@ -53,14 +53,14 @@ describe('a shared bound', () => {
     }
   });
 
-  it('lets one large piece of a newcomer pass, and no second one', () => {
+  it('admits one oversized request from a new client, but not a second', () => {
     const quotas = shared(100);
     expect(quotas.take(of('a'), 99)).toBe(true);
     expect(quotas.take(of('b'), 50)).toBe(true);
     expect(quotas.take(of('c'), 1)).toBe(false);
   });
 
-  it('is whole again when all was given back', () => {
+  it('is fully available again once all charges are released', () => {
     const step = fc.record({
       caller: fc.integer({ min: 0, max: 3 }),
       port: fc.integer({ min: 1, max: 3 }),
@@ -92,7 +92,7 @@ describe('an anonymous caller', () => {
     ['[2001:db8::5:6]:4000', '2001:db8:0:0'],
     ['[::1]:4000', '0:0:0:0'],
     ['', ''],
-  ])('is its address: %s', (address, name) => {
+  ])('is identified by its address: %s', (address, name) => {
     expect(callerName({ principal: 'anonymous', address })).toBe(name);
     expect(callerName({ principal: 'client/a', address })).toBe('client/a');
   });

@@ -1,5 +1,5 @@
-// Goal: a caller's share is charged for all that its session may have to remember (R48). Method:
-// the answers that the real state machine remembers of ops that do not simply succeed.
+// A client's quota must be charged for everything that its session may cache. Compares the
+// estimates with what the real state machine caches for ops that do not simply succeed.
 import {
   DecodedOp,
   encodeEntry,
@@ -28,7 +28,7 @@ const header = {
   recencyHints: [],
 };
 
-/** Bytes that a session has more after a batch with the op, on a key whose value is a word. */
+/** The bytes that a session grows by after running the op on a key with a non-numeric value. */
 function rememberedBytes(store: StateMachine, op: Op): number {
   const command = { kind: 'openSession', owner: 'o' } as const;
   const open = { header: { ...header, envelopes: [], digest: undefined, command }, batches: [] };

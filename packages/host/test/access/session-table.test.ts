@@ -1,6 +1,6 @@
-// Goal: nobody fills the session table of a group beyond a share (R35), whatever is sent, whoever
-// leads: answers that are remembered cost most, and their clients decide when they are forgotten.
-// Method: one node or three on virtual time; somebody greedy tries, then somebody honest calls.
+// No client can exceed its quota of a group's session table, whatever it sends and whichever node
+// leads. Cached responses cost the most, and clients control when they are freed. On one or three
+// simulated nodes, a greedy client fills its quota and then a well-behaved client must succeed.
 import { Code, type Origin, opFor, type WriteAnswer } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -20,8 +20,8 @@ import { HostCluster } from '../support/host-cluster.js';
 const sessionBytesMax = BOUND * 1024;
 const PIPELINED = 60;
 
-describe('a greedy client leaves room in the session table', () => {
-  it('when it repeats what was executed, all at once', async () => {
+describe('a greedy client cannot fill the session table', () => {
+  it('by resending many executed batches at once', async () => {
     const here = await place(undefined, { sessionBytesMax });
     const { leader, greedy } = here;
     const over = { sequence: 1, firstOutstanding: 1 };
@@ -32,7 +32,7 @@ describe('a greedy client leaves room in the session table', () => {
     await succeeds(here);
   });
 
-  it('when many batches settle the same answers', async () => {
+  it('by acknowledging the same responses in many batches', async () => {
     const here = await place(undefined, { sessionBytesMax });
     const { leader, greedy } = here;
     const next = await fillResponses(greedy, leader);
@@ -46,7 +46,7 @@ describe('a greedy client leaves room in the session table', () => {
     await succeeds(here);
   });
 
-  it('when its batches are applied long after their deadlines', async () => {
+  it('with batches that are applied long after their deadlines', async () => {
     const here = await place(undefined, { sessionBytesMax });
     const { leader, greedy, sim } = here;
     leader.holdApplying(true);
@@ -60,7 +60,7 @@ describe('a greedy client leaves room in the session table', () => {
     await succeeds(here);
   });
 
-  it('when a full cache refuses its sets', async () => {
+  it('with sets that a full cache rejects', async () => {
     const settings = { sessionBytesMax, eviction: 'noeviction', entriesMax: 1 } as const;
     const here = await place(undefined, settings);
     const { leader, greedy } = here;
@@ -75,14 +75,14 @@ describe('a greedy client leaves room in the session table', () => {
     await succeeds(here);
   });
 
-  it('when its group has a part of what the node may remember (R48)', async () => {
+  it("when its shard has only part of the node's session budget", async () => {
     const total = { sessionBytesMax: 2 * 1024 * 1024, sessionWindow: 256 };
     const here = await place(undefined, total, 2);
     await fillResponses(here.greedy, here.leader);
     await succeeds(here);
   });
 
-  it('also anonymously, after each change of the leader', async () => {
+  it('anonymously, across repeated leader changes', async () => {
     const sim = await HostCluster.start();
     const settings = { sessionBytesMax, sessionsMax: BOUND };
     await configure(await sim.waitForLeader(), new HostClient(sim), settings);
@@ -101,7 +101,7 @@ describe('a greedy client leaves room in the session table', () => {
       await sim.converge();
       leader.replica.raft.transferLeadership(next?.replicaId ?? 0);
       const other = await sim.waitForLeader(leader);
-      // One with a session of its own, and one whose calls run in that of the node.
+      // One client has its own session, and the other uses the node's proxy session.
       for (const address of [`192.0.2.9:${change}`, '']) {
         const honest = new HostClient(sim, at(address));
         await honest.open(other);
@@ -111,12 +111,12 @@ describe('a greedy client leaves room in the session table', () => {
   });
 });
 
-it('unary calls of one node leave room for those of another one (R35)', async () => {
+it('unary calls through one node leave capacity for those through another', async () => {
   const sim = await HostCluster.start({ config: { proposalsMax: BOUND } });
   const leader = await sim.waitForLeader();
   const [near, far] = sim.nodes.filter((node) => node !== leader);
   if (near === undefined || far === undefined) throw new Error('there are three nodes');
-  // As the nodes' own sessions do, which run the calls of whoever brings none.
+  // The origin of a node's proxy session, which runs the calls of clients without a session.
   const own: Origin = { principal: 'anonymous', address: '' };
   const [greedy, honest] = [new HostClient(sim, own), new HostClient(sim, own)];
   await greedy.open(near);
@@ -129,7 +129,7 @@ it('unary calls of one node leave room for those of another one (R35)', async ()
   expect((await honest.write(far, [set('honest', '1')])).code).toBe(Code.OK);
 });
 
-it('idle sessions that could not be closed are closed at the next refusal (R14)', () => {
+it('a failed eviction of idle sessions is retried at the next rejection', () => {
   const ended: (() => void)[] = [];
   const store = {
     settings: () => ({ sessionsMax: 1 }),

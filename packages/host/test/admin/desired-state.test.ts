@@ -1,5 +1,5 @@
-// Settings of other groups than group 0 (R11): whoever leads one brings it to what group 0 has, by
-// an entry of that group, one at a time, and no further once they are the same.
+// Each shard's leader copies the meta group's settings and policy into its own log, one entry at a
+// time, and stops once they match.
 
 import {
   Code,
@@ -95,8 +95,8 @@ function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): 
   });
 }
 
-describe('settings that let in more than there is room for (R51)', () => {
-  it('are refused, unless there was even less room for those before', () => {
+describe("settings that exceed a node's memory", () => {
+  it('are rejected, unless the previous settings exceeded it by more', () => {
     const meta = new Double(0);
     const answers: AdminResponse[] = [];
     const { bytesMax } = initialSettings;
@@ -111,7 +111,7 @@ describe('settings that let in more than there is room for (R51)', () => {
   });
 });
 
-describe('settings that a member does not know yet', () => {
+describe("settings that a member's release does not support", () => {
   const changes = { entriesMax: 7, defaultTtlMs: 1000 };
   const call = { kind: 'changeSettings', changes } as const;
   const older = {
@@ -126,7 +126,7 @@ describe('settings that a member does not know yet', () => {
     zone: '',
   };
 
-  it('are refused with its name, and nothing is logged (R12)', () => {
+  it("are rejected with that member's name, and nothing is logged", () => {
     const meta = new Double(0, [older]);
     const answers: AdminResponse[] = [];
     const caller = { origin: originOf('client/a'), deadlineMs: 9 };
@@ -139,7 +139,7 @@ describe('settings that a member does not know yet', () => {
     expect(meta.queued).toHaveLength(1);
   });
 
-  it('are left out of what the log of another group is told', () => {
+  it('are omitted from the updates sent to shards', () => {
     const [meta, other] = [new Double(0, [older]), new Double(1)];
     meta.command({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
     meta.apply();
@@ -149,7 +149,7 @@ describe('settings that a member does not know yet', () => {
     expect(other.store.settings()).toEqual(meta.store.settings());
   });
 
-  it('are not sent to such a leader, who would skip them and change the others', () => {
+  it('are not sent to an old leader, which would apply only some of them', () => {
     const { store } = new Double(0, [older]);
     expect(outdatedLeader(call, { leaderId: 3, store })).toEqual(older);
     expect(outdatedLeader(call, { leaderId: 2, store })).toBeUndefined();
@@ -157,8 +157,8 @@ describe('settings that a member does not know yet', () => {
   });
 });
 
-describe('the settings of another group', () => {
-  it('follow those of group 0, each change by one entry', () => {
+describe("a shard's settings", () => {
+  it("follow the meta group's, with one entry per change", () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const state = intended(meta);
     state.step(other);
@@ -175,7 +175,7 @@ describe('the settings of another group', () => {
     expect(other.queued).toEqual([]);
   });
 
-  it('are left to the leader of that group, and asked for again when there was no room', () => {
+  it('are updated only by its leader, which retries if the queue is full', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const state = intended(meta);
     meta.command({ kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 }, 0, () => 0);
@@ -193,14 +193,14 @@ describe('the settings of another group', () => {
   });
 });
 
-describe('the permissions of another group (R49)', () => {
+describe("a shard's access policy", () => {
   const policy = {
     ...openPolicy,
     roles: [{ name: 'reader', grants: [{ verb: 'read', prefix: 'a' } as const] }],
     bindings: [{ principal: 'client/a', role: 'reader' }],
   };
 
-  it('are those of group 0 before settings are, and none that came late', () => {
+  it('is updated before its settings, and a stale update is ignored', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const state = intended(meta);
     meta.command({ kind: 'changeSettings', changes: { entriesMax: 7 }, revision: 0 }, 0, () => 0);
@@ -217,7 +217,7 @@ describe('the permissions of another group (R49)', () => {
     expect(other.queued.map(({ command }) => command.kind)).toEqual(['changeSettings']);
   });
 
-  it('are waited for by who changes them, and the groups behind are named', () => {
+  it('is awaited by the caller, and a timeout names the lagging shards', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     const answers: AdminResponse[] = [];
     const caller = { origin: originOf('admin/a'), deadlineMs: 9 };
@@ -229,7 +229,7 @@ describe('the permissions of another group (R49)', () => {
     expect(answers).toMatchObject([{ message: 'committed, but not yet applied by groups 1' }]);
   });
 
-  it('are waited for also by who asks again for what group 0 has', () => {
+  it('is also awaited by a retry of a change that the meta group has', () => {
     const [meta, other] = [new Double(0), new Double(1)];
     meta.command({ kind: 'setAccess', policy, expectedRevision: 1 }, 0, () => 0);
     meta.apply();

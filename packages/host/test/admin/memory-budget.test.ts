@@ -1,12 +1,12 @@
-// Goal: nobody is asked to hold more than the memory it told of has room for (R51).
+// The cache limits must fit the memory budget that each node reported.
 import { initialSettings } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { memoryBudgetError } from '../../src/index.js';
 
 const settings = { ...initialSettings, bytesMax: 1_000_000 };
 
-describe('limits and the memory of nodes (R51)', () => {
-  it('fit when every node that told has room; the first that has not is named', () => {
+describe('cache limits and node memory', () => {
+  it('must fit every reported budget; the first node too small is named', () => {
     const rooms = [
       { nodeId: 'silent', roomBytes: 0 },
       { nodeId: 'large', roomBytes: 1_000_000 },
@@ -17,7 +17,7 @@ describe('limits and the memory of nodes (R51)', () => {
     );
   });
 
-  it('are reckoned with what small entries take where they count for less', () => {
+  it('allow for the real size of small entries if the overhead is set low', () => {
     const before = { ...settings, entryBytes: 0 };
     const room = [{ nodeId: 'n', roomBytes: 1_500_000 }];
     expect(memoryBudgetError(before, room)).toBe(

@@ -1,12 +1,15 @@
-// Goal: a machine without time for everybody keeps its leader, and what it learned of lateness is
-// forgotten soon (R7). Method: nodes on virtual time that stand still at random, as real ones were
-// seen to do beside eight busy loops on two cores.
+// With adaptive election timeouts, an overloaded machine keeps its leader, and the timeouts shrink
+// again soon after the load ends. Simulated nodes pause at random, as real nodes did when sharing
+// two cores with eight busy loops.
 import { describe, expect, it } from '@jest/globals';
 import { randomNumbers } from '../../../server/test/support/wal.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Every 85 ms of its own a node stands still for 20 ms or longer: for 10 times as long in 1 %. */
+/**
+ * After every 85 ms of running, a node pauses for 20 ms or more. 1 % of pauses are ten times as
+ * long.
+ */
 const RUNS_MS = 85;
 const STALL_MS_MIN = 20;
 const STALL_MS_MAX = 500;
@@ -40,16 +43,16 @@ class Unrest {
   }
 }
 
-/** What the nodes know of the machine's unrest after so long. */
+/** The time that nodes get to adapt their timeouts. */
 const LEARNED_MS = 10_000;
-/** From the greatest patience to none (R7). */
+/** The time for the timeout extension to decay from its maximum to zero. */
 const FORGOTTEN_MS = 30_000;
 
 const termOf = (sim: HostCluster): number =>
   Math.max(...sim.nodes.map((node) => node.replica.term));
 const patienceOf = (node: SimNode): number => node.replica.raft.status().patienceTicks;
 
-/** Elections in half a minute of unrest, after the nodes had time to learn of it. */
+/** Counts the elections in 30 s of overload, after the nodes have had time to adapt. */
 async function elections(seed: number, electionTicksLimit: number): Promise<number> {
   const sim = await HostCluster.start({ seed, config: { electionTicksLimit } });
   await sim.waitForLeader();
@@ -60,8 +63,8 @@ async function elections(seed: number, electionTicksLimit: number): Promise<numb
   return termOf(sim) - term;
 }
 
-describe('on a busy machine (R7)', () => {
-  it('a living leader is not replaced, as it is when nodes may not grow patient', async () => {
+describe('on an overloaded machine', () => {
+  it('a live leader is kept, but only with adaptive election timeouts', async () => {
     const patient: number[] = [];
     const impatient: number[] = [];
     for (const seed of [1, 2, 3]) {
@@ -72,7 +75,7 @@ describe('on a busy machine (R7)', () => {
     expect(Math.min(...impatient)).toBeGreaterThan(0);
   });
 
-  it('a leader that stops is replaced late, and soon again once the machine is quiet', async () => {
+  it('failover is slower, and fast again once the load has ended', async () => {
     const sim = await HostCluster.start({ seed: 2 });
     await sim.waitForLeader();
     const unrest = new Unrest(sim, sim.nodes, 2);
@@ -90,7 +93,7 @@ describe('on a busy machine (R7)', () => {
     await sim.time.until(() => sim.leader() !== second, 400, 'a leader as on a quiet machine');
   });
 
-  it.each(['follower', 'leader'])('one slow %s costs no election', async (who) => {
+  it.each(['follower', 'leader'])('one slow %s causes no election', async (who) => {
     const sim = await HostCluster.start({ seed: 3 });
     const leader = await sim.waitForLeader();
     const { term } = leader.replica;
@@ -99,7 +102,7 @@ describe('on a busy machine (R7)', () => {
     new Unrest(sim, slow, 3);
     await sim.time.run(LEARNED_MS);
     expect(termOf(sim)).toBe(term);
-    // Whoever is not kept waiting stays as quick as it was.
+    // Nodes that do not wait for the slow node keep their normal timeouts.
     const patient = sim.nodes.filter((node) => patienceOf(node) > 0);
     expect(patient).toEqual(who === 'leader' ? followers : []);
   });

@@ -1,4 +1,4 @@
-// R37, section 3 of the architecture: one write in flight, everything else joins the next one.
+// Group commit keeps one write in flight, and everything queued meanwhile joins the next write.
 import { describe, expect, it } from '@jest/globals';
 import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
 import {
@@ -53,8 +53,8 @@ function recordsOf(group: number): GroupRecords {
   return { group, replicaId: 1, ...nothing };
 }
 
-describe('group commit (R28, R37)', () => {
-  it('writes what all groups queued in one append, and one append at a time', () => {
+describe('group commit', () => {
+  it("writes all groups' records in one append, one append at a time", () => {
     const { commit, appends, durable, add } = setup();
     add(0, 1);
     add(1, 4);
@@ -70,7 +70,7 @@ describe('group commit (R28, R37)', () => {
     expect(appends.map((append) => append.groups)).toEqual([[0, 1], [0]]);
   });
 
-  it('takes about a block at a time, at least one piece, in order', () => {
+  it('writes about one block at a time, at least one chunk, in order', () => {
     const { commit, appends, add } = setup(60);
     for (const number of [1, 2, 3]) add(0, number);
     commit.flush();
@@ -80,7 +80,7 @@ describe('group commit (R28, R37)', () => {
     expect(appends[1]?.groups).toHaveLength(1);
   });
 
-  it('tells of what goes in pieces once the last of them is durable (B20)', () => {
+  it('reports a split Ready durable only after its last chunk', () => {
     const { commit, appends, durable } = setup(110);
     const client = { group: 0, durable: (upTo: number) => durable.push(`0:${upTo}`) };
     commit.add(client, { ...recordsOf(0), entries: entries(1, 3) }, 7);
@@ -94,7 +94,7 @@ describe('group commit (R28, R37)', () => {
     expect(durable.at(-1)).toBe('0:7');
   });
 
-  it('tells nobody after a failed write and never writes again', () => {
+  it('reports nothing after a failed write, and never writes again', () => {
     const { commit, appends, durable, failures, add } = setup();
     add(0, 1);
     commit.flush();
@@ -118,7 +118,7 @@ describe('group commit (R28, R37)', () => {
     expect(idle).toEqual(['idle']);
   });
 
-  it('never lets a boot between two pieces take replaced entries for committed', async () => {
+  it('never commits replaced entries after a restart between two chunks', async () => {
     const disk = new MemoryDisk();
     const wal = await openTestWal(disk.root);
     await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
@@ -133,8 +133,8 @@ describe('group commit (R28, R37)', () => {
         throw error;
       },
     });
-    // A new leader replaces 8 to 10, goes on to 17, and has committed all it sends. Each entry
-    // fills a block, and what comes before the first leaves no room for it.
+    // A new leader replaces entries 8 to 10, appends up to 17, and has committed them all. Each
+    // entry fills a block, so the first does not fit in the same block as the hard state.
     const state = hardState(2, 2, 17);
     const empty = records(0, { hardState: state, entries: entries(8, 1, 2, 0) });
     const replacing = entries(8, 10, 2, BLOCK_BYTES_MAX - wal.bytesOf(empty));

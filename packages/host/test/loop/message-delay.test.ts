@@ -1,11 +1,11 @@
-// R45: a TimeoutNow that waited too long is told from one in time by the leader's own clock,
-// whatever that clock does.
+// A delayed TimeoutNow is detected by the leader's own timestamps, however the leader's clock
+// behaves.
 import { describe, expect, it } from '@jest/globals';
 import { MessageDelay } from '../../src/loop/message-delay.js';
 
 const HEARTBEAT_MS = 40;
 
-/** Hears heartbeats for so long; `leaderMs`: the leader's clock at that local time. */
+/** Receives heartbeats for the given time. `leaderMs` maps local time to the leader's clock. */
 function heard(
   messageDelay: MessageDelay,
   fromMs: number,
@@ -17,8 +17,8 @@ function heard(
   }
 }
 
-describe('a message that was under way for 300 ms', () => {
-  it('is so late, also when heartbeats of that time arrive just before it', () => {
+describe('a message delayed by 300 ms', () => {
+  it('is measured as late, even after equally delayed heartbeats', () => {
     const messageDelay = new MessageDelay();
     heard(messageDelay, 0, 1_000, (nowMs) => nowMs + 5_000);
     for (const sentMs of [1_000, 1_040]) messageDelay.observe(sentMs + 5_000, 1, 1_350);
@@ -26,8 +26,8 @@ describe('a message that was under way for 300 ms', () => {
   });
 });
 
-describe('a message that arrives at once', () => {
-  it('is in time when the clock of its leader had stood still, after some heartbeats', () => {
+describe('a message that is not delayed', () => {
+  it("is on time a few heartbeats after the leader's clock paused", () => {
     const messageDelay = new MessageDelay();
     heard(messageDelay, 0, 1_000, (nowMs) => nowMs);
     const behind = (nowMs: number): number => nowMs - 60_000;
@@ -35,13 +35,13 @@ describe('a message that arrives at once', () => {
     expect(messageDelay.of(behind(1_240), 1, 1_240)).toBe(0);
   });
 
-  it('is nearly in time when its leader counts half as fast, however long it leads', () => {
+  it("is nearly on time if the leader's clock runs at half speed", () => {
     const messageDelay = new MessageDelay();
     heard(messageDelay, 0, 1_000_000, (nowMs) => nowMs / 2);
     expect(messageDelay.of(500_000, 1, 1_000_000)).toBeLessThan(130);
   });
 
-  it('is in time as the first of its term, and when it does not say when it was sent', () => {
+  it('is on time if it is the first of its term or has no timestamp', () => {
     const messageDelay = new MessageDelay();
     heard(messageDelay, 0, 1_000, (nowMs) => nowMs);
     expect(messageDelay.of(10, 2, 1_000)).toBe(0);

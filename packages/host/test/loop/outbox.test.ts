@@ -1,4 +1,4 @@
-// R1: messages that wait for the disk leave once their Ready, and all before it, are durable.
+// Messages that depend on the disk are sent only once their Ready and all earlier ones are durable.
 
 import type { Message, Ready } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
@@ -76,14 +76,14 @@ function ready(number: number, over: Partial<Ready>): Ready {
   };
 }
 
-describe('the outbox (R1)', () => {
-  it('sends at once what may leave before the sync, stamped with cluster time', () => {
+describe('the outbox', () => {
+  it('sends messages that need no fsync immediately, with cluster time', () => {
     const { outbox, sent } = setup();
     outbox.send(ready(1, { mustSync: true, messages: [heartbeat(2)] }));
     expect(sent).toEqual(['heartbeatRequest2@77']);
   });
 
-  it('holds back what waits for the sync until group commit reports it', () => {
+  it('holds the other messages until group commit reports the fsync', () => {
     const { outbox, sent, acknowledged } = setup();
     outbox.send(ready(1, { mustSync: true, messagesAfterPersist: [vote(2)] }));
     expect(sent).toEqual([]);
@@ -92,7 +92,7 @@ describe('the outbox (R1)', () => {
     expect(acknowledged).toEqual([1]);
   });
 
-  it('lets a Ready without anything to write pass only when nothing before it is pending', () => {
+  it('completes a Ready with no writes only if no earlier write is pending', () => {
     const { outbox, sent, acknowledged } = setup();
     outbox.send(ready(1, { messagesAfterPersist: [vote(2)] }));
     expect(sent).toEqual(['requestVoteRequest2']);
@@ -119,7 +119,7 @@ describe('the outbox (R1)', () => {
     expect(acknowledged).toEqual([1, 3]);
   });
 
-  it('lets a commit index that needs no sync ride along with the next write', () => {
+  it('defers a commit index update to the next write', () => {
     const { outbox, written } = setup();
     outbox.send(ready(1, { hardState: HARD_STATE }));
     expect(written).toEqual([]);

@@ -12,8 +12,8 @@ function received(index: number, valueBytes: number): ReceivedEntry {
   return { term: 1, index, kind: 'normal', data, decoded: decodeForApply(data) };
 }
 
-describe('what was decoded when entries arrived (R12, R35)', () => {
-  it('is handed out once', () => {
+describe('the decoded form of received entries', () => {
+  it('is returned only once', () => {
     const entry = received(1, 10);
     new DecodedEntries().keep([entry]);
     expect(takeDecoded(entry)?.ops[0]?.[0]?.key).toBe('key');
@@ -21,7 +21,7 @@ describe('what was decoded when entries arrived (R12, R35)', () => {
     expect(takeDecoded({ term: 1, index: 2, kind: 'noop', data: entry.data })).toBeUndefined();
   });
 
-  it('is kept of the newest entries alone, however many wait to be applied', () => {
+  it('is kept only for the newest entries, however large the backlog', () => {
     const kept = new DecodedEntries();
     const entries = Array.from({ length: 3_000 }, (_, at) => received(at + 1, 6_400));
     for (const entry of entries) kept.keep([entry]);

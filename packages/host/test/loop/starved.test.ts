@@ -1,5 +1,5 @@
-// Goal: nodes that get a small part of the processor still elect a leader. Method: nodes on virtual
-// time that run for a moment and then stand still for a hundred times as long, over and over.
+// Nodes starved of CPU still elect a leader. Each simulated node repeatedly runs briefly and then
+// pauses for a hundred times as long.
 import { expect, it } from '@jest/globals';
 import { randomNumbers } from '../../../server/test/support/wal.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -16,7 +16,7 @@ function starve({ time }: HostCluster, node: SimNode, random: () => number): voi
   run();
 }
 
-it.each([1, 2, 3])('a leader is found among nodes that hardly run (R7), seed %i', async (seed) => {
+it.each([1, 2, 3])('CPU-starved nodes elect a leader, seed %i', async (seed) => {
   const sim = await HostCluster.start({ seed });
   const leader = await sim.waitForLeader();
   await sim.converge();
@@ -24,7 +24,7 @@ it.each([1, 2, 3])('a leader is found among nodes that hardly run (R7), seed %i'
   leader.crash();
   const others = sim.nodes.filter((node) => node !== leader);
   for (const node of others) starve(sim, node, random);
-  // A dozen rounds of theirs.
+  // About a dozen run-and-pause cycles.
   await sim.time.until(() => others.some(({ replica }) => replica.leads), 5_000, 'a leader');
   expect(others.filter(({ replica }) => replica.leads)).toHaveLength(1);
 });

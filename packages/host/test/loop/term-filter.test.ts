@@ -1,4 +1,5 @@
-// A term is adopted from whoever sends it (section 5.1), so what no cluster reaches is kept out.
+// A replica adopts any higher term it sees (section 5.1), so absurdly high terms must be filtered
+// out.
 import type { HeartbeatRequest, InstallSnapshotRequest } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
 import { fakeLogger } from '../../../server/test/support/fake-logger.js';
@@ -10,8 +11,8 @@ const kind = 'heartbeatRequest';
 const common = { from: 9, to: 1, leaderCommit: 0, commitIndex: 0, readRound: 1, clusterTime: 0 };
 const heartbeat = (term: number): HeartbeatRequest => ({ kind, ...common, term });
 
-describe('the bound of terms', () => {
-  it('admits what is at most the bound ahead, and everything older', () => {
+describe('the term filter', () => {
+  it('admits older terms, and newer ones up to the limit', () => {
     const log = fakeLogger();
     const gate = new TermFilter({ nowMs: () => 0, wallMs: () => 0 }, log);
     const currentTerm = 12;
@@ -24,7 +25,7 @@ describe('the bound of terms', () => {
     expect(gate.admits(heartbeat(Number.MAX_SAFE_INTEGER), 0, currentTerm)).toBe(false);
   });
 
-  it('warns at most once a minute, with how many were refused', () => {
+  it('warns at most once a minute, with the count of dropped messages', () => {
     const log = fakeLogger();
     let nowMs = 0;
     const gate = new TermFilter({ nowMs: () => nowMs, wallMs: () => 0 }, log);
@@ -36,7 +37,7 @@ describe('the bound of terms', () => {
 });
 
 describe('a group that is sent absurd terms', () => {
-  it('keeps its term, with a leader and without one, and takes writes', async () => {
+  it('keeps its term, with or without a leader, and accepts writes', async () => {
     const sim = await HostCluster.start();
     const huge = Number.MAX_SAFE_INTEGER;
     const configuration = { voters: [9], votersOutgoing: [], learners: [], replicaIdMax: 9 };

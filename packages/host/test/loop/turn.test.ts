@@ -1,4 +1,4 @@
-// The turn loop's promises about time (R7), about stopping and about its own mistakes (R10).
+// Tests the host loop's timing, its shutdown, and its handling of broken invariants.
 import type { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { hostConfig } from '../../src/loop/host-config.js';
@@ -15,7 +15,7 @@ async function ready(): Promise<{ sim: HostCluster; leader: SimNode; follower: S
   return { sim, leader, follower };
 }
 
-/** What the replica does from now on, in order: a letter per call. */
+/** Records the replica's calls from now on, one letter per call. */
 function observe({ replica }: SimNode): string[] {
   const calls: string[] = [];
   const watch = (letter: string, real: () => unknown) => () => {
@@ -27,8 +27,8 @@ function observe({ replica }: SimNode): string[] {
   return calls;
 }
 
-describe('time (R7)', () => {
-  it('has the stated defaults: 10 ms ticks, heartbeats 40, stickiness 160, timeout 200-320', () => {
+describe('ticks', () => {
+  it('default to 10 ms, with heartbeat 40, stickiness 160, timeout 200-320 ms', () => {
     const { tickMs, heartbeatTicks, stickinessTicks, ...config } = hostConfig();
     const times = [heartbeatTicks, stickinessTicks, config.electionTicksMin];
     expect(tickMs).toBe(10);
@@ -37,7 +37,7 @@ describe('time (R7)', () => {
     ]);
   });
 
-  it('passes after what was received, by one tick per turn', async () => {
+  it('run after received messages, one per turn', async () => {
     const { sim, follower } = await ready();
     const calls = observe(follower);
     await sim.time.run(1_000);
@@ -46,7 +46,7 @@ describe('time (R7)', () => {
     expect(calls.filter((call) => call === 't')).toHaveLength(100);
   });
 
-  it('that passed while it stood still is made up for by three ticks, one per turn', async () => {
+  it('missed during a pause are made up by three ticks, one per turn', async () => {
     const { sim, follower } = await ready();
     follower.pause();
     await sim.time.run(1_000);
@@ -58,8 +58,8 @@ describe('time (R7)', () => {
   });
 });
 
-describe('a turn that does not wait for other sockets', () => {
-  it('follows a call, but no other turn', async () => {
+describe('an immediate turn', () => {
+  it('follows a request, but never another turn', async () => {
     const { sim, leader } = await ready();
     await sim.time.run(105 - (sim.time.nowMs % 10));
     const { cluster, replica } = leader;
@@ -71,7 +71,7 @@ describe('a turn that does not wait for other sockets', () => {
     expect([turns, leader.hurried]).toEqual([5, 1]);
   });
 
-  it('is not the first after the node stood still: that judges silence (R7)', async () => {
+  it('is not used after a pause, when unread heartbeats look like silence', async () => {
     const { sim, follower } = await ready();
     await sim.time.run(105);
     follower.pause();
@@ -82,7 +82,9 @@ describe('a turn that does not wait for other sockets', () => {
   });
 });
 
-/** In what order a replica with new entries goes on (g) and its loop gets to the sockets (s). */
+/**
+ * Records the order in which a replica with new entries continues (g) and sockets are flushed (s).
+ */
 function orderAfterEntries({ replica, sim }: SimNode): string[] {
   const order: string[] = [];
   const { raft } = replica;
@@ -104,7 +106,7 @@ function orderAfterEntries({ replica, sim }: SimNode): string[] {
 }
 
 describe('a turn with new entries', () => {
-  it('ends at the leader once they have left, at a follower at once', async () => {
+  it('yields to send them on the leader, but not on a follower', async () => {
     const { sim, leader, follower } = await ready();
     const client = new HostClient(sim);
     await client.open(leader);
@@ -116,7 +118,7 @@ describe('a turn with new entries', () => {
   });
 });
 
-/** Stops the host in its next tick, in the middle of a turn that `before` has given work. */
+/** Stops the host during its next tick, in the middle of a turn that `before` has given work. */
 function stopInTurn(node: SimNode, before: () => void): { atMs: number | undefined } {
   const stopped: { atMs: number | undefined } = { atMs: undefined };
   const { replica, cluster, sim } = node;
@@ -137,7 +139,7 @@ describe('a host that is stopped in the middle of a turn', () => {
     await client.open(leader);
     await sim.converge();
     const { lastIndex } = leader.replica.raft.status();
-    // A write that begins would still wait for its sync at the end.
+    // A write that did start would still be waiting for its fsync at the end of the test.
     leader.syncMs = 10_000;
     const stopped = stopInTurn(leader, () => client.send(leader, [set('a', '1')], () => undefined));
     const sent: string[] = [];
@@ -153,14 +155,14 @@ describe('a host that is stopped in the middle of a turn', () => {
     }
     await sim.time.run(50);
     expect(stopped.atMs).toBeDefined();
-    // The turn did prepare it.
+    // The turn did append the entry in memory.
     expect(leader.replica.raft.status().lastIndex).toBe(lastIndex + 1);
     expect(leader.cluster?.host.commit.idle).toBe(false);
     const waitedMs = leader.cluster?.host.commit.waitingMs();
     expect({ waitedMs, sent }).toEqual({ waitedMs: 0, sent: [] });
   });
 
-  it('answers nothing any more', async () => {
+  it('sends no further responses', async () => {
     const sim = await HostCluster.start({ nodes: 1 });
     const leader = await sim.waitForLeader();
     const client = new HostClient(sim);
@@ -179,8 +181,8 @@ describe('a host that is stopped in the middle of a turn', () => {
   });
 });
 
-describe('a broken invariant (R10)', () => {
-  it('stops the node before it says or writes anything more; the others go on', async () => {
+describe('a broken invariant', () => {
+  it('stops the node before it sends or writes more; the others continue', async () => {
     const { sim, leader, follower } = await ready();
     const { raft } = follower.replica;
     raft.tick = () => raft.persisted(Number.MAX_SAFE_INTEGER);
@@ -192,8 +194,8 @@ describe('a broken invariant (R10)', () => {
   });
 });
 
-describe('heartbeats of several groups (R28)', () => {
-  it('leave in one turn, whoever leads them', async () => {
+describe('heartbeats of several groups', () => {
+  it('are sent in the same turn, whichever node leads them', async () => {
     const sim = await HostCluster.start({ groups: 3 });
     for (const group of [0, 1, 2, 3]) await leaderOf(sim, group);
     const times = new Set<number>();

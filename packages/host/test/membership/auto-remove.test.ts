@@ -1,5 +1,5 @@
-// R47: a node that was silent for as long as the operator has set leaves for good, while most
-// others answer and are enough; without that setting, and otherwise, nobody is removed for silence.
+// A node that is unresponsive for the configured time is removed, provided a majority responds and
+// enough nodes remain. Without that setting, no node is removed automatically.
 import { describe, expect, it } from '@jest/globals';
 import { nodeToRepair } from '../../src/membership/auto-remove.js';
 import { HostCluster } from '../support/host-cluster.js';
@@ -18,8 +18,8 @@ async function lose(joiners: number, repair = repairAfterMs) {
   return { sim, leader, lost, members };
 }
 
-describe('a silent node (R47)', () => {
-  it('leaves after the time that was set, a spare votes for it, and it hears so', async () => {
+describe('an unresponsive node', () => {
+  it('is removed after the timeout, replaced by a spare, and notified', async () => {
     const { sim, leader, lost, members } = await lose(1);
     await sim.time.run(repairAfterMs - 10_000);
     expect(members()).toBe(4);
@@ -29,7 +29,7 @@ describe('a silent node (R47)', () => {
     await sim.time.until(() => lost.removed, 5_000, 'its end');
   });
 
-  it('stays where nobody could take over what it had', async () => {
+  it('stays if no other node could take over its replicas', async () => {
     const { sim, lost, members } = await lose(0);
     await sim.time.run(1.5 * repairAfterMs);
     expect(members()).toBe(3);
@@ -37,14 +37,14 @@ describe('a silent node (R47)', () => {
     await sim.converge();
   });
 
-  it('stays when nothing was set', async () => {
+  it('stays if automatic removal is not configured', async () => {
     const { sim, members } = await lose(1, 0);
     await sim.time.run(1.5 * repairAfterMs);
     expect(members()).toBe(4);
   });
 });
 
-describe('who is to leave for silence (R47)', () => {
+describe('the node chosen for automatic removal', () => {
   const silent = repairAfterMs;
   const nodes = (count: number, leaving = 0) =>
     Array.from({ length: count }, (_, at) => {
@@ -68,7 +68,7 @@ describe('who is to leave for silence (R47)', () => {
     expect(asked(silences)).toBe(expected);
   });
 
-  it('is one at a time', () => {
+  it('is only one at a time', () => {
     expect(asked([0, 0, 0, 0, silent, silent])).toBe('n5');
     expect(asked([0, 0, 0, 0, silent, silent], 5)).toBeUndefined();
   });

@@ -1,5 +1,5 @@
-// R46: a node that an operator has cordoned leads nothing while another could, and gives its vote
-// to a spare; nothing else of it changes, and the number of voters never does.
+// A cordoned node leads no group that another node could lead, and swaps its vote with a spare.
+// Nothing else changes, including the number of voters.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
@@ -25,8 +25,8 @@ function votersOf(node: SimNode): readonly number[] {
   return [...node.replica.raft.status().configurationCommitted.voters].sort((a, b) => a - b);
 }
 
-describe('a cordoned node (R46)', () => {
-  it('hands over, and is not led back to while another could lead', async () => {
+describe('a cordoned node', () => {
+  it('transfers leadership, and does not get it back while others can lead', async () => {
     const { sim, leader, others, ask, cordon } = await ready();
     expect(await cordon(leader)).toMatchObject({ result: 'cordonSet' });
     await sim.time.until(() => others.some((node) => node.leads), 3_000, 'another leader');
@@ -45,7 +45,7 @@ describe('a cordoned node (R46)', () => {
     expect(await sim.waitForLeader()).toBe(now);
   });
 
-  it('leads on alone, and leads when the others cannot', async () => {
+  it('keeps leading if it is alone, and leads when the others cannot', async () => {
     const { sim, leader, others, cordon, ask } = await ready();
     const [first, second] = others;
     await cordon(first);
@@ -62,7 +62,7 @@ describe('a cordoned node (R46)', () => {
     expect(next.leads).toBe(true);
   });
 
-  it('leads no group of several, not even the first', async () => {
+  it('leads none of several groups, not even the meta group', async () => {
     const { sim, leader, cordon } = await ready({ groups: 3 });
     await cordon(leader);
     const led = (): boolean => {
@@ -73,7 +73,7 @@ describe('a cordoned node (R46)', () => {
     expect(led()).toBe(false);
   });
 
-  it('gives its vote to a spare, leader or not, and is replaced by leaving then', async () => {
+  it('swaps its vote with a spare, leader or not, and can then leave', async () => {
     const { sim, leader, others, ask, cordon } = await ready({ joiners: 1 });
     const spare = sim.nodes.at(-1) as SimNode;
     await cordon(leader);
@@ -95,7 +95,7 @@ describe('a cordoned node (R46)', () => {
     expect(votersOf(others[0])).toHaveLength(3);
   });
 
-  it('is so once, until that is taken back; an id that nobody has is not found', async () => {
+  it('stays cordoned until uncordoned; an unknown id gives NOT_FOUND', async () => {
     const { sim, leader, others, ask, cordon } = await ready();
     const [first] = others;
     const shown = (): unknown => {

@@ -1,6 +1,6 @@
-// Goal: a node leaves a cluster of several groups without harm to any (R42): group 0, with whose
-// membership its process ends, lets it go last, and its record outlives its last membership. What
-// is still to move is told truly.
+// A node leaves a sharded cluster without harming any shard. It leaves the meta group last, because
+// its process then exits, and its record outlives its last membership. The pending work is reported
+// accurately.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -11,12 +11,12 @@ import { HostCluster } from '../support/host-cluster.js';
 import { groupsAt, leave } from '../support/moves.js';
 import type { SimNode } from '../support/sim-node.js';
 
-describe('a node that leaves several groups', () => {
-  it('stays a member of group 0, and up, until the others can do without it', async () => {
+describe('a node that leaves a sharded cluster', () => {
+  it('stays in the meta group until the shards no longer need it', async () => {
     const { sim, one } = await grouped({ nodes: 2 });
     const leader = await leaderOf(sim, 0);
     const leaving = sim.nodes.find((node) => node !== leader) as SimNode;
-    // Group 1 has no leader for a while: it cannot change its members.
+    // Group 1 has no leader for a while, so it cannot change its members.
     const replicas = sim.nodes.map((node) => replicaOf(node, 1));
     const steps = replicas.map(({ raft }) => raft.step.bind(raft));
     for (const { raft } of replicas) raft.step = () => undefined;
@@ -53,7 +53,7 @@ describe('a node that leaves several groups', () => {
     await sim.time.until(hasLeft, 10_000, 'its removal');
   });
 
-  it('says that only a cordoned node could take over, and leaves once that may', async () => {
+  it('reports that only a cordoned node could take over; leaves after uncordon', async () => {
     const { sim } = await grouped({ joiners: 1 });
     const leader = await leaderOf(sim, 0);
     const [joiner] = sim.nodes.slice(3) as [SimNode];
@@ -78,8 +78,8 @@ describe('a node that leaves several groups', () => {
   });
 });
 
-describe('a node that joins several groups', () => {
-  it('is said to have yet to get its share by the first answer that knows it', async () => {
+describe('a node that joins a sharded cluster', () => {
+  it('is reported as pending by the first member list that includes it', async () => {
     const { sim } = await grouped({ joiners: 1 });
     const leader = await leaderOf(sim, 0);
     const isBalanced = (): boolean => leader.cluster?.condition().placementWaits === 0;
@@ -101,8 +101,8 @@ describe('a node that joins several groups', () => {
   });
 });
 
-describe('a node that leaves a cluster of one group', () => {
-  it('says whose answer it waits for while there is no majority without it', async () => {
+describe('a node that leaves an unsharded cluster', () => {
+  it('names the unresponsive node while there is no majority without it', async () => {
     const sim = await HostCluster.start();
     const leader = await sim.waitForLeader();
     const [leaving, away] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];

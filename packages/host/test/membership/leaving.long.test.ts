@@ -1,5 +1,5 @@
-// R26: who is asked to leave right behind the loss of another member. Silence does not show yet
-// that the other is gone, and a group that counts on it would never commit anything again.
+// Removing a member just after another has failed. Timeouts have not detected the failure yet, and
+// a configuration that depends on the failed member could never commit again.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
@@ -7,17 +7,17 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
 
 const WAIT_MS = 600_000;
 
-/** A leader, a member that is lost in a moment, and the others. */
+/** Sets up a cluster and returns its leader, a member that is about to fail, and the others. */
 async function about(founders: number, joiners = 0) {
   const sim = await HostCluster.start({ nodes: founders, joiners });
   for (const node of sim.nodes.slice(founders)) await sim.join(node);
   const leader = await sim.waitForLeader();
   await sim.converge();
-  // Learners count as caught up, and nothing is left to do.
+  // Wait until the learners have caught up and membership is stable.
   await sim.time.run(500);
   const others = sim.nodes.filter((node) => node !== leader);
   return { sim, leader, lost: others[0] as SimNode, other: others[1] as SimNode };
@@ -30,7 +30,7 @@ function askToLeave(through: SimNode, node: SimNode, replace = false): unknown[]
   return answers;
 }
 
-/** A write is acknowledged, as after any loss that a quorum survives. */
+/** Checks that a write is acknowledged, as it must be while a quorum survives. */
 async function serves(sim: HostCluster): Promise<void> {
   const client = new HostClient(sim);
   const leader = await sim.waitForLeader();
@@ -38,13 +38,13 @@ async function serves(sim: HostCluster): Promise<void> {
   expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
 }
 
-describe('a member that is asked to leave when another has just gone', () => {
+describe('a member removed just after another has failed', () => {
   it.each([
     ['crash', 0, false],
     ['crash', 90, true],
     ['pause', 0, false],
     ['pause', 150, true],
-  ] as const)('stays until that one is back (%s, %i ms before)', async (how, ms, replace) => {
+  ] as const)('stays until the other is back (%s, %i ms before)', async (how, ms, replace) => {
     const { sim, leader, lost, other } = await about(3);
     lost[how]();
     await sim.time.run(ms);
@@ -58,7 +58,7 @@ describe('a member that is asked to leave when another has just gone', () => {
     await serves(sim);
   });
 
-  it('stays also if it led, and when the others leave as well', async () => {
+  it('also stays if it was the leader, and if the others leave too', async () => {
     const { sim, leader, lost, other } = await about(3);
     lost.crash();
     askToLeave(leader, leader);
@@ -68,7 +68,7 @@ describe('a member that is asked to leave when another has just gone', () => {
     expect([leader.removed, other.removed]).toEqual([false, false]);
   });
 
-  it('stays if the only one that could vote in its place has gone', async () => {
+  it('stays if its only possible replacement has failed', async () => {
     const { sim, leader, lost } = await about(1, 1);
     lost.crash();
     askToLeave(leader, leader);
@@ -79,7 +79,7 @@ describe('a member that is asked to leave when another has just gone', () => {
     await sim.waitForLeader();
   });
 
-  it('leaves at once when the lost one is not needed', async () => {
+  it('leaves immediately if the failed member is not needed', async () => {
     const { sim, leader, lost, other } = await about(5);
     lost.crash();
     askToLeave(leader, other);

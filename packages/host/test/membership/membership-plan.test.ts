@@ -1,4 +1,4 @@
-// R26: the next step towards the members a group should have, as a table.
+// Table-driven tests of the membership planner.
 import { describe, expect, it } from '@jest/globals';
 import { nodeToDrop, planMembership, targetVoters } from '../../src/membership/membership-plan.js';
 
@@ -42,7 +42,7 @@ function joint(voters: readonly number[], learners: readonly number[] = []): unk
   return { kind: 'change', change: { kind: 'joint', voters, learners } };
 }
 
-describe('the target number of voters (R26)', () => {
+describe('the target number of voters', () => {
   it.each([
     [3, 1, 1],
     [3, 2, 1],
@@ -57,8 +57,8 @@ describe('the target number of voters (R26)', () => {
   });
 });
 
-describe('the next membership step (R26)', () => {
-  it('is nothing when all is well, or while a joint change is under way', () => {
+describe('the next membership step', () => {
+  it('is none if membership is correct or a joint change is in progress', () => {
     expect(plan({ nodes: [1, 2, 3], voters: [1, 2, 3] })).toBeUndefined();
     const half = { nodes: [1, 2, 3, 4], voters: [1, 2, 4], outgoing: [1, 2, 3] };
     expect(plan(half)).toBeUndefined();
@@ -86,17 +86,17 @@ describe('the next membership step (R26)', () => {
     expect(plan(given)).toEqual(joint([1, 2, 5]));
   });
 
-  it('promotes to 5 only with the factor for it', () => {
+  it('promotes to 5 only if the replication factor allows it', () => {
     const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3], learners: [4, 5] };
     expect(plan(given)).toBeUndefined();
     expect(plan({ ...given, factor: 5 })).toEqual(joint([1, 2, 3, 4, 5]));
   });
 
-  it('leaves a node beyond the factor a learner', () => {
+  it('keeps a node beyond the replication factor as a learner', () => {
     expect(plan({ nodes: [1, 2, 3, 4], voters: [1, 2, 3], learners: [4] })).toBeUndefined();
   });
 
-  it('takes votes away when the factor was lowered, the leader’s never', () => {
+  it('demotes voters after the factor is lowered, but never the leader', () => {
     const given = { nodes: [1, 2, 3, 4, 5], voters: [5, 4, 3, 2, 1], learners: [] };
     expect(plan(given)).toEqual(joint([3, 2, 1], [5, 4]));
     expect(plan({ ...given, factor: 4 })).toEqual(joint([3, 2, 1], [5, 4]));
@@ -105,21 +105,21 @@ describe('the next membership step (R26)', () => {
     expect(plan({ ...given, demotes: false })).toBeUndefined();
   });
 
-  it('takes votes from those that are silent first, and never a quorum that answers', () => {
+  it('demotes unresponsive voters first, and keeps a responsive quorum', () => {
     const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4, 5] };
     expect(plan({ ...given, caughtUp: [1, 4, 5] })).toEqual(joint([1, 4, 5], [2, 3]));
     expect(plan({ ...given, caughtUp: [1, 4] })).toEqual(joint([1, 2, 4], [3, 5]));
     expect(plan({ ...given, caughtUp: [1] })).toBeUndefined();
   });
 
-  it('removes a leaving voter plainly when nobody can take its place', () => {
+  it('removes a leaving voter directly if there is no replacement', () => {
     expect(plan({ nodes: [1, 2, 3], leaving: [3], voters: [1, 2, 3] })).toEqual({
       kind: 'change',
       change: { kind: 'removeVoter', replicaId: 3 },
     });
   });
 
-  it('never gives up a voter that answers while the others are no quorum without it', () => {
+  it('never removes a responsive voter that the quorum needs', () => {
     const given = { nodes: [1, 2, 3], leaving: [2], voters: [1, 2, 3], caughtUp: [1, 2] };
     expect(plan(given)).toBeUndefined();
     const remove = { kind: 'change', change: { kind: 'removeVoter', replicaId: 3 } };
@@ -127,7 +127,7 @@ describe('the next membership step (R26)', () => {
     expect(plan({ ...given, leaving: [3] })).toEqual(remove);
   });
 
-  it('takes only the vote of who leaves while other groups need it', () => {
+  it('only demotes a leaving node while other groups need it', () => {
     const given = { nodes: [1, 2, 3, 4], leaving: [3], voters: [1, 2, 3], held: [3] };
     expect(plan({ ...given, nodes: [1, 2, 3] })).toEqual(joint([1, 2], [3]));
     expect(plan({ ...given, learners: [4] })).toEqual(joint([1, 2, 4], [3]));
@@ -139,15 +139,15 @@ describe('the next membership step (R26)', () => {
     });
   });
 
-  it('swaps a leaving voter with a learner that has caught up, and waits until it has', () => {
+  it('swaps a leaving voter with a learner once the learner has caught up', () => {
     const given = { nodes: [1, 2, 3, 4], leaving: [3], voters: [1, 2, 3], learners: [4] };
     expect(plan(given)).toEqual(joint([1, 2, 4]));
     expect(plan({ ...given, caughtUp: [1, 2, 3] })).toBeUndefined();
-    // One that is lost holds nobody up: with the other member two of three answer again.
+    // A failed voter does not block the swap: with the replacement, two of three voters respond.
     expect(plan({ ...given, caughtUp: [1, 3, 4] })).toEqual(joint([1, 2, 4]));
   });
 
-  it('hands over first when the leader leaves, never to a node that leaves too', () => {
+  it('transfers leadership if the leader leaves, never to a leaving node', () => {
     const given = { nodes: [1, 2, 3], leaving: [1], voters: [1, 2, 3] };
     expect(plan({ ...given, caughtUp: [1, 3] })).toEqual({ kind: 'transfer', to: 3 });
     expect(plan({ ...given, caughtUp: [1] })).toBeUndefined();
@@ -172,17 +172,17 @@ describe('the next membership step (R26)', () => {
     expect(plan({ ...given, learners: [], idMax: 4 })).toBeUndefined();
   });
 
-  it('admits in the order of ids, and so that every removal is on record, also who leaves', () => {
+  it('adds nodes in id order, even leaving ones, so each removal is recorded', () => {
     const add = { kind: 'change', change: { kind: 'addLearner', replicaId: 4 } };
     expect(plan({ nodes: [1, 5, 4], voters: [1] })).toEqual(add);
     expect(plan({ nodes: [1, 5, 4], leaving: [4], voters: [1] })).toEqual(add);
   });
 });
 
-describe('a cordoned node (R46)', () => {
+describe('a cordoned node', () => {
   const four = { nodes: [1, 2, 3, 4], voters: [1, 2, 3], learners: [4] };
 
-  it('changes places with a spare that could vote, and there are never fewer voters', () => {
+  it('swaps roles with a caught-up spare, so the voter count never drops', () => {
     expect(plan({ ...four, cordoned: [2] })).toEqual(joint([1, 3, 4], [2]));
     expect(plan({ ...four, cordoned: [2], caughtUp: [1, 2, 3] })).toBeUndefined();
     expect(plan({ ...four, cordoned: [2, 4] })).toBeUndefined();
@@ -192,13 +192,13 @@ describe('a cordoned node (R46)', () => {
     expect(plan(swapped)).toBeUndefined();
   });
 
-  it('that leads hands over first, unless nobody else votes', () => {
+  it('transfers leadership first, unless it is the only voter', () => {
     expect(plan({ ...four, cordoned: [1] })).toBeUndefined();
     const two = { nodes: [1, 4], voters: [1], learners: [4], cordoned: [1] };
     expect(plan(two)).toEqual(joint([4], [1]));
   });
 
-  it('gets a vote only when there would be fewer voters without it', () => {
+  it('is promoted only if there would otherwise be fewer voters', () => {
     const given = { nodes: [1, 4, 5], voters: [1], learners: [4, 5] };
     expect(plan({ ...given, cordoned: [5] })).toEqual(joint([1, 4, 5], []));
     expect(plan({ ...given, cordoned: [1, 4] })).toEqual(joint([1, 5, 4], []));
@@ -207,34 +207,34 @@ describe('a cordoned node (R46)', () => {
     expect(plan({ ...four, cordoned: [4], caughtUp: [1, 4, 5] })).toBeUndefined();
   });
 
-  it('is not waited for', () => {
+  it('does not delay the promotion of others', () => {
     const five = { nodes: [1, 4, 5, 6, 7], voters: [1], learners: [4, 5, 6, 7], factor: 5 };
     expect(plan({ ...five, cordoned: [4] })).toEqual(joint([1, 5, 6, 7, 4], []));
     const silent = { ...five, cordoned: [4], caughtUp: [1, 5, 6, 7] };
     expect(plan(silent)).toEqual(joint([1, 5, 6], [4, 7]));
   });
 
-  it('takes the place of who leaves only when nobody else could', () => {
+  it('replaces a leaving voter only if no other node can', () => {
     const given = { nodes: [1, 2, 3, 4, 5], leaving: [3], voters: [1, 2, 3], learners: [4, 5] };
     expect(plan({ ...given, cordoned: [4] })).toEqual(joint([1, 2, 5], [4]));
     expect(plan({ ...given, cordoned: [4, 5] })).toEqual(joint([1, 2, 4], [5]));
     expect(plan({ ...given, cordoned: [4], caughtUp: [1, 2, 4] })).toEqual(joint([1, 2, 4], [5]));
   });
 
-  it('is handed leadership by who leaves only when nobody else could take it', () => {
+  it('gets leadership from a leaving leader only if no other node can', () => {
     const given = { nodes: [1, 2, 3], leaving: [1], voters: [1, 2, 3], cordoned: [2] };
     expect(plan(given)).toEqual({ kind: 'transfer', to: 3 });
     expect(plan({ ...given, caughtUp: [1, 2] })).toEqual({ kind: 'transfer', to: 2 });
   });
 
-  it('is the first to lose its vote when there are too many', () => {
+  it('is demoted first if there are too many voters', () => {
     const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4, 5], cordoned: [2, 3] };
     expect(plan(given)).toEqual(joint([1, 4, 5], [2, 3]));
   });
 });
 
-describe('the zone of a node (R46)', () => {
-  it('decides who votes next: first whose zone no voter has', () => {
+describe("a node's zone", () => {
+  it('decides promotion: a zone without a voter comes first', () => {
     const given = { nodes: [1, 2, 3, 4, 5], voters: [1, 2, 3], learners: [4, 5] };
     const zones = { 1: 'a', 2: 'b', 3: 'c', 4: 'a', 5: 'c' };
     expect(plan({ ...given, zones, leaving: [3] })).toEqual(joint([1, 2, 5], [4]));
@@ -242,20 +242,20 @@ describe('the zone of a node (R46)', () => {
     expect(plan({ ...given, leaving: [3] })).toEqual(joint([1, 2, 4], [5]));
   });
 
-  it('counts among those that are promoted together', () => {
+  it('also counts among learners that are promoted together', () => {
     const given = { nodes: [1, 4, 5, 6], voters: [1], learners: [4, 5, 6] };
     const zones = { 1: 'a', 4: 'b', 5: 'b', 6: 'c' };
     expect(plan({ ...given, zones })).toEqual(joint([1, 4, 6], [5]));
   });
 });
 
-describe('a table of nodes that lacks some members (R42)', () => {
+describe('a node table that lacks some members', () => {
   it('removes none of them', () => {
     expect(plan({ nodes: [1, 2], voters: [1, 2, 9] })).toBeUndefined();
     expect(plan({ nodes: [1], voters: [1], learners: [9] })).toBeUndefined();
   });
 
-  it('still counts them, for promotion as for taking votes away', () => {
+  it('still counts them for promotion and demotion', () => {
     const learner = { nodes: [1, 2], voters: [1, 2], learners: [9], caughtUp: [1, 2, 9] };
     expect(plan(learner)).toEqual(joint([1, 2, 9]));
     const five = { nodes: [1], voters: [1, 6, 7, 8, 9], caughtUp: [1, 6, 7, 8, 9], factor: 4 };
@@ -263,15 +263,15 @@ describe('a table of nodes that lacks some members (R42)', () => {
   });
 });
 
-describe('the record of a node (R42)', () => {
+describe("a node's record", () => {
   const nodes = [1, 2, 4].map((replicaId) => ({ replicaId }));
   const group = { voters: [1, 2], votersOutgoing: [], learners: [] };
 
-  it('is dropped once it is committed that the node is no member any more', () => {
+  it("is dropped once the node's removal is committed", () => {
     expect(nodeToDrop(nodes, { ...group, replicaIdMax: 4 })?.replicaId).toBe(4);
   });
 
-  it('stays while the group has yet to admit the node', () => {
+  it('stays while the node has not been added to the group yet', () => {
     expect(nodeToDrop(nodes, { ...group, replicaIdMax: 2 })).toBeUndefined();
   });
 });

@@ -1,5 +1,5 @@
-// R26, R45: whom a leader chooses to vote. Method: what the core tells of its peers is written by
-// the test; which step follows from whom is in membership-plan.test.ts.
+// Which learner a leader promotes, given a stubbed Raft status. The planning rules themselves are
+// tested in membership-plan.test.ts.
 import { expect, it } from '@jest/globals';
 import { nextMembershipStep } from '../../src/membership/membership.js';
 
@@ -17,7 +17,7 @@ const node = (replicaId: number, leaving = false) => ({
   formatVersionMax: 1,
 });
 
-it('a learner that the core would refuse is not chosen while another may vote', () => {
+it('skips a learner that the core would not promote if another qualifies', () => {
   const configuration = {
     voters: [1, 2, 3],
     votersOutgoing: [],
@@ -28,7 +28,7 @@ it('a learner that the core would refuse is not chosen while another may vote', 
   const raft = {
     status: () => ({ configuration, configurationIndex: 1, commitIndex: 1, transferTarget: 0 }),
     ablePeers: () => peers,
-    // Replica 4 is able to serve, and steadily behind the log.
+    // Replica 4 could serve, but its log always lags.
     mayVote: (replicaId: number) => replicaId !== 4,
   };
   const store = { settings: () => ({ replicationFactor: 3 }) };

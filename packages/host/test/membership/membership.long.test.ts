@@ -1,4 +1,4 @@
-// Members of whole nodes on virtual time: who is admitted, who votes, and who may decide (R26).
+// Membership on simulated nodes: admission, promotion, and when a leader may make changes.
 
 import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -9,14 +9,14 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
 
 function voters(node: SimNode): readonly number[] {
   return node.replica.raft.status().configurationCommitted.voters;
 }
 
-describe('a leader that still applies what was committed before it (R42)', () => {
-  it('removes nobody that its old table of nodes does not know', async () => {
+describe('a leader that is still applying entries of earlier terms', () => {
+  it('removes no member that is missing from its stale node table', async () => {
     const sim = await HostCluster.start({ nodes: 1, joiners: 2 });
     const [founder, late, other] = sim.nodes as [SimNode, SimNode, SimNode];
     await sim.join(late);
@@ -39,7 +39,7 @@ describe('a leader that still applies what was committed before it (R42)', () =>
     expect(voters(late)).toHaveLength(3);
   });
 
-  it('takes no votes away because of a setting that was changed since', async () => {
+  it('demotes no voter because of an outdated setting', async () => {
     const settings = { replicationFactor: 5 };
     const sim = await HostCluster.start({ nodes: 5, settings });
     const leader = await sim.waitForLeader();
@@ -65,7 +65,7 @@ describe('a leader that still applies what was committed before it (R42)', () =>
     expect(voters(late)).toHaveLength(5);
   });
 
-  it('drops no record of a node that left and has joined again since', async () => {
+  it('drops no record of a node that has left and rejoined', async () => {
     const sim = await HostCluster.start({ joiners: 1 });
     const leader = await sim.waitForLeader();
     const late = sim.nodes.find((node) => node !== leader) as SimNode;
@@ -84,7 +84,7 @@ describe('a leader that still applies what was committed before it (R42)', () =>
     await sim.time.run(1_000);
     leader.replica.raft.transferLeadership(late.replicaId);
     await sim.time.until(() => late.leads, 1_000, 'the new leader');
-    // It plans every 100 ms, and what it would propose waits for as long.
+    // The leader plans every 100 ms, and a proposal would stay queued for as long.
     await sim.time.run(150);
     expect(late.replica.isSettled).toBe(false);
     late.holdApplying(false);
@@ -95,8 +95,8 @@ describe('a leader that still applies what was committed before it (R42)', () =>
   });
 });
 
-describe('a node that is still applying (R45)', () => {
-  /** Less than one of the values written here. */
+describe('a node with an apply backlog', () => {
+  /** Smaller than any one of the values that these tests write. */
   const config = { applyLagBytesMax: 4_000 };
   const value = 'v'.repeat(5_000);
 
@@ -112,7 +112,7 @@ describe('a node that is still applying (R45)', () => {
     return { sim, nodes: [founder, late, other] };
   }
 
-  it('is promoted only once it could serve, and then at once', async () => {
+  it('is promoted as soon as it could serve, and no earlier', async () => {
     const { sim, nodes } = await behind();
     const [founder, late] = nodes as [SimNode, SimNode];
     await sim.time.run(1_000);
@@ -123,7 +123,7 @@ describe('a node that is still applying (R45)', () => {
     await sim.time.until(() => voters(founder).length === 3, 500, 'three voters');
   });
 
-  it('does not take over from a leader that is gone while another could', async () => {
+  it('does not replace a failed leader if another node can', async () => {
     const sim = await HostCluster.start({ config });
     const leader = await sim.waitForLeader();
     const [late, able] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
@@ -141,7 +141,7 @@ describe('a node that is still applying (R45)', () => {
   });
 });
 
-describe('leadership that an operator hands over (R3)', () => {
+describe('a leader transfer requested by an operator', () => {
   const WAIT_MS = 10_000;
 
   async function ready() {
@@ -158,7 +158,7 @@ describe('leadership that an operator hands over (R3)', () => {
     return { sim, client, leader, down, other, transfer };
   }
 
-  it('arrives, and writes wait for it or are safe to repeat', async () => {
+  it('succeeds, and writes wait for it or are safe to retry', async () => {
     const { sim, client, leader, other, transfer } = await ready();
     const answer = await transfer(other.nodeId);
     expect(answer).toMatchObject({ result: 'transferred', nodeId: other.nodeId });
@@ -166,7 +166,7 @@ describe('leadership that an operator hands over (R3)', () => {
     expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
   });
 
-  it('arrives though every sync takes longer than an election timeout', async () => {
+  it('succeeds even if every fsync takes longer than an election timeout', async () => {
     const { sim, other, transfer } = await ready();
     await sim.converge();
     for (const node of sim.nodes) node.syncMs = 400;
@@ -175,7 +175,7 @@ describe('leadership that an operator hands over (R3)', () => {
     expect(other.leads).toBe(true);
   });
 
-  it('arrives at one that stood still when it was asked, and soon goes on', async () => {
+  it('succeeds if the target is paused briefly', async () => {
     const { sim, other, transfer } = await ready();
     await sim.converge();
     other.pause();
@@ -184,7 +184,7 @@ describe('leadership that an operator hands over (R3)', () => {
     expect(other.leads).toBe(true);
   });
 
-  it('is tried once when the other has just stopped: writes wait, and go on', async () => {
+  it('is tried once if the target just failed; writes pause, then resume', async () => {
     const { sim, client, leader, down, transfer } = await ready();
     const { term } = leader.replica;
     down.pause();
@@ -206,7 +206,7 @@ describe('leadership that an operator hands over (R3)', () => {
     expect(leader.replica.term).toBe(term);
   });
 
-  it('is not taken later by one that stood still meanwhile', async () => {
+  it('is not completed later by a target that was paused throughout', async () => {
     const { sim, client, leader, down, transfer } = await ready();
     const { term } = leader.replica;
     down.pause();
@@ -217,7 +217,7 @@ describe('leadership that an operator hands over (R3)', () => {
     expect([sim.leader(), leader.replica.term]).toEqual([leader, term]);
   });
 
-  it('is not tried with one that is down; without a name another gets it', async () => {
+  it('is not tried with a failed target; with no target, picks a live voter', async () => {
     const { sim, leader, down, other, transfer } = await ready();
     down.crash();
     await sim.time.run(500);
@@ -231,8 +231,8 @@ describe('leadership that an operator hands over (R3)', () => {
   });
 });
 
-describe('leadership without anybody who could take it (R45)', () => {
-  it('stays, and the answer says why', async () => {
+describe('a leader transfer without an eligible target', () => {
+  it('fails with the reason, and the leader stays', async () => {
     const sim = await HostCluster.start({ joiners: 1, config: { applyLagBytesMax: 4_000 } });
     const leader = await sim.waitForLeader();
     const spare = sim.nodes.at(-1) as SimNode;
@@ -261,8 +261,8 @@ describe('leadership without anybody who could take it (R45)', () => {
   });
 });
 
-describe('the list of members (R26)', () => {
-  it('shows what is committed, and beside it what is under way', async () => {
+describe('the member list', () => {
+  it('shows committed roles and changes in progress', async () => {
     const sim = await HostCluster.start({ nodes: 1, joiners: 2 });
     const [founder, first, second] = sim.nodes as [SimNode, SimNode, SimNode];
     await sim.join(first);

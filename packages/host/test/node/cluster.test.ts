@@ -1,4 +1,4 @@
-// Whole nodes on virtual time: the promises of the host that need more than one replica.
+// Tests the host's guarantees that involve several replicas, on simulated nodes with virtual time.
 
 import { Code, Consistency, FORMAT_VERSION, Outcome, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -8,7 +8,7 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
 
 async function ready(
   options: Parameters<typeof HostCluster.start>[0] = {},
@@ -25,7 +25,7 @@ function digests(sim: HostCluster): unknown[] {
   return sim.nodes.filter((node) => node.cluster).map((node) => node.replica.store.digest());
 }
 
-describe('any node serves (R30)', () => {
+describe('request routing', () => {
   it('forwards writes and reads once to the leader', async () => {
     const { sim, client, others } = await ready();
     const [follower] = others as [SimNode];
@@ -35,7 +35,7 @@ describe('any node serves (R30)', () => {
     expect(new Set(digests(sim).map((one) => JSON.stringify(one))).size).toBe(1);
   });
 
-  it('refuses what a second hop would need, as not committed', async () => {
+  it('rejects a request that would need a second hop as not committed', async () => {
     const { sim, client, leader, others } = await ready();
     const [follower, third] = others as [SimNode, SimNode];
     const answer = await client.wait<WriteAnswer>((done) => {
@@ -57,7 +57,7 @@ describe('any node serves (R30)', () => {
     expect(sim.leader()).toBe(leader);
   });
 
-  it('asks a leader it hears but does not reach again, until the deadline', async () => {
+  it('retries a known but unreachable leader until the deadline', async () => {
     const { sim, client, others } = await ready();
     const [follower] = others as [SimNode];
     const ask = (remainingMs: number): Promise<AdminResponse> =>
@@ -89,8 +89,8 @@ describe('any node serves (R30)', () => {
   });
 });
 
-describe('exactly once and three outcomes (R14, R15, R29)', () => {
-  it('answers a retransmission after failover without executing it again', async () => {
+describe('exactly-once writes and their three outcomes', () => {
+  it('deduplicates a retransmission after failover', async () => {
     const { sim, client, leader } = await ready();
     const first = await client.write(leader, [set('a', '1')]);
     leader.crash();
@@ -101,7 +101,7 @@ describe('exactly once and three outcomes (R14, R15, R29)', () => {
     expect(read.results[0]).toMatchObject({ version: 1 });
   });
 
-  it('reports unknown when leadership is lost, and the same number finds out', async () => {
+  it('reports unknown on lost leadership; a retransmission resolves it', async () => {
     const { sim, client, leader } = await ready();
     await client.write(leader, [set('a', '0')]);
     sim.isolate(leader, true);
@@ -125,8 +125,8 @@ describe('exactly once and three outcomes (R14, R15, R29)', () => {
   });
 });
 
-describe('linearizable reads (R4)', () => {
-  it('are not answered by a leader that lost its quorum', async () => {
+describe('linearizable reads', () => {
+  it('are not served by a leader that lost its quorum', async () => {
     const { sim, client, leader } = await ready();
     await client.write(leader, [set('a', '1')]);
     sim.isolate(leader, true);
@@ -134,7 +134,7 @@ describe('linearizable reads (R4)', () => {
     expect(answer.code).toBe(Code.NOT_LEADER);
   });
 
-  it("wait for the session's own writes, and ask to retry if they do not come (R13)", async () => {
+  it("wait for the session's earlier writes, or get RETRY", async () => {
     const { client, leader } = await ready();
     await client.write(leader, [set('a', '1')]);
     const missing = await client.read(leader, ['a'], { afterSequence: 2 });
@@ -144,8 +144,8 @@ describe('linearizable reads (R4)', () => {
   });
 });
 
-describe('time to live (R16, R17)', () => {
-  it('expires by the log: present before, absent after, removed everywhere', async () => {
+describe('a TTL', () => {
+  it('expires through the log, on time and on every replica', async () => {
     const { sim, client, leader } = await ready();
     await client.write(leader, [set('a', '1', 100)]);
     await sim.time.run(80);
@@ -160,7 +160,7 @@ describe('time to live (R16, R17)', () => {
     expect(leader.replica.store.stats().expiries).toBe(1);
   });
 
-  it('neither restarts nor shortens a lease at failover', async () => {
+  it('is neither restarted nor shortened by a failover', async () => {
     const { sim, client, leader } = await ready();
     await client.write(leader, [set('a', '1', 3_000)]);
     await sim.time.run(1_000);
@@ -173,11 +173,11 @@ describe('time to live (R16, R17)', () => {
     expect(await client.text(next, 'a')).toBeUndefined();
   });
 
-  it('keeps 60 minutes correct after 59 idle ones and a failover', async () => {
+  it('of 60 minutes stays correct after 59 idle minutes and a failover', async () => {
     const { sim, client, leader } = await ready({ config: { tickMs: 10 } });
     await client.write(leader, [set('a', '1', 3_600_000)]);
     sim.isolate(leader, false);
-    // An hour of ticks is many events: move the clock of all nodes at once instead.
+    // Simulating an hour of ticks is slow, so advance all nodes' clocks in one step.
     sim.time.nowMs += 59 * 60_000;
     await sim.time.run(500);
     leader.crash();
@@ -187,7 +187,7 @@ describe('time to live (R16, R17)', () => {
     expect(left).toBeLessThanOrEqual(60_000);
   });
 
-  it('restarts leases when all nodes were down, also with a clock of 2099', async () => {
+  it('restarts after all nodes were down, even with a wall clock in 2099', async () => {
     const { sim, client, leader } = await ready({ settings: { ttlAfterRestart: 'reset' } });
     await client.write(leader, [set('a', '1', 10_000)]);
     await sim.time.run(5_000);
@@ -203,7 +203,7 @@ describe('time to live (R16, R17)', () => {
   });
 });
 
-describe('slow disks (R9)', () => {
+describe('slow disks', () => {
   it('on both followers stop writes, not reads, and cause no election', async () => {
     const { sim, client, leader, others } = await ready();
     await client.write(leader, [set('a', '1')]);
@@ -221,7 +221,7 @@ describe('slow disks (R9)', () => {
     expect(sim.leader()?.replica.term).toBe(term);
   });
 
-  it('on the leader hand leadership to a follower whose disk works', async () => {
+  it('on the leader transfer leadership to a follower with a healthy disk', async () => {
     const { sim, client, leader } = await ready();
     leader.syncMs = 60_000;
     const answers: WriteAnswer[] = [];
@@ -239,7 +239,7 @@ describe('slow disks (R9)', () => {
   });
 });
 
-describe('a stopped process (R7, R9)', () => {
+describe('a paused process', () => {
   it('does not campaign before it has drained its sockets', async () => {
     const { sim, client, leader, others } = await ready();
     const [stopped] = others as [SimNode];
@@ -260,7 +260,7 @@ describe('a stopped process (R7, R9)', () => {
     expect(sim.leader()?.replica.term).toBe(term);
   });
 
-  it('that led never answers a read it could not confirm since', async () => {
+  it('that was leader serves no read without confirming leadership', async () => {
     const { sim, client, leader } = await ready();
     await client.write(leader, [set('a', '1')]);
     leader.pause();
@@ -283,8 +283,8 @@ describe('a stopped process (R7, R9)', () => {
   });
 });
 
-describe('snapshots (R6, R38)', () => {
-  it('bring back a node that was away too long, sessions and recency included', async () => {
+describe('snapshots', () => {
+  it('restore a node that was down too long, with sessions and LRU order', async () => {
     const config = { snapshotTriggerBytes: 20_000, tailBytesMax: 8_000, followerLogBytesMax: 0 };
     const { sim, client, leader, others } = await ready({ config });
     const [away] = others as [SimNode];
@@ -299,7 +299,7 @@ describe('snapshots (R6, R38)', () => {
     await sim.converge();
     expect(away.replica.snapshotIndex).toBeGreaterThan(0);
     expect(new Set(digests(sim).map((one) => JSON.stringify(one))).size).toBe(1);
-    // It can carry on from there: sessions came with the snapshot.
+    // The node can take over, because the snapshot included the sessions.
     leader.crash();
     const next = await sim.waitForLeader();
     const again = await client.write(next, [set('k49', `${value}299`)], { sequence: 300 });
@@ -323,8 +323,8 @@ describe('snapshots (R6, R38)', () => {
   });
 });
 
-describe('admission (R8, R25)', () => {
-  it('gives a joiner an id that no founder has, also as the first thing in the log', async () => {
+describe('admission', () => {
+  it('gives a joining node an unused replica id, even with an empty log', async () => {
     const sim = await HostCluster.start({ nodes: 5 });
     const leader = await sim.waitForLeader();
     const call = {
@@ -346,13 +346,13 @@ describe('admission (R8, R25)', () => {
     );
     expect(answer).toMatchObject({ result: 'added' });
     expect(answer.result === 'added' ? answer.replicaId : 0).toBeGreaterThan(5);
-    // The leader fills the log at once (virtual time): it does not try one index after the other.
+    // The leader pads the log in one step, instead of trying one index after another.
     expect(sim.time.nowMs - startedMs).toBeLessThan(300);
   });
 });
 
-describe('a removed node (R8)', () => {
-  it('that its own configuration names asks everybody it knows whether it is gone', async () => {
+describe('a removed node', () => {
+  it('that is still in its own configuration asks all known peers', async () => {
     const removed = 3;
     const before = { voters: [1, 2], votersOutgoing: [], learners: [removed], replicaIdMax: 4 };
     const after = { ...before, voters: [4], learners: [] };
@@ -361,7 +361,7 @@ describe('a removed node (R8)', () => {
       configurationOf: (replicaId) => (replicaId === 4 ? after : before),
     });
     const [first, second, learner, knowing] = sim.nodes as [SimNode, SimNode, SimNode, SimNode];
-    // The voters it was told of are gone, too; whoever took their place knows.
+    // The voters that the node knows are gone too, but their replacement knows of the removal.
     first.crash();
     second.crash();
     expect(await sim.waitForLeader()).toBe(knowing);
@@ -371,11 +371,11 @@ describe('a removed node (R8)', () => {
   });
 });
 
-describe('diverging replicas (R12)', () => {
-  it('stop the one that differs from the majority', async () => {
+describe('replica divergence', () => {
+  it('stops the replica that differs from the majority', async () => {
     const { sim, client, leader, others } = await ready({ config: { digestEntries: 5 } });
     const [odd] = others as [SimNode];
-    // Damage one replica's state: an entry that the others never had.
+    // Corrupt one replica's state with an entry that the others never had.
     const { store } = odd.replica;
     const real = store.digestAt.bind(store);
     store.digestAt = (index) => {

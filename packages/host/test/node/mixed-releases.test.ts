@@ -1,6 +1,6 @@
-// R12: two releases side by side. An op that came later is refused while one member runs the older
-// release, alone and with its name; nothing else fails, and that member gets no entry it could not
-// read. Once it runs the new release, the op works.
+// A cluster that runs two releases. While one member is on the older release, a newer op is
+// rejected with that member's name. Other ops succeed, and the member receives no entry that it
+// cannot read. After the upgrade the op works.
 import {
   Code,
   decodeEntry,
@@ -21,7 +21,7 @@ import type { SimNode } from '../support/sim-node.js';
 const OLDER = 3;
 const later: Op = opFor.set('later', new Uint8Array(1), 0, false, true);
 
-/** As a node does when it starts: it tells what it is. */
+/** Updates a node's record, as the node does at startup. */
 async function announce(
   client: HostClient,
   leader: SimNode,
@@ -38,7 +38,7 @@ async function announce(
   expect(answer.result).toBe('added');
 }
 
-/** The newest format of the entries that the replica receives from now on. */
+/** Tracks the highest format version among the entries that the replica receives from now on. */
 function newestReceived({ replica }: SimNode): () => number {
   let newest = 0;
   const { receive } = replica;
@@ -53,7 +53,7 @@ function newestReceived({ replica }: SimNode): () => number {
   return () => newest;
 }
 
-it('refuses an op under load until the last member knows it, and nothing else', async () => {
+it('under load, rejects only the new op until every member supports it', async () => {
   const sim = await HostCluster.start();
   const leader = await sim.waitForLeader();
   const older = sim.nodes.find((node) => node !== leader) as SimNode;
@@ -89,7 +89,7 @@ it('refuses an op under load until the last member knows it, and nothing else', 
   expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
 });
 
-it('counts in 64 bits once all members can, alone and in a transaction', async () => {
+it('uses 64-bit counters once all members can, also in transactions', async () => {
   const sim = await HostCluster.start();
   const leader = await sim.waitForLeader();
   const older = sim.nodes.find((node) => node !== leader) as SimNode;
@@ -116,7 +116,7 @@ it('counts in 64 bits once all members can, alone and in a transaction', async (
   ]);
 });
 
-it('neither cordons a node nor notes a zone while a member could not apply that', async () => {
+it('records no cordon or zone while a member could not apply it', async () => {
   const sim = await HostCluster.start();
   const leader = await sim.waitForLeader();
   const [older, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
@@ -137,7 +137,7 @@ it('neither cordons a node nor notes a zone while a member could not apply that'
   await sim.converge();
   expect([recorded(other), newest()]).toEqual([[FORMAT_VERSION, '', false], 0]);
 
-  // Its own record says so first; what it is told of with it comes by the next call.
+  // The first call updates the node's format version. Its zone is recorded by the second.
   await announce(client, leader, older, FORMAT_VERSION, 'east');
   expect(recorded(older)).toEqual([FORMAT_VERSION, '', false]);
   await announce(client, leader, older, FORMAT_VERSION, 'east');
@@ -149,7 +149,7 @@ it('neither cordons a node nor notes a zone while a member could not apply that'
   expect(newest()).toBe(10);
 });
 
-it('asks no leader to cordon a node that could not read the call', async () => {
+it('does not forward a cordon call to a leader too old to parse it', async () => {
   const sim = await HostCluster.start();
   const leader = await sim.waitForLeader();
   const other = sim.nodes.find((node) => node !== leader) as SimNode;

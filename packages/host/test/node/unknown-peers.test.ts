@@ -1,5 +1,5 @@
-// Goal: whoever reaches the peer port of a working group without being a member changes nothing
-// there, whatever it claims (R8). Method: whole nodes on virtual time; each gets each message.
+// A non-member that reaches the peer port of a healthy group cannot change anything, whatever it
+// claims. Every simulated node receives every message.
 import type { InstallSnapshotRequest, SnapshotMeta } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
 import type { GroupNotice, PeerMessage } from '../../src/ports.js';
@@ -64,7 +64,7 @@ const claims: readonly (readonly [string, Claim])[] = [
   ['that the node was removed', (node) => ({ ...headOf(node), kind: 'goneNotice' })],
 ];
 
-/** That a group of keys has one member only, which nobody knows. */
+/** A report that claims the shard's only member is an unknown replica. */
 function noticeOf(group: number, from: number): GroupNotice {
   const revisions = { accessRevision: 10 ** 6, settingsRevision: 10 ** 6 };
   const members = { leaderId: stranger, configuration, caughtUp: [stranger] };
@@ -73,7 +73,7 @@ function noticeOf(group: number, from: number): GroupNotice {
   return { kind: 'groupNotice', from, to: 1, term: 10 ** 6, about };
 }
 
-describe('a stranger at a working group (R8)', () => {
+describe('an unknown peer of a healthy group', () => {
   async function working(): Promise<{ sim: HostCluster; leader: SimNode; client: HostClient }> {
     const sim = await HostCluster.start();
     const leader = await sim.waitForLeader();
@@ -84,7 +84,7 @@ describe('a stranger at a working group (R8)', () => {
     return { sim, leader, client };
   }
 
-  it.each(claims)('claims in vain %s', async (_what, claim) => {
+  it.each(claims)('is ignored when it claims %s', async (_what, claim) => {
     const { sim, leader, client } = await working();
     const { term } = leader.replica;
     for (const node of sim.nodes) node.cluster?.host.receive(0, claim(node));
@@ -98,7 +98,7 @@ describe('a stranger at a working group (R8)', () => {
     }
   });
 
-  it('says in vain who has a group of keys: no replica goes for that (R43)', async () => {
+  it('cannot remove a replica with a false shard report', async () => {
     const { sim } = await grouped();
     const { store } = (await leaderOf(sim, 0)).replica;
     const placement = store.placement();
@@ -106,7 +106,7 @@ describe('a stranger at a working group (R8)', () => {
       const member = sim.nodes[(at + 1) % 3]?.replicaId ?? 0;
       cluster?.host.receive(0, noticeOf(1, stranger));
       cluster?.host.receive(0, noticeOf(1, replicaId));
-      // As a member, but not as one of group 0, whose replicas are known by their nodes.
+      // The sender is a shard replica's id. Reports must come from a node's meta group replica.
       cluster?.host.receive(9, noticeOf(1, member));
     }
     await sim.time.run(2_000);
@@ -116,7 +116,7 @@ describe('a stranger at a working group (R8)', () => {
     }
   });
 
-  it('offers its snapshots in vain', async () => {
+  it('cannot install a snapshot', async () => {
     const { sim } = await working();
     for (const node of sim.nodes) {
       const kind = 'installSnapshotRequest';
@@ -125,7 +125,7 @@ describe('a stranger at a working group (R8)', () => {
     }
   });
 
-  it('is heard once it alone can lead, by a replica that slept while it joined', async () => {
+  it('is accepted as the only possible leader by a replica that missed its join', async () => {
     const settings = { replicationFactor: 5 };
     const sim = await HostCluster.start({ nodes: 4, joiners: 1, settings });
     const leader = await sim.waitForLeader();

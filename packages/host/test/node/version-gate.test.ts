@@ -1,5 +1,5 @@
-// R12: an op that a member of an older release could not apply is refused by itself, with the name
-// of that member; once all know it, the entry says which format it needs.
+// An op that a member's older release could not apply is rejected individually, naming that member.
+// Once all members support it, the entry records the format version that it needs.
 import { Code, DecodedOp, decodeEntry, deriveLimits, opFor } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
@@ -26,7 +26,7 @@ function members(...formats: readonly number[]): NodeRecord[] {
   }));
 }
 
-it('refuses an op alone while a member could not apply it', () => {
+it('rejects only the op that some member could not apply', () => {
   const refused = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
   const batch = { ops: [undefined, known, later], verdicts: [refused], format: 4, weight: 3 };
   const message = 'node n1 runs a release that does not know this: upgrade it first';
@@ -39,7 +39,7 @@ it('refuses an op alone while a member could not apply it', () => {
   expect(knownToAll(batch, members(4, 4, 4))).toBe(batch);
 });
 
-it('gives an entry the oldest format that has its ops', () => {
+it('gives an entry the lowest format version that supports its ops', () => {
   const formatWith = (format: number): number | undefined => {
     const writes = new Writes(hostConfig());
     const numbers = { transmission: 1, session: 1, sequence: 1, firstOutstanding: 1 };

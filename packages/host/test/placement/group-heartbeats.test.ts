@@ -1,4 +1,4 @@
-// Goal: what a node hears of groups elsewhere makes it tell its watchers, once for each change.
+// A report from a remote shard notifies the topology listeners once per change.
 import { describe, expect, it } from '@jest/globals';
 import { GroupHeartbeats } from '../../src/placement/group-heartbeats.js';
 import type { GroupNotice } from '../../src/ports.js';
@@ -11,8 +11,8 @@ function notice(term: number, voters: readonly number[]): GroupNotice {
   return { kind: 'groupNotice', from: 1, to: 2, term, about: { ...about, ...revisions, ...slots } };
 }
 
-describe('notices of groups (R43)', () => {
-  it('tell of a new leader and of new members, and of nothing twice', () => {
+describe('shard reports', () => {
+  it('announce each new leader and membership change exactly once', () => {
     const told: string[] = [];
     const notices = new GroupHeartbeats({
       nowMs: () => 0,

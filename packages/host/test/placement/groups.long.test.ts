@@ -1,5 +1,5 @@
-// Goal: one group of a node cannot take the others down (R49). Method: whole nodes with several
-// groups on virtual time, one of whose replicas is broken.
+// A failure in one of a node's groups must not take down the others. Breaks one replica on
+// simulated nodes with several groups.
 import { type AccessPolicy, Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -9,7 +9,7 @@ import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Everything for one principal, nothing for others. */
+/** A policy that grants everything to one principal and nothing to others. */
 function granting(principal: string): AccessPolicy {
   const grants = (['read', 'write'] as const).map((verb) => ({ verb, prefix: '' }));
   return { roles: [{ name: 'all', grants }], bindings: [{ principal, role: 'all' }], tokens: [] };
@@ -19,8 +19,8 @@ const broken = (): never => {
   throw new Error('the state is broken');
 };
 
-describe('a replica that fails (R49)', () => {
-  it('ends alone: its node serves the other groups, and other nodes that one', async () => {
+describe('a replica that fails', () => {
+  it('stops alone: its node serves other groups, and other nodes serve it', async () => {
     const { sim, one, two } = await grouped();
     const leader = await leaderOf(sim, 1);
     replicaOf(leader, 1).applyAndServe = broken;
@@ -30,11 +30,11 @@ describe('a replica that fails (R49)', () => {
     expect((await one.write(next, [set(IN_1, '1')])).code).toBe(Code.OK);
     expect((await two.write(await leaderOf(sim, 2), [set(IN_2, '1')])).code).toBe(Code.OK);
     expect(await two.text(leader, IN_2)).toBe('1');
-    // It has been told who leads the group now.
+    // The node has learned the group's new leader.
     expect((await one.write(leader, [set(IN_1, '2')])).code).toBe(Code.OK);
   });
 
-  it('answers who waits on it, and says and writes nothing of the turn it failed in', async () => {
+  it('fails its pending requests, and sends or writes nothing more', async () => {
     const { sim, one } = await grouped();
     const leader = await leaderOf(sim, 1);
     const replica = replicaOf(leader, 1);
@@ -51,7 +51,7 @@ describe('a replica that fails (R49)', () => {
     expect(await one.text(next, IN_1)).toBeUndefined();
     leader.crash();
     await leader.start();
-    // The entry of the next leader stands where the lost one would.
+    // The next leader's entry takes the index of the lost entry.
     await sim.time.until(
       () => replicaOf(leader, 1).store.appliedIndex > lastIndex,
       5_000,
@@ -63,7 +63,7 @@ describe('a replica that fails (R49)', () => {
   it.each([
     ['before its snapshot counts', 'applyAndServe'],
     ['when it does', 'none'],
-  ] as const)('ends alone %s, and the others take theirs', async (_, step) => {
+  ] as const)('stops alone %s, and the others take snapshots', async (_, step) => {
     const { sim } = await grouped();
     const node = sim.nodes[0] as SimNode;
     const replica = replicaOf(node, 1);
@@ -83,7 +83,7 @@ describe('a replica that fails (R49)', () => {
     await sim.time.until(() => isTaken, 2_000, 'a snapshot of another group');
   });
 
-  it('tells who waits for its snapshot that none will come', async () => {
+  it('fails the requests that wait for its snapshot', async () => {
     const { sim } = await grouped();
     const leader = await leaderOf(sim, 1);
     const replica = replicaOf(leader, 1);
@@ -96,7 +96,7 @@ describe('a replica that fails (R49)', () => {
     expect(answers).toMatchObject([{ kind: 'refused', code: Code.UNAVAILABLE }]);
   });
 
-  it('takes its node with it when it has the members and permissions', async () => {
+  it("stops the whole node if it is the meta group's replica", async () => {
     const { sim } = await grouped();
     const [node] = sim.nodes;
     replicaOf(node as SimNode, 0).applyAndServe = broken;
@@ -105,7 +105,7 @@ describe('a replica that fails (R49)', () => {
   });
 });
 
-describe('a node of several groups (R49)', () => {
+describe('a node with several groups', () => {
   it('serves while one of them has no leader', async () => {
     const { sim, two } = await grouped();
     for (const node of sim.nodes) replicaOf(node, 1).raft.step = () => undefined;
@@ -118,7 +118,7 @@ describe('a node of several groups (R49)', () => {
     expect((await two.write(await leaderOf(sim, 2), [set(IN_2, '1')])).code).toBe(Code.OK);
   });
 
-  it('has a right taken away in all once that is answered, also after a restart', async () => {
+  it('enforces a revocation in all once acknowledged, also after a restart', async () => {
     const { sim } = await grouped({ access: granting('client/a') });
     const [caller, admin] = [originOf('client/a'), originOf('admin/root')];
     const client = new HostClient(sim, caller, 1);

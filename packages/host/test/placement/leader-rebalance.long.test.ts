@@ -1,11 +1,11 @@
-// Goal: leaders are spread over the nodes that vote, by steps that end (R46).
+// Leader rebalancing spreads leaders evenly over the voting nodes, and terminates.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Declined, nextLeaderMove } from '../../src/placement/leader-rebalance.js';
 import { grouped, leaderOf } from '../support/groups.js';
 import { HostCluster } from '../support/host-cluster.js';
 
-/** As each node sees it: group `at` is led by `leaders[at]`, and all of `nodes` could. */
+/** One node's view, in which `leaders[at]` leads group `at` and any of `nodes` could. */
 function view(self: string, leaders: readonly string[], nodes: readonly string[]) {
   return leaders.map((nodeUid, group) => {
     const able = nodeUid === self ? nodes.filter((node) => node !== self) : [];
@@ -13,8 +13,8 @@ function view(self: string, leaders: readonly string[], nodes: readonly string[]
   });
 }
 
-describe('spreading leaders', () => {
-  it('ends with at most one between any two nodes, and moves no more than it must', () => {
+describe('leader rebalancing', () => {
+  it('ends with counts that differ by at most one, in the fewest moves', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 7 }),
@@ -45,7 +45,7 @@ describe('spreading leaders', () => {
     );
   });
 
-  it('ends with unequal groups too, where who leads most has nothing to hand over', () => {
+  it('ends with unequal shards, even if the busiest node can transfer none', () => {
     const group = fc.record({ at: fc.nat(6), slots: fc.constantFrom(42, 43, 85, 86, 170, 171) });
     const groups = fc.array(group, { minLength: 1, maxLength: 24 });
     fc.assert(
@@ -75,7 +75,7 @@ describe('spreading leaders', () => {
     );
   });
 
-  it('goes on beside a node that leads most slots in a single group', () => {
+  it('continues if the node with the most slots leads a single shard', () => {
     const slots = [171, 85, 85];
     const groups = view('b', ['a', 'b', 'b'], ['a', 'b', 'c']);
     const weighed = groups.map((one, at) => ({ ...one, slots: slots[at] }));
@@ -89,7 +89,7 @@ describe('spreading leaders', () => {
     expect(nextLeaderMove(view('a', ['a'], ['a', 'b', 'c']))).toBeUndefined();
   });
 
-  it('leaves a node alone for a while that does not take over: writes wait each time', async () => {
+  it('backs off from a node that fails to take over', async () => {
     const sim = await HostCluster.start({ groups: 3 });
     const [unwilling, ...others] = sim.nodes;
     for (const { raft } of unwilling?.cluster?.host.replicas.values() ?? []) {
@@ -110,7 +110,7 @@ describe('spreading leaders', () => {
     expect(asked).toBeLessThanOrEqual(others.length);
   });
 
-  it('asks sooner again if it is cordoned', () => {
+  it('backs off for less time on a cordoned node', () => {
     const declined = new Declined();
     declined.asked({ group: 0, to: 'b' });
     const looks = { usual: 0, cordoned: 0 };
@@ -122,7 +122,7 @@ describe('spreading leaders', () => {
     expect(looks).toEqual({ usual: 30, cordoned: 5 });
   });
 
-  it('takes place on nodes', async () => {
+  it('works on simulated nodes', async () => {
     const { sim } = await grouped({ groups: 3 });
     const spread = (): boolean => {
       const led = sim.nodes.map(({ cluster }) => {

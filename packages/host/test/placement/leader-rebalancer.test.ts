@@ -1,5 +1,5 @@
-// Goal: leaders are not handed over where that would disturb a move, or be disturbed by it (R46).
-// Method: node a leads two groups whose other voter is on node b, and looks once.
+// Leader transfers must not interfere with replica moves. Node a leads two groups whose other voter
+// is on node b, and runs one rebalance check.
 import { describe, expect, it } from '@jest/globals';
 import { LeaderRebalancer } from '../../src/placement/leader-rebalancer.js';
 
@@ -8,12 +8,12 @@ type Meta = Parameters<LeaderRebalancer['look']>[0];
 
 interface World {
   readonly isCordoned?: boolean;
-  /** A replica of group 1 moves there from node c. */
+  /** The node to which a replica of group 1 is moving from node c. */
   readonly movesTo?: string;
   readonly isSending?: boolean;
 }
 
-/** The groups that are handed over. */
+/** Returns the groups whose leadership is transferred. */
 function handedOver({ isCordoned = false, isSending = false, movesTo }: World): number[] {
   const handed: number[] = [];
   const [a, b] = [{ nodeUid: 'a', cordoned: isCordoned }, { nodeUid: 'b' }];
@@ -40,8 +40,8 @@ function handedOver({ isCordoned = false, isSending = false, movesTo }: World): 
   return handed;
 }
 
-describe('a node that leads more than others (R46)', () => {
-  it('hands a group over, also while a replica moves elsewhere', () => {
+describe('a node that leads more groups than others', () => {
+  it('transfers one, even while a replica moves to a third node', () => {
     expect([handedOver({}), handedOver({ movesTo: 'd' })]).toEqual([[1], [1]]);
   });
 

@@ -1,5 +1,5 @@
-// Goal: an operator moves a replica where the planner then leaves it, and is told why not elsewhere
-// (R46). Method: settled worlds for the decision, whole nodes on virtual time for the move.
+// An operator's replica move is accepted if rebalancing would keep it, and otherwise rejected with
+// the reason. Uses the placement model for the decision, and simulated nodes for the move.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -22,7 +22,7 @@ function hosts(world: PlacementWorld, group: number): readonly string[] {
   return world.hosts.filter(({ nodeUid }) => uids.includes(nodeUid)).map(({ nodeId }) => nodeId);
 }
 
-/** All there are, from who has a replica to who has none. */
+/** All possible moves from a node with a replica to a node without one. */
 function moves(world: PlacementWorld): ReplicaMove[] {
   return [...world.groups.keys()].flatMap((group) => {
     const there = hosts(world, group);
@@ -31,8 +31,8 @@ function moves(world: PlacementWorld): ReplicaMove[] {
   });
 }
 
-describe('a move by hand (R46)', () => {
-  it('goes to who has fewer replicas, and is refused where balancing would take it back', () => {
+describe('a manual replica move', () => {
+  it('is accepted to an emptier node, and rejected if it would be undone', () => {
     const world = settled();
     const loads = new Map(world.hosts.map(({ nodeId }, at) => [nodeId, world.loads()[at]!]));
     const seen = new Set<string>();
@@ -47,10 +47,10 @@ describe('a move by hand (R46)', () => {
 
   it.each<[string, Partial<ReplicaMove>, string]>([
     ['group 0', { group: 0 }, 'group 0 cannot be moved; only groups 1 to 6 can'],
-    ['a stranger', { to: 'nobody' }, 'no member has the id nobody'],
-    ['one that is not there', { from: 'TO' }, 'has no replica of group'],
-    ['one that is there', { to: 'OTHER' }, 'has a replica of group'],
-  ])('of %s is refused with the reason', (_, change, reason) => {
+    ['an unknown node', { to: 'nobody' }, 'no member has the id nobody'],
+    ['a missing replica', { from: 'TO' }, 'has no replica of group'],
+    ['a duplicate replica', { to: 'OTHER' }, 'has a replica of group'],
+  ])('of %s is rejected with the reason', (_, change, reason) => {
     const world = settled();
     const [move] = moves(world) as [ReplicaMove];
     const other = hosts(world, move.group).find((nodeId) => nodeId !== move.from) as string;
@@ -63,12 +63,12 @@ describe('a move by hand (R46)', () => {
     expect(decided).toMatchObject({ kind: 'refused', message: expect.stringContaining(reason) });
   });
 
-  it('fills no node beyond what it gives, also from one that balancing leaves alone (R48)', () => {
+  it('never overfills a node, even from a node exempt from rebalancing', () => {
     const world = settled();
     const loads = new Map(world.hosts.map(({ nodeId }, at) => [nodeId, world.loads()[at]!]));
     const isFull = (nodeId: string): boolean => loads.get(nodeId) === world.limits.groupsPerNode;
     const move = moves(world).find(({ from, to }) => isFull(from) && isFull(to)) as ReplicaMove;
-    // Nothing can be moved back to it, nor on to those that have less.
+    // No replica can be moved back to that node, or on to emptier nodes.
     for (const host of world.hosts)
       host.cordoned = host.nodeId === move.from || !isFull(host.nodeId);
     expect(decideMove(world.input, move)).toMatchObject({
@@ -77,7 +77,7 @@ describe('a move by hand (R46)', () => {
     });
   });
 
-  it('is followed by lower limits where a node has a slot more than they leave room for', () => {
+  it('lowers the limits if the node ends up one slot over its capacity', () => {
     const world = new PlacementWorld({ nodes: 5, keyGroups: 6, slots: [171, 170, 171] });
     world.settle(1_000);
     const { groupsPerNode } = world.limits;
@@ -85,7 +85,7 @@ describe('a move by hand (R46)', () => {
     expect(step).toEqual({ kind: 'share', groupsPerNode });
   });
 
-  it('waits while others move', () => {
+  it('waits for moves in progress', () => {
     const world = settled();
     const [move] = moves(world) as [ReplicaMove];
     world.join();
@@ -93,7 +93,7 @@ describe('a move by hand (R46)', () => {
     expect(decided).toMatchObject({ kind: 'refused', code: Code.BUSY });
   });
 
-  it('waits until the leader knows where replicas are (R42)', () => {
+  it('waits until the leader knows the placement', () => {
     type Parts = ConstructorParameters<typeof Placement>;
     const parts = { groupCount: 3 } as Parts[0];
     const placement = new Placement(parts, { isSettled: false } as Parts[1]);
@@ -101,7 +101,7 @@ describe('a move by hand (R46)', () => {
     expect(check()).toMatchObject({ result: 'refused', code: Code.BUSY });
   });
 
-  it('comes about and stays; asked for again it changes nothing', async () => {
+  it('completes and persists, and a retry changes nothing', async () => {
     const { sim } = await grouped({ nodes: 4 });
     const groupsOf = (node: SimNode): readonly number[] =>
       [...(node.cluster?.host.replicas.keys() ?? [])].filter((group) => group > 0);

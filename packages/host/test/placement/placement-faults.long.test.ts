@@ -1,6 +1,5 @@
-// Goal: replicas that move survive what happens meanwhile (R42-R48): processes that stand still,
-// crashes between any two steps, a loss of power, nodes that are full. Method: whole nodes on
-// virtual time; at every point of it nothing may have been deleted that its group still counts.
+// Replica moves survive faults: paused processes, crashes between any two steps, power loss and
+// full nodes. At no point may a simulated node delete a replica that its group still counts on.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { grouped, IN_1, IN_2, leaderOf } from '../support/groups.js';
@@ -9,13 +8,13 @@ import type { HostCluster } from '../support/host-cluster.js';
 import { groupsAt, leave, RemovalWatch, textThrough, untilSpread } from '../support/moves.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Entries of group 0 that place or move replicas, as the node knows them. */
+/** The placement table as this node has applied it. */
 function placementAt({ replica }: SimNode): string {
   return JSON.stringify(replica.store.placement());
 }
 
-describe('leaders that stood still while replicas moved (R42)', () => {
-  it.each([1, 2])('delete and order nothing by what they knew', async (seed) => {
+describe('leaders that were paused while replicas moved', () => {
+  it.each([1, 2])('delete and move nothing based on stale state', async (seed) => {
     const { sim, one, two } = await grouped({ nodes: 5, joiners: 1, seed });
     await untilSpread(sim, sim.nodes.slice(0, 5));
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);
@@ -27,7 +26,7 @@ describe('leaders that stood still while replicas moved (R42)', () => {
       return ![planner, ofGroup].includes(node) && groupsAt(node).length > 0;
     }) as SimNode;
     leave(planner, leaving);
-    // An order is on its way: in its log, and not yet committed.
+    // Whether a placement entry is in the leader's log but not yet committed.
     const hasOrdered = (): boolean => {
       const { lastIndex, commitIndex } = planner.replica.raft.status();
       return planner.replica.store.nodes().some((node) => node.leaving) && lastIndex > commitIndex;
@@ -36,7 +35,7 @@ describe('leaders that stood still while replicas moved (R42)', () => {
     planner.pause();
     ofGroup.pause();
     const next = await sim.waitForLeader(planner);
-    // It has much to apply, and knows nothing of the nodes until then.
+    // The next leader has an apply backlog, so its node table is stale.
     next.holdApplying(true);
     await watch.run(500);
     next.holdApplying(false);
@@ -55,15 +54,15 @@ describe('leaders that stood still while replicas moved (R42)', () => {
   });
 });
 
-describe('a node with an old table of places (R44)', () => {
-  it('keeps a replica that it was given later', async () => {
+describe('a node with a stale placement table', () => {
+  it('keeps a replica that was assigned to it later', async () => {
     const { sim } = await grouped({ nodes: 4 });
     await untilSpread(sim, sim.nodes);
     const leader = await leaderOf(sim, 0);
     const old = leader.replica.store.placement();
     const leaving = sim.nodes.find((node) => node !== leader && groupsAt(node).length > 0);
     leave(leader, leaving as SimNode);
-    // Founders have the ids 1 to 4.
+    // The initial members have the ids 1 to 4.
     const newAt = ({ cluster }: SimNode): number | undefined => {
       const ids = [...(cluster?.host.replicas.values() ?? [])].map(({ replicaId }) => replicaId);
       return ids.find((id) => id > 4);
@@ -71,7 +70,7 @@ describe('a node with an old table of places (R44)', () => {
     await sim.time.until(() => sim.nodes.some(newAt), 10_000, 'a new replica');
     const receiver = sim.nodes.find(newAt) as SimNode;
     const given = newAt(receiver) as number;
-    // As after a start that knows of fewer committed entries.
+    // Simulates a restart with a stale commit index.
     receiver.holdApplying(true);
     const { store } = receiver.replica;
     store.placement = () => old;
@@ -81,8 +80,8 @@ describe('a node with an old table of places (R44)', () => {
   });
 });
 
-describe('a node that joined when all nodes had all groups (R44)', () => {
-  it('does not start: its replicas are in no table, and would be deleted', async () => {
+describe('a node that joined under a release with all groups on all nodes', () => {
+  it('refuses to start, because its unlisted replicas would be deleted', async () => {
     const { sim } = await grouped({ joiners: 1 });
     const records = sim.firstRecords(1);
     sim.firstRecords = (replicaId) => records.map((one) => ({ ...one, replicaId }));
@@ -90,8 +89,8 @@ describe('a node that joined when all nodes had all groups (R44)', () => {
   });
 });
 
-describe('an order that takes its time (R43)', () => {
-  it('is waited for, whatever changes meanwhile', async () => {
+describe('a slow placement command', () => {
+  it('blocks the next one, whatever changes meanwhile', async () => {
     const { sim } = await grouped({ joiners: 1 });
     const planner = await leaderOf(sim, 0);
     await sim.join(sim.nodes[3] as SimNode);
@@ -106,7 +105,10 @@ describe('an order that takes its time (R43)', () => {
   });
 });
 
-/** One after the other, with a node down or a new leader after each step of the moves. */
+/**
+ * Removes the nodes one by one, crashing a node or changing the leader after each step of the
+ * moves.
+ */
 async function shake(sim: HostCluster, watch: RemovalWatch, nodes: readonly SimNode[]) {
   const victim = nodes[Math.floor(sim.random() * nodes.length)] as SimNode;
   if (victim.cluster === undefined || victim.removed) return;
@@ -116,8 +118,8 @@ async function shake(sim: HostCluster, watch: RemovalWatch, nodes: readonly SimN
   await watch.run(500);
 }
 
-describe('groups that move to other nodes altogether (R44)', () => {
-  it.each([1, 2])('keep all they hold, and end where they were', async (seed) => {
+describe('shards that move to an entirely new set of nodes', () => {
+  it.each([1, 2])('keep all their data, and are deleted from the old nodes', async (seed) => {
     const { sim, one, two } = await grouped({ nodes: 3, joiners: 3, seed });
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);
     expect((await two.write(await leaderOf(sim, 2), [set(IN_2, 'y')])).code).toBe(Code.OK);

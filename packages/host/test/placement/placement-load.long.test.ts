@@ -1,5 +1,5 @@
-// Goal: a cluster that is full, evicts nothing and whose logs are at their bound grows and shrinks,
-// also when all lose power on the way (R46, R48); no node ever holds more than it offers.
+// A full cluster with eviction off and full WALs can grow and shrink, even through a power loss on
+// all nodes. No node ever exceeds its capacity.
 import { Code, groupOfKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -10,7 +10,7 @@ import { groupsAt, leave, textThrough, untilSpread } from '../support/moves.js';
 import { SEGMENT_BYTES, type SimNode } from '../support/sim-node.js';
 
 const GROUPS = [1, 2, 3, 4];
-/** What one node gives. */
+/** The capacity of one node. */
 const ENTRIES_MAX = 48;
 
 function entriesAt(node: SimNode): number {
@@ -36,7 +36,7 @@ class Load {
     }
   }
 
-  /** Writes to each group until it refuses more. */
+  /** Writes to each shard until it rejects writes. */
   async fill(): Promise<void> {
     const full = new Set<number>();
     while (full.size < GROUPS.length) {
@@ -53,7 +53,7 @@ class Load {
   }
 }
 
-/** At every point of time no node holds more than it offers. */
+/** Waits for `done`, checking throughout that no node exceeds its capacity. */
 async function until(sim: HostCluster, done: () => boolean, what: string): Promise<void> {
   const looking = (): boolean => {
     const most = Math.max(...sim.nodes.map(entriesAt));
@@ -63,8 +63,8 @@ async function until(sim: HostCluster, done: () => boolean, what: string): Promi
   await sim.time.until(looking, 60_000, what);
 }
 
-describe('a full cluster that evicts nothing (R48)', () => {
-  it('grows and shrinks through a loss of power, and keeps all it has', async () => {
+describe('a full cluster with eviction off', () => {
+  it('grows and shrinks through a power loss without losing data', async () => {
     const sim = await HostCluster.start({
       groups: GROUPS.length,
       joiners: 2,
@@ -88,7 +88,7 @@ describe('a full cluster that evicts nothing (R48)', () => {
     };
     await until(sim, hasRoom, 'the limits of three groups on each node');
     await load.fill();
-    // A fourth node has room for a third more.
+    // A fourth node adds a third more capacity.
     expect(load.written.size).toBe((ENTRIES_MAX * 4) / 3);
 
     const leader = await leaderOf(sim, 0);
@@ -96,7 +96,7 @@ describe('a full cluster that evicts nothing (R48)', () => {
     const answers = leave(leader, leaving, 5_000);
     await until(sim, () => answers.length > 0, 'an answer');
     expect(answers).toMatchObject([{ message: expect.stringContaining('must first shrink') }]);
-    // Three cannot hold what four did; another fourth one can.
+    // Three nodes cannot hold the data of four, so add a replacement.
     await sim.join(fifth);
     await until(sim, () => leaving.removed, 'its removal');
     for (const [key, client] of load.written) {

@@ -1,5 +1,4 @@
-// Goal: replicas are where all nodes bear alike, by steps that end and that endanger nothing (R42,
-// R43, R46, R48).
+// The placement planner balances load across nodes, terminates, and takes only safe steps.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { type PlacementStep, planPlacement } from '../../src/placement/placement-plan.js';
@@ -20,7 +19,7 @@ function settled(nodes: number, keyGroups: number): PlacementWorld {
 const pace = fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10);
 const seed = fc.nat();
 
-/** How many replicas have to move, at the least, until no node has two more than another. */
+/** The fewest moves after which replica counts differ by at most one between nodes. */
 function fewestMoves(loads: readonly number[]): number {
   const fair = loads.reduce((total, load) => total + load, 0) / loads.length;
   const sum = (part: (load: number) => number) =>
@@ -41,8 +40,8 @@ function expectSettled(world: PlacementWorld): void {
   expect(world.limits.groupsPerNode).toBe(Math.max(...loads));
 }
 
-describe('the placement of replicas', () => {
-  it('is evened out among founders, which have everything, without a single copy', () => {
+describe('replica placement', () => {
+  it('balances initial members that have every shard without copying data', () => {
     const options = fc.record({
       nodes: fc.integer({ min: 1, max: 9 }),
       keyGroups: fc.integer({ min: 1, max: 24 }),
@@ -61,7 +60,7 @@ describe('the placement of replicas', () => {
     );
   });
 
-  it('gives who joins a fair share, and moves nothing else', () => {
+  it('gives a joining node its fair share, and moves nothing else', () => {
     const options = fc.record({
       nodes: fc.integer({ min: 3, max: 8 }),
       keyGroups: fc.integer({ min: 1, max: 24 }),
@@ -85,7 +84,7 @@ describe('the placement of replicas', () => {
     );
   });
 
-  it('comes to rest after any joins, leaves, cordons, deaths and changes of the factor', () => {
+  it('converges after any joins, leaves, cordons, failures and factor changes', () => {
     const event = fc.record({
       kind: fc.constantFrom('join', 'leave', 'cordon', 'uncordon', 'stop', 'start', 'factor'),
       node: fc.nat(20),
@@ -112,7 +111,7 @@ describe('the placement of replicas', () => {
           for (let round = 0; round < rounds; round++) world.round();
         }
         for (const host of world.hosts) host.cordoned = false;
-        // Who is dead is given up if every group can do without it, else it comes back.
+        // A failed node is removed if every shard can do without it. Otherwise it comes back.
         const isWell = [...world.groups.values()].every((group) => {
           return world.hasQuorum(group.configuration);
         });
@@ -128,7 +127,7 @@ describe('the placement of replicas', () => {
     );
   });
 
-  it('takes replicas from who leaves only while the group can do without', () => {
+  it('drains a leaving node only while the shard keeps a quorum', () => {
     const world = settled(3, 2);
     const [silent, , leaving] = world.hosts;
     silent!.isAble = false;
@@ -138,13 +137,13 @@ describe('the placement of replicas', () => {
         return `group ${group} needs its replica on node003 until another can take it`;
       }),
     });
-    // Both are given up: the one that is silent goes first.
+    // Both nodes are leaving. The unresponsive one is drained first.
     silent!.leaving = true;
     const step = { kind: 'withdraw', group: 1, replicaId: 1 };
     expect(planPlacement(world.input).step).toEqual(step);
   });
 
-  it('makes a group whole again that went on from one replica which was about to leave', () => {
+  it('rebuilds a shard that was recovered from a single leaving replica', () => {
     const world = settled(5, 4);
     const group = world.groups.get(1)!;
     const [left] = world.replicas.filter((replica) => replica.group === 1);
@@ -155,18 +154,18 @@ describe('the placement of replicas', () => {
     expectSettled(world);
   });
 
-  it('gives nothing to a cordoned node, which keeps what it has', () => {
+  it('gives a cordoned node no new replicas, and leaves its existing ones', () => {
     const world = settled(3, 4);
     world.hosts[1]!.cordoned = true;
     world.join().cordoned = true;
     expect(planPlacement(world.input)).toEqual({ waitsFor: [] });
     world.join();
-    // Not of group 1, which is led from there.
+    // Group 1 is not chosen, because that node leads it.
     const step = { kind: 'place', group: 2, nodeUid: 'uid005', leaves: 5 };
     expect(planPlacement(world.input).step).toEqual(step);
   });
 
-  it('lets one replica at a time arrive on a node, but all that a small cluster lacks', () => {
+  it('adds one replica at a time per node, but all at once in a small cluster', () => {
     const world = settled(3, 4);
     world.join();
     world.carryOut(planPlacement(world.input).step!);
@@ -186,7 +185,7 @@ describe('the placement of replicas', () => {
     expect(planPlacement(small.input)).toEqual({ waitsFor: [] });
   });
 
-  it('lets replicas arrive on several nodes at once, whoever takes longer', () => {
+  it('adds replicas on several nodes in parallel, even if one is slow', () => {
     const world = settled(3, 8);
     const [slow, quick] = [world.join(), world.join()];
     for (const { nodeUid } of [slow, quick]) {
@@ -222,7 +221,7 @@ describe('the placement of replicas', () => {
     expect(world.limits.groupsPerNode).toBe(9);
   });
 
-  it('takes smaller limits back when a node joins and nothing may be evicted', () => {
+  it('raises the limits again when a node joins and eviction is off', () => {
     const world = settled(4, 12);
     world.fill();
     world.hosts[3]!.leaving = true;
@@ -236,7 +235,7 @@ describe('the placement of replicas', () => {
     expect(world.limits.groupsPerNode).toBe(9);
   });
 
-  it('goes on around a group that nobody leads', () => {
+  it('works around a shard that has no leader', () => {
     const world = settled(3, 4);
     world.join();
     let moves = 0;
@@ -255,7 +254,7 @@ describe('the placement of replicas', () => {
     expect(moves).toBe(3);
   });
 
-  it('waits for room where a replica has yet to go', () => {
+  it("waits for a node's outgoing replica to free capacity", () => {
     const world = settled(4, 12);
     const joined = world.join();
     const { step } = planPlacement(world.input);
@@ -270,7 +269,7 @@ describe('the placement of replicas', () => {
     expect(waitsFor).toContain(`${nodeId} must first release a replica`);
   });
 
-  it('depends on what is given, not on its order', () => {
+  it('does not depend on the order of its input', () => {
     const world = settled(3, 4);
     world.join();
     const { hosts, replicas, groups, ...rest } = world.input;
@@ -284,7 +283,9 @@ describe('the placement of replicas', () => {
   });
 });
 
-/** Marks: `-` leaves, `!` does not answer, `~` is cordoned. Replicas have the ids 1, 2, 3 ... */
+/**
+ * Node marks: `-` leaving, `!` unresponsive, `~` cordoned. Replicas have the ids 1, 2, 3 and so on.
+ */
 interface Given {
   readonly nodes: string;
   readonly replicas: string;

@@ -1,10 +1,9 @@
-// Goal: how far moves are, as a count that grows to its end. Method: a small world that does what
-// the planner says.
+// Rebalancing progress is a count that only grows until it is complete. Uses the placement model.
 import { describe, expect, it } from '@jest/globals';
 import { replicaProgress } from '../../src/placement/placement-progress.js';
 import { PlacementWorld } from '../support/placement-world.js';
 
-/** Each count that was told until all had come about. */
+/** Every count reported until rebalancing has finished. */
 function countsOf(world: PlacementWorld): readonly number[] {
   const counts: number[] = [];
   for (let round = 0; round < 1_000; round++) {
@@ -17,19 +16,19 @@ function countsOf(world: PlacementWorld): readonly number[] {
   throw new Error('it does not end');
 }
 
-describe('the progress of replicas that move', () => {
-  it('grows by one with each, from a node that joined to where all have their share', () => {
+describe('rebalancing progress', () => {
+  it('grows by one per move, from a join until the cluster is balanced', () => {
     const world = new PlacementWorld({ nodes: 3, keyGroups: 6 });
     world.settle(1_000);
     const joined = world.join();
     joined.isAble = false;
-    // Of 18 replicas a fourth node gets four, also while it has yet to catch up with group 0.
+    // A fourth node gets 4 of the 18 replicas, even before it has caught up in the meta group.
     expect(replicaProgress(world.input).replicasInPlace).toBe(14);
     joined.isAble = true;
     expect(countsOf(world)).toEqual([14, 15, 16, 17, 18]);
   });
 
-  it('counts what a node that leaves still has as not in place', () => {
+  it("does not count a leaving node's replicas as in place", () => {
     const world = new PlacementWorld({ nodes: 4, keyGroups: 6 });
     world.settle(1_000);
     const [leaving] = world.hosts;

@@ -1,5 +1,5 @@
-// Goal: where groups differ in slots, nodes bear alike in slots, by steps that end (R46, R48).
-// Method: the world refuses every step that does not lower the sum of the squares of the slots.
+// With shards of different sizes, the planner balances slots per node and terminates. The model
+// rejects any step that does not lower the sum of squared slot counts.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { PlacementWorld } from '../support/placement-world.js';
@@ -34,7 +34,7 @@ function liveThrough(world: PlacementWorld, happenings: Events): void {
   world.settle(ROUNDS_MAX);
 }
 
-/** No two nodes differ by more than the lightest replica that could move, and an eighth of it. */
+/** Checks that no two nodes differ by more than 9/8 of the smallest movable replica. */
 function expectEven(world: PlacementWorld): void {
   const { factor, groups, hosts, replicas } = world;
   const loads = world.loads();
@@ -56,7 +56,9 @@ function places({ steps }: PlacementWorld) {
   return steps.filter((step) => step.kind === 'place');
 }
 
-/** Six equal groups on six nodes; then more join, and the largest group is halved for each. */
+/**
+ * Starts with six equal shards on six nodes. For each node that joins, the largest shard is halved.
+ */
 function grown(joining: readonly number[], seed: number): PlacementWorld {
   const slots = [170, 171, 171];
   const world = new PlacementWorld({ nodes: 3, keyGroups: 6, slots, pace: 0.7, seed });
@@ -72,8 +74,8 @@ function grown(joining: readonly number[], seed: number): PlacementWorld {
   return world;
 }
 
-describe('groups of unequal slots', () => {
-  it('come to rest where no replica could even out two nodes, whoever joins and leaves', () => {
+describe('shards of unequal size', () => {
+  it('converge to where no move improves balance, after any joins and leaves', () => {
     fc.assert(
       fc.property(options, events, (given, happenings) => {
         const world = new PlacementWorld(given);
@@ -84,7 +86,7 @@ describe('groups of unequal slots', () => {
     );
   });
 
-  it('go to who joins, and to others only once one of these has given', () => {
+  it('move to a joining node, and to other nodes only after those gave one', () => {
     fc.assert(
       fc.property(options, fc.integer({ min: 1, max: 4 }), (given, joining) => {
         const world = new PlacementWorld(given);
@@ -95,14 +97,14 @@ describe('groups of unequal slots', () => {
         const joined = Array.from({ length: joining }, () => world.join().nodeUid);
         world.settle(ROUNDS_MAX);
         expectEven(world);
-        // A node that gave a large replica may have room for a small one then.
+        // A node that gave away a large replica may then take a small one.
         const moves = places(world);
         const first = moves.findIndex(({ nodeUid }) => !joined.includes(nodeUid));
         const givers = moves.slice(0, first).map(({ leaves }) => {
           return before.find(({ replicaId }) => replicaId === leaves)?.nodeUid;
         });
         if (first >= 0) expect(givers).toContain(moves[first]!.nodeUid);
-        // Nobody ever has to make room: no node comes to bear more than the fullest did.
+        // The limits never have to be lowered, because no node's load exceeds the earlier maximum.
         const quotas = world.steps.filter((step) => step.kind === 'share');
         expect(quotas.filter(({ groupsPerNode }) => groupsPerNode > most)).toEqual([]);
       }),
@@ -110,7 +112,7 @@ describe('groups of unequal slots', () => {
     );
   });
 
-  it('leave a third of the slots on each of nine nodes that were three and then six', () => {
+  it('leave each node a third of the slots after growing from 3 to 6 to 9', () => {
     for (let seed = 0; seed < 5; seed++) {
       for (const joining of [[3], [1, 1, 1]]) {
         const loads = grown(joining, seed).loads();
@@ -119,7 +121,7 @@ describe('groups of unequal slots', () => {
     }
   });
 
-  it('go to the node with the fewest slots when theirs leaves, not the fewest replicas', () => {
+  it('move from a leaving node to the one with fewest slots, not replicas', () => {
     const slots = [300, 20, 20, 20];
     const world = new PlacementWorld({ nodes: 3, keyGroups: 4, slots, factor: 1 });
     world.settle(ROUNDS_MAX);
@@ -130,7 +132,7 @@ describe('groups of unequal slots', () => {
     expect([world.loads(), places(world).length]).toEqual([[300, 60], 1]);
   });
 
-  it('are chosen by what helps most', () => {
+  it('are chosen by how much they improve balance', () => {
     const slots = [10, 100, 10, 80];
     const world = new PlacementWorld({ nodes: 1, keyGroups: 4, slots, factor: 1 });
     world.join();
@@ -139,8 +141,8 @@ describe('groups of unequal slots', () => {
   });
 });
 
-describe('groups of equal slots', () => {
-  it('are placed step by step as if they were counted', () => {
+describe('shards of equal size', () => {
+  it('are placed in the same steps as if only replicas were counted', () => {
     fc.assert(
       fc.property(options, events, fc.integer({ min: 1, max: 200 }), (given, happenings, each) => {
         const { slots: _, ...counted } = given;
@@ -157,7 +159,7 @@ describe('groups of equal slots', () => {
     );
   });
 
-  it('do not move for the slot that one has more than another', () => {
+  it('do not move because of a one-slot difference', () => {
     const slots = [170, 171, 172];
     const world = new PlacementWorld({ nodes: 2, keyGroups: 3, slots, factor: 1 });
     world.settle(ROUNDS_MAX);

@@ -1,12 +1,14 @@
-// Goal: what befalls one zone leaves each group as many replicas as can be (R46), and that never
-// works against even loads: the planner comes to rest where no single move is better.
+// A zone failure should cost each shard as few replicas as possible. Zone spreading must not fight
+// load balancing: the planner converges to where no single move is an improvement.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { PlacementWorld } from '../support/placement-world.js';
 
 const ROUNDS_MAX = 2_000;
 
-/** As few pairs of a group's replicas in one zone as the nodes allow, by putting one at a time. */
+/**
+ * The fewest same-zone replica pairs that these nodes allow, found by placing replicas greedily.
+ */
 function fewestSharing({ hosts, factor, groups }: PlacementWorld): number {
   const free = hosts.map(({ zone, nodeUid }) => zone || nodeUid);
   const taken = new Map<string, number>();
@@ -20,7 +22,7 @@ function fewestSharing({ hosts, factor, groups }: PlacementWorld): number {
   return pairs * groups.size;
 }
 
-/** That a replica could move so that nodes bear more alike, and no more of a group share a zone. */
+/** Whether some move would improve load balance without worsening zone spread. */
 function hasBetterMove(world: PlacementWorld): boolean {
   const before = world.sharing();
   const loadOf = (uid: string) => world.replicas.filter(({ nodeUid }) => nodeUid === uid).length;
@@ -39,8 +41,8 @@ function hasBetterMove(world: PlacementWorld): boolean {
   });
 }
 
-describe('replicas of a group (R46)', () => {
-  it('share zones as little as can be, whatever joins and leaves, and then bear alike', () => {
+describe("a shard's replicas", () => {
+  it('spread over zones first and balance load second, after any changes', () => {
     const zone = fc.constantFrom('a', 'b', 'c', 'd', '');
     const options = fc.record({
       nodes: fc.integer({ min: 1, max: 6 }),
@@ -68,7 +70,7 @@ describe('replicas of a group (R46)', () => {
     );
   });
 
-  it('go to a zone of their own when its first node joins, though others have as many', () => {
+  it('move to a new zone when its first node joins, even if load is even', () => {
     const world = new PlacementWorld({ nodes: 4, keyGroups: 4, zones: ['a', 'a', 'b', 'b'] });
     world.settle(ROUNDS_MAX);
     expect(world.sharing()).toBe(4);

@@ -1,5 +1,5 @@
-// Goal: a cluster of several groups grows and shrinks with its nodes (R43, R44, R46). Method: whole
-// nodes on virtual time, which join, leave, crash and sleep while the groups move.
+// A sharded cluster grows and shrinks. Simulated nodes join, leave, crash and pause while shards
+// move.
 import { Code, Consistency } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
@@ -9,8 +9,8 @@ import type { SimNode } from '../support/sim-node.js';
 
 const GROUPS = [1, 2];
 
-describe('a node that joins several groups (R27, R43, R46)', () => {
-  it('takes its share of them over from others, with all they hold', async () => {
+describe('a node that joins a sharded cluster', () => {
+  it('takes over its share of the replicas, with all their data', async () => {
     const { sim, one, two } = await grouped({ joiners: 1 });
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);
     expect((await two.write(await leaderOf(sim, 2), [set(IN_2, 'y')])).code).toBe(Code.OK);
@@ -26,7 +26,7 @@ describe('a node that joins several groups (R27, R43, R46)', () => {
     while (!(await isListed())) await sim.time.run(100);
     const { replicas } = await listed(sim, joiner);
     expect(waits()).toBe(0);
-    // Leaders tell of their groups once a second.
+    // Shard leaders report once a second.
     await sim.time.run(2_000);
     expect(joiner.calls?.topology().replicas).toEqual(replicas);
     expect(replicas.filter(({ group, leaving }) => group > 0 && !leaving)).toHaveLength(6);
@@ -38,7 +38,7 @@ describe('a node that joins several groups (R27, R43, R46)', () => {
       const leaders = replicas.filter((one) => one.group === group && one.leader);
       expect(leaders.map(({ nodeId }) => nodeId)).toEqual([(await leaderOf(sim, group)).nodeId]);
     }
-    // Through whatever node, also one that has no replica of the group.
+    // Read through every node, including those without a replica of the shard.
     for (const node of sim.nodes) {
       expect(await textThrough(sim, node, one, IN_1)).toBe('x');
       expect(await textThrough(sim, node, two, IN_2)).toBe('y');
@@ -46,8 +46,8 @@ describe('a node that joins several groups (R27, R43, R46)', () => {
   });
 });
 
-describe('a node that has yet to get the state of its new replica (R24)', () => {
-  it('has stale reads answered by who leads the group, as before it had one', async () => {
+describe('a node whose new replica has no data yet', () => {
+  it("still forwards stale reads to the shard's leader", async () => {
     const { sim, one, two } = await grouped({ joiners: 1 });
     await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')]);
     await two.write(await leaderOf(sim, 2), [set(IN_2, 'x')]);
@@ -56,7 +56,7 @@ describe('a node that has yet to get the state of its new replica (R24)', () => 
     await sim.time.until(() => groupsAt(joiner).length > 0, 10_000, 'a replica');
     const [group] = groupsAt(joiner);
     replicaOf(joiner, group as number).receive = () => undefined;
-    // Leaders tell of their groups once a second.
+    // Shard leaders report once a second.
     await sim.time.run(2_000);
     const [client, key] = group === 1 ? [one, IN_1] : [two, IN_2];
     const answer = await client.read(joiner, [key], { consistency: Consistency.STALE });
@@ -64,8 +64,8 @@ describe('a node that has yet to get the state of its new replica (R24)', () => 
   });
 });
 
-describe('nodes of several zones (R46)', () => {
-  it('have each group in as many of them as can be', async () => {
+describe('nodes in several zones', () => {
+  it('spread each shard over as many zones as possible', async () => {
     const { sim } = await grouped({ nodes: 5, zones: ['a', 'a', 'a', 'b', 'c'] });
     const inAll = (): boolean => {
       const [first, second, third, ...alone] = sim.nodes.map(groupsAt);
@@ -76,8 +76,8 @@ describe('nodes of several zones (R46)', () => {
   });
 });
 
-describe('a node that leaves several groups (R44)', () => {
-  it('hands them to the others first, and its record goes last', async () => {
+describe('a node that leaves a sharded cluster', () => {
+  it('is drained first, and its record is dropped last', async () => {
     const { sim, one } = await grouped({ nodes: 4 });
     await untilSpread(sim, sim.nodes);
     expect((await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')])).code).toBe(Code.OK);

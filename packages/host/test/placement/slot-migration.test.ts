@@ -1,5 +1,5 @@
-// R41: how long nobody serves slots that go from one group to another. Method: the mover alone, on
-// states of two groups that the test writes, and commands that are applied when the test says so.
+// Measures how long migrating slots are unavailable. Runs SlotMigration alone, on stubbed group
+// states, with commands that are applied when the test says so.
 import { Code, type EntryCommand } from '@cashe/codec';
 import type { SlotState } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -16,7 +16,7 @@ interface Sent {
 const SLOTS = 64;
 const idle = { taking: undefined, giving: undefined, hasStrays: false, room: SLOTS };
 
-/** Group 1 gives all that it has to group 2. */
+/** Group 1 migrates all its slots to group 2. */
 class World {
   nowMs = 0;
   readonly keys: Uint8Array[] = [];
@@ -41,7 +41,7 @@ class World {
     this.#states.set(group, { ...idle, map: new Uint16Array(SLOTS).fill(1), ...change });
   }
 
-  /** What the group was asked to log since the last look. */
+  /** The commands proposed to the group since the last call. */
   sent(group: number): Sent[] {
     const sent = this.#sent.get(group) ?? [];
     this.#sent.set(group, []);
@@ -97,8 +97,8 @@ function steps(sent: readonly Sent[]): string[] {
   return sent.map(({ command }) => (command.kind === 'moveSlots' ? command.step : command.kind));
 }
 
-describe('slots that move (R41)', () => {
-  it('are opened in the turn that sends what was left; so long nobody has them', () => {
+describe('migrating slots', () => {
+  it('open in the turn of the last chunk, and are unavailable until then', () => {
     const world = new World();
     world.mover.step();
     const [take] = world.sent(2);
@@ -108,7 +108,7 @@ describe('slots that move (R41)', () => {
     expect(steps(world.sent(2))).toEqual(['moveKeys']);
     const [give] = world.sent(1);
     expect(steps(give ? [give] : [])).toEqual(['give']);
-    // A key was set before that was applied: until then the old group has answered.
+    // A key is set before that command is applied, while the source still serves.
     world.keys.push(new Uint8Array(1));
     world.nowMs = 30;
     world.become(1, { giving: { attempt: 5, group: 2, first: 0, end: SLOTS } });

@@ -1,11 +1,13 @@
-// Goal: while a group is split, some node comes to lead both it and the next new group (R41).
+// During a split, one node must come to lead both the source and the next new shard.
 import { SLOT_COUNT } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { handedOver } from '../../src/placement/split-leaders.js';
 
 type Leadership = Parameters<typeof handedOver>[0];
 
-/** Node a leads group 0, which gives all to group 1; that has a replica on a and one on b. */
+/**
+ * Node a leads group 0, which migrates all slots to group 1. Group 1 has replicas on nodes a and b.
+ */
 function movesWith(voters: readonly number[] | undefined): ReturnType<typeof handedOver> {
   const slots = { map: new Uint16Array(SLOT_COUNT), hasStrays: false };
   return handedOver({
@@ -21,10 +23,10 @@ function movesWith(voters: readonly number[] | undefined): ReturnType<typeof han
   });
 }
 
-it('keeps the group where the new one has a voter, or has yet to tell (R41)', () => {
+it('keeps leadership if the new shard votes here or has not reported', () => {
   expect([movesWith([11]), movesWith(undefined)]).toEqual([[], []]);
 });
 
-it('hands the group over where the new one has only a learner (R41)', () => {
+it('transfers leadership if the new shard has only a learner here', () => {
   expect(movesWith([12])).toEqual([{ group: 0, to: 2 }]);
 });

@@ -1,6 +1,6 @@
-// Goal: splits lose no write and do none twice, whoever crashes around them (R41, R14).
-// Method: whole nodes on virtual time, and clients that count all the while. After every event no
-// two groups have a slot; at the end the counts are those acknowledged, and all replicas equal.
+// Splits neither lose nor duplicate writes, whichever node crashes. Clients increment counters
+// throughout. After every event, no slot has two owners. At the end, the counters match the
+// acknowledged increments and all replicas are equal.
 import { slotOfKey } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import type { Replica } from '../../src/replica/replica.js';
@@ -11,7 +11,7 @@ import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 import { checkSlots, groupsOf, split } from '../support/splits.js';
 
-/** After both splits: 0 has gone into 1 and 2, and half of 1 into 3. */
+/** The groups after both splits: 0 was split into 1 and 2, and half of 1 moved to 3. */
 const GROUPS = [0, 1, 2, 3];
 
 interface Counting {
@@ -36,7 +36,7 @@ function replicasOf({ nodes }: HostCluster): readonly Replica[] {
 function until(sim: HostCluster, what: string, done: () => boolean): Promise<void> {
   let seen: readonly unknown[] = [];
   const looking = (): boolean => {
-    // A replica's map of slots is replaced, never changed, and most events leave it alone.
+    // A replica's slot map is immutable, and most events do not replace it.
     const states = replicasOf(sim).map(({ store }) => store.slots.state.map);
     if (states.length !== seen.length || states.some((one, at) => one !== seen[at]))
       checkSlots(sim);
@@ -53,7 +53,7 @@ function untilGroups(sim: HostCluster, count: number): Promise<void> {
   });
 }
 
-/** Every key is counted once more. */
+/** Waits until every key has been incremented once more. */
 function untilCounted({ sim, clients }: Counting): Promise<void> {
   const before = clients.map(({ acknowledged }) => new Map(acknowledged));
   return until(sim, 'more counts', () =>
@@ -64,7 +64,7 @@ function untilCounted({ sim, clients }: Counting): Promise<void> {
   );
 }
 
-/** Until it has in every group what the others had applied when it started. */
+/** Restarts the node and waits until every replica has caught up to where the others were. */
 async function restart(sim: HostCluster, node: SimNode): Promise<void> {
   const applied = replicasOf(sim).map(({ group, store }) => ({ group, index: store.appliedIndex }));
   await node.start();
@@ -75,7 +75,9 @@ async function restart(sim: HostCluster, node: SimNode): Promise<void> {
   );
 }
 
-/** While it has a batch to answer; if it leads no keys, while another node has. */
+/**
+ * Crashes the node while it has a batch in flight or, if it leads no keys, while another node has.
+ */
 async function crash({ sim, clients }: Counting, node: SimNode): Promise<void> {
   await until(sim, 'a batch under way', () => {
     const own = [...(node.cluster?.host.replicas.values() ?? [])];
@@ -116,18 +118,18 @@ async function expectExact({ sim, clients }: Counting): Promise<void> {
   }
   expect(stores.map(([store]) => store?.slots.count)).toEqual([0, 256, 512, 256]);
   expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
-  // Otherwise nothing was under way when it mattered.
+  // Otherwise no request was in flight during a migration, and the test would prove nothing.
   expect(clients.every(({ redirected }) => redirected > 0)).toBe(true);
 }
 
-describe('two splits, one right behind the other, with writes under way (R41)', () => {
-  it('count each write once, with crashes around them and a follower that missed all', async () => {
+describe('two consecutive splits under write load', () => {
+  it('apply each write once, with crashes and a follower that missed both', async () => {
     const run = await counting();
     const { sim } = run;
     await crashEach(run);
     const leader = await leaderOf(sim, 0);
     const absent = sim.nodes.find((node) => node !== leader)!;
-    // New groups begin on all voters: its loss has yet to show.
+    // New shards start on all voters, so crash it late enough that it still looks alive.
     absent.crash();
     await begin(sim, 0, [1, 2]);
     await untilGroups(sim, 3);
@@ -138,7 +140,7 @@ describe('two splits, one right behind the other, with writes under way (R41)', 
     await expectExact(run);
   });
 
-  it.each([0, 1, 2])('count each write once when node %i crashes amid both', async (index) => {
+  it.each([0, 1, 2])('apply each write once when node %i crashes during both', async (index) => {
     const run = await counting();
     const { sim } = run;
     const node = sim.nodes[index]!;

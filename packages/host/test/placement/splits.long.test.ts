@@ -1,5 +1,5 @@
-// Goal: a cluster that was founded with one group becomes one of several while it serves (R41).
-// Method: whole nodes on virtual time, whose groups are split, and whose leaders fail meanwhile.
+// A cluster bootstrapped with one group becomes sharded while it serves. Simulated nodes split
+// their groups while leaders fail.
 import { Code } from '@cashe/codec';
 import { checkInvariants } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -25,7 +25,7 @@ async function filled(options: Parameters<typeof HostCluster.start>[0] = {}): Pr
   return sim;
 }
 
-/** Asks the group that has it. */
+/** Reads each key from the group that owns it. */
 async function found(sim: HostCluster, keys: readonly string[]): Promise<readonly string[]> {
   const { count } = groupsOf(sim);
   const texts = new Map<string, string>();
@@ -42,8 +42,8 @@ async function found(sim: HostCluster, keys: readonly string[]): Promise<readonl
   return keys.map((key) => texts.get(key) ?? '');
 }
 
-describe('a cluster of one group that is split (R41)', () => {
-  it('tells who watches the topology whose the slots are, once the split has ended', async () => {
+describe('an unsharded cluster that is split', () => {
+  it('sends topology watchers the new slot map when the split ends', async () => {
     const sim = await HostCluster.start();
     const leader = await sim.waitForLeader();
     const calls = sim.nodes.find((node) => node !== leader)!.calls!;
@@ -59,7 +59,7 @@ describe('a cluster of one group that is split (R41)', () => {
     expect([...told].slice(-2)).toEqual(['3 groups: 1024,0', '3 groups: 512,1,1024,2']);
   });
 
-  it('has all keys in new groups then, and group 0 has the members alone', async () => {
+  it('moves all keys to new shards, leaving only metadata in group 0', async () => {
     const sim = await filled();
     const answer = await split(sim, sim.nodes[1]!, 0, 3);
     expect(answer).toMatchObject({ result: 'splitting', groups: [1, 2, 3] });
@@ -78,8 +78,8 @@ describe('a cluster of one group that is split (R41)', () => {
   });
 });
 
-describe('a cluster with more nodes than copies (R46)', () => {
-  it('makes as many groups as nodes once these have been the same for ten seconds', async () => {
+describe('a cluster with more nodes than the replication factor', () => {
+  it('splits into one shard per node once the nodes are stable for 10 s', async () => {
     const sim = await filled({ joiners: 2, settings: { replicationFactor: 3 } });
     await sim.time.run(20_000);
     expect(groupsOf(sim).count).toBe(1);
@@ -96,7 +96,7 @@ describe('a cluster with more nodes than copies (R46)', () => {
     await sim.time.run(30_000);
     expect(groupsOf(sim).count).toBe(6);
     expect(await found(sim, KEYS)).toEqual(KEYS.map((key) => `of ${key}`));
-    // Each node bears three of five equal groups, and each group has a third of what a node gives.
+    // Each node hosts three of five equal shards, and each shard gets a third of a node's capacity.
     const store = sim.nodes[0]!.replica.store;
     expect(store.settings().slotsPerNode).toBeGreaterThan(600);
     expect(store.settings().slotsPerNode).toBeLessThan(620);
@@ -122,8 +122,8 @@ describe('a cluster with more nodes than copies (R46)', () => {
   });
 });
 
-describe('the group to split for more nodes (R46)', () => {
-  it('is the one with most slots, as long as there are more nodes than groups and copies', () => {
+describe('the shard chosen for an automatic split', () => {
+  it('has the most slots, while nodes outnumber both shards and the factor', () => {
     const one = new Uint16Array(1024);
     expect(groupToSplit(one, 3, 3)).toBeUndefined();
     expect(groupToSplit(one, 4, 5)).toBeUndefined();

@@ -1,5 +1,5 @@
-// Goal: a replica without a vote leaves its node time for the others (R34, R46). Method: what it
-// applies takes as long as the test says.
+// A learner that is catching up leaves CPU time for its node's other groups. The test controls how
+// long applying takes.
 import type { Entry } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
 import { hostConfig } from '../../src/loop/host-config.js';
@@ -51,8 +51,8 @@ class Replaying {
   }
 }
 
-describe('a replica without a vote (R46)', () => {
-  it('rests for seven times as long as it worked, and answers heartbeats meanwhile', () => {
+describe('a learner that is catching up', () => {
+  it('sleeps seven times as long as it works, but responds to heartbeats', () => {
     const replica = new Replaying(true, 4);
     expect(replica.apply()).toBe(1);
     replica.nowMs += 20;
@@ -63,7 +63,7 @@ describe('a replica without a vote (R46)', () => {
     expect(replica.apply()).toBe(1);
   });
 
-  it('takes no further entries while it has many to apply', () => {
+  it('accepts no more entries while it has a large apply backlog', () => {
     const replica = new Replaying(true, 6);
     expect(replica.take()).toEqual(['heartbeatRequest']);
     replica.apply();
@@ -71,21 +71,21 @@ describe('a replica without a vote (R46)', () => {
     expect(replica.take()).toEqual(['appendEntriesRequest', 'heartbeatRequest']);
   });
 
-  it('takes large appends one by one', () => {
+  it('processes large appends one at a time', () => {
     const { catchUp, committed, context } = new Replaying(true, 0);
     const entry: Entry = { index: 1, term: 1, kind: 'normal', data: new Uint8Array(64 * 1024) };
     const large = { ...append, entries: [entry] };
     expect(catchUp.take([append, large, large], committed, context)).toHaveLength(2);
   });
 
-  it('does not count towards its minute how long it waited for its first state', () => {
+  it('does not count the wait for its snapshot towards the one-minute limit', () => {
     const replica = new Replaying(true, 8);
     replica.nowMs = 60_000;
     replica.catchUp.tick(true, 0, replica.context);
     expect([replica.apply(), replica.apply()]).toEqual([1, 0]);
   });
 
-  it('goes on without rest after a minute, and with a vote or on a node without any', () => {
+  it('is unthrottled after a minute, as a voter, or on a node with no votes', () => {
     const late = new Replaying(true, 8);
     late.nowMs = 60_000;
     late.catchUp.tick(true, 1, late.context);

@@ -1,26 +1,26 @@
-// R16: cluster time is a lower bound that never goes back and never runs ahead of the leader.
+// A replica's estimate of cluster time never goes back and never runs ahead of the leader.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { ClusterClock, type LastStamp } from '../../src/replica/cluster-clock.js';
 
 const HOUR_MS = 3_600_000;
-/** What was heard grows by this much per ms of the local clock. */
+/** A follower's estimate advances by this much per ms of its local clock. */
 const HEARD_RATE = 0.998;
 
-/** Of a log whose last stamp is from term 1. */
+/** The last timestamp of a log, from term 1. */
 function lastStamp(timeMs: number, wallGapMs = 0): LastStamp {
   return { timeMs, term: 1, wallGapMs };
 }
 
-describe('cluster time (R16)', () => {
-  it('is unknown (0) until a leader or leading tells it', () => {
+describe('cluster time', () => {
+  it('is unknown (0) until the replica hears from a leader or leads', () => {
     const clock = new ClusterClock();
     expect(clock.estimate(5_000)).toBe(0);
     clock.observe(100, 1, 5_000);
     expect(clock.estimate(5_040)).toBeCloseTo(100 + 40 * HEARD_RATE);
   });
 
-  it('takes the highest of what the messages carried, each grown by own elapsed time', () => {
+  it('is the maximum of the received times, each plus local elapsed time', () => {
     const clock = new ClusterClock();
     clock.observe(100, 1, 0);
     clock.observe(90, 1, 5);
@@ -46,8 +46,8 @@ describe('cluster time (R16)', () => {
     );
   });
 
-  // The rates that follow are of clocks beside true time. A term may last for weeks.
-  it('is never ahead of the leader, however long it leads and whichever clock is quicker', () => {
+  // The rates below are clock speeds relative to true time. A term may last for weeks.
+  it('is never ahead of the leader, however long the term or fast the clock', () => {
     const rate = fc.double({ min: 0.999, max: 1.001, noNaN: true });
     const message = fc.record({ waitMs: fc.nat(10 * HOUR_MS), delayMs: fc.nat(3_000) });
     const messages = fc.array(message, { minLength: 1 });
@@ -67,14 +67,14 @@ describe('cluster time (R16)', () => {
     );
   });
 
-  it('is behind its leader only by a share of what passed since its last message', () => {
+  it('lags the leader only by a fraction of the time since its last message', () => {
     const clock = new ClusterClock();
     for (let nowMs = 1; nowMs <= HOUR_MS; nowMs += 40) clock.observe(nowMs, 1, nowMs);
     const lastMs = HOUR_MS - 39;
     expect(clock.estimate(lastMs + 1_000)).toBeCloseTo(lastMs + 1_000 * HEARD_RATE);
   });
 
-  it('goes on at the full rate of the own clock while leading, and after being deposed', () => {
+  it('advances at the full local rate while leading and after stepping down', () => {
     const clock = new ClusterClock();
     clock.lead(lastStamp(500), 2, 0);
     clock.settle();
@@ -107,20 +107,20 @@ describe('cluster time (R16)', () => {
     { what: 'a plausible gap', gapMs: 60_000, startMs: 60_500 },
     { what: 'a clock set to 2099', gapMs: 73 * 365 * 24 * HOUR_MS, startMs: HOUR_MS + 500 },
     { what: 'a clock set back', gapMs: -HOUR_MS, startMs: 500 },
-  ])('falls back to wall time, clamped, when nobody knows: $what', ({ gapMs, startMs }) => {
+  ])('falls back to clamped wall time if no replica knows it: $what', ({ gapMs, startMs }) => {
     const clock = new ClusterClock();
     clock.lead(lastStamp(500, gapMs), 2, 0);
     expect(clock.isProvisional).toBe(true);
     expect(clock.stamp(0)).toBe(startMs);
   });
 
-  it('has no lease to restart in a log without entries', () => {
+  it('restarts no TTLs if the log is empty', () => {
     const clock = new ClusterClock();
     clock.lead({ timeMs: 0, term: 0, wallGapMs: 0 }, 1, 0);
     expect(clock.isProvisional).toBe(false);
   });
 
-  it('tells nobody a time that rests on the fallback, and forgets it when deposed', () => {
+  it('from the fallback is not published, and is discarded on stepping down', () => {
     const clock = new ClusterClock();
     clock.lead(lastStamp(500, HOUR_MS), 2, 0);
     clock.settle();
@@ -134,7 +134,7 @@ describe('cluster time (R16)', () => {
     expect(deposed.estimate(10)).toBe(0);
   });
 
-  it('that rests on the fallback hides nothing: the leases are about to restart', () => {
+  it('from the fallback expires nothing, since TTLs are about to restart', () => {
     const clock = new ClusterClock();
     clock.lead(lastStamp(500, HOUR_MS), 2, 0);
     clock.settle();
@@ -143,9 +143,9 @@ describe('cluster time (R16)', () => {
     expect(clock.hiddenUntil(10)).toBe(HOUR_MS + 510);
   });
 
-  // A follower knows the time of a leader A. B cannot know it and starts from less; what B's leases
-  // last must not be judged by the estimate from A, which runs ahead of B.
-  it('is what the latest leader says, also when an earlier one was ahead', () => {
+  // A follower knows leader A's time. Leader B cannot know it and starts from a lower time. TTLs
+  // set by B must not be judged by the estimate from A, which is ahead of B.
+  it('follows the latest leader, even if an earlier one was ahead', () => {
     const clock = new ClusterClock();
     clock.observe(5_000, 1, 0);
     clock.observe(4_000, 2, 10);
@@ -154,7 +154,7 @@ describe('cluster time (R16)', () => {
     expect(clock.estimate(20)).toBeCloseTo(4_000 + 10 * HEARD_RATE);
   });
 
-  it('takes no estimate from before the leader who stamped last', () => {
+  it("ignores estimates from terms before the log's last timestamp", () => {
     const last = { timeMs: 4_000, term: 2, wallGapMs: 0 };
     const clock = new ClusterClock();
     clock.observe(5_000, 1, 0);
@@ -171,7 +171,7 @@ describe('cluster time (R16)', () => {
     expect(informed.stamp(10)).toBe(4_500);
   });
 
-  it('is told by a leader once an entry of its own term is committed', () => {
+  it('is published by a leader once an entry of its own term is committed', () => {
     const clock = new ClusterClock();
     clock.observe(700, 1, 0);
     clock.lead(lastStamp(500), 2, 10);
@@ -188,7 +188,7 @@ describe('cluster time (R16)', () => {
     expect(deposed.toldTerm).toBe(1);
   });
 
-  it('ignores a leader that does not say', () => {
+  it("ignores a leader's message without a timestamp", () => {
     const clock = new ClusterClock();
     clock.observe(0, 1, 0);
     expect(clock.estimate(100)).toBe(0);

@@ -1,5 +1,4 @@
-// Goal: entries that were applied are given up, also while others always wait (R6). Method: V8
-// counts the objects of a class that are still there.
+// Applied entries must be freed even if the queue never becomes empty. V8 counts the live objects.
 import { queryObjects } from 'node:v8';
 import type { Entry } from '@cashe/raft';
 import { expect, it } from '@jest/globals';
@@ -7,7 +6,7 @@ import { CommittedEntries } from '../../src/replica/committed-entries.js';
 
 class Data extends Uint8Array {}
 
-it('entries that were applied are not kept for those that wait', () => {
+it('applied entries are freed while later ones are still queued', () => {
   const committed = new CommittedEntries();
   const add = (index: number): void => {
     const entry: Entry = { index, term: 1, kind: 'normal', data: new Data(10) };

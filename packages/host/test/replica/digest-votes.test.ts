@@ -1,4 +1,5 @@
-// R12: a majority decides what the digest is; who differs is named; no majority stops everybody.
+// A majority decides the correct digest, and replicas that differ are named. Without a majority,
+// all stop.
 import { describe, expect, it } from '@jest/globals';
 import { DigestVotes } from '../../src/replica/digest-votes.js';
 
@@ -7,12 +8,12 @@ const digest = (low: number, index = 10): { index: number; high: number; low: nu
   return { index, high: 7, low };
 };
 
-describe('digest votes (R12)', () => {
-  it('are open until a majority has answered', () => {
+describe('digest votes', () => {
+  it('are undecided until a majority has reported', () => {
     expect(new DigestVotes().report(1, digest(1), three)).toEqual({ kind: 'open' });
   });
 
-  it('name nobody when the majority agrees', () => {
+  it('name no replica when all digests agree', () => {
     const votes = new DigestVotes();
     votes.report(1, digest(1), three);
     const agreed = { kind: 'agreed', digest: digest(1), differing: [] };
@@ -30,7 +31,7 @@ describe('digest votes (R12)', () => {
     expect(decisions.at(-1)).toEqual({ kind: 'agreed', digest: digest(1), differing: [odd] });
   });
 
-  it('are split when all voters answered and no majority agrees', () => {
+  it('are split when all voters have reported and no majority agrees', () => {
     const votes = new DigestVotes();
     votes.report(1, digest(1), three);
     votes.report(2, digest(2), three);
@@ -45,7 +46,7 @@ describe('digest votes (R12)', () => {
     }
   });
 
-  it('count each index apart and forget the oldest', () => {
+  it('are tallied per index, and the oldest index is dropped', () => {
     const votes = new DigestVotes();
     votes.report(1, digest(1, 1), three);
     for (let index = 2; index <= 9; index += 1) votes.report(1, digest(1, index), three);

@@ -1,13 +1,13 @@
-// A follower whose log is at its bound (R6): it takes no entries while a snapshot can free some of
-// it. When what fills the log is not committed none can, and refusing would hold up the commit that
-// does. Found by the simulator: four of five followers full, and a leader that never committed.
+// A follower with a full WAL rejects entries while a snapshot can free space. If the WAL is full of
+// uncommitted entries, no snapshot can, and rejecting appends would block the commit that is
+// needed. The simulator found this deadlock with four of five followers full.
 import { Code, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Both followers' logs are full for good; `snapshotIndex` says what their snapshots cover. */
+/** Makes both followers' WALs permanently full. `snapshotIndex` sets what their snapshots cover. */
 async function withFullFollowers(
   snapshotIndex: (follower: SimNode) => number,
 ): Promise<{ sim: HostCluster; leader: SimNode; client: HostClient }> {
@@ -26,14 +26,14 @@ async function withFullFollowers(
   return { sim, leader, client };
 }
 
-describe('a full log', () => {
-  it('takes what the leader sends when no snapshot can free any of it', async () => {
+describe('a follower with a full WAL', () => {
+  it('accepts entries if no snapshot can free space', async () => {
     const { leader, client } = await withFullFollowers(({ replica }) => replica.store.appliedIndex);
     const answer: WriteAnswer = await client.write(leader, [set('k', 'v')]);
     expect(answer.code).toBe(Code.OK);
   });
 
-  it('takes nothing while a snapshot can', async () => {
+  it('rejects entries while a snapshot can free space', async () => {
     const { sim, leader } = await withFullFollowers(() => 0);
     const before = leader.replica.raft.status().commitIndex;
     const client = new HostClient(sim);

@@ -1,8 +1,7 @@
-// Goal: no read that rests on a lease is stale, whatever happens to nodes and network, and whenever
-// the setting changes (R57). Method: whole nodes on virtual time under seeded trouble that comes
-// closely enough to meet promises that still last. Every node that believes to lead is read all
-// along, and must know every write that any node had applied by then. LEASE_SEED=n runs that seed
-// alone, LEASE_SEEDS=n more of them.
+// A lease read is never stale, under any node or network fault and any change of the setting.
+// Simulated nodes get seeded faults, frequent enough to overlap with unexpired lease grants. Every
+// node that believes it leads is read continuously, and must return every write applied anywhere so
+// far. LEASE_SEED=n runs one seed, and LEASE_SEEDS=n sets the number of seeds.
 import { Code, type EntryCommand } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { randomNumbers } from '../../../server/test/support/wal.js';
@@ -15,7 +14,7 @@ const RUN_MS = 3_000;
 const READ_EVERY_MS = 3;
 const WRITE_EVERY_MS = 5;
 
-/** `node` is the leader as often as not. */
+/** A fault. `node` is the leader about half the time. */
 type Trouble = (sim: HostCluster, node: SimNode, random: () => number) => void;
 
 const LONGEST_MS = 400;
@@ -44,13 +43,13 @@ const troubles: readonly Trouble[] = [
     node.pause();
     later(sim, LONGEST_MS * random(), () => node.resume());
   },
-  // A refused connection says that the process is gone, and is wrong: it is cut off.
+  // A refused connection wrongly suggests that the process is dead, when it is only partitioned.
   (sim, node, random) => {
     isolate(sim, node, LONGEST_MS * random());
     for (const other of others(sim, node))
       other.cluster?.host.refused({ group: 0, replicaId: node.replicaId });
   },
-  // The target has its call to take over when its leader is cut off.
+  // The leader is partitioned just after the transfer target has received TimeoutNow.
   (sim, node, random) => {
     const leader = sim.leader();
     if (leader === undefined) return;
@@ -58,7 +57,8 @@ const troubles: readonly Trouble[] = [
     leader.cluster?.host.wake();
     later(sim, 1 + 2 * random(), () => isolate(sim, leader, LONGEST_MS * random()));
   },
-  // One who hears no leader asks another again and again, which forgets what it promised.
+  // A leaderless node keeps requesting the vote of a node that restarts and forgets its lease
+  // grant.
   (sim, node, random) => {
     const [asking, asked] = others(sim, node);
     if (asking === undefined || asked === undefined) return;
@@ -146,7 +146,7 @@ class Run {
   }
 }
 
-describe('reads by lease under trouble (R57)', () => {
+describe('lease reads under faults', () => {
   const first = onlySeed === undefined ? 1 : Number(onlySeed);
   const count = onlySeed === undefined ? seedsCount : 1;
 

@@ -1,11 +1,11 @@
-// Reads by lease in whole nodes (R57): when they need nobody, and what a change of the setting or a
-// restart does to the promises behind them.
+// Lease reads on simulated nodes: when they need no heartbeat round, and how a settings change or a
+// restart affects lease grants.
 import { Code, type Settings } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-describe('a lease', () => {
+describe('a leader lease', () => {
   let sim: HostCluster;
   let leader: SimNode;
   let follower: SimNode;
@@ -15,14 +15,14 @@ describe('a lease', () => {
     leader = await sim.waitForLeader();
     follower = sim.nodes.find((node) => node !== leader) as SimNode;
     await sim.converge();
-    // A few heartbeats, for whatever they make.
+    // Let a few heartbeats renew or end the lease.
     await sim.time.run(200);
   };
   const change = (reads: Settings['reads']): void => {
     const command = { kind: 'changeSettings', changes: { reads }, revision: 0 } as const;
     leader.replica.command(command, sim.time.nowMs + 5_000, () => undefined);
   };
-  /** Whether a read that comes now is answered before anybody could have been asked. */
+  /** Whether a read is served faster than a round trip to a follower. */
   const answersAlone = async (): Promise<boolean> => {
     let isAnswered = false;
     leader.replica.barrier(sim.time.nowMs + 5_000, (code) => {
@@ -34,7 +34,7 @@ describe('a lease', () => {
 
   beforeEach(() => begin('lease'));
 
-  it('answers reads alone, and for no longer than the others elect nobody', async () => {
+  it("serves reads locally, only while the followers' grants last", async () => {
     expect(await answersAlone()).toBe(true);
     sim.isolate(leader, true);
     expect(await answersAlone()).toBe(true);
@@ -43,7 +43,7 @@ describe('a lease', () => {
     await sim.time.until(() => sim.leader() !== leader, 1_000, 'another leader');
   });
 
-  it('comes and goes with the setting, and so do promises (R7)', async () => {
+  it('is enabled and disabled by the setting, as are lease grants', async () => {
     change('quorum');
     await sim.time.run(500);
     expect(await answersAlone()).toBe(false);
@@ -54,21 +54,21 @@ describe('a lease', () => {
     expect(follower.replica.raft.status().promisedTicks).toBeGreaterThan(0);
   });
 
-  it('is none from when the leader proposes to forbid it', async () => {
+  it('ends as soon as the leader proposes disabling leases', async () => {
     sim.isolate(leader, true);
     expect(await answersAlone()).toBe(true);
     change('quorum');
     expect(await answersAlone()).toBe(false);
   });
 
-  it('is kept by who starts again before it knows that leases are allowed', async () => {
+  it('is honoured by a voter that restarts before applying the setting', async () => {
     await begin('quorum');
     change('lease');
     const isAllowed = (): boolean => follower.replica.store.settings().reads === 'lease';
     await sim.time.until(isAllowed, 1_000, 'the change');
     follower.crash();
     await follower.start();
-    // What it knows to be committed is from before.
+    // The follower's stored commit index predates the change.
     expect(follower.replica.store.settings().reads).toBe('quorum');
     expect(follower.replica.raft.status().promisedTicks).toBe(sim.config.stickinessTicks);
   });

@@ -1,5 +1,5 @@
-// Goal: the log never fills while snapshots can free it, whoever's entries keep it (R6, R49).
-// Method: whole nodes on virtual time whose logs have room for eight segments.
+// The WAL never fills while snapshots can free it, whichever group's entries pin it. Uses simulated
+// nodes whose WALs hold eight segments.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { grouped, IN_1, IN_2, leaderOf, replicaOf } from '../support/groups.js';
@@ -7,7 +7,7 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { SEGMENT_BYTES } from '../support/sim-node.js';
 
-/** What the logs say of themselves while group 2 writes more than they have room for. */
+/** Collects the WAL states while group 2 writes more than the WALs can hold. */
 async function statesWhileBusy(sim: HostCluster, two: HostClient): Promise<unknown[]> {
   const busy = await leaderOf(sim, 2);
   const value = 'x'.repeat(55_000);
@@ -19,9 +19,9 @@ async function statesWhileBusy(sim: HostCluster, two: HostClient): Promise<unkno
   return [...states];
 }
 
-describe('a node of several groups (R49)', () => {
-  it('is not stopped by the old entries of an idle one, which takes a snapshot first', async () => {
-    // Neither reaches what makes a snapshot due by itself.
+describe('a node with several groups', () => {
+  it('snapshots an idle group whose old entries would fill the WAL', async () => {
+    // Neither group reaches the normal snapshot trigger.
     const config = { snapshotTriggerBytes: 1 << 30 };
     const { sim, one, two } = await grouped({ config, walBytesMax: 8 * SEGMENT_BYTES });
     const idle = await leaderOf(sim, 1);
@@ -31,8 +31,8 @@ describe('a node of several groups (R49)', () => {
   });
 });
 
-describe('a group that has lost its majority (R49)', () => {
-  it('does not fill the log of its nodes with entries that nothing commits', async () => {
+describe('a group that has lost its majority', () => {
+  it("does not fill its nodes' WALs with uncommitted entries", async () => {
     const { sim, one, two } = await grouped({ walBytesMax: 8 * SEGMENT_BYTES });
     const lonely = await leaderOf(sim, 1);
     for (const node of sim.nodes) replicaOf(node, 1).raft.step = () => undefined;
@@ -47,8 +47,8 @@ describe('a group that has lost its majority (R49)', () => {
   });
 });
 
-describe('a state larger than the log may grow (R6)', () => {
-  it('does not stop writes: the snapshot begins while the log has room', async () => {
+describe('a state larger than the WAL size limit', () => {
+  it('does not block writes: the snapshot starts while the WAL has space', async () => {
     const sim = await HostCluster.start({ walBytesMax: 8 * SEGMENT_BYTES });
     const client = new HostClient(sim);
     const leader = await sim.waitForLeader();

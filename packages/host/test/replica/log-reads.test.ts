@@ -1,4 +1,5 @@
-// What a replica reads back of its log for the core (R6): in which pieces, and when it says no.
+// Reading entries back from the WAL for the Raft core: which reads are made, and when a fetch
+// fails.
 import type { Entry, Fetch, StoredEntries } from '@cashe/raft';
 import { StorageError } from '@cashe/server/simulation';
 import { describe, expect, it } from '@jest/globals';
@@ -40,7 +41,7 @@ class Bench {
     );
   }
 
-  /** The oldest read under way finds `found`. */
+  /** Completes the oldest pending read with `found`. */
   finds(found: readonly Entry[]): void {
     this.reads.shift()?.done(undefined, found);
     this.storedReads.deliver();
@@ -53,7 +54,7 @@ function fetch(number: number, over: Partial<Fetch> = {}): Fetch {
 }
 
 describe('a fetch', () => {
-  it('reads the term before the first entry, then the entries up to the last wanted', () => {
+  it('reads the preceding term, then the requested entries', () => {
     const bench = new Bench();
     bench.storedReads.start([fetch(1)]);
     expect(bench.reads).toMatchObject([{ fromIndex: 5, bytesMax: 0 }]);
@@ -63,7 +64,7 @@ describe('a fetch', () => {
     expect(bench.answers).toEqual([[1, { prevLogTerm: 3, entries: entries(6, 4, 4) }]]);
   });
 
-  it('needs no term that the core or the snapshot marker tells', () => {
+  it('does not read a term that the core or the snapshot marker provides', () => {
     const bench = new Bench();
     bench.snapshotIndex = 5;
     bench.storedReads.start([fetch(1), fetch(2, { prevLogTerm: 7, fromIndex: 8 })]);
@@ -73,7 +74,7 @@ describe('a fetch', () => {
     expect(bench.answers.map(([, stored]) => stored?.prevLogTerm)).toEqual([1, 7]);
   });
 
-  it('says no when the entries, or the term before them, are gone', () => {
+  it('returns nothing if the entries or the preceding term were compacted', () => {
     const bench = new Bench();
     bench.storedReads.start([fetch(1), fetch(2, { prevLogTerm: 1 })]);
     bench.finds([]);
@@ -84,7 +85,7 @@ describe('a fetch', () => {
     ]);
   });
 
-  it('waits for the one before, and ends with the leadership it is for', () => {
+  it('waits for the previous fetch, and is dropped on a leadership change', () => {
     const bench = new Bench();
     bench.storedReads.start([fetch(1, { prevLogTerm: 1 }), fetch(2, { prevLogTerm: 1 })]);
     expect(bench.reads).toHaveLength(1);

@@ -1,4 +1,4 @@
-// How much log a leader keeps for its followers (R6): a rule over numbers.
+// Unit tests of how much log a leader retains for its followers.
 import type { ProgressStatus } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
 import { type RetainedFor, retention } from '../../src/replica/log-retention.js';
@@ -28,26 +28,26 @@ function kept(progress: ProgressStatus[], over: Partial<RetainedFor> = {}): Reta
 }
 
 describe('the log below a snapshot', () => {
-  it('goes when every follower has it', () => {
+  it('is released once every follower has it', () => {
     expect(retention(covered, wal(100), kept(peers(1001, 2000)))).toEqual({
       releaseIndex: 1000,
       givenUp: [],
     });
   });
 
-  it('stays from the last entry that the slowest follower has, for its term', () => {
+  it("is kept from the slowest follower's last entry, whose term is needed", () => {
     expect(retention(covered, wal(500), kept(peers(700, 2000))).releaseIndex).toBe(699);
     expect(retention(covered, wal(500), kept(peers(0))).releaseIndex).toBe(0);
   });
 
-  it('goes nevertheless beyond half of what the log may have, or beyond the setting', () => {
+  it('is released anyway above half the WAL limit or the configured limit', () => {
     const behind = kept(peers(700));
     expect(retention(covered, wal(501), behind)).toEqual({ releaseIndex: 1000, givenUp: [2] });
     const little = { ...behind, followerLogBytesMax: 99 };
     expect(retention(covered, wal(100), little)).toEqual({ releaseIndex: 1000, givenUp: [2] });
   });
 
-  it('stays longer for who is sent a snapshot, behind that one', () => {
+  it('is kept longer after a snapshot that a follower is receiving', () => {
     const sending = kept(peers(700, 0), { transfers: new Map([[3, 900]]) });
     expect(retention(covered, wal(700), sending)).toEqual({ releaseIndex: 899, givenUp: [2] });
     expect(retention(covered, wal(751), sending)).toEqual({ releaseIndex: 1000, givenUp: [2, 3] });

@@ -1,5 +1,5 @@
-// A new leader that has yet to apply what was committed before it: its state is old, and nothing
-// may be decided by it. Whole nodes on virtual time; one follower's state machine stands still.
+// A new leader with an apply backlog has stale state and must decide nothing from it. On simulated
+// nodes, one follower's state machine is paused before it becomes leader.
 import { type AccessPolicy, Code } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -14,14 +14,14 @@ const reader: AccessPolicy = {
   tokens: [],
 };
 
-describe('a new leader that has yet to apply what was committed before it', () => {
+describe('a new leader that is still applying entries of earlier terms', () => {
   let sim: HostCluster;
   let client: HostClient;
   let old: SimNode;
   let late: SimNode;
 
   beforeEach(async () => {
-    // One entry per step: whatever is done too early comes between two of them.
+    // Apply one entry per step, so that any premature action falls between two entries.
     sim = await HostCluster.start({ config: { appliedOpsPerStepMax: 1 } });
     old = await sim.waitForLeader();
     late = sim.nodes.find((node) => node !== old) as SimNode;
@@ -39,14 +39,14 @@ describe('a new leader that has yet to apply what was committed before it', () =
     expect(await sim.waitForLeader(old)).toBe(late);
   }
 
-  it('is the only one that knows: the one before it decides nothing more (R42)', async () => {
+  it('leaves no settled leader: the previous one decides nothing more', async () => {
     expect(old.replica.isSettled).toBe(true);
     await handOver();
     expect([old.replica.isSettled, late.replica.isSettled]).toEqual([false, false]);
     late.holdApplying(false);
   });
 
-  it('reads nothing before it has (R4)', async () => {
+  it('serves no read until it has applied them', async () => {
     await handOver();
     const read = client.text(late, 'k');
     await sim.time.run(100);
@@ -54,7 +54,7 @@ describe('a new leader that has yet to apply what was committed before it', () =
     expect(await read).toBe('third');
   });
 
-  it('proposes nothing before it has, and then by the policy in force (R40)', async () => {
+  it('proposes nothing until then, and then checks the current policy', async () => {
     const call = { kind: 'setAccess', policy: reader, expectedRevision: 1 } as const;
     const change = client.wait<AdminResponse>((done) =>
       old.calls?.admin(call, originOf('admin/a'), 5_000, done),

@@ -1,6 +1,6 @@
-// Goal: the log in memory holds what its bound counts (R6): an entry keeps no buffer that is mostly
-// other things. Method: small entries, as each of the three ways into the log makes them, beside
-// buffers of other things; then every buffer that is still referred to is counted once.
+// The in-memory log must use no more than its limit counts, so an entry must not pin a larger
+// shared buffer. Builds small entries by each of the three paths into the log, among unrelated
+// allocations, and then sums the distinct buffers that they reference.
 import {
   type EntryPayload,
   encodeEntry,
@@ -37,7 +37,7 @@ function smallEntry(at: number): Uint8Array {
     command: undefined,
   };
   const data = encodeEntry({ header, batches: [] });
-  // Answers, frames and names take the rest of Node's slabs.
+  // Stands in for the responses, frames and names that fill the rest of Node's buffer pool.
   Buffer.from('x'.repeat(2000));
   return data;
 }
@@ -48,7 +48,7 @@ function entriesOfLeader(): Entry[] {
   });
 }
 
-/** One message each, in a buffer as gRPC hands it over. */
+/** One entry per message, in the kind of buffer that gRPC delivers. */
 function entriesOfFollower(): Entry[] {
   return entriesOfLeader().flatMap((entry) => {
     const frame = encodeFrame([
@@ -93,7 +93,7 @@ async function entriesOfBoot(): Promise<readonly Entry[]> {
   return restored.entries;
 }
 
-describe('small entries keep no more than the bound of the log counts', () => {
+describe('small entries retain no more memory than the log limit counts', () => {
   it.each([
     ['proposed here', entriesOfLeader],
     ['received from a leader', entriesOfFollower],

@@ -1,4 +1,4 @@
-// Findings of a review of the host: each test names a promise that was once broken.
+// Regression tests for host guarantees that were once broken.
 
 import { Code, Consistency, FORMAT_VERSION, type WriteAnswer } from '@cashe/codec';
 import { FileWal, openSnapshotStore } from '@cashe/server/simulation';
@@ -16,7 +16,7 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
 
 async function ready(
   options: Parameters<typeof HostCluster.start>[0] = {},
@@ -33,8 +33,8 @@ function failures(sim: HostCluster): unknown[] {
   return sim.nodes.map((node) => node.failure?.message).filter((text) => text !== undefined);
 }
 
-describe('replica ids (R8)', () => {
-  it("of a node that joins right after genesis are none of the founders'", async () => {
+describe('the replica id', () => {
+  it("of a node that joins right after bootstrap is not an initial member's", async () => {
     const sim = await HostCluster.start();
     const leader = await sim.waitForLeader();
     const call: AdminCall = {
@@ -59,7 +59,7 @@ describe('replica ids (R8)', () => {
   });
 });
 
-describe('one write to the log (R37)', () => {
+describe('a WAL write', () => {
   it('is never larger than a block, however much one turn proposes', async () => {
     const { sim, client, leader } = await ready({ config: { entryOpsMax: 1 } });
     const answers: WriteAnswer[] = [];
@@ -75,7 +75,7 @@ describe('one write to the log (R37)', () => {
 });
 
 describe('a node that must stop', () => {
-  it('is not held up by a write that the log never took', () => {
+  it('does not wait for a write that the WAL rejected', () => {
     const records = {
       group: 0,
       replicaId: 1,
@@ -101,23 +101,23 @@ describe('a node that must stop', () => {
   });
 });
 
-describe('cluster time after all nodes were down (R16)', () => {
-  it('restarts leases even when the first leader dies before it could say so', async () => {
+describe('cluster time after all nodes were down', () => {
+  it('restarts TTLs even if the first leader dies before committing that', async () => {
     const { sim, client, leader } = await ready({ settings: { ttlAfterRestart: 'reset' } });
     await client.write(leader, [set('a', '1', 600_000)]);
     await sim.converge();
     for (const node of sim.nodes) node.crash();
     for (const node of sim.nodes) {
-      // The clamped fallback alone is longer than the lease.
+      // The clamped wall clock fallback alone exceeds the TTL.
       node.wallOffsetMs = 73 * 365 * 86_400_000;
-      // What the first leader appends is not acknowledged before it is gone.
+      // The first leader dies before its entries are acknowledged.
       node.syncMs = 5;
       await node.start();
     }
     const first = (): SimNode | undefined => sim.nodes.find((node) => node.leads);
     await sim.time.until(() => first() !== undefined, 5_000, 'the first leader');
     const gone = first() as SimNode;
-    // Its first heartbeat or append arrives; then it is gone.
+    // Its first heartbeat or append arrives, and then it dies.
     await sim.time.run(2);
     gone.crash();
     const next = await sim.waitForLeader(gone);
@@ -127,7 +127,7 @@ describe('cluster time after all nodes were down (R16)', () => {
   });
 });
 
-describe('peers and members (R8, R26)', () => {
+describe('peers and members', () => {
   const record = (id: number, raftAddress: string): NodeRecord => ({
     nodeId: `n${id}`,
     nodeUid: `${id}`.repeat(32),
@@ -171,7 +171,7 @@ describe('peers and members (R8, R26)', () => {
   });
 });
 
-/** Whoever is behind the memory tail needs a snapshot. */
+/** With these limits, a follower behind the in-memory log needs a snapshot. */
 const SMALL = { snapshotTriggerBytes: 20_000, tailBytesMax: 8_000, followerLogBytesMax: 0 };
 const VALUE = 'v'.repeat(200);
 
@@ -182,13 +182,16 @@ async function writeMany(client: HostClient, node: SimNode, count: number): Prom
   }
 }
 
-/** What the snapshot stores of all nodes have in common. */
+/** The prototype shared by all nodes' snapshot stores. */
 async function snapshotStores(): Promise<SnapshotStore> {
   const bytes = randomBytes(() => 0);
   return Object.getPrototypeOf(await openSnapshotStore(new MemoryDisk().root, bytes));
 }
 
-/** The first snapshot that `node` receives takes three seconds to be read; says its name. */
+/**
+ * Makes the first snapshot that `node` receives take three seconds to restore. Returns its file
+ * name.
+ */
 async function slowRestore(sim: HostCluster, node: SimNode): Promise<readonly string[]> {
   const delayed: string[] = [];
   const prototype = await snapshotStores();
@@ -207,7 +210,7 @@ async function slowRestore(sim: HostCluster, node: SimNode): Promise<readonly st
   return delayed;
 }
 
-describe('an installed snapshot (R38)', () => {
+describe('an installed snapshot', () => {
   afterEach(() => {
     jest.restoreAllMocks();
   });
@@ -244,7 +247,7 @@ describe('an installed snapshot (R38)', () => {
     expect(await client.text(away, 'k0')).toContain(VALUE);
   });
 
-  it('outlives an own one that was still being written', async () => {
+  it('supersedes a local snapshot that was still being written', async () => {
     const { sim, client, leader, others } = await ready({ config: SMALL });
     const [away] = others as [SimNode];
     await writeMany(client, leader, 5);
@@ -276,7 +279,7 @@ describe('an installed snapshot (R38)', () => {
     expect(away.replica.snapshotIndex).toBeGreaterThan(100);
   });
 
-  it('outlives an own one whose marker was on its way to the disk', async () => {
+  it('supersedes a local snapshot whose marker was not yet durable', async () => {
     const { sim, client, leader, others } = await ready({ config: SMALL });
     const [away] = others as [SimNode];
     await writeMany(client, leader, 5);
@@ -307,10 +310,10 @@ describe('an installed snapshot (R38)', () => {
   });
 });
 
-describe('the age of a STALE answer (R24)', () => {
+describe('the age of a stale read', () => {
   const STALE = { consistency: Consistency.STALE };
 
-  it('is not that of the last heartbeat while the log is still missing', async () => {
+  it('is not reset by heartbeats while entries are still missing', async () => {
     const { sim, client, leader, others } = await ready({ config: SMALL });
     const [away] = others as [SimNode];
     await client.write(leader, [set('k0', 'old')]);
@@ -319,7 +322,7 @@ describe('the age of a STALE answer (R24)', () => {
     await writeMany(client, leader, 300);
     await sim.time.run(5_000);
     await away.start();
-    // Heartbeats arrive; what it missed does not, since its inbox of snapshots is closed.
+    // The node receives heartbeats, but rejects the snapshot that it needs to catch up.
     away.replica.receiveSnapshot = () => undefined;
     await sim.time.run(500);
     expect(away.replica.leaderId).toBe(leader.replicaId);
@@ -328,7 +331,7 @@ describe('the age of a STALE answer (R24)', () => {
     expect(current || stale.ageMs >= 5_000).toBe(true);
   });
 
-  it('is never small before any leader was heard', async () => {
+  it('is never small before the node has heard from a leader', async () => {
     const { sim, client, leader, others } = await ready();
     const [away] = others as [SimNode];
     await client.write(leader, [set('a', '1')]);
@@ -340,7 +343,7 @@ describe('the age of a STALE answer (R24)', () => {
     await away.start();
     await sim.time.run(100);
     const { code, ageMs } = await client.read(away, ['a'], STALE);
-    // How old its state is nobody told it: not as young as its process.
+    // The node cannot know its state's age, and must not report the age of its process.
     expect(code === Code.UNAVAILABLE || ageMs > startedMs + 1_000).toBe(true);
   });
 });

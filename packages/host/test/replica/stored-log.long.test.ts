@@ -1,13 +1,13 @@
-// A follower behind the leader's memory tail is served from the log on disk, and gets a snapshot
-// only where that no longer reaches (R6). The named case, scaled: full write load, a follower is
-// down, comes back under the same load and catches up without one snapshot after the other.
+// A follower behind the leader's in-memory log is served from the WAL, and gets a snapshot only if
+// the entries were compacted. Under full write load, a follower that was down must catch up without
+// an endless series of snapshots.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
 
 /** The leader takes a snapshot every 50 writes or so, and keeps about 20 in memory. */
 const config = { snapshotTriggerBytes: 20_000, tailBytesMax: 8_000, appendBytesMax: 2_000 };
@@ -19,7 +19,7 @@ class Scene {
   readonly leader: SimNode;
   readonly away: SimNode;
   readonly client: HostClient;
-  /** Snapshots that began to arrive at the node that was away. */
+  /** The number of snapshot transfers to the node that was down. */
   snapshots = 0;
   #written = 0;
   #refused = 0;
@@ -40,7 +40,7 @@ class Scene {
     return new Scene(sim, leader, client);
   }
 
-  /** One write per millisecond, whatever happens; none waits for another. */
+  /** Sends one write per ms without waiting for responses. */
   async load(writes: number): Promise<void> {
     for (let i = 0; i < writes; i += 1) {
       this.#written += 1;
@@ -67,7 +67,7 @@ class Scene {
     return replica.store.appliedIndex >= this.leader.replica.raft.status().firstIndex;
   }
 
-  /** Loads until the node that was away has what the leader still keeps in memory. */
+  /** Writes until the node that was down has reached the leader's in-memory log. */
   async loadUntilCaughtUp(writesMax: number): Promise<void> {
     for (let i = 0; i < writesMax && !this.isCaughtUp; i += 1) await this.load(1);
     expect(this.isCaughtUp).toBe(true);
@@ -83,8 +83,8 @@ class Scene {
   }
 }
 
-describe('a follower behind the memory tail', () => {
-  it('is served from the log on disk, also what snapshots cover already', async () => {
+describe('a follower behind the in-memory log', () => {
+  it('is served from the WAL, even entries that a snapshot covers', async () => {
     const scene = await Scene.start();
     const { lastIndex } = scene.away.replica.raft.status();
     scene.away.crash();
@@ -107,7 +107,7 @@ describe('a follower behind the memory tail', () => {
     await scene.end();
   });
 
-  it('that was away for longer than the log reaches gets one snapshot, no series', async () => {
+  it('whose entries were compacted gets exactly one snapshot', async () => {
     const scene = await Scene.start();
     scene.away.crash();
     await scene.load(1_200);
@@ -134,7 +134,7 @@ describe('a follower behind the memory tail', () => {
 });
 
 describe('a log that cannot be read back', () => {
-  it('stops its node (R39)', async () => {
+  it('stops its node', async () => {
     const scene = await Scene.start();
     scene.away.crash();
     await scene.load(100);

@@ -1,5 +1,4 @@
-// Callers that leave before they were answered, and answers that get lost: whole nodes on virtual
-// time (R29, R35).
+// Cancelled admin requests and lost responses, on simulated nodes.
 
 import { Code, Outcome } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -8,9 +7,9 @@ import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** Virtual time bounds what a test waits for; this only ends one that hangs. */
+/** Waits are limited in virtual time. This timeout only ends a test that hangs. */
 
-/** The most that an operator may wait. */
+/** The longest deadline that an operator can set. */
 const WAIT_MS = 600_000;
 
 interface Ready {
@@ -38,13 +37,13 @@ function ask(
   return answers;
 }
 
-describe('a caller that leaves', () => {
-  it.each(['the leader', 'another node'])('gives back its place at %s (R35)', async (asked) => {
+describe('a cancelled request', () => {
+  it.each(['the leader', 'another node'])('releases its quota at %s', async (asked) => {
     const { sim, leader, followers } = await ready();
     const [down, staying] = followers;
     down.crash();
     await sim.time.run(500);
-    // With one node down the other cannot be spared: this waits for as long as the caller does.
+    // With one node down, the other cannot be removed, so this call waits until it is cancelled.
     const leave = { kind: 'removeMember', nodeId: staying.nodeId, replace: false } as const;
     const through = asked === 'the leader' ? leader : staying;
     const callers = Array.from({ length: 300 }, () => new AbortController());
@@ -65,7 +64,7 @@ describe('a caller that leaves', () => {
   it.each([
     { kind: 'removeMember', nodeId: 'n2', replace: false },
     { kind: 'listMembers' },
-  ] as const)('is answered at once, though a quorum is long in coming: $kind', async (call) => {
+  ] as const)('ends immediately, even without a quorum: $kind', async (call) => {
     const { sim, leader, followers } = await ready();
     for (const node of followers) sim.isolate(node, true);
     const caller = new AbortController();
@@ -80,7 +79,7 @@ describe('a caller that leaves', () => {
     expect(answers).toMatchObject([{ result: 'refused', outcome: Outcome.UNKNOWN }]);
   });
 
-  it('changes no setting that a quorum had not been heard for (R29)', async () => {
+  it('changes no setting if its read barrier had not completed', async () => {
     const { sim, leader, followers } = await ready();
     for (const node of followers) sim.isolate(node, true);
     const caller = new AbortController();
@@ -99,7 +98,7 @@ describe('a caller that leaves', () => {
     expect(leader.replica.store.settings().entriesMax).not.toBe(7);
   });
 
-  it('is not asked for again', async () => {
+  it('is not retried', async () => {
     const { sim, leader, followers } = await ready();
     const [first, second] = followers;
     sim.isolate(first, true);
@@ -109,7 +108,7 @@ describe('a caller that leaves', () => {
     const answers = ask(first, transfer, WAIT_MS, caller.signal);
     await sim.time.run(500);
     sim.isolate(first, false);
-    // The next attempt would reach it.
+    // A retry would now reach the leader.
     await sim.time.until(() => first.replica.leaderId !== 0, 1_000, 'the leader');
     caller.abort();
     expect(answers).toMatchObject([{ result: 'refused' }]);
@@ -120,8 +119,8 @@ describe('a caller that leaves', () => {
   });
 });
 
-describe('leadership handed over without a name (R29)', () => {
-  it('moves once when the answer is lost, and the outcome is unknown', async () => {
+describe('a leader transfer without a named target', () => {
+  it('happens once if the response is lost, with an unknown outcome', async () => {
     const { sim, leader, followers } = await ready();
     const [first, asked] = followers;
     const { term } = leader.replica;

@@ -1,5 +1,5 @@
-// Goal: every call that waits on a replica ends at its deadline, whatever the replica is busy with
-// (R4, R29). Method: whole nodes on virtual time whose leader stops doing one part of its work.
+// Every request that waits on a replica ends at its deadline, whatever the replica is doing. On
+// simulated nodes, the leader stalls at one stage of its work.
 import { Code, Outcome } from '@cashe/codec';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
@@ -8,9 +8,9 @@ import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
-/** What `HostClient` gives each of its calls. */
+/** The deadline that `HostClient` sets on each request. */
 const REMAINING_MS = 5_000;
-/** A tick, and what the network and the disk need. */
+/** One tick, plus network and disk latency. */
 const MARGIN_MS = 50;
 
 async function start(): Promise<{ sim: HostCluster; leader: SimNode; client: HostClient }> {
@@ -28,7 +28,7 @@ interface Ended {
   readonly atMs: number;
 }
 
-/** One call of every kind; gives what became of them once their deadlines are over. */
+/** Makes one request of every kind and returns their results after the deadlines. */
 async function callAll(sim: HostCluster, leader: SimNode, client: HostClient): Promise<Ended[]> {
   const startedMs = sim.time.nowMs;
   const deadlineMs = startedMs + REMAINING_MS;
@@ -63,7 +63,7 @@ describe('a call ends at its deadline', () => {
     for (const { atMs } of ended) expect(atMs).toBeGreaterThanOrEqual(REMAINING_MS);
   });
 
-  it('on one whose memory tail is full, so that entries wait to be appended', async () => {
+  it('on a leader whose in-memory log is full, so entries are held', async () => {
     const { sim, leader, client } = await start();
     jest.spyOn(leader.replica, 'applyAndServe').mockReturnValue(false);
     const filling = Array.from({ length: 20 }, (_, at) => set(`f${at}`, 'x'.repeat(200)));
@@ -74,7 +74,7 @@ describe('a call ends at its deadline', () => {
     expect(await callAll(sim, leader, client)).toMatchObject(allLate);
   });
 
-  it('on one that was elected and has not applied what came before it', async () => {
+  it('on a new leader that has not applied entries of earlier terms', async () => {
     const { sim, leader: old, client } = await start();
     for (const node of sim.nodes) {
       if (node !== old) jest.spyOn(node.replica, 'applyAndServe').mockReturnValue(false);
@@ -86,7 +86,7 @@ describe('a call ends at its deadline', () => {
     expect(await callAll(sim, leader, client)).toMatchObject(allLate);
   });
 
-  it('that another node sent on to a leader which is paused', async () => {
+  it('when it was forwarded to a paused leader', async () => {
     const { sim, leader, client } = await start();
     const follower = sim.nodes.find((node) => node !== leader) as SimNode;
     leader.pause();
@@ -98,7 +98,7 @@ describe('a call ends at its deadline', () => {
     expect(sim.time.nowMs - startedMs).toBeLessThanOrEqual(500 + 2 * MARGIN_MS);
   });
 
-  it('and is told the truth of what was proposed: it may still take effect', async () => {
+  it('with an unknown outcome if it was proposed and may still commit', async () => {
     const { sim, leader, client } = await start();
     const stuck = jest.spyOn(leader.replica, 'applyAndServe').mockReturnValue(false);
     const answer = await client.write(leader, [set('k', 'late')]);
@@ -109,8 +109,8 @@ describe('a call ends at its deadline', () => {
   });
 });
 
-describe('a read that names writes of its session (R13)', () => {
-  it('is not served from a state that may lack them when the session is gone', async () => {
+describe("a read that depends on its session's writes", () => {
+  it('is rejected if the session is gone, since they may be missing', async () => {
     const { leader, client } = await start();
     const close = { kind: 'close', transmission: 2, group: 0, session: client.session } as const;
     await client.wait((done) => leader.calls?.close(close, anonymous, done));
@@ -119,7 +119,7 @@ describe('a read that names writes of its session (R13)', () => {
     expect(await client.text(leader, 'k')).toBe('v');
   });
 
-  it('is told so as well when the session goes while it waits', async () => {
+  it('is also rejected if the session ends while it waits', async () => {
     const { leader, client } = await start();
     const close = { kind: 'close', transmission: 2, group: 0, session: client.session } as const;
     const read = client.read(leader, ['k'], { afterSequence: client.sequence + 1 });

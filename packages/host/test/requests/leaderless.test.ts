@@ -1,5 +1,5 @@
-// Goal: calls for a group without a majority are told its voters, who is missing, and the way out.
-// Method: whole nodes on virtual time, of which some crash; and the words alone, over doubles.
+// The error for a group without a majority names its voters, the unreachable ones, and the remedy.
+// Tested on simulated nodes that crash, and with stubs for the wording alone.
 import { Code } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
@@ -27,7 +27,7 @@ async function withFirstLeft(): Promise<HostCluster> {
 }
 
 describe('a group without a majority', () => {
-  it('is named to reads and writes, with its voters and those that are missing', async () => {
+  it('is named in read and write errors, with its missing voters', async () => {
     const sim = await withFirstLeft();
     const client = new HostClient(sim);
     const refusal = { code: Code.NOT_LEADER, message: TOLD };
@@ -35,7 +35,7 @@ describe('a group without a majority', () => {
     expect(await client.write(sim.nodes[0]!, [set('a', '1')])).toMatchObject(refusal);
   });
 
-  it('is named by a node without a replica, which still knows who led last', async () => {
+  it('is named by a node without a replica that knows the last leader', async () => {
     const sim = await HostCluster.start({ nodes: 5, groups: 2 });
     await untilSpread(sim, sim.nodes);
     await sim.time.run(3_000);
@@ -54,7 +54,7 @@ describe('a group without a majority', () => {
   it('names no node to a caller who may not see the cluster', async () => {
     const sim = await withFirstLeft();
     const guard = sim.nodes[0]!.replica.access;
-    // These nodes have no TLS, without which everybody sees it.
+    // These nodes have no TLS, so every caller could normally see the cluster.
     jest.spyOn(guard, 'mayView').mockImplementation(({ principal }) => principal !== 'anonymous');
     const hidden = await new HostClient(sim).read(sim.nodes[0]!, ['a']);
     expect(hidden.message).toBe('no leader is known for group 0');
@@ -63,7 +63,7 @@ describe('a group without a majority', () => {
   });
 });
 
-describe('the words', () => {
+describe('the error messages', () => {
   function world(roles: readonly MemberPart[], away: readonly string[]) {
     const state = { nowMs: 0, looks: 0, away, hasMoved: false, rolledBack: [] };
     const leaderless = new Leaderless({
@@ -83,7 +83,7 @@ describe('the words', () => {
     return { state, told: () => leaderless.message(1, anonymous) };
   }
 
-  it('advise no recovery while a majority of the voters is there', () => {
+  it('do not suggest recovery while a majority of voters is reachable', () => {
     expect(world(['voter', 'voter', 'voter', 'learner'], ['n2', 'n3']).told()).toBe(
       'no leader is known for group 1: its voters are n0, n1, n2, and n0 cannot reach n2; ' +
         'that leaves a majority, which should elect one soon',
@@ -103,13 +103,13 @@ describe('the words', () => {
     expect(told()).toContain('cannot reach n2; rolled back and not counted: n1; bring them back');
   });
 
-  it('name the replicas where nobody has told who votes', () => {
+  it('name the replicas if the voters are unknown', () => {
     expect(world(['none', 'none'], ['n1']).told()).toContain(
       `its replicas are n0, n1, and n0 cannot reach n1; ${WAY_OUT}`,
     );
   });
 
-  it('are made once for many calls, and anew a moment later', () => {
+  it('are cached briefly and shared by many calls', () => {
     const { state, told } = world(['voter', 'voter', 'voter'], ['n1', 'n2']);
     for (let call = 0; call < 1_000; call += 1) told();
     expect(state.looks).toBe(1);

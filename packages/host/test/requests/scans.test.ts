@@ -1,5 +1,4 @@
-// Goal: a scan is a linearizable read, and keeps a node from nothing else (R22, R52).
-// Method: whole nodes on virtual time.
+// A scan is a linearizable read and does not block the node's other work. Uses simulated nodes.
 import { Code, decodeScanPage, opFor, type ReadResult } from '@cashe/codec';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { HostClient, set } from '../support/host-client.js';
@@ -26,7 +25,7 @@ afterEach(() => {
 });
 
 describe('a scan', () => {
-  it('waits until the keys are in order, and others do not wait for it', async () => {
+  it('waits for the ordered index without delaying other reads', async () => {
     const { client, leader } = await ready();
     for (let batch = 0; batch < 4; batch += 1) {
       const ops = Array.from({ length: 1000 }, (_, at) => set(`${batch}-${1000 + at}`, 'v'));
@@ -42,7 +41,7 @@ describe('a scan', () => {
     expect(keysIn(results[0])[0]).toBe('0-1000');
   });
 
-  it('shows what is there at its time, also while something expires at every moment', async () => {
+  it('returns a consistent result even while keys expire continuously', async () => {
     const { client, leader, sim } = await ready();
     const ops = Array.from({ length: 1000 }, (_, at) => set(`${1000 + at}`, 'v', 101 + at));
     await client.write(leader, ops);
@@ -50,13 +49,13 @@ describe('a scan', () => {
     await sim.time.run(300);
     const { results } = await client.read(leader, [scan]);
     const keys = keysIn(results[0]);
-    // Some were due before the call, and few became so while it waited for the log.
+    // Some keys expired before the call, and few more did while it waited for the log.
     expect(keys[0]! >= '1200').toBe(true);
     expect(sim.time.nowMs - writtenMs).toBeLessThan(400);
     expect(keys).toEqual(ops.map(({ key }) => key).slice(-keys.length));
   });
 
-  it('is one of a few in a batch: the rest is asked for again', async () => {
+  it('is limited to a few per batch; the rest get RETRY', async () => {
     const { client, leader } = await ready();
     await client.write(leader, [set('a', '1')]);
     const { results } = await client.read(
@@ -67,7 +66,7 @@ describe('a scan', () => {
     expect(codes).toEqual([...Array<Code>(4).fill(Code.UNSPECIFIED), Code.RETRY, Code.RETRY]);
   });
 
-  it('is refused alone when its range is no message', async () => {
+  it('with a malformed range is rejected without failing the batch', async () => {
     const { client, leader } = await ready();
     const broken = { ...scan, value: Uint8Array.of(0x0a, 9) };
     const { results } = await client.read(leader, [broken, scan]);

@@ -1,4 +1,4 @@
-// R24: the server recomputes the group of every key; the client's map is only a hint.
+// The server recomputes the group of every key. The client's slot map is only a hint.
 
 import {
   Code,
@@ -70,8 +70,8 @@ function write(
   return { answers, queued };
 }
 
-describe('a batch whose keys belong to another group (R24)', () => {
-  it('is refused as a whole, never proposed, and says which group is right', () => {
+describe('a batch whose keys belong to another group', () => {
+  it('is rejected as a whole before proposing, naming the right group', () => {
     const { answers, queued } = write([keyOf(1), keyOf(2)], 1);
     expect(queued).toEqual([]);
     expect(answers).toMatchObject([
@@ -80,11 +80,11 @@ describe('a batch whose keys belong to another group (R24)', () => {
     expect(answers[0]?.message).toBe('a key belongs to group 2 of 3, not to 1');
   });
 
-  it('is taken when every key belongs', () => {
+  it('is accepted once it is sent to the right group', () => {
     expect(write([keyOf(1), keyOf(1)], 1)).toEqual({ answers: [], queued: ['write'] });
   });
 
-  it('is refused for reads too', () => {
+  it('is rejected for reads too', () => {
     const { replica, queued } = setup();
     const encoder = new OpsEncoder();
     encoder.add(opFor.get(keyOf(2)));

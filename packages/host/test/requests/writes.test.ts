@@ -1,4 +1,4 @@
-// Section 3 and R29: batches into entries, and what their callers are told.
+// Packing write batches into log entries, and the outcomes reported to their callers.
 
 import {
   Code,
@@ -101,7 +101,7 @@ describe('proposing', () => {
     expect(built.map((entry) => entry.command?.command.kind)).toEqual(['openSession', undefined]);
   });
 
-  it('answers what passed its deadline instead of proposing it', () => {
+  it('fails a batch that is past its deadline instead of proposing it', () => {
     const { writes, answers, push, take } = setup();
     push(1, 1, 20, 50);
     push(2);
@@ -112,7 +112,7 @@ describe('proposing', () => {
     ]);
   });
 
-  it('refuses beyond its bounds, in batches and in bytes', () => {
+  it('rejects batches beyond its count and byte limits', () => {
     const count = setup({ proposalsMax: 2 });
     expect([1, 2, 3].map((sequence) => count.push(sequence))).toEqual([true, true, false]);
     const bytes = setup({ proposalBytesMax: 100 });
@@ -120,8 +120,8 @@ describe('proposing', () => {
   });
 });
 
-describe('outcomes (R29)', () => {
-  it('are told at the deadline, once, also while the entry waits to be appended or applied', () => {
+describe('outcomes', () => {
+  it('are reported once at the deadline, even if the entry is still pending', () => {
     const { writes, answers, push, take } = setup();
     const codes: Code[] = [];
     push(1, 1, 20, 50);
@@ -176,7 +176,7 @@ describe('outcomes (R29)', () => {
     Code.TOO_MANY,
     Code.SESSION_CONFLICT,
     Code.OUT_OF_ORDER,
-  ])('are not committed when the session refuses (code %i)', (code) => {
+  ])('are not committed when the session table rejects (code %i)', (code) => {
     const { writes, answers, push, take } = setup();
     push(1);
     writes.appended(take(), 3, 7);
@@ -184,7 +184,7 @@ describe('outcomes (R29)', () => {
     expect(answers).toMatchObject([{ code, outcome: Outcome.NOT_COMMITTED }]);
   });
 
-  it('hand the decoded entry only to the position and term it was proposed for', () => {
+  it('reuse the decoded entry only at the index and term it was proposed in', () => {
     const { writes, push, take } = setup();
     push(1);
     writes.appended(take(), 3, 7);

@@ -1,5 +1,5 @@
-// Goal: a new replica costs its cluster as little as can be (R27, R41), and its node serves
-// meanwhile (R24). Method: whole nodes on virtual time, for which a log of 300 keys is a long one.
+// Adding a replica should cost the cluster as little as possible, and its node serves meanwhile.
+// The simulated nodes are configured so that a log of 300 keys counts as long.
 import { type AccessPolicy, Code, openPolicy, slotOfKey } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { anonymous, originOf } from '../../../server/test/support/origins.js';
@@ -11,14 +11,14 @@ import { groupsOf, untilSplit } from '../support/splits.js';
 import { Watcher } from '../support/watcher.js';
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key${at}`);
-/** Of the first slots, which move first. */
+/** A key in the first slots to migrate. */
 const EARLY_KEY = KEYS.find((key) => slotOfKey(key) < 64)!;
 
 interface Filled {
   readonly sim: HostCluster;
   readonly leader: SimNode;
   readonly joiner: SimNode;
-  /** All keys once more. */
+  /** Writes all keys again. */
   readonly write: () => Promise<void>;
 }
 
@@ -41,17 +41,17 @@ async function filled(
   return { sim, leader, joiner: sim.nodes[3]!, write };
 }
 
-describe('a new replica (R27)', () => {
+describe('a new replica', () => {
   const oneGroup = { splitAfterMs: Infinity };
 
-  it('is sent a log that is short', async () => {
+  it('is sent the log if it is short', async () => {
     const { joiner, sim } = await filled({ ...oneGroup, applyLagBytesMax: 1_000_000 });
     await sim.join(joiner);
     await sim.converge();
     expect(joiner.replica.snapshotIndex).toBe(0);
   });
 
-  it('begins with a fresh snapshot where the log is long, though there is an old one', async () => {
+  it('gets a fresh snapshot if the log is long, even if an old one exists', async () => {
     const { joiner, leader, sim, write } = await filled(oneGroup);
     leader.replica.snapshots.whenCovers(1, () => undefined);
     await write();
@@ -63,7 +63,7 @@ describe('a new replica (R27)', () => {
     expect(joiner.replica.store.digest()).toEqual(leader.replica.store.digest());
   });
 
-  it('is sent a snapshot again when it could not take the first', async () => {
+  it('is sent another snapshot if it could not install the first', async () => {
     const { joiner, sim } = await filled(oneGroup);
     await sim.join(joiner);
     jest.spyOn(joiner.replica, 'receiveSnapshot').mockReturnValueOnce(undefined);
@@ -71,7 +71,7 @@ describe('a new replica (R27)', () => {
     expect(joiner.replica.snapshotIndex).toBeGreaterThan(0);
   });
 
-  it('gets it at leisure, but not while the group misses a voter', async () => {
+  it('gets a throttled snapshot, unless the group is missing a voter', async () => {
     const lasts = async (isVoterMissing: boolean): Promise<number> => {
       const { joiner, leader, sim } = await filled(oneGroup);
       if (isVoterMissing) sim.nodes.find((node) => node !== leader)?.crash();
@@ -90,7 +90,7 @@ describe('a new replica (R27)', () => {
   });
 
   it.each([0, 1])(
-    'gets what there is from a leader that can write none, and has %i',
+    'gets existing data from a leader that cannot snapshot (%i on disk)',
     async (had) => {
       const { joiner, leader, sim, write } = await filled(oneGroup);
       if (had > 0) {
@@ -110,8 +110,8 @@ describe('a new replica (R27)', () => {
   );
 });
 
-describe('a node that joins a cluster of one group (R41)', () => {
-  /** It has joined, and the first slots have moved, slowly. */
+describe('a node that joins an unsharded cluster', () => {
+  /** Returns once the node has joined and the first slots have slowly migrated. */
   async function amidSplit(): Promise<Filled> {
     const cluster = await filled({});
     const { joiner, leader, sim } = cluster;
@@ -122,7 +122,7 @@ describe('a node that joins a cluster of one group (R41)', () => {
     return cluster;
   }
 
-  it('never copies the keys of group 0, and gets its share when they have gone', async () => {
+  it("never copies group 0's keys, and gets replicas after the split", async () => {
     const { joiner, leader, sim } = await amidSplit();
     expect((await listed(sim, leader)).waitsFor).toContain(
       'n3 will get replicas once group 0 is split',
@@ -134,7 +134,7 @@ describe('a node that joins a cluster of one group (R41)', () => {
     expect(groupsAt(joiner)).toHaveLength(3);
   });
 
-  it('serves the groups that it has only heard of, also to who watches (R24)', async () => {
+  it('serves and watches shards that it knows only from reports', async () => {
     const { joiner, sim } = await amidSplit();
     const watcher = new Watcher(sim, { prefix: EARLY_KEY, isKey: true });
     await watcher.at(joiner);
@@ -147,7 +147,7 @@ describe('a node that joins a cluster of one group (R41)', () => {
     expect(joiner.replica.store.appliedIndex).toBe(0);
   });
 
-  it('gets group 0 at once when a voter is to leave', async () => {
+  it('gets group 0 immediately if a voter is leaving', async () => {
     const { joiner, leader, sim } = await amidSplit();
     leave(leader, sim.nodes.find((node) => node !== leader)!);
     await sim.time.until(() => joiner.replica.store.appliedIndex > 0, 2_000, 'its replica');
@@ -155,7 +155,7 @@ describe('a node that joins a cluster of one group (R41)', () => {
     await untilSplit(sim, 5);
   });
 
-  it('waits for a minute at the most if nothing is split', async () => {
+  it('waits at most a minute if the split makes no progress', async () => {
     const { joiner, sim } = await filled({ splitAfterMs: 600_000 });
     await sim.join(joiner);
     await sim.time.run(55_000);
@@ -165,13 +165,13 @@ describe('a node that joins a cluster of one group (R41)', () => {
   });
 });
 
-describe('a node that has joined, and has nothing of group 0 yet (R49)', () => {
+describe('a joined node that has no meta group state yet', () => {
   const grants = (['read', 'write', 'admin'] as const).map((verb) => ({ verb, prefix: '' }));
   const granting = (principal: string): AccessPolicy => {
     return { roles: [{ name: 'all', grants }], bindings: [{ principal, role: 'all' }], tokens: [] };
   };
 
-  it('goes by none of the permissions that the cluster was founded with', async () => {
+  it('does not rely on the access policy from bootstrap', async () => {
     const { joiner, sim } = await filled({}, granting('anonymous'));
     await sim.join(joiner);
     await sim.time.run(500);
@@ -189,7 +189,7 @@ describe('a node that has joined, and has nothing of group 0 yet (R49)', () => {
     expect(asked()).toEqual([true, granting('anonymous'), false, undefined, undefined]);
   });
 
-  it('does not wait for a split where the cluster was founded open, and closed since', async () => {
+  it('does not wait for a split if access was restricted after bootstrap', async () => {
     const { joiner, leader, sim } = await filled({ splitAfterMs: 30_000 });
     const call = { kind: 'setAccess', policy: granting('admin/a'), expectedRevision: 1 } as const;
     const answer = await new HostClient(sim).wait((done) => {

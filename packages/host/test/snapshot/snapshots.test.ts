@@ -1,4 +1,4 @@
-// Snapshots that go wrong on their way to the disk or to a follower. Whole nodes on virtual time.
+// Snapshots that fail while being written or transferred, on simulated nodes.
 import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { HostClient, set } from '../support/host-client.js';
@@ -15,8 +15,8 @@ async function writeMany(client: HostClient, node: SimNode): Promise<void> {
   }
 }
 
-describe('a snapshot file that does not read back (R38)', () => {
-  it('stops its node before anything goes that the file was to cover', async () => {
+describe('a snapshot file that fails verification', () => {
+  it('stops its node before any log or older snapshot is deleted', async () => {
     const sim = await HostCluster.start({ nodes: 1, config });
     const node = await sim.waitForLeader();
     const client = new HostClient(sim);
@@ -35,8 +35,8 @@ describe('a snapshot file that does not read back (R38)', () => {
   });
 });
 
-describe('a snapshot that did not arrive (B32)', () => {
-  it('is sent again, and told of with what is here of it until it is in', async () => {
+describe('a failed snapshot transfer', () => {
+  it('is retried, and its progress is reported until it completes', async () => {
     const sim = await HostCluster.start({ config });
     const leader = await sim.waitForLeader();
     const away = sim.nodes.find((node) => node !== leader) as SimNode;
@@ -70,7 +70,7 @@ describe('a snapshot that did not arrive (B32)', () => {
   });
 });
 
-describe('a snapshot that a peer offers (R38)', () => {
+describe('a snapshot received from a peer', () => {
   const chunks = [
     ['what is none', Buffer.from('value')],
     ['nothing', undefined],

@@ -1,5 +1,5 @@
-// Goal: the snapshot of a new replica leaves its nodes time for callers, within a bound (R27).
-// Method: files whose chunks take as long as the test says, on virtual time.
+// A new replica's snapshot is throttled to leave time for clients, up to a limit. The test controls
+// how long each chunk takes, on virtual time.
 import { describe, expect, it } from '@jest/globals';
 import { paced, type SnapshotFiles } from '../../src/snapshot/throttle.js';
 import { verifySnapshot, writePieces } from '../../src/snapshot/write.js';
@@ -57,7 +57,7 @@ const passes = {
     }),
 };
 
-describe.each(['read', 'written'] as const)('a snapshot that is %s at leisure (R27)', (pass) => {
+describe.each(['read', 'written'] as const)('a snapshot that is %s with throttling', (pass) => {
   async function lasts(given: Case): Promise<number> {
     const time = new VirtualTime();
     const startMs = time.nowMs;
@@ -68,15 +68,15 @@ describe.each(['read', 'written'] as const)('a snapshot that is %s at leisure (R
     return ends[0]! - startMs;
   }
 
-  it('rests for seven times as long as its chunks take', async () => {
+  it('sleeps seven times as long as its chunks take', async () => {
     expect([await lasts({ chunkMs: 0.5 }), await lasts({ chunkMs: 2 })]).toEqual([400, 1_600]);
   });
 
-  it('rests no longer than the bound, however slow they are', async () => {
+  it('sleeps no longer than the limit, however slow the chunks are', async () => {
     expect(await lasts({ chunkMs: 30 })).toBe(3_000 + 5_000);
   });
 
-  it('goes on without rest once somebody waits for it', async () => {
+  it('stops sleeping once something is waiting for it', async () => {
     expect(await lasts({ chunkMs: 2, pacedUntilMs: 800 })).toBe(900);
   });
 });

@@ -1,4 +1,4 @@
-/** A group with small bounds, a greedy caller who fills them and an honest one (R35). */
+/** A group with small limits, a greedy client that exhausts them, and a well-behaved client. */
 import { Code, type Op, opFor, type Settings } from '@cashe/codec';
 import { expect } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -10,10 +10,10 @@ import type { SimNode } from './sim-node.js';
 
 export const BOUND = 400;
 
-/** An entry for each large batch: the log of these nodes has small blocks. */
+/** One entry per large batch, because these nodes have small WAL blocks. */
 const ONE_BATCH = { entryOpsMax: 1024 };
 
-/** Of group 1 where there are two with keys. */
+/** This key belongs to group 1 when there are two shards. */
 const HONEST = `{${IN_1}}honest`;
 
 export interface Place {
@@ -30,7 +30,7 @@ export async function place(
 ): Promise<Place> {
   const sim = await HostCluster.start({ nodes: 1, groups, config: { ...ONE_BATCH, ...config } });
   const leader = await sim.waitForLeader();
-  // Beside others group 0 has no keys.
+  // In a sharded cluster, group 0 has no keys.
   const group = groups === 1 ? 0 : 1;
   const greedy = new HostClient(sim, originOf('client/greedy'), group);
   const honest = new HostClient(sim, originOf('client/honest'), group);
@@ -51,7 +51,7 @@ export async function configure(
   expect(answer.result).toBe('settings');
 }
 
-/** A new session, then writes and a read in it. */
+/** Checks that the well-behaved client can open a session, write and read. */
 export async function succeeds({ leader, honest }: Place): Promise<void> {
   await honest.open(leader);
   for (const value of ['1', '2', '3']) {
@@ -61,12 +61,12 @@ export async function succeeds({ leader, honest }: Place): Promise<void> {
   }
 }
 
-/** Ops that fail are cheap to send, and each is remembered until its client has the answer. */
+/** Failing ops are cheap to send, and each result is cached until the client acknowledges it. */
 export const misses: readonly Op[] = Array.from({ length: 1024 }, (_, index) =>
   opFor.delete(`{${IN_1}}no${index}`),
 );
 
-/** Large answers first, then what is left with ever smaller ones; returns the next sequence. */
+/** Fills the session's quota with ever smaller responses. Returns the next sequence number. */
 export async function fillResponses(greedy: HostClient, leader: SimNode): Promise<number> {
   const codes = new Set<Code>();
   let sequence = 1;

@@ -1,28 +1,30 @@
 /**
- * A client that always has a batch of increments under way, and follows its keys from group to
- * group (R41). Nobody else counts them: each answer has to be one more than the one before.
+ * A client that always has a batch of increments in flight, and follows its keys across splits. It
+ * is their only writer, so each result must be one more than the previous one.
  */
 import { Code, opFor, type WriteAnswer } from '@cashe/codec';
 import { HostClient } from './host-client.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
 
-/** What has no answer by then is sent again, with the same number. */
+/** A batch with no response after this time is resent with the same sequence number. */
 const AGAIN_MS = 100;
 const THINK_MS = 15;
-/** So a batch comes again that was executed, perhaps when its keys have gone to another group. */
+/**
+ * Dropping responses forces executed batches to be resent, possibly after their keys have migrated.
+ */
 const LOST_RESPONSE_EVERY = 5;
 
 export class CountingClient {
   /** By key. */
   readonly acknowledged: Map<string, number> = new Map();
-  /** Ops that were told another group. */
+  /** The number of ops that were redirected to another group. */
   redirected = 0;
-  /** Who has a batch of it and has yet to answer. */
+  /** The node that has this client's batch in flight. */
   waitsAt: SimNode | undefined;
   isIdle = false;
   readonly #sim: HostCluster;
-  /** Where each key is looked for; the one whose turn it is comes first. */
+  /** The presumed group of each key, in round-robin order. */
   readonly #groups: Map<string, number>;
   readonly #sessions: Map<number, HostClient> = new Map();
   #isStopped = false;
@@ -34,7 +36,7 @@ export class CountingClient {
     this.#next();
   }
 
-  /** It is idle once the batch that is under way has its answer. */
+  /** Stops the client once the batch in flight has its response. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -91,7 +93,7 @@ export class CountingClient {
     });
   }
 
-  /** Asks whoever leads the group until one of them has done it. */
+  /** Retries at the group's current leader until the request succeeds. */
   #ask<Reply extends { readonly code: Code }>(
     group: number,
     send: (node: SimNode, done: (answer: Reply) => void) => void,
@@ -105,7 +107,7 @@ export class CountingClient {
       this.#answers += 1;
       if (answer.code !== Code.OK || this.#answers % LOST_RESPONSE_EVERY === 0) return;
       isOver = true;
-      // Outside of the node's turn, which would take what is thrown for a failure of its own.
+      // Run outside the node's turn, which would treat a thrown error as its own failure.
       time.at(time.nowMs + THINK_MS, () => {
         take(answer);
         this.#next();

@@ -1,4 +1,4 @@
-/** Clusters of two groups of keys beside group 0, each on every founder at first. */
+/** Test clusters with two shards besides the meta group, initially on every node. */
 import { groupOfKey } from '@cashe/codec';
 import { originOf } from '../../../server/test/support/origins.js';
 import type { Replica } from '../../src/replica/replica.js';
@@ -14,7 +14,7 @@ interface Grouped {
 }
 
 export async function grouped(options: HostClusterOptions = {}): Promise<Grouped> {
-  // They stay two, however many nodes come.
+  // Disable automatic splits, so that there are always two shards.
   const config = { splitAfterMs: Infinity, ...options.config };
   const sim = await HostCluster.start({ groups: 2, ...options, config });
   const admin = originOf('admin/a');

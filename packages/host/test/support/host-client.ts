@@ -1,4 +1,4 @@
-/** A client without an SDK: opens a session and sends batches with whatever numbers it likes. */
+/** A client without the SDK: opens a session and sends batches with arbitrary sequence numbers. */
 import {
   Code,
   Consistency,
@@ -46,7 +46,7 @@ export class HostClient {
     node.calls?.open({ kind: 'open', ...common }, this.#origin, done);
   }
 
-  /** Numbered anew unless `sequence` says otherwise. */
+  /** Uses the next sequence number unless `over` sets one. */
   write(node: SimNode, ops: readonly Op[], over: WriteNumbers = {}): Promise<WriteAnswer> {
     return this.wait((done) => this.send(node, ops, done, over));
   }
@@ -74,7 +74,7 @@ export class HostClient {
     node.calls?.write(batch, this.#origin, done);
   }
 
-  /** A key stands for a get of it. */
+  /** A plain key is shorthand for a get. */
   read(
     node: SimNode,
     keys: readonly (string | Op)[],
@@ -111,7 +111,7 @@ export class HostClient {
     return result?.found === true ? Buffer.from(result.value).toString() : undefined;
   }
 
-  /** Runs virtual time until the answer is there. */
+  /** Runs virtual time until the response arrives. */
   async wait<Reply>(start: (done: (answer: Reply) => void) => void): Promise<Reply> {
     const box: { answer?: Reply } = {};
     start((answer) => {

@@ -1,6 +1,6 @@
 /**
- * Whole nodes in one thread on virtual time: the real host, replicas, raft core, store and log,
- * over a network, clock and disk that the test controls. Equal seeds give equal runs.
+ * A simulated cluster in one thread: the real host, Raft core, store and WAL, over a network, clock
+ * and disk that the test controls. Runs are deterministic for a given seed.
  */
 
 import {
@@ -21,19 +21,19 @@ import { LATENCY_MS, SimNode } from './sim-node.js';
 import { VirtualTime } from './virtual-time.js';
 
 export interface HostClusterOptions {
-  /** Founders. */
+  /** The number of initial members. */
   readonly nodes?: number;
-  /** Nodes beside them that are there to `join`. */
+  /** The number of extra nodes that can `join` later. */
   readonly joiners?: number;
   readonly seed?: number;
   readonly config?: Partial<HostConfig>;
   readonly settings?: Partial<Settings>;
   readonly access?: AccessPolicy;
-  /** Groups of keys; 1 unless stated. */
+  /** The number of shards. Defaults to 1. */
   readonly groups?: number;
-  /** Of the founders; none unless stated. */
+  /** The zones of the initial members. None by default. */
   readonly zones?: readonly string[];
-  /** Bound of each node's log. */
+  /** The size limit of each node's WAL. */
   readonly walBytesMax?: number;
   /** The configuration a replica's log starts with; without it all nodes are voters. */
   readonly configurationOf?: (replicaId: ReplicaId) => Configuration;
@@ -85,7 +85,7 @@ export class HostCluster {
     });
   }
 
-  /** Admits one of the joiners, as its own process would ask for it, and starts it. */
+  /** Admits and starts one of the extra nodes, making the same call that its process would. */
   async join(node: SimNode): Promise<void> {
     const { nodeId, nodeUid } = node;
     const record = { nodeId, nodeUid, ...addressesOf(nodeId), formatVersionMax: FORMAT_VERSION };
@@ -125,7 +125,7 @@ export class HostCluster {
   firstRecords(replicaId: number): Parameters<typeof append>[1][] {
     const configuration = this.#configurationOf(replicaId);
     const meta = { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration };
-    // Who joins has group 0 first.
+    // A joining node starts with only the meta group.
     const groupCount = replicaId > this.#genesis.founders.length ? 1 : this.#genesis.groupCount;
     return Array.from({ length: groupCount }, (_, group) => ({
       group,
@@ -148,12 +148,12 @@ export class HostCluster {
     return to?.cluster !== undefined && !this.#cut.has(`${from.index}>${to.index}`);
   }
 
-  /** Cuts both directions between `node` and everybody else; again to heal. */
+  /** Partitions `node` from all others in both directions, or heals that partition. */
   isolate(node: SimNode, isolated: boolean): void {
     for (const other of this.nodes) this.cut(node, other, isolated);
   }
 
-  /** Cuts both directions between two nodes; again to heal. */
+  /** Partitions two nodes from each other in both directions, or heals that partition. */
   cut(one: SimNode, other: SimNode, isCut: boolean): void {
     for (const link of [`${one.index}>${other.index}`, `${other.index}>${one.index}`]) {
       if (isCut) this.#cut.add(link);
@@ -176,7 +176,7 @@ export class HostCluster {
     return found() as SimNode;
   }
 
-  /** All running replicas have applied what the leader has. */
+  /** Waits until all running replicas have applied as much as the leader. */
   async converge(): Promise<void> {
     const same = (): boolean => {
       const running = this.nodes.filter((node) => node.cluster !== undefined);

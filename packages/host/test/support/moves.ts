@@ -1,4 +1,4 @@
-/** What tests of replicas that move between nodes ask of a cluster, and see of it. */
+/** Helpers for tests that move replicas between nodes. */
 import { Code } from '@cashe/codec';
 import { type Configuration, isGone } from '@cashe/raft';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -12,7 +12,7 @@ export function groupsAt(node: SimNode): readonly number[] {
   return groups.filter((group) => group > 0).sort((a, b) => a - b);
 }
 
-/** Every group has the three replicas it wants, and no node has more than its share. */
+/** Waits until every shard has three replicas and the nodes are balanced. */
 export async function untilSpread(
   sim: HostCluster,
   nodes: readonly SimNode[],
@@ -26,7 +26,7 @@ export async function untilSpread(
   await sim.time.until(isSpread, 60_000, 'even replicas');
 }
 
-/** Asks again while leadership moves, as every client does. */
+/** Reads a key through a node, retrying during leader changes as a real client does. */
 export async function textThrough(
   sim: HostCluster,
   node: SimNode,
@@ -43,7 +43,7 @@ export async function textThrough(
 
 type Listed = Extract<AdminResponse, { result: 'members' }>;
 
-/** What the leader of group 0 says, asked through any node. */
+/** Lists the members through any node. */
 export async function listed(sim: HostCluster, through: SimNode): Promise<Listed> {
   const answers: AdminResponse[] = [];
   const call = { kind: 'listMembers' } as const;
@@ -54,7 +54,7 @@ export async function listed(sim: HostCluster, through: SimNode): Promise<Listed
   return answer;
 }
 
-/** What comes of it, once it does. */
+/** Starts removing a node. The response is added to the returned array when it arrives. */
 export function leave(through: SimNode, { nodeId }: SimNode, waitMs = 60_000): AdminResponse[] {
   const answers: AdminResponse[] = [];
   const call = { kind: 'removeMember', nodeId, replace: false } as const;
@@ -63,8 +63,8 @@ export function leave(through: SimNode, { nodeId }: SimNode, waitMs = 60_000): A
 }
 
 /**
- * Looks at every point of time whether a replica has ended, and whether it was allowed to: only
- * when the newest committed configuration of its group excludes it for ever (R44).
+ * Checks after every event that a replica is deleted only if its group's newest committed
+ * configuration has permanently removed it.
  */
 export class RemovalWatch {
   readonly #sim: HostCluster;

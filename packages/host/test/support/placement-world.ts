@@ -1,7 +1,7 @@
 /**
- * A small world that does what planPlacement says: groups whose leaders change their members by
- * planMembership, one change at a time, learners that catch up some time, reports that come late.
- * Whatever must never be is refused here.
+ * A lightweight cluster model that executes planPlacement's steps. Shard leaders change membership
+ * one planMembership step at a time, learners catch up eventually, and reports arrive late. The
+ * model throws on any unsafe step.
  */
 import { type Configuration, isGone, type MembershipChange } from '@cashe/raft';
 import { planMembership } from '../../src/membership/membership-plan.js';
@@ -20,7 +20,9 @@ interface Group {
   configuration: Configuration;
   leader: number | undefined;
   readonly caughtUp: Set<number>;
-  /** The limits it has: how many groups they leave room for, and which change brought them. */
+  /**
+   * The shard's current limits: the shards per node that they assume, and their settings revision.
+   */
   limits: Limits;
 }
 
@@ -39,12 +41,12 @@ interface Report {
 interface WorldOptions {
   readonly nodes: number;
   readonly keyGroups: number;
-  /** Of the groups, in turn, as after splits; unless stated, groups are counted. */
+  /** The slot count of each shard, as after splits. By default all shards weigh the same. */
   readonly slots?: readonly number[];
   readonly factor?: number;
-  /** Of the founders, in turn; none unless stated. */
+  /** The zones of the initial members, assigned in turn. None by default. */
   readonly zones?: readonly string[];
-  /** Of what could happen in a round, how much does: 1 is all. */
+  /** The probability that each possible event happens in a round. */
   readonly pace?: number;
   readonly seed?: number;
 }
@@ -61,11 +63,11 @@ export class PlacementWorld {
   readonly #pace: number;
   #random: number;
   #nodes = 0;
-  /** Each group holds what a node gives it when it has room for so many. */
+  /** Each shard holds as much data as the limits for this many shards per node allow. */
   #filledFor = 0;
   #replicaId = 0;
 
-  /** As founded: every group on every node. */
+  /** Starts as at bootstrap, with every shard on every node. */
   constructor(options: WorldOptions) {
     const { nodes, keyGroups, factor = 3, pace = 1, seed = 1, zones = [''] } = options;
     this.factor = factor;
@@ -127,7 +129,10 @@ export class PlacementWorld {
     return replicas.reduce((total, { group }) => total + this.weightOf(group), 0);
   }
 
-  /** Half of its slots go to a new group on the same nodes, at once; only in a settled world. */
+  /**
+   * Instantly moves half of a shard's slots to a new shard on the same nodes. The model must be
+   * settled.
+   */
   halve(group: number): void {
     const number = this.groups.size + 1;
     const slots = this.weightOf(group);
@@ -142,7 +147,7 @@ export class PlacementWorld {
     });
   }
 
-  /** From now on every group holds all it may, and evicts nothing. */
+  /** From now on every shard is full and evicts nothing. */
   fill(): void {
     this.#filledFor = this.limits.groupsPerNode;
   }
@@ -151,7 +156,7 @@ export class PlacementWorld {
     return this.#filledFor === 0 || groupsPerNode <= this.#filledFor;
   }
 
-  /** Wanted replicas of each node that stays, or their slots. */
+  /** The load of each node that is not leaving, in replicas or slots. */
   loads(): number[] {
     const staying = this.hosts.filter(({ leaving }) => !leaving);
     return staying.map(({ nodeUid }) => {
@@ -159,7 +164,7 @@ export class PlacementWorld {
     });
   }
 
-  /** Until nothing is left to do, nor to wait for. */
+  /** Runs until the planner has no steps and nothing to wait for. */
   settle(roundsMax: number): void {
     let plan: Plan = { waitsFor: [] };
     for (let round = 0; round < roundsMax; round++) {
@@ -174,7 +179,7 @@ export class PlacementWorld {
     return this.act();
   }
 
-  /** What groups do and tell of it. */
+  /** Lets the shards act and report. */
   turn(): void {
     for (const [number, group] of this.groups) {
       if (this.#happens()) this.#turn(number, group);
@@ -219,7 +224,7 @@ export class PlacementWorld {
     }
   }
 
-  /** Every step lowers the first of these that it changes, so there is a last one. */
+  /** A lexicographic measure that every step must lower, which proves termination. */
   #measure(): number[] {
     const staying = new Set(
       this.hosts.filter(({ leaving }) => !leaving).map(({ nodeUid }) => nodeUid),
@@ -239,7 +244,7 @@ export class PlacementWorld {
     ];
   }
 
-  /** Pairs of replicas of one group in one zone. */
+  /** Counts the pairs of a shard's replicas that share a zone. */
   sharing(): number {
     const zoneOf = new Map(
       this.hosts.flatMap(({ nodeUid, zone, leaving }) => {
@@ -282,7 +287,7 @@ export class PlacementWorld {
     return this.#replicaId;
   }
 
-  /** What all groups on a node may hold is never more than the node offers. */
+  /** Checks that the limits of all shards on a node never add up to more than its capacity. */
   #checkOffers(): void {
     for (const { nodeUid } of this.hosts) {
       const there = this.replicas.filter((replica) => replica.nodeUid === nodeUid);

@@ -31,7 +31,7 @@ const BLOCK_BYTES = 64 * 1024;
 export const SEGMENT_BYTES = 512 * 1024;
 const WALL_START_MS = 1_700_000_000_000;
 
-/** What a node shares with the others: time, randomness, configuration, genesis, network. */
+/** What all nodes share: time, randomness, configuration, genesis and network. */
 interface Surroundings {
   readonly time: VirtualTime;
   readonly random: () => number;
@@ -49,22 +49,22 @@ export class SimNode {
   readonly nodeId: string;
   readonly nodeUid: string;
   readonly sim: Surroundings;
-  /** A founder's from the start; a joiner has 0 until it is admitted. */
+  /** Set from the start on an initial member. 0 on a joining node until it is admitted. */
   replicaId: ReplicaId;
   disk: MemoryDisk = new MemoryDisk();
   /** Added to wall time at the next start. */
   wallOffsetMs = 0;
-  /** Every append answers this much later. */
+  /** The latency of every WAL append. */
   syncMs = 0;
-  /** Turns that were not to wait for other sockets. */
+  /** The number of immediate turns (`Scheduler.soon`). */
   hurried = 0;
-  /** False: it hears the others, but its own connections are not there (yet). */
+  /** If false, the node receives messages, but its outgoing connections are down. */
   reachesOthers = true;
   calls: NodeCalls | undefined;
   cluster: Cluster | undefined;
   failure: Error | undefined;
   removed = false;
-  /** What a stopped process would still find when it goes on; undefined: it runs. */
+  /** The callbacks queued while the process is paused. Undefined while it runs. */
   #stopped: (() => void)[] | undefined;
   #generation = 0;
 
@@ -90,7 +90,7 @@ export class SimNode {
     return this.sim.time.settle(this.#start());
   }
 
-  /** As `start`, while time goes on. */
+  /** Like `start`, but virtual time keeps running. */
   launch(): void {
     this.#start().catch((error: Error) => {
       this.failure = error;
@@ -137,14 +137,14 @@ export class SimNode {
     this.#stopped = [];
   }
 
-  /** SIGCONT: what waited runs now, in order. */
+  /** SIGCONT: runs the queued callbacks in order. */
   resume(): void {
     const waiting = this.#stopped ?? [];
     this.#stopped = undefined;
     for (const run of waiting) this.sim.time.at(this.sim.time.nowMs, run);
   }
 
-  /** Its state machine stands still while the rest of the node goes on; again to let it go on. */
+  /** Pauses or resumes the state machine, while the rest of the node keeps running. */
   holdApplying(held: boolean): void {
     const { replica } = this;
     const { applyAndServe } = Replica.prototype;
@@ -152,13 +152,13 @@ export class SimNode {
     this.cluster?.host.wake();
   }
 
-  /** Runs now, or when the process goes on. */
+  /** Runs the callback now, or on resume if the process is paused. */
   enter(run: () => void): void {
     if (this.#stopped === undefined) run();
     else this.#stopped.push(run);
   }
 
-  /** Stops at once; unsynced pages survive or not as the seed says. */
+  /** Kills the node. The seed decides which unsynced pages survive. */
   crash(): void {
     this.cluster?.host.stop();
     this.cluster = undefined;

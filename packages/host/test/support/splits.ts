@@ -1,4 +1,4 @@
-/** What tests of groups that are split ask of a cluster, and see of it. */
+/** Helpers for tests that split groups. */
 import { originOf } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';
 import type { Replica } from '../../src/replica/replica.js';
@@ -18,7 +18,7 @@ export async function split(
   return answers[0] as AdminResponse;
 }
 
-/** The newest of group 0's states. */
+/** The group table of the most up-to-date meta group replica. */
 export function groupsOf(sim: HostCluster): ReturnType<Replica['store']['groups']> {
   const running = sim.nodes.filter((node) => node.cluster !== undefined);
   const stores = running.map(({ replica }) => replica.store);
@@ -33,7 +33,7 @@ export async function untilSplit(sim: HostCluster, count: number): Promise<void>
   await sim.time.until(isOver, 120_000, `${count} groups`);
 }
 
-/** At no moment two groups that lead and serve have the same slot (R41). */
+/** Checks that no slot is owned by two serving leaders. */
 export function checkSlots(sim: HostCluster): void {
   const newest = new Map<number, Replica>();
   for (const node of sim.nodes) {

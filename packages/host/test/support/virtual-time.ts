@@ -1,7 +1,7 @@
-/** Time that passes only while a test waits, for everything that runs on one host cluster. */
+/** Virtual time for a simulated cluster. It advances only while the test waits. */
 import type { TimerHandle } from '../../src/ports.js';
 
-/** More events than that at one point of time are a loop that never rests. */
+/** More events than this at one instant indicate a busy loop. */
 const SPINS_MAX = 5_000;
 
 interface Event {
@@ -11,12 +11,12 @@ interface Event {
   cancelled: boolean;
 }
 
-/** Virtual time: what is due runs in order, with all I/O it started finished before the next. */
+/** Runs due events in order. Each event's I/O completes before the next event runs. */
 export class VirtualTime {
   nowMs = 0;
   #order = 0;
   #events: Event[] = [];
-  /** Events at one point of time. */
+  /** The number of events run at the current instant. */
   #spins = 0;
 
   at(atMs: number, run: () => void): TimerHandle {
@@ -43,12 +43,12 @@ export class VirtualTime {
       if (this.#spins > SPINS_MAX) throw new Error(`turns without end at ${this.nowMs}: ${what}`);
       this.nowMs = Math.max(this.nowMs, event.atMs);
       if (!event.cancelled) event.run();
-      // The memory disk answers by microtasks: let them finish.
+      // The in-memory disk completes through microtasks, so let them finish.
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
   }
 
-  /** Waits for something that needs no time to pass, only what is due now. */
+  /** Awaits a promise by running only the events that are due now, without advancing time. */
   async settle<Value>(promise: Promise<Value>): Promise<Value> {
     let over = false;
     const end = (): void => {

@@ -1,4 +1,4 @@
-/** A client that watches as the SDK does: at any node, and at the next one from where it stood. */
+/** A client that watches like the SDK: on any node, resuming on another from its last position. */
 import {
   type Change,
   type Code,
@@ -20,12 +20,12 @@ export class Watcher {
   readonly changes: Change[] = [];
   readonly gaps: GapReason[] = [];
   readonly ends: { readonly code: Code; readonly message: string }[] = [];
-  /** Of parts, also of those without changes. */
+  /** When the last response arrived, with or without changes. */
   heardAtMs = 0;
   parts = 0;
-  /** Takes nothing more while true. */
+  /** While true, the watcher accepts no more responses. */
   isHeld = false;
-  /** What it shares with others. */
+  /** The quota on unsent output, which watchers may share. */
   untaken: Quotas = new Quotas('untakenBytes', () => UNTAKEN_BYTES_MAX);
   readonly #positions = new Map<number, GroupPosition>();
   #begun: readonly GroupPosition[] = [];
@@ -56,7 +56,7 @@ export class Watcher {
     });
   }
 
-  /** Begins, or goes on, at the node; resolves once the watch stands. */
+  /** Starts or resumes the watch on the node. Resolves once it is established. */
   async at(node: SimNode): Promise<void> {
     const { parts } = this;
     this.start(node);
@@ -81,7 +81,7 @@ export class Watcher {
         onTopology: (listener) => node.calls?.onTopology(listener) ?? (() => undefined),
         untaken: this.untaken,
         read: (batch, origin, done) => {
-          // A node that is gone answers nobody.
+          // A crashed node never responds.
           if (node.calls !== undefined) node.calls.read(batch, origin, done);
         },
       },
@@ -103,7 +103,7 @@ export class Watcher {
     watch.start();
   }
 
-  /** As if only its beginning had arrived. */
+  /** Discards what was received after the start of the watch. */
   forget(): void {
     this.stop();
     this.changes.length = 0;

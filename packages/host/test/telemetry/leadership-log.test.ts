@@ -14,8 +14,8 @@ function logged() {
   return { lines, log, change, advance };
 }
 
-describe('lines about leadership', () => {
-  it('are bounded for each group; the next one says how many were left out', () => {
+describe('leadership log lines', () => {
+  it('are rate-limited per group; the next one counts the suppressed lines', () => {
     const { lines, log, change, advance } = logged();
     for (let term = 1; term <= LEADERSHIP_LINES_MAX + 3; term++) log.note(change(term));
     expect(lines).toHaveLength(LEADERSHIP_LINES_MAX);
@@ -46,7 +46,7 @@ describe('lines about leadership', () => {
     ]);
   });
 
-  it('say nothing more when nothing was left out', () => {
+  it('are not repeated if none was suppressed', () => {
     const { lines, log, change, advance } = logged();
     log.note(change(1));
     advance(10_000);

@@ -21,14 +21,14 @@ function change(history: ChangeHistory, times: number): void {
 
 const lengths = ({ feeds }: ChangeHistory): number[] => Array.from(feeds, ({ length }) => length);
 
-describe('what a replica recalls when it starts (R23)', () => {
-  it('is the end of its log, however much that changed', () => {
+describe('the change history rebuilt at startup', () => {
+  it('covers only the end of the log, however many changes it had', () => {
     const history = recalling();
     change(history, RECALLED_CHANGES_MAX + 100);
     expect(lengths(history)).toEqual([RECALLED_CHANGES_MAX]);
   });
 
-  it('is given up when many new changes come', () => {
+  it('is dropped after many new changes', () => {
     const history = recalling();
     history.recalled(0);
     change(history, RECALLED_CHANGES_MAX);
@@ -37,7 +37,7 @@ describe('what a replica recalls when it starts (R23)', () => {
     expect([history.isEmpty, history.bytes]).toEqual([true, 0]);
   });
 
-  it.each(['', 'a'])('stays with who has asked for the prefix "%s" by then', (prefix) => {
+  it.each(['', 'a'])('is kept for a client that has watched the prefix "%s" by then', (prefix) => {
     const history = recalling();
     change(history, 5);
     history.recalled(0);

@@ -1,5 +1,5 @@
-// Goal: a change is told to exactly those who watch its key (R23).
-// Method: random ranges come and go, against a look at each of them.
+// The index must find exactly the watchers of a key. Adds and removes random ranges, and compares
+// with a linear search.
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { WatchedRanges } from '../../src/watch/watched-ranges.js';
@@ -38,14 +38,14 @@ function watches({ range }: Watcher, key: string): boolean {
 
 function found(ranges: WatchedRanges<Watcher>, key: string): Watcher[] {
   const into: Watcher[] = [];
-  // In the middle of other bytes, as keys are.
+  // Embed the key in a larger buffer, as real keys are.
   const around = Buffer.concat([bytes('ab'), bytes(key), bytes('ab')]);
   ranges.find({ bytes: around, keyStart: 2, keyEnd: around.length - 2 }, into);
   return into;
 }
 
-describe('watched ranges (R23)', () => {
-  it('are found by the keys in them, whoever came and went', () => {
+describe('watched ranges', () => {
+  it('are found by their keys after any additions and removals', () => {
     const steps = fc.array(fc.tuple(watcher, fc.boolean(), text), { maxLength: 40 });
     void fc.assert(
       fc.property(steps, (log) => {

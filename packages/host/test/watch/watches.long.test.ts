@@ -1,5 +1,5 @@
-// Goal: watches cost bounded memory however slow their readers are, and hear what they miss (R23).
-// Method: whole nodes on virtual time; crashes, cuts and hand-overs come at random.
+// Watches use bounded memory however slow their readers are, and missed changes are reported as
+// gaps. Simulated nodes get random crashes, partitions and leader transfers.
 import { opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -22,8 +22,8 @@ async function ready(options: HostClusterOptions = {}): Promise<Ready> {
   return { sim, leader, client };
 }
 
-describe('a watch that is left alone (R23)', () => {
-  it('is told a gap when nobody remembers what it missed, and goes on from there', async () => {
+describe('an unattended watch', () => {
+  it('gets a gap if no replica has the missed changes, then continues', async () => {
     const { client, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
@@ -41,7 +41,7 @@ describe('a watch that is left alone (R23)', () => {
     expect([watcher.texts, watcher.gaps]).toEqual([['set a=1', 'set a=3'], ['compacted']]);
   });
 
-  it('that is taken too slowly is told so, and costs no more than it may', async () => {
+  it('that is read too slowly gets a gap and stays within its quota', async () => {
     const changeBytesMax = 64 * 1024;
     const { client, leader, sim } = await ready({ config: { changeBytesMax } });
     const watcher = new Watcher(sim, { prefix: 'busy' });
@@ -66,7 +66,7 @@ describe('a watch that is left alone (R23)', () => {
     expect(other.texts).toEqual(['set calm=first', 'set calm=second']);
   });
 
-  it('costs nothing once nobody watches any more', async () => {
+  it('costs nothing once the watcher is gone', async () => {
     const { client, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
@@ -77,7 +77,7 @@ describe('a watch that is left alone (R23)', () => {
   });
 });
 
-/** What a watcher knows must follow from what it was told, change by change. */
+/** Rebuilds the watched state from the changes that the watcher received. */
 function replay(watcher: Watcher): Map<string, string> {
   const state = new Map<string, { readonly value: string; readonly revision: number }>();
   for (const { key: bytes, kind, previousRevision, revision, value } of watcher.changes) {
@@ -93,8 +93,8 @@ function replay(watcher: Watcher): Map<string, string> {
   return new Map(Array.from(state, ([key, { value }]) => [key, value]));
 }
 
-describe('a watch through faults (R23)', () => {
-  it.each([1, 2, 3, 4, 5, 6])('misses nothing and hears nothing twice, run %i', async (seed) => {
+describe('a watch under faults', () => {
+  it.each([1, 2, 3, 4, 5, 6])('misses and duplicates no change, run %i', async (seed) => {
     const { sim } = await ready({ seed, settings: { entriesMax: 12 } });
     const watcher = new Watcher(sim);
     let node = sim.nodes[seed % 3] as SimNode;

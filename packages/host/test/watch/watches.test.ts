@@ -1,6 +1,5 @@
-// Goal: a watch tells every change once and in order, whichever replica it asks, and goes on across
-// leaders, crashes and snapshots; what it could not tell is told as a gap (R23).
-// Method: whole nodes on virtual time.
+// A watch delivers every change once and in order, from any replica, across leader changes, crashes
+// and snapshots. Changes that it cannot deliver are reported as a gap. Uses simulated nodes.
 import { Code, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../server/test/support/origins.js';
@@ -26,8 +25,8 @@ async function ready(options: HostClusterOptions = {}, principal = 'anonymous'):
   return { sim, leader, follower, client };
 }
 
-describe('a watch (R23)', () => {
-  it('hears of each kind of change in its range, with what was there before', async () => {
+describe('a watch', () => {
+  it('reports each kind of change in its range, with the previous value', async () => {
     const { client, follower, leader, sim } = await ready({ settings: { entriesMax: 2 } });
     const watcher = new Watcher(sim, { prefix: 'a', previousValues: true });
     await watcher.at(follower);
@@ -52,7 +51,7 @@ describe('a watch (R23)', () => {
     expect(watcher.gaps).toEqual([]);
   });
 
-  it('begins now: of what was answered before it hears nothing, of all later all', async () => {
+  it('reports no write acknowledged before it began, and all later ones', async () => {
     const { client, follower, leader, sim } = await ready();
     await client.write(leader, [set('a', 'before')]);
     const watcher = new Watcher(sim);
@@ -65,7 +64,7 @@ describe('a watch (R23)', () => {
     expect(watcher.texts).toEqual(['set a=after']);
   });
 
-  it('hears at a follower before the next heartbeat what is committed', async () => {
+  it('on a follower gets a committed change before the next heartbeat', async () => {
     const { client, follower, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(follower);
@@ -78,7 +77,7 @@ describe('a watch (R23)', () => {
     }
   });
 
-  it('costs a change nothing when there is none, also right after a start', async () => {
+  it('adds no cost to writes while nothing is watched, even after a restart', async () => {
     const { client, leader, sim } = await ready();
     leader.crash();
     await leader.start();
@@ -95,7 +94,7 @@ describe('a watch (R23)', () => {
     expect(rounds).toBe(0);
   });
 
-  it('says that it goes on while nothing changes, with a place that stays fresh', async () => {
+  it('sends up-to-date positions while nothing changes', async () => {
     const { client, follower, leader, sim } = await ready();
     const watcher = new Watcher(sim, { prefix: 'quiet' });
     await watcher.at(follower);
@@ -109,7 +108,7 @@ describe('a watch (R23)', () => {
     expect(watcher.positions[0]?.revision).toBe((begun?.revision ?? 0) + 4);
   });
 
-  it('goes on at the next leader, where it stood', async () => {
+  it('resumes on the next leader from its position', async () => {
     const { client, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
@@ -127,7 +126,7 @@ describe('a watch (R23)', () => {
     expect([watcher.texts, watcher.gaps]).toEqual([['set a=1', 'set a=2', 'set a=3'], []]);
   });
 
-  it('goes on elsewhere when its node is gone as soon as it began', async () => {
+  it('resumes elsewhere if its node fails right after it began', async () => {
     const { client, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
@@ -140,7 +139,7 @@ describe('a watch (R23)', () => {
     expect([watcher.texts, watcher.gaps]).toEqual([['set a=1'], []]);
   });
 
-  it('is made known at once to a node that is back', async () => {
+  it('is registered immediately with a node that restarts', async () => {
     const { follower, leader, sim } = await ready();
     await new Watcher(sim, { prefix: 'a' }).at(leader);
     follower.crash();
@@ -152,7 +151,7 @@ describe('a watch (R23)', () => {
     expect(follower.replica.changes.bytes).toBeGreaterThan(bytes);
   });
 
-  it('goes on when the only node has been started again', async () => {
+  it('resumes after a single-node cluster restarts', async () => {
     const { client, leader, sim } = await ready({ nodes: 1 });
     const watcher = new Watcher(sim, { prefix: 'a' });
     await watcher.at(leader);
@@ -167,7 +166,7 @@ describe('a watch (R23)', () => {
     expect([watcher.texts, watcher.gaps]).toEqual([['set a=1', 'set a=2'], []]);
   });
 
-  it('ends at a node that is out of touch with the others', async () => {
+  it('ends on a node that has lost contact with the others', async () => {
     const { leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
@@ -176,7 +175,7 @@ describe('a watch (R23)', () => {
     expect(watcher.ends[0]?.code).toBe(Code.UNAVAILABLE);
   });
 
-  it('does not take a place where the group has never been', async () => {
+  it('does not resume from a position that the group never reached', async () => {
     const { client, follower, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
@@ -194,8 +193,8 @@ describe('a watch (R23)', () => {
   });
 });
 
-describe('a watch over several groups (R23)', () => {
-  it('hears of all of them, also at a node that has none of their replicas', async () => {
+describe('a watch over several shards', () => {
+  it('reports changes of all, even on a node that hosts none of them', async () => {
     const { one, sim, two } = await grouped({ nodes: 3, joiners: 1 });
     const joined = sim.nodes[3] as SimNode;
     await sim.join(joined);
@@ -212,14 +211,14 @@ describe('a watch over several groups (R23)', () => {
   });
 });
 
-describe('permissions of a watch (R23, R40)', () => {
+describe("a watch's permissions", () => {
   const policy = {
     roles: [{ name: 'reader', grants: [{ verb: 'read', prefix: 'open/' }] }],
     bindings: [{ principal: 'client/a', role: 'reader' }],
     tokens: [],
   } as const;
 
-  it('are those to read the whole range', async () => {
+  it('must allow reading the whole range', async () => {
     const { leader, sim } = await ready({ access: policy }, 'admin/a');
     for (const prefix of ['', 'open', 'secret/']) {
       const watcher = new Watcher(sim, { prefix }, originOf('client/a'));
@@ -232,7 +231,7 @@ describe('permissions of a watch (R23, R40)', () => {
     await allowed.at(leader);
   });
 
-  it('end it when they are taken away, before it hears of another change', async () => {
+  it('end it when revoked, before another change is delivered', async () => {
     const { client: writer, leader, sim } = await ready({ access: policy }, 'admin/a');
     const watcher = new Watcher(sim, { prefix: 'open/' }, originOf('client/a'));
     await watcher.at(leader);

@@ -8,14 +8,14 @@ interface Committed {
   readonly inTerm: Term;
 }
 
-/** The history of the whole group; every method throws when the group contradicts it. */
+/** Records the group's history. Every method throws if the group contradicts it. */
 export class Checker {
   readonly #leaders = new Map<Term, ReplicaId>();
   readonly #entries = new Map<string, { data: string; prevTerm: Term }>();
   readonly #committed: Committed[] = [];
   #configurations = 0;
   snapshots = 0;
-  /** Reads of stored entries that found some. */
+  /** The number of disk fetches that returned entries. */
   fetches = 0;
   readonly #gone = new Set<ReplicaId>();
   /** The members of the last committed configuration that is not joint. */
@@ -66,7 +66,7 @@ export class Checker {
     this.#entries.set(key, known);
   }
 
-  /** State Machine Safety (Figure 3): nobody applies another entry at this index. */
+  /** State Machine Safety (Figure 3): no replica applies a different entry at this index. */
   applied(entry: Entry, inTerm: Term): void {
     const data = entry.kind + text(entry.data);
     const known = this.#committed[entry.index - 1];
@@ -87,12 +87,14 @@ export class Checker {
       .join();
   }
 
-  /** A replica was told that it is no member. */
+  /** Records that a replica received GONE. */
   gone(id: ReplicaId): void {
     this.#gone.add(id);
   }
 
-  /** R8: ids are never reused, so who was told GONE is no member once all is applied. */
+  /**
+   * Checks that no replica that received GONE is a member in the end, since ids are never reused.
+   */
   finish(): void {
     for (const id of this.#gone) {
       if (this.members.includes(id)) throw new Error(`member ${id} was told it is gone`);

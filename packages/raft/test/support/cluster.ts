@@ -14,22 +14,27 @@ import { TickClock } from './tick-clock.js';
 const packetsMax = 400;
 const nodesMax = 9;
 
-/** How likely each kind of event is; drawn per seed, so that seeds differ in kind ("swarm"). */
+/**
+ * The probability of each kind of event. Drawn per seed, so that runs differ in character (swarm
+ * testing).
+ */
 export interface Weather {
   readonly drop: number;
   readonly duplicate: number;
   readonly crash: number;
-  /** A crash and at once a start: the group stays able to work while it forgets. */
+  /**
+   * A crash with an immediate restart, which loses volatile state but keeps the group available.
+   */
   readonly reboot: number;
   readonly partition: number;
   readonly membership: number;
   readonly slowDisk: boolean;
   readonly slowApply: boolean;
-  /** Hundredths of a tick that pass between two events; 0: time is nobody's matter. */
+  /** The time between two events, in hundredths of a tick. 0 means that time is not modelled. */
   readonly pace: number;
 }
 
-/** Several replicas, the network between them and a seeded source of trouble. */
+/** Several replicas, the network between them, and seeded fault injection. */
 export class Cluster {
   readonly nodes = new Map<ReplicaId, Node>();
   readonly checker = new Checker();
@@ -86,7 +91,7 @@ export class Cluster {
     return [...this.nodes.values()].reduce((sum, node) => sum + node.readsByLease, 0);
   }
 
-  /** One random event. */
+  /** Runs one random event. */
   disturb(weather: Weather): void {
     this.#time += this.random.between(0, 2 * weather.pace) / 100;
     if (this.#trouble(weather)) return;
@@ -105,7 +110,7 @@ export class Cluster {
   }
 
   tickAll(): void {
-    // By a little more, since the slowest clock has to show it.
+    // Advance by slightly more than a tick, so that the slowest clock also ticks.
     this.#time += 1.01;
     this.#tickAll();
   }
@@ -114,7 +119,7 @@ export class Cluster {
     for (const node of this.running()) node.tick();
   }
 
-  /** Ends all trouble: everybody runs and hears everybody. */
+  /** Ends all faults: restarts every replica and heals every link. */
   heal(): void {
     this.#cut.clear();
     for (const node of this.nodes.values()) {
@@ -163,7 +168,7 @@ export class Cluster {
     return appended;
   }
 
-  /** Even a deposed leader gets proposals, as long as it believes in itself. */
+  /** Even a deposed leader gets proposals, as long as it believes that it leads. */
   proposeAnywhere(): void {
     const leaders = this.running().filter((node) => node.raft?.status().role === 'leader');
     const node = this.#pick(leaders);
@@ -263,7 +268,7 @@ export class Cluster {
     node?.completeWrites(weather.slowDisk ? Math.min(1, all) : all);
   }
 
-  /** What the weather brings, each in so many of 1,000 events. */
+  /** Injects a fault, with each kind's probability given per 1,000 events. */
   #trouble({ crash, reboot, partition, membership }: Weather): boolean {
     const dice = this.random.between(0, 999);
     if (dice < crash) this.#crash();
@@ -276,7 +281,7 @@ export class Cluster {
 
   #crash(): Node | undefined {
     const node = this.#pick(this.running());
-    // Mostly everything that was under way is lost.
+    // Usually all writes in flight are lost.
     const kept = this.random.between(0, 2) > 0 ? 0 : (node?.writesCount ?? 0);
     node?.crash(this.random.between(0, kept));
     return node;

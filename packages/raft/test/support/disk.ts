@@ -22,7 +22,7 @@ export class Disk {
     this.base = base;
   }
 
-  /** Writes one Ready in the order its contract names. */
+  /** Writes one Ready, in the order that the Ready contract specifies. */
   write(ready: Ready, machine: Machine | undefined): void {
     if (ready.snapshot !== undefined && machine !== undefined) {
       this.base = ready.snapshot;
@@ -36,7 +36,7 @@ export class Disk {
     this.entries.push(...ready.entries);
   }
 
-  /** What is here of the entries asked for; undefined when the first is not. */
+  /** Returns the requested entries that are stored, or undefined if the first is missing. */
   read({ fromIndex, toIndex, bytesMax }: Fetch): StoredEntries | undefined {
     const start = fromIndex - this.base.lastIncludedIndex - 1;
     if (start < 0) return undefined;
@@ -53,7 +53,7 @@ export class Disk {
     return { prevLogTerm, entries };
   }
 
-  /** Replaces the log up to the snapshot by the snapshot. */
+  /** Stores the snapshot and drops the entries that it covers. */
   compact(meta: SnapshotMeta, machine: Machine): void {
     if (meta.lastIncludedIndex <= this.base.lastIncludedIndex) return;
     this.entries = this.entries.slice(meta.lastIncludedIndex - this.base.lastIncludedIndex);

@@ -90,14 +90,14 @@ export const restored = (
 /** More Readys in a row than any test needs. */
 export const readysMax = 1000;
 
-/** One replica with a well-behaved host: what it hands out is collected, durable and applied. */
+/** One replica with an ideal host, which collects its output, makes it durable and applies it. */
 export class Single {
   readonly raft: Raft;
   readonly readys: Ready[] = [];
   readonly committed: Entry[] = [];
-  /** What the clock of its host shows. */
+  /** The host's clock. */
   nowMs = 0;
-  /** What the log on disk still holds; nothing unless a test says so. */
+  /** Serves disk fetches. Returns nothing unless a test overrides it. */
   stored: (fetch: Fetch) => StoredEntries | undefined = () => undefined;
 
   constructor(config: RaftConfig, state: RestoredState) {
@@ -168,7 +168,10 @@ export class Single {
   }
 }
 
-/** Asks the leader for a change; `living` answer what it then asks. Says what came of it. */
+/**
+ * Requests a membership change, and lets `living` respond to the liveness check. Returns the
+ * result.
+ */
 export const changeMembers = (
   node: Single,
   wanted: MembershipChange,

@@ -14,7 +14,7 @@ import { Disk, type Machine } from './disk.js';
 import { text } from './fixtures.js';
 import type { TickClock } from './tick-clock.js';
 
-/** A message on the way; a snapshot travels with the state machine's content. */
+/** A message in flight. A snapshot message also carries the state machine's content. */
 export interface Packet {
   readonly message: Message;
   readonly machine: Machine | undefined;
@@ -26,26 +26,29 @@ interface Write {
   written: boolean;
 }
 
-/** One replica with its simulated host: disk with writes under way, state machine, reads. */
+/**
+ * One replica with its simulated host: a disk with writes in flight, a state machine, and pending
+ * reads.
+ */
 export class Node {
   readonly disk: Disk;
   /** Undefined while crashed. */
   raft: Raft | undefined;
   retired = false;
-  /** Committed entries handed out and not applied yet. */
+  /** Committed entries from Readys that are not applied yet. */
   readonly toApply: Entry[] = [];
   readonly #config: RaftConfig;
   readonly #checker: Checker;
   readonly #send: (packet: Packet) => void;
-  /** Undefined: ticks come in any order, and no read rests on a lease. */
+  /** If undefined, ticks may come at any time and leases are not used. */
   readonly #clock: TickClock | undefined;
   #machine: string[] = [];
   /** Snapshots received, by the index they end at. */
   readonly #incoming = new Map<number, Machine>();
-  /** Reads of the disk that are under way. */
+  /** Disk fetches in flight. */
   #fetches: Fetch[] = [];
   #writes: Write[] = [];
-  /** For every read in flight: the lowest index that makes its answer linearizable. */
+  /** For each read in flight, the lowest index that makes its result linearizable. */
   #reads = new Map<number, number>();
   #lead = 0;
   readsConfirmed = 0;
@@ -86,7 +89,7 @@ export class Node {
     this.#machine = [...this.disk.machine];
   }
 
-  /** Loses everything but what is on disk; `kept` writes under way had reached it unnoticed. */
+  /** Loses all volatile state. The first `kept` writes in flight had already reached the disk. */
   crash(kept: number): void {
     if (this.raft === undefined) return;
     for (const write of this.#writes.slice(0, kept)) this.#toDisk(write);
@@ -107,7 +110,7 @@ export class Node {
     this.#observe(this.raft);
   }
 
-  /** Unless none is due; says whether it was. */
+  /** Ticks if a tick is due, and returns whether it was. */
   tick(): boolean {
     const isDue = this.#clock?.takeTick() !== false;
     if (isDue) this.act((raft) => raft.tick());
@@ -130,7 +133,10 @@ export class Node {
     });
   }
 
-  /** Takes one Ready: sends what may leave, queues the write, keeps what is to be applied. */
+  /**
+   * Processes one Ready: sends its immediate messages, queues its write, and queues its committed
+   * entries.
+   */
   takeReady(): void {
     const { raft } = this;
     if (raft === undefined || !raft.hasReady()) return;
@@ -155,7 +161,7 @@ export class Node {
     this.#fetches.push(...ready.fetches);
   }
 
-  /** The first `count` writes under way reach the disk; what waited for them leaves. */
+  /** Completes the first `count` writes in flight, and sends the messages that waited for them. */
   completeWrites(count: number): void {
     const done = this.#writes.splice(0, count);
     const last = done[done.length - 1];
@@ -167,7 +173,7 @@ export class Node {
     this.act((raft) => raft.persisted(last.ready.number));
   }
 
-  /** The first `count` reads under way come back. */
+  /** Completes the first `count` fetches in flight. */
   completeFetches(count: number): void {
     for (const fetch of this.#fetches.splice(0, count)) {
       const stored = this.disk.read(fetch);
@@ -189,7 +195,7 @@ export class Node {
     this.act((core) => core.applied(last.index));
   }
 
-  /** Takes a snapshot of what is applied and durable, and forgets the log below it. */
+  /** Takes a snapshot of what is applied and durable, and compacts the log. */
   compact(): void {
     this.act((raft) => {
       const { appliedIndex, persistedIndex, firstIndex } = raft.status();
@@ -230,8 +236,8 @@ export class Node {
   }
 
   /**
-   * As the contract allows, now and then the one on disk, which is older than the one asked for and
-   * has its entries behind it; else a newer one, if there is one.
+   * As the contract allows, sometimes sends the snapshot on disk, which is older than requested but
+   * is followed by stored entries. Otherwise sends a newer one, if there is one.
    */
   #sendSnapshot(raft: Raft, message: InstallSnapshotRequest): void {
     const { base, machine: stored } = this.disk;
@@ -286,7 +292,7 @@ export class Node {
     const status = raft.status();
     if (status.removed) {
       this.#checker.gone(this.id);
-      // What may leave at once still leaves: a removed leader names its successor.
+      // Still send the immediate messages, such as a removed leader's TimeoutNow to its successor.
       this.takeReady();
       this.crash(0);
       this.retired = true;

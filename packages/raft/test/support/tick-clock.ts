@@ -1,6 +1,6 @@
 import type { RaftConfig } from '../../src/types.js';
 
-/** A node's clock, and when its host lets the core tick: in time, or late and then some at once. */
+/** A node's clock and its tick schedule. Ticks fire on time, or late and in a burst. */
 export class TickClock {
   readonly #time: () => number;
   readonly #offset: number;
@@ -9,7 +9,7 @@ export class TickClock {
   readonly #lateTicksMax: number;
   #nextTick = 0;
 
-  /** `time`: true time in ticks, in which this clock counts, too. */
+  /** `time` returns the true time in ticks, which is also this clock's unit. */
   constructor(
     time: () => number,
     offset: number,
@@ -27,7 +27,9 @@ export class TickClock {
     return this.#now() * this.#tickMs;
   }
 
-  /** Whether a tick is due, which the caller then makes. At most `lateTicksMax` come at once. */
+  /**
+   * Consumes a due tick, which the caller must then run. A burst has at most `lateTicksMax` ticks.
+   */
   takeTick(): boolean {
     const now = this.#now();
     if (now < this.#nextTick) return false;

@@ -10,13 +10,13 @@ interface Event {
   readonly run: () => void;
 }
 
-/** A replica in time: it stands still, or is away, for as long as somebody says. */
+/** A replica that the test can pause or take down for a given time. */
 interface Member {
   readonly node: Node;
   isPaused: boolean;
-  /** What came while it stood still. */
+  /** Messages that arrived while it was paused. */
   inbox: Packet[];
-  /** Messages that need it since it last started. */
+  /** Identifies the replica's current run, so that events from before a restart are dropped. */
   generation: number;
 }
 
@@ -24,8 +24,8 @@ const TICK_MS = 10;
 const LEASE_TICKS = 12;
 
 /**
- * Replicas that need time for everything, and hosts that tick as the real one does: late ticks come
- * at once. Leases rest on exactly that (R57). Time is in ticks.
+ * A group in which every action takes time, and hosts tick like the real one, with late ticks in
+ * bursts. Lease safety depends on exactly this. Time is measured in ticks.
  */
 export class TimedGroup {
   readonly checker = new Checker();
@@ -36,7 +36,7 @@ export class TimedGroup {
   #now = 0;
   #contexts = 0;
   #writesFrom = 0;
-  /** Who hears others late, and until when. */
+  /** The replicas whose incoming messages are delayed, and until when. */
   readonly #deaf = new Map<ReplicaId, number>();
 
   constructor(seed: number, voters: readonly ReplicaId[], learners: readonly ReplicaId[] = []) {
@@ -45,7 +45,7 @@ export class TimedGroup {
     const base = { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration: members };
     for (const id of [...voters, ...learners]) {
       const config: RaftConfig = raftConfig(id, { seed: seed * 31 + id, tickMs: TICK_MS });
-      // Each goes wrong by as much as leases allow for, at most.
+      // Each clock drifts by at most as much as leases allow for.
       const rate = 1 + this.random.between(-1, 1) / 10;
       const clock = new TickClock(() => this.#now, this.random.between(0, 1000), rate, config);
       const send = (packet: Packet): void => this.#send(packet);
@@ -63,7 +63,7 @@ export class TimedGroup {
     return [...this.#members.values()].reduce((sum, { node }) => sum + node.readsByLease, 0);
   }
 
-  /** Of the newest term. */
+  /** The leader of the newest term. */
   get leader(): ReplicaId | undefined {
     return this.#leaders().sort((a, b) => this.#termOf(b) - this.#termOf(a))[0];
   }
@@ -106,25 +106,25 @@ export class TimedGroup {
     this.after(ticks, () => member.node.start());
   }
 
-  /** Both directions, for so long. */
+  /** Partitions two replicas in both directions for `ticks`. */
   cut(one: ReplicaId, other: ReplicaId, ticks: number): void {
     this.silence(one, other, ticks);
     this.silence(other, one, ticks);
   }
 
-  /** What `from` sends is lost for so long. */
+  /** Drops messages from `from` to `to` for `ticks`. */
   silence(from: ReplicaId, to: ReplicaId, ticks: number): void {
     const link = `${from}>${to}`;
     this.#cut.add(link);
     this.after(ticks, () => this.#cut.delete(link));
   }
 
-  /** What is sent to it for so long takes as long as a lease lasts, or longer. */
+  /** For `ticks`, delays messages to the replica by at least the length of a lease. */
   slow(id: ReplicaId, ticks: number): void {
     this.#deaf.set(id, this.#now + ticks);
   }
 
-  /** Nobody writes for so long: all logs are equal soon. */
+  /** Pauses writes for `ticks`, so that all logs become equal. */
   rest(ticks: number): void {
     this.#writesFrom = this.#now + ticks;
   }
@@ -133,7 +133,7 @@ export class TimedGroup {
     for (const other of this.ids) if (other !== id) this.cut(id, other, ticks);
   }
 
-  /** Every replica that believes to lead. */
+  /** Reads from every replica that believes it leads. */
   readAll(): void {
     for (const id of this.#leaders()) {
       if (this.#member(id).isPaused) continue;
@@ -165,7 +165,7 @@ export class TimedGroup {
     return this.node(id).raft?.status().currentTerm ?? 0;
   }
 
-  /** The timer of a host, which wakes it for a tick. */
+  /** The host's tick timer. */
   #beat(id: ReplicaId): void {
     this.#turn(id);
     this.after(this.random.between(90, 110) / 100, () => this.#beat(id));
@@ -176,7 +176,7 @@ export class TimedGroup {
     const { node } = member;
     if (member.isPaused || node.raft === undefined) return;
     for (const packet of member.inbox.splice(0)) node.receive(packet);
-    // The next one may be due already.
+    // The next tick may already be due.
     if (node.tick()) this.after(0, () => this.#turn(id));
     node.takeReady();
     node.apply(1_000);

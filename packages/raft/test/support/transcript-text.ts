@@ -8,7 +8,7 @@ export type NameOf = (id: number) => string;
 /** What a transcript shows of a replica, field by field. */
 export type Summary = ReadonlyMap<string, string>;
 
-/** More entries in a message, or of one term in a log, are not shown one by one. */
+/** Above this count, the entries of a message or of one term are abbreviated. */
 const shownMax = 10;
 
 const at = (index: LogIndex, term: Term): string => `${index}@${term}`;
@@ -57,7 +57,10 @@ function describeResponse(message: Message): string {
   }
 }
 
-/** `a -> b AppendEntries …`; requests by the paper's names, answers by what they say. */
+/**
+ * Formats a message as `a -> b AppendEntries …`. Requests use the paper's names, and responses show
+ * their result.
+ */
 export function describeMessage(message: Message, name: NameOf): string {
   const link = `${name(message.from)} -> ${name(message.to)}`;
   switch (message.kind) {

@@ -33,9 +33,9 @@ const campaignTicksMax = 100;
 const deliveriesMax = 2000;
 
 /**
- * Replicas with well-behaved hosts and a network in order, driven step by step. Every step leaves
- * its heading, every message that arrives or is lost a line, every change of a replica a line
- * below. Heartbeats that change nothing are not shown. The checker of the random tests watches.
+ * Drives replicas with ideal hosts and an in-order network, step by step. Each step writes a
+ * heading, each delivered or lost message a line, and each replica state change a line below that.
+ * Heartbeats that change nothing are omitted. The safety checker of the random tests also runs.
  */
 export class Transcript {
   readonly nodes = new Map<ReplicaId, Node>();
@@ -45,7 +45,7 @@ export class Transcript {
   readonly #lines: string[] = [];
   readonly #shown = new Map<ReplicaId, Summary>();
   readonly #cut = new Set<string>();
-  /** Messages lost in this step, with their number. */
+  /** The messages lost in this step, with their counts. */
   readonly #lost = new Map<string, number>();
   #packets: Packet[] = [];
   #isSilent = false;
@@ -61,7 +61,7 @@ export class Transcript {
     return `${this.#lines.join('\n')}\n`;
   }
 
-  /** Messages sent and neither arrived nor lost. */
+  /** The number of messages in flight. */
   get pending(): number {
     return this.#packets.length;
   }
@@ -85,7 +85,7 @@ export class Transcript {
     this.#lines.push('', `# ${line}`);
   }
 
-  /** Every replica as it is now. */
+  /** Writes every replica's current state. */
   states(): void {
     for (const [id, node] of this.nodes) {
       const summary = summarize(node, this.#name);
@@ -94,7 +94,7 @@ export class Transcript {
     }
   }
 
-  /** The election timeout of `id` passes, nobody else's: the voters tick until it asks. */
+  /** Makes only `id`'s election timeout fire, by ticking the voters until it campaigns. */
   campaign(id: ReplicaId): void {
     this.#step(`election timeout at ${this.#name(id)}`, () => {
       const ticking = this.#running().filter((node) => {
@@ -111,7 +111,7 @@ export class Transcript {
     });
   }
 
-  /** Everybody ticks `ticks` times and messages arrive at once. */
+  /** Ticks every replica `ticks` times, delivering messages immediately. */
   elapse(ticks: number): void {
     this.#step(`${ticks} ticks pass`, () => {
       for (let tick = 0; tick < ticks; tick += 1) {
@@ -121,7 +121,7 @@ export class Transcript {
     });
   }
 
-  /** Time passes until the condition holds; says how much of it. */
+  /** Ticks until the condition holds, and records how long that took. */
   elapseUntil(what: string, ticksMax: number, condition: () => boolean): void {
     this.#step(`time passes until ${what}`, () => {
       for (let tick = 0; !condition(); tick += 1) {
@@ -155,7 +155,7 @@ export class Transcript {
     this.#step(`${count} messages arrive`, () => this.#deliver(count));
   }
 
-  /** Runs steps that leave no line; the next states() shows where they led. */
+  /** Runs steps without recording them. The next states() shows the result. */
   silently(action: () => void): void {
     const { length } = this.#lines;
     this.#isSilent = true;
@@ -186,7 +186,7 @@ export class Transcript {
     });
   }
 
-  /** A blank replica, which its first leader will tell who the members are. */
+  /** Adds an empty replica, which learns the membership from its first leader. */
   join(id: ReplicaId): void {
     this.#step(`${this.#name(id)} starts, blank`, () => {
       this.#add(id, configuration([]), undefined);
@@ -194,7 +194,7 @@ export class Transcript {
     });
   }
 
-  /** Forgets the log up to what is applied, in favour of a snapshot. */
+  /** Takes a snapshot and compacts the log up to the applied index. */
   compact(id: ReplicaId): void {
     this.#step(`snapshot at ${this.#name(id)}`, () => {
       this.#node(id).compact();
@@ -202,7 +202,7 @@ export class Transcript {
     });
   }
 
-  /** What was on its way from it still arrives, unless it is said to be lost. */
+  /** Crashes a replica. Its messages in flight still arrive, unless `losing` is set. */
   crash(id: ReplicaId, losing = false): void {
     this.#step(`${this.#name(id)} crashes`, () => {
       this.#node(id).crash(0);
@@ -220,7 +220,7 @@ export class Transcript {
     });
   }
 
-  /** Cuts the links between `id` and `others`, both ways; what is on them is lost. */
+  /** Cuts the links between `id` and `others` in both directions, losing the messages in flight. */
   cut(id: ReplicaId, others: readonly ReplicaId[]): void {
     const names = others.map(this.#name).join(' ');
     this.#step(`${this.#name(id)} and ${names} no longer hear each other`, () => {
@@ -266,7 +266,7 @@ export class Transcript {
     this.#show(node);
   }
 
-  /** The host's part: what is handed out becomes durable, leaves and is applied. */
+  /** Acts as the host: persists, sends and applies the replica's output. */
   #work(node: Node): void {
     for (let count = 0; node.raft?.hasReady() === true; count += 1) {
       if (count >= readysMax) throw new Error(`${node.id} always has another Ready`);
@@ -311,7 +311,7 @@ export class Transcript {
     this.#lost.set(text, (this.#lost.get(text) ?? 0) + 1);
   }
 
-  /** Whether it was answered by more than a heartbeat is. */
+  /** Whether the message caused anything other than a heartbeat response. */
   #caused(sent: number, message: Message): boolean {
     const answers = message.kind === 'heartbeatRequest' ? 1 : 0;
     return this.#packets.length > sent + answers;
@@ -326,7 +326,10 @@ export class Transcript {
     this.#lost.clear();
   }
 
-  /** One line for what changed at a replica since it was shown last; false when nothing did. */
+  /**
+   * Writes one line with the replica's changes since it was last shown. Returns false if there are
+   * none.
+   */
   #show(node: Node): boolean {
     if (this.#isSilent) return false;
     const summary = summarize(node, this.#name);
