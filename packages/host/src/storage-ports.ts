@@ -146,7 +146,7 @@ export interface SnapshotWriter {
   readonly bytes: number;
   /** `chunk` is at most `chunkBytesMax` long. The caller may reuse it after `done`. */
   write(chunk: Uint8Array, done: StorageDone): void;
-  /** Trailer, fsync, rename, directory fsync (R38); then the marker may be appended to the WAL. */
+  /** Trailer, fsync, rename, directory fsync; then the marker may be appended to the WAL. */
   commit(done: (error: WalError | undefined, file: string) => void): void;
   /** Discards the file. A failure to delete it is harmless, because `retain` removes it later. */
   abort(done: StorageDone): void;

@@ -10,7 +10,7 @@ import type { WalStatus } from '../storage-ports.js';
  * continue.
  */
 const TRANSFER_SHARE_MAX = 0.75;
-/** The same threshold for a follower that is merely lagging, and not receiving a snapshot. */
+/** Fraction of the WAL size limit retained for a lagging follower that is not sent a snapshot. */
 const BEHIND_SHARE_MAX = 0.5;
 
 export interface RetainedFor {
