@@ -21,7 +21,7 @@ export const curedMutants: readonly Mutant[] = [
     name: 'voters-unasked',
     breaks: 'a voter that was lost a moment ago is counted on when another one leaves',
     standsFor: 'B35, R26',
-    test: 'waits until a quorum of those who will vote has shown that it lives',
+    test: 'waits until a quorum of the new voters has proved to be alive',
     ...votersUnasked,
   },
   {
