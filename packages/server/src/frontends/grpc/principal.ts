@@ -1,9 +1,15 @@
 import type { Origin } from '@cashe/codec';
 import { ANONYMOUS } from '@cashe/host';
+import type { ServerUnaryCall } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import type { Authentication, Authenticator } from '../shared/authenticate.js';
-import type { ServerSurfaceCall } from './grpc-types.js';
+
+/** The members common to all server call objects. grpc-js does not export this type. */
+type ServerSurfaceCall = Pick<
+  ServerUnaryCall<unknown, unknown>,
+  'getPeer' | 'getPath' | 'getAuthContext' | 'metadata'
+>;
 
 /** Authenticates a call: returns the caller or the failure. Runs once per call or stream. */
 export type PrincipalOf = (call: ServerSurfaceCall) => Authentication;

@@ -56,6 +56,6 @@ export function receive<T>(bytes: Buffer, decode: (bytes: Buffer) => T): Receive
 }
 
 /** Stub for the client-side half of a method definition, which a server never calls. */
-function servesOnly(): never {
+export function servesOnly(): never {
   throw new Error('this method definition is server-only');
 }

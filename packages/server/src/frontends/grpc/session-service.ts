@@ -21,7 +21,7 @@ import { mayBeOldClient } from '../shared/old-clients.js';
 import { SessionStream } from '../shared/session-stream.js';
 import type { GrpcLimits } from './limits.js';
 import type { PrincipalOf } from './principal.js';
-import { type Received, receive } from './received.js';
+import { type Received, receive, servesOnly } from './received.js';
 import { GrpcSessionSink } from './session-sink.js';
 import { toStatus } from './status.js';
 
@@ -39,10 +39,6 @@ export const sessionMethod: MethodDefinition<Received<SessionRequest>, Buffer> =
   responseSerialize: (bytes) => bytes,
   responseDeserialize: servesOnly,
 };
-
-function servesOnly(): never {
-  throw new Error('this method definition is server-only');
-}
 
 interface SessionServiceOptions {
   readonly dispatcher: Dispatcher;

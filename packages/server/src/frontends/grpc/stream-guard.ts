@@ -1,11 +1,15 @@
 import { Quotas } from '@cashe/host';
-import type { Server } from '@grpc/grpc-js';
+import type { Server, ServerDuplexStream, ServerWritableStream } from '@grpc/grpc-js';
 import { connectionOf } from '../../net/grpc-js/call-stream.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 import type { CallFailure } from '../shared/failure.js';
-import type { StreamingCall } from './grpc-types.js';
 import type { OriginOf } from './principal.js';
 import { toStatus } from './status.js';
+
+/** A call with a streaming response. */
+export type StreamingCall =
+  | ServerWritableStream<unknown, unknown>
+  | ServerDuplexStream<unknown, unknown>;
 
 /**
  * Enforces a quota on the open streams of one method, and lets the server end them. Otherwise they

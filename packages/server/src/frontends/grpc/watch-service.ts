@@ -6,7 +6,7 @@ import type { Dispatcher } from '../shared/dispatcher.js';
 import type { CallFailure } from '../shared/failure.js';
 import { watchKeys } from '../shared/key-watch.js';
 import type { PrincipalOf } from './principal.js';
-import { type Received, receive } from './received.js';
+import { type Received, receive, servesOnly } from './received.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
@@ -17,12 +17,12 @@ export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {
   path: KVService.watch.path,
   requestStream: false,
   responseStream: true,
-  requestSerialize: unused,
+  requestSerialize: servesOnly,
   requestDeserialize: (bytes) => receive(bytes, decodeWatchQuery),
   responseSerialize: ({ buffer, byteLength, byteOffset }) => {
     return Buffer.from(buffer, byteOffset, byteLength);
   },
-  responseDeserialize: unused,
+  responseDeserialize: servesOnly,
 };
 
 interface WatchServiceOptions {
@@ -58,9 +58,4 @@ export class WatchService {
       call.once('cancelled', stop);
     }
   }
-}
-
-/** Stub for the client-side half of a method definition, which a server never calls. */
-function unused(): never {
-  throw new Error('this method definition is server-only');
 }

@@ -8,12 +8,14 @@ import { acceptRawBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
 import type { RouteParts } from './parts.js';
 import {
+  etagOf,
   impossibleRevision,
   passesIfMatch,
   passesIfNoneMatch,
+  rejectHeaders,
   writeConditionally,
 } from './preconditions.js';
-import { etagOf, previousJson, previousSchema, rejectHeaders, returnPrevious } from './previous.js';
+import { previousJson, previousSchema, returnPrevious } from './previous.js';
 import {
   errorResponse,
   jsonResponse,

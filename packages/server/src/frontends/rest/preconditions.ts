@@ -5,7 +5,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import { invalidArgument, refused } from '../shared/failure.js';
-import { etagOf } from './previous.js';
 import { rejectedByHttp } from './status.js';
 
 /** What the store can check atomically with a write. */
@@ -107,4 +106,16 @@ export function rejectUnsupportedPreconditions(scope: FastifyInstance): void {
     const message = `${header} is supported only for reads, and for PUT and DELETE of a key`;
     done(rejectedByHttp('UNIMPLEMENTED', message, { header }));
   });
+}
+
+/** The entity tag (RFC 9110, section 8.8.3) of a value: the revision that wrote it. */
+export function etagOf(revision: number): string {
+  return `"${revision}"`;
+}
+
+/** Rejects unsupported headers, because ignoring them would make an unintended write. */
+export function rejectHeaders(headers: IncomingHttpHeaders, names: readonly string[]): void {
+  const given = names.find((name) => headers[name] !== undefined);
+  if (given === undefined) return;
+  throw rejectedByHttp('UNIMPLEMENTED', `writes do not support ${given}`, { header: given });
 }

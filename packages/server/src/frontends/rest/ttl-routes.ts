@@ -4,7 +4,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { CallContext } from '../shared/dispatcher.js';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { opOf, readOf, writtenOf } from '../shared/ops.js';
-import { etagOf } from './previous.js';
+import { etagOf } from './preconditions.js';
 import type { RouteHandlers } from './route-handlers.js';
 import {
   errorResponse,

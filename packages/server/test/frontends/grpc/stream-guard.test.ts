@@ -2,8 +2,11 @@
 import { Duplex } from 'node:stream';
 import type { Server, ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
-import type { StreamingCall } from '../../../src/frontends/grpc/grpc-types.js';
-import { guardStreams, StreamGuard } from '../../../src/frontends/grpc/stream-guard.js';
+import {
+  guardStreams,
+  StreamGuard,
+  type StreamingCall,
+} from '../../../src/frontends/grpc/stream-guard.js';
 import { anonymous } from '../../support/origins.js';
 
 type Handler = (call: StreamingCall) => void;
