@@ -1,6 +1,6 @@
 import type { ServiceError } from '@grpc/grpc-js';
 
-/** A unary gRPC call as a promise. */
+/** Wraps a callback-style unary gRPC call in a promise. */
 export function answered<T>(
   start: (done: (error: ServiceError | null, answer?: T) => void) => unknown,
 ): Promise<T> {

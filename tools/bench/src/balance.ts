@@ -6,10 +6,10 @@ import { waitUntil } from './wait-until.js';
 
 export const balanceMsMax = 600_000;
 const callTimeoutMs = 5_000;
-/** Rarely: each question is a new connection, which the callers beside it would feel. */
+/** Poll slowly: each request opens a new connection, which would disturb the measured load. */
 const askMs = 500;
 
-/** Asks the first node until its answer is as wanted. */
+/** Polls the first node's member list until it satisfies the predicate. */
 export function membersOnce(
   cluster: ClusterProcess,
   what: string,
@@ -23,7 +23,7 @@ export function membersOnce(
   });
 }
 
-/** All members are there, each has replicas of keys, and none is still to move. */
+/** Waits until the cluster has `size` members, each hosts a shard, and rebalancing has finished. */
 export function balanced(cluster: ClusterProcess, size: number): Promise<ListMembersResponse> {
   return membersOnce(cluster, `a balanced cluster of ${size}`, (answer) => {
     const hosts = new Set(

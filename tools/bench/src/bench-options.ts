@@ -1,4 +1,4 @@
-/** What `npm run bench` can be told. */
+/** Command-line options of `npm run bench`. */
 import { type LoadOp, loadOps } from './load-messages.js';
 import type { LoadCase, Timing } from './measure.js';
 import { oneOf, parseCommand, wholeNumber, wholeNumbers } from './options.js';
@@ -18,23 +18,23 @@ export interface BenchOptions {
 export const benchUsage = `usage: npm run bench -- [options]
 
 Measures a cluster of three server processes on this machine, on loopback, with the log synced to
-disk before every answer. The load comes from a process of its own.
+disk before every response. The load generator runs in a separate process.
 
-  --ops LIST          of set, get (SDK), unary and rest (sets: generated gRPC client, HTTP on kept
-                      connections); default all
-  --callers LIST      calls under way at once; default 1,10,100,1000
+  --ops LIST          any of set and get (SDK), unary (sets with the generated gRPC client) and
+                      rest (sets over keep-alive HTTP); default all
+  --callers LIST      concurrent requests; default 1,10,100,1000
   --value-bytes LIST  default 64,1024
-  --seconds N         of each run; default 3
+  --seconds N         duration of each run; default 3
   --warm-up N         seconds before the first run of each case; default 1
-  --runs N            the one with the median rate is shown; default 3
-  --groups N          groups that the keys are dealt to; default 1
+  --runs N            runs per case, of which the median is shown; default 3
+  --groups N          number of shards; default 1
   --data-dir DIR      disk to measure; default the system's temporary directory
   --profile WHO       client, leader or followers: writes their CPU profiles
-  --json              everything measured, as JSON on standard output
+  --json              print all measurements as JSON
 
-With --compare it measures other servers beside Cashe: npm run bench -- --compare=redis --help`;
+To compare Cashe with other servers, see: npm run bench -- --compare=redis --help`;
 
-/** undefined: help was asked for. */
+/** Returns undefined for --help. */
 export function parseBenchOptions(args: readonly string[]): BenchOptions | undefined {
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean', default: false } as const;

@@ -1,4 +1,4 @@
-/** Bench results as people read them. */
+/** Formats benchmark results as a table. */
 import type { CaseResult } from './measure.js';
 import { grouped, rowText, widthsOf } from './table.js';
 
@@ -21,7 +21,9 @@ const head = [
 ];
 const cpuFrom = 7;
 const delayFrom = 11;
-/** Rows come one by one, so the columns cannot wait for the widest cell. */
+/**
+ * Rows are printed as they are measured, so column widths are fixed from these worst-case cells.
+ */
 const widest = [
   'unary',
   '1048576',
@@ -35,7 +37,7 @@ const widest = [
 
 const widths = widthsOf([head, widest]);
 
-/** Two lines: what groups of columns mean, and their names. */
+/** The two header lines: column group captions and column names. */
 export function tableHead(): string {
   const groups = head.map(() => '');
   const start = (column: number): number =>
@@ -58,6 +60,6 @@ export function tableRow({ median, loopDelaysMaxMs, elections, ...one }: CaseRes
     ...median.quotas.map((share) => share.cpuMicrosPerOp.toFixed(1)),
     ...loopDelaysMaxMs.map((ms) => ms.toFixed(0)),
   ];
-  const note = elections === 0 ? '' : `  (${elections} elections meanwhile)`;
+  const note = elections === 0 ? '' : `  (${elections} elections during the runs)`;
   return rowText(row, widths) + note;
 }

@@ -1,4 +1,4 @@
-/** Processes that do nothing but take the processor: what a busy machine does to a cluster. */
+/** Spawns CPU-burning processes to simulate a busy machine. */
 import { type ChildProcess, spawn } from 'node:child_process';
 
 export class BusyLoops {

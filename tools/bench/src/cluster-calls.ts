@@ -1,4 +1,4 @@
-/** Calls of the Cluster service of one node; each on a connection of its own. */
+/** Helpers for calling a node's Cluster gRPC service. Each call uses a new connection. */
 import {
   type AccessPolicy,
   type ChangeSettingsResponse,
@@ -36,7 +36,7 @@ export function nodeStatus(
   return call(address, timeoutMs, (client, ...rest) => client.status({}, ...rest), secured);
 }
 
-/** Linearizable: it answers when the cluster serves. */
+/** A linearizable call, so success shows that the cluster is serving. */
 export function listMembers(
   address: string,
   timeoutMs: number,
@@ -45,7 +45,7 @@ export function listMembers(
   return call(address, timeoutMs, (client, ...rest) => client.listMembers({}, ...rest), secured);
 }
 
-/** Resolves once the node is no member any more; another may take its id. */
+/** Resolves once the node has been removed. Its id may then be reused. */
 export function removeMember(
   address: string,
   nodeId: string,
@@ -64,7 +64,7 @@ export function moveReplica(
   return call(address, timeoutMs, (client, ...rest) => client.moveReplica(move, ...rest));
 }
 
-/** Hands group 0 to a voter. */
+/** Transfers leadership of group 0 to the given voter. */
 export function transferLeadership(
   address: string,
   nodeId: string,
@@ -85,7 +85,7 @@ export function changeSettings(
   );
 }
 
-/** Replaces the access policy that the cluster was founded with. */
+/** Replaces the initial access policy (revision 1). */
 export function setFirstAccess(
   address: string,
   policy: AccessPolicy,
@@ -102,7 +102,7 @@ function call<T>(
   start: Start<T>,
   secured: ChannelCredentials = credentials.createInsecure(),
 ): Promise<T> {
-  // Not shared with other calls: a node that was restarted is dialled at once, without backoff.
+  // Use an unshared connection, so that a restarted node is dialled without reconnect backoff.
   const client = new ClusterClient(address, secured, {
     'grpc.enable_http_proxy': 0,
     'grpc.use_local_subchannel_pool': 1,

@@ -1,6 +1,6 @@
 /**
- * A cluster of real server processes on this machine's loopback: for the bench, for replays, and
- * for tests that kill, pause and restart nodes. Data lives in a temporary directory.
+ * Launches a cluster of real server processes on loopback, for benchmarks, chaos runs and tests
+ * that kill, pause and restart nodes. Data lives in a temporary directory by default.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,40 +13,40 @@ import { NodeProcess } from './node-process.js';
 import { waitUntil } from './wait-until.js';
 
 export interface ClusterProcessOptions {
-  /** Founders; default 3. */
+  /** Number of initial members. Default 3. */
   readonly size?: number;
-  /** Further `cashe` arguments of every founder, such as `--capacity=100`. */
+  /** Extra `cashe` arguments for every initial member, such as `--capacity=100`. */
   readonly args?: readonly string[];
-  /** Further keys of the configuration file of every founder. */
+  /** Extra configuration file keys for every initial member. */
   readonly config?: object;
-  /** The `cashe` command of another build, such as `old/packages/cli/bin/cashe.mjs`. */
+  /** Path to another build's `cashe` command, such as `old/packages/cli/bin/cashe.mjs`. */
   readonly command?: string | undefined;
-  /** Arguments of `node` for the node of that index, such as `--cpu-prof`. */
+  /** Node.js arguments for the node with this index, such as `--cpu-prof`. */
   readonly execArgs?: (index: number) => readonly string[];
-  /** The temporary directory is made in here; default: the system's. */
+  /** Where to create the temporary directory. Defaults to the system's temporary directory. */
   readonly parentDir?: string;
-  /** An existing directory instead of a temporary one; it stays after `stop`. */
+  /** An existing directory to use instead of a temporary one. `stop` does not delete it. */
   readonly dir?: string;
-  /** For nodes that speak TLS: how this process calls them. */
+  /** Credentials for calling the nodes if they use TLS. */
   readonly credentials?: ChannelCredentials;
-  /** How the founders are reached, when not directly. */
+  /** Customizes the initial members' addresses and flags, for example to route through proxies. */
   readonly routes?: FounderRoutes;
   /** Default `warn`. */
   readonly logLevel?: 'error' | 'warn' | 'info' | 'debug';
-  /** Time the cluster may take until it serves; default 30,000. */
+  /** How long to wait for the cluster to serve. Default 120,000. */
   readonly serveTimeoutMs?: number;
 }
 
 const sizeDefault = 3;
 const serveTimeoutMsDefault = 120_000;
 const callTimeoutMs = 1_000;
-/** On a busy machine a node that starts needs seconds for a new connection. */
+/** On a busy machine, a starting node can take seconds to accept a connection. */
 const serveCallTimeoutMs = 5_000;
 const leaderTimeoutMsDefault = 10_000;
-/** Above the nodes' own drain time of 10 s, so that they end by themselves. */
+/** Longer than the nodes' 10 s drain time, so that they can exit gracefully. */
 const stopTimeoutMs = 15_000;
 
-/** Where a node itself listens. */
+/** The addresses on which a node itself listens. */
 export interface NodePlace {
   readonly id: string;
   readonly client: string;
@@ -54,9 +54,11 @@ export interface NodePlace {
 }
 
 export interface FounderRoutes {
-  /** Ports wanted beside those of the nodes. */
+  /** Number of free ports needed in addition to the nodes' own. */
   readonly portCount: (founders: number) => number;
-  /** Called before the founders start: per founder the client address told to others, and flags. */
+  /**
+   * Called before startup. Returns each initial member's advertised client address and extra flags.
+   */
   readonly plan: (
     places: readonly NodePlace[],
     ports: readonly number[],
@@ -69,9 +71,11 @@ export interface FounderRoute {
 }
 
 export class ClusterProcess {
-  /** Every node ever started here, in order; a killed or removed one keeps its place. */
+  /** Every node ever started, in order. Killed and removed nodes keep their index. */
   readonly nodes: readonly NodeProcess[];
-  /** Data and logs of all nodes: `<id>/` and `<id>.log`. Gone after `stop`, unless it was given. */
+  /**
+   * Holds each node's data (`<id>/`) and log (`<id>.log`). `stop` deletes it if it is temporary.
+   */
   readonly dir: string;
   readonly #nodes: NodeProcess[];
   readonly #options: ClusterProcessOptions;
@@ -83,7 +87,7 @@ export class ClusterProcess {
     this.nodes = this.#nodes;
   }
 
-  /** Starts the founders; resolves when all of them serve. Leaves nothing behind when it fails. */
+  /** Bootstraps the cluster and resolves when all nodes are serving. Cleans up if that fails. */
   static async start(options: ClusterProcessOptions = {}): Promise<ClusterProcess> {
     const dir = options.dir ?? mkdtempSync(join(options.parentDir ?? tmpdir(), 'cashe-cluster-'));
     const cluster = new ClusterProcess(options, dir);
@@ -98,7 +102,7 @@ export class ClusterProcess {
     }
   }
 
-  /** Client addresses of the nodes that run, for `connect`. */
+  /** Client addresses of the nodes that are running and not paused. */
   get endpoints(): string[] {
     return this.#answering().map((node) => node.clientAddress);
   }
@@ -109,12 +113,12 @@ export class ClusterProcess {
     return node;
   }
 
-  /** Rejects when the node does not answer within a second. */
+  /** Rejects if the node does not respond within a second. */
   status(index: number): Promise<StatusResponse> {
     return this.#statusOf(this.node(index));
   }
 
-  /** The node that leads group 0; waits for an election that is under way. */
+  /** The leader of group 0. Waits if an election is in progress. */
   leader(timeoutMs: number = leaderTimeoutMsDefault): Promise<NodeProcess> {
     return waitUntil('a leader', timeoutMs, async () => {
       const groups = await Promise.all(
@@ -123,7 +127,7 @@ export class ClusterProcess {
           group: await this.#groupIfAnswered(node),
         })),
       );
-      // An old leader may not know yet that it was replaced: the highest term is right.
+      // A deposed leader may still claim the role, so pick the one with the highest term.
       const leading = groups
         .filter(({ group }) => group?.role === Role.LEADER)
         .toSorted((a, b) => (b.group?.term ?? 0) - (a.group?.term ?? 0))[0];
@@ -131,12 +135,12 @@ export class ClusterProcess {
     });
   }
 
-  /** Every node that runs and is not paused serves, and a linearizable call is answered. */
+  /** Waits until every running, unpaused node is serving and a linearizable call succeeds. */
   async waitUntilServing(timeoutMs?: number): Promise<void> {
     const boundMs = timeoutMs ?? this.#options.serveTimeoutMs ?? serveTimeoutMsDefault;
     await waitUntil('all nodes serve', boundMs, async () => {
       const nodes = this.#answering();
-      if (nodes.length === 0) throw new Error('no node runs');
+      if (nodes.length === 0) throw new Error('no node is running');
       const { credentials } = this.#options;
       const states = await Promise.all(
         nodes.map(({ clientAddress }) =>
@@ -153,8 +157,8 @@ export class ClusterProcess {
   }
 
   /**
-   * Waits until all replicas of each group, on nodes that run, applied the same index with equal
-   * digests. Resolves to those of group 0, which is on every node.
+   * Waits until all running replicas of each group have the same applied index and state digest.
+   * Returns each node's status of group 0.
    */
   waitUntilEqual(timeoutMs: number = leaderTimeoutMsDefault): Promise<readonly GroupStatus[]> {
     return waitUntil('equal digests at the same index', timeoutMs, async () => {
@@ -168,17 +172,17 @@ export class ClusterProcess {
     });
   }
 
-  /** Starts a node that joins through one that runs; resolves when it serves. */
+  /** Starts a node that joins the cluster, and resolves when it is serving. */
   async addNode(args: readonly string[] = []): Promise<NodeProcess> {
     const [node] = await this.startJoiners(1, args);
     await this.waitUntilServing();
     return node as NodeProcess;
   }
 
-  /** Starts nodes that join at once, and does not wait for them. */
+  /** Starts several joining nodes at once, without waiting for them. */
   async startJoiners(count: number, args: readonly string[] = []): Promise<NodeProcess[]> {
     const member = this.#answering()[0];
-    if (member === undefined) throw new Error('no node runs to join through');
+    if (member === undefined) throw new Error('no running node to join through');
     const places = await this.#places(count);
     return places.map((place) => {
       const node = this.#add(place, [
@@ -192,7 +196,7 @@ export class ClusterProcess {
     });
   }
 
-  /** Ends every node and removes the data. `kill` does not wait for them to drain. */
+  /** Stops every node and deletes the temporary directory. `kill` skips the graceful drain. */
   async stop(how: 'graceful' | 'kill' = 'graceful'): Promise<void> {
     try {
       await Promise.all(
@@ -263,7 +267,7 @@ export class ClusterProcess {
     return groups.find(({ group }) => group === 0);
   }
 
-  /** A node that starts or ends does not answer: the others know who leads. */
+  /** Ignores errors from a node that is starting or stopping. The other nodes reveal the leader. */
   #groupIfAnswered(node: NodeProcess): Promise<GroupStatus | undefined> {
     return this.#groupOf(node).catch(() => undefined);
   }

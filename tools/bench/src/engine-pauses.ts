@@ -1,6 +1,6 @@
 /**
- * `npm run engine -- --pauses`: how long the state machine keeps a node's loop from everything
- * else, with many keys under a steady load, and while a snapshot of them is written and read.
+ * `npm run bench -- engine --pauses`: measures the longest event loop stalls that a large store
+ * causes, under steady load and while writing and restoring a snapshot.
  */
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,11 +12,11 @@ import { table } from './table.js';
 const FILL_BATCH = 1_000;
 const OPS_PER_MS = 50;
 const LOAD_MS = 20_000;
-/** Ops of a turn; what is late beyond them waits for the next one. */
+/** Maximum ops per loop iteration. Any backlog carries over to the next iteration. */
 const TURN_OPS_MAX = 1_000;
 const CHUNK_BYTES = 256 * 1024;
 
-/** `random` picks a key. */
+/** `random` returns a random key number. */
 export async function measurePauses(keys: number, random: () => number): Promise<string> {
   const subject = new CasheSubject(keys);
   const filling = new Stopwatch();
@@ -34,15 +34,17 @@ export async function measurePauses(keys: number, random: () => number): Promise
     ['longest of', 'ms'],
     [`entries of ${FILL_BATCH} new keys`, filling.longestMs.toFixed(1)],
     [`turns at ${OPS_PER_MS * 1_000} ops/s, half sets, half gets`, turns.longestMs.toFixed(1)],
-    ['pauses of the collector meanwhile', collectorMs.toFixed(1)],
-    ['pieces of a snapshot', scans.longestMs.toFixed(1)],
+    ['GC pauses during the load', collectorMs.toFixed(1)],
+    ['snapshot chunks', scans.longestMs.toFixed(1)],
     ['steps of its restore', steps.longestMs.toFixed(1)],
     ['', ''],
     ['the whole restore, s', (restoreMs / 1_000).toFixed(1)],
   ]);
 }
 
-/** Every turn does what has become due since the last one. */
+/**
+ * Runs a fixed-rate load. Each iteration executes the ops that have come due since the last one.
+ */
 async function load(subject: CasheSubject, random: () => number, turns: Stopwatch): Promise<void> {
   const startMs = performance.now();
   for (let done = 0; done < LOAD_MS * OPS_PER_MS; ) {
@@ -68,14 +70,14 @@ function watchCollector(): { longestMs(): Promise<number> } {
   observer.observe({ entryTypes: ['gc'] });
   return {
     async longestMs() {
-      await sleep(1); // Entries are handed out by the loop.
+      await sleep(1); // Let the event loop deliver pending GC entries.
       observer.disconnect();
       return longestMs;
     },
   };
 }
 
-/** Processor time of a restore from pieces as they are on disk. */
+/** Writes a snapshot chunk by chunk, restores it, and returns the restore's CPU time in ms. */
 function restoreCopy(machine: StateMachine, scans: Stopwatch, steps: Stopwatch): number {
   const restorer = createRestorer();
   let cpuNs = 0;

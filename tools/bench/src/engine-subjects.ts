@@ -1,6 +1,6 @@
 /**
- * What `npm run engine` compares. Each prepares calls, which costs what it costs, and hands out
- * what is measured. Keys have 10 bytes, values 64.
+ * The caches that the engine benchmark compares. Each method prepares its calls untimed and returns
+ * the function to measure. Keys are 10 bytes and values 64 bytes.
  */
 import {
   type DecodedOp,
@@ -19,9 +19,9 @@ export const subjectNames = ['cashe', 'lru-cache'] as const;
 export type SubjectName = (typeof subjectNames)[number];
 
 export interface Subject {
-  /** Sets keys, which are told by number. */
+  /** Prepares sets of the keys with these numbers. */
   sets(keys: readonly number[]): () => void;
-  /** Gets them and returns how many there were. */
+  /** Prepares gets of these keys. The returned function reports the number of hits. */
   gets(keys: readonly number[]): () => number;
 }
 
@@ -33,7 +33,10 @@ export function createSubject(name: SubjectName, capacity: number): Subject {
   return name === 'cashe' ? new CasheSubject(capacity) : new LruCacheSubject(capacity);
 }
 
-/** The replicated state machine: a batch of sets is an entry, with sessions, digest and all. */
+/**
+ * Cashe's state machine. Each batch of sets is applied as a log entry, including session and digest
+ * work.
+ */
 export class CasheSubject implements Subject {
   readonly machine: StateMachine;
   readonly #session: number;

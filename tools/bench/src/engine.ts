@@ -1,6 +1,6 @@
 /**
- * `npm run engine`: what the engine costs without network, log and disk, beside `lru-cache`. Each
- * is measured in a process of its own, in turn, by processor time: collector threads count.
+ * `npm run bench -- engine`: compares the store, without network, log or disk, with `lru-cache`.
+ * Each runs in its own process and is measured in CPU time, including GC threads.
  */
 import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
@@ -14,13 +14,13 @@ import { parseCommand, runCommand, wholeNumber } from './options.js';
 import { Stopwatch } from './stopwatch.js';
 import { table } from './table.js';
 
-const usage = `usage: npm run engine -- [options]
+const usage = `usage: npm run bench -- engine [options]
 
-Sets and gets of the state machine alone, beside lru-cache: keys of 10 bytes, values of 64.
+Compares sets and gets on the state machine alone with lru-cache (10-byte keys, 64-byte values).
 
-  --keys N      how many are kept (default 3000000)
-  --rounds N    of each, in turn; the median counts (default 3)
-  --pauses      instead: how long one step takes at most, under load and while restoring`;
+  --keys N      number of keys (default 3000000)
+  --rounds N    runs per cache, of which the median is shown (default 3)
+  --pauses      measure the longest event loop stalls instead, under load and while restoring`;
 
 const BATCH = 1_000;
 const SMALL_CAPACITY = 10_000;
@@ -28,7 +28,7 @@ const CALLS = 1_000_000;
 const SMALL_CALLS = 10_000_000;
 const outputBytesMax = 1024 * 1024;
 
-/** In the order of the table. */
+/** Row labels, in table order. */
 const caseNames = {
   newNs: 'set of a new key, ns',
   overwriteNs: 'set of a random key, ns',
@@ -80,7 +80,10 @@ async function compare(keys: number, rounds: number): Promise<void> {
   process.stdout.write(`${table([['', ...subjectNames, 'ratio'], ...rows])}\n`);
 }
 
-/** What a process of its own prints. Only the engine's is started as that of a node is. */
+/**
+ * Runs a measurement in a child process and returns its output. Cashe gets a server's runtime
+ * flags.
+ */
 async function apart(name: SubjectName, keys: number, ...more: string[]): Promise<string> {
   const usual = { execArgv: ['--max-old-space-size=8192'], env: process.env };
   const { env, execArgv } = name === 'cashe' ? runtimeForNode() : usual;
@@ -133,7 +136,7 @@ function setsInto(subject: Subject, calls: number, stopwatch: Stopwatch): number
   return stopwatch.take() / BATCH;
 }
 
-/** So that what is compiled while it runs is compiled before. */
+/** Gets JIT compilation done before the measurement. */
 function warmUp(name: SubjectName): void {
   const subject = createSubject(name, SMALL_CAPACITY);
   const stopwatch = new Stopwatch();
@@ -144,14 +147,14 @@ function warmUp(name: SubjectName): void {
   }
 }
 
-/** What the process holds when nothing is left to collect. */
+/** Resident memory after a full GC. */
 function memoryBytes(): number {
   globalThis.gc?.();
   globalThis.gc?.();
   return process.memoryUsage.rss();
 }
 
-/** Numbers by xorshift, alike in every run. */
+/** A deterministic xorshift generator of integers below `end`. */
 function randomBelow(end: number): () => number {
   let state = 12_345;
   return () => {

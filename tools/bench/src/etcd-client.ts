@@ -1,6 +1,6 @@
 /**
- * The calls of etcd's gRPC interface that a comparison needs, with their fields written out: the
- * same wire library as Cashe's generated client, so that both clients cost alike.
+ * A minimal etcd gRPC client with hand-written encoders. It uses the same protobuf library as
+ * Cashe's generated client, so that client overhead is comparable.
  */
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Client, credentials } from '@grpc/grpc-js';
@@ -13,7 +13,7 @@ interface Put {
 
 interface EtcdStatus {
   readonly memberId: string;
-  /** The member that leads; '0': none is known. */
+  /** The leader's member id, or '0' if there is none. */
   readonly leaderId: string;
 }
 
@@ -31,7 +31,7 @@ export class EtcdClient {
     return this.#call('/etcdserverpb.KV/Put', encodePut, () => undefined, { key, value });
   }
 
-  /** Linearizable, as etcd's reads are by default. */
+  /** A linearizable read, which is etcd's default. */
   get(key: string): Promise<Uint8Array | undefined> {
     return this.#call('/etcdserverpb.KV/Range', encodeKey, decodeRange, key);
   }
@@ -94,7 +94,7 @@ function decodeStatus(bytes: Uint8Array): EtcdStatus {
   return { memberId, leaderId };
 }
 
-/** Skips the fields that have no reader. */
+/** Calls the matching reader for each field and skips the others. */
 function readFields(bytes: Uint8Array, fields: ReadonlyMap<number, Field>): void {
   const reader = new BinaryReader(bytes);
   while (reader.pos < reader.len) {

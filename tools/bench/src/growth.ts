@@ -1,8 +1,8 @@
 /**
- * `npm run growth`: what a cluster of several groups gains with its nodes. On one machine nodes
- * share the processors, so what counts is the processor time per op of the busiest of them: that is
- * what bounds nodes on machines of their own. What a node takes when idle is divided by far fewer
- * ops here than there, so the figure is also told without it.
+ * `npm run bench -- growth`: measures how a sharded cluster scales with its size. The nodes share
+ * one machine, so the metric is the busiest node's CPU time per op, which would limit throughput on
+ * separate machines. It is also reported without idle CPU use, which weighs more at these low
+ * rates.
  */
 import { tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
@@ -17,19 +17,19 @@ import { pause } from './steady-sets.js';
 import { grouped, table } from './table.js';
 import { waitUntil } from './wait-until.js';
 
-const usage = `usage: npm run growth -- [options]
+const usage = `usage: npm run bench -- growth [options]
 
 Grows a cluster from three nodes, and measures the busiest one at each size.
 
   --nodes LIST     sizes, ascending from 3 (default 3,6,9)
-  --groups N       groups of keys it is founded with; it splits them as it grows (default 1)
-  --callers N      per group, that each wait for an answer before they ask again (default 400)
-  --warm-up N      seconds per op and node: all compile on the same processors (default 8)
-  --seconds N      per op and size: in fewer, whoever just collects is the busiest (default 20)`;
+  --groups N       initial number of shards; they split as the cluster grows (default 1)
+  --callers N      concurrent requests per shard (default 400)
+  --warm-up N      warm-up seconds per op and node, as the nodes share CPUs (default 8)
+  --seconds N      duration per op and size; GC noise dominates shorter runs (default 20)`;
 
 const founders = 3;
 const valueBytes = 64;
-/** What each node gives. */
+/** Memory limit per node. */
 const maxBytes = 16 * 2 ** 20;
 const idleMs = 3_000;
 const fillStep = 2_000;
@@ -45,7 +45,7 @@ interface Options {
 
 interface Measured {
   readonly opsPerSecond: number;
-  /** Of each node. */
+  /** CPU time per op, for each node. */
   readonly microsPerOp: readonly number[];
 }
 
@@ -91,14 +91,14 @@ async function run(args: readonly string[]): Promise<number> {
   return 0;
 }
 
-/** Until groups are split, replicas have moved, and leaders have been the same for a while. */
+/** Adds nodes, then waits until splits and rebalancing are done and leadership is stable. */
 async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
   if (size === founders) return;
   await cluster.startJoiners(size - cluster.nodes.length);
   await balanced(cluster, size);
   const terms = async (): Promise<string> =>
     (await leadersOf(cluster)).map(({ term }) => term).join();
-  await waitUntil('leaders that stay', balanceMsMax, async () => {
+  await waitUntil('stable leaders', balanceMsMax, async () => {
     const before = await terms();
     await pause(leadersStayMs);
     return before === (await terms()) || undefined;
@@ -123,14 +123,16 @@ async function measure(
   return { opsPerSecond: ops / took, microsPerOp: micros.map((used) => used / ops) };
 }
 
-/** The less of two looks: at first a node may still compile, or collect. */
+/**
+ * Each node's idle CPU use. Takes the lower of two samples, since JIT or GC may inflate the first.
+ */
 async function idleMicrosPerSecond(cluster: ClusterProcess): Promise<readonly number[]> {
   const [, first] = await microsOf(cluster, () => pause(idleMs));
   const [, second] = await microsOf(cluster, () => pause(idleMs));
   return first.map((used, at) => Math.min(used, second[at] ?? used) / (idleMs / 1_000));
 }
 
-/** What came of it, and the processor time of each node meanwhile. */
+/** Returns the result of `run` and each node's CPU time while it ran. */
 async function microsOf<Result>(
   { nodes }: ClusterProcess,
   run: () => Promise<Result>,
@@ -142,7 +144,9 @@ async function microsOf<Result>(
   return [result, after.map(({ cpuMicros }, at) => cpuMicros - (before[at]?.cpuMicros ?? 0))];
 }
 
-/** Writes new keys until the first one is evicted. */
+/**
+ * Measures capacity: writes new keys until the first eviction and returns the number of entries.
+ */
 async function entriesHeld(cluster: ClusterProcess): Promise<number> {
   const cashe = await connect({ endpoints: cluster.endpoints });
   try {
@@ -160,7 +164,7 @@ async function entriesHeld(cluster: ClusterProcess): Promise<number> {
   }
 }
 
-/** The leading replica of each group of keys. */
+/** The status of each shard's leader. */
 async function leadersOf(cluster: ClusterProcess): Promise<readonly GroupStatus[]> {
   const leaders = (await groupsOf(cluster)).flat().filter(({ role }) => role === Role.LEADER);
   return leaders.filter(({ group }) => group > 0 || leaders.length === 1);
@@ -186,7 +190,7 @@ function parseOptions(args: readonly string[]): Options | undefined {
   if (values.help) return undefined;
   const sizes = wholeNumbers('nodes', values.nodes, founders, 12);
   if (sizes.some((size, at) => size <= (sizes[at - 1] ?? 0))) {
-    throw new UsageError('--nodes must ascend: a cluster only grows here');
+    throw new UsageError('--nodes must be in ascending order');
   }
   return {
     sizes,

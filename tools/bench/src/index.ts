@@ -1,4 +1,7 @@
-/** @cashe/bench: clusters of real processes, traces and the exact-LRU model, for tests too. */
+/**
+ * @cashe/bench: the cluster launcher, trace replay and exact-LRU model, shared with chaos and
+ * tests.
+ */
 
 export { balanced, balanceMsMax, membersOnce } from './balance.js';
 export { CallerProcess } from './caller/caller-process.js';

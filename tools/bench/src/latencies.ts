@@ -1,8 +1,8 @@
-/** How long calls took. */
+/** A latency histogram. */
 import { build } from 'hdr-histogram-js';
 
 const microsPerMs = 1_000;
-/** A call that takes longer counts as this. */
+/** Longer latencies are clamped to this value. */
 const microsMax = 60_000_000;
 
 export class Latencies {
@@ -26,7 +26,7 @@ export class Latencies {
   }
 
   percentileMs(percentile: number): number {
-    // A percentile is the upper end of its bucket, which can be above the largest value in it.
+    // The histogram returns a bucket's upper bound, which can exceed the recorded maximum.
     return Math.min(this.#histogram.getValueAtPercentile(percentile) / microsPerMs, this.maxMs);
   }
 }

@@ -1,4 +1,4 @@
-/** What `npm run leadership` can be told. */
+/** Command-line options of `npm run bench -- leadership`. */
 import { parseCommand, UsageError, wholeNumber } from './options.js';
 
 const faultKinds = ['kill', 'stop', 'term', 'move'] as const;
@@ -13,15 +13,15 @@ export type LeadershipOptions =
       readonly busyLoops: number;
     };
 
-export const leadershipUsage = `usage: npm run leadership -- [options]
+export const leadershipUsage = `usage: npm run bench -- leadership [options]
 
-How long a lost leader is felt, and whether a living one is lost, on three server processes.
+Measures failover time, or checks for spurious elections, on three server processes.
 
-  --faults LIST    of kill (SIGKILL), stop (SIGSTOP), term (SIGTERM) and move (a hand-over);
+  --faults LIST    any of kill (SIGKILL), stop (SIGSTOP), term (SIGTERM), move (leader transfer);
                    default all. Prints the longest time without an acknowledged set
-  --rounds N       of each fault (default 10)
+  --rounds N       repetitions of each fault (default 10)
   --minutes M      no faults: an almost idle cluster for M minutes. Exits with 1 after an election
-  --busy-loops N   processes beside it that only take processor time (default 0)`;
+  --busy-loops N   CPU-burning processes to run in the background (default 0)`;
 
 const roundsMax = 1_000;
 const minutesMax = 24 * 60;
@@ -43,7 +43,7 @@ export function parseLeadershipOptions(args: readonly string[]): LeadershipOptio
   const busyLoops = wholeNumber('busy-loops', values['busy-loops'], 0, busyLoopsMax);
   if (values.minutes !== undefined) {
     if (values.faults !== undefined || values.rounds !== undefined) {
-      throw new UsageError('--minutes is for a time without faults: leave out --faults, --rounds');
+      throw new UsageError('--minutes runs without faults: omit --faults and --rounds');
     }
     return {
       kind: 'steady',
@@ -63,5 +63,5 @@ export function parseLeadershipOptions(args: readonly string[]): LeadershipOptio
 function faultOf(word: string): FaultKind {
   const fault = faultKinds.find((kind) => kind === word);
   if (fault !== undefined) return fault;
-  throw new UsageError(`--faults knows ${faultKinds.join(', ')}, not ${word}`);
+  throw new UsageError(`--faults accepts ${faultKinds.join(', ')}, not ${word}`);
 }

@@ -1,4 +1,4 @@
-/** `npm run leadership`: how long a lost leader is felt, and whether a living one is lost. */
+/** `npm run bench -- leadership`: measures failover time and detects spurious elections. */
 import { loadavg, tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
 import { BusyLoops } from './busy-loops.js';
@@ -15,17 +15,17 @@ import type { NodeProcess } from './node-process.js';
 import { runCommand } from './options.js';
 import { pause, SteadySets } from './steady-sets.js';
 
-/** Enough for an answer to be on its way at any moment. */
+/** Enough concurrent writers that a request is always in flight. */
 const faultCallers = 64;
-/** An almost idle cluster: one set at a time, with a pause. */
+/** Pause between sets in the almost idle mode, which has a single writer. */
 const idlePauseMs = 100;
 const lookMs = 1_000;
-/** Time for what a node estimates of the machine to come back to that of a quiet one. */
+/** Pause between faults, so that the adaptive election timeout returns to its baseline. */
 const restMs = 3_000;
 const callTimeoutMs = 10_000;
 const serveTimeoutMs = 60_000;
 
-const signals = { kill: 'SIGKILL', stop: 'SIGSTOP', term: 'SIGTERM', move: 'hand-over' } as const;
+const signals = { kill: 'SIGKILL', stop: 'SIGSTOP', term: 'SIGTERM', move: 'transfer' } as const;
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -68,7 +68,7 @@ async function watch(cluster: ClusterProcess, options: LeadershipOptions): Promi
   }
 }
 
-/** Says every election as it is seen; the result is their number. */
+/** Watches an almost idle cluster, prints each election and returns the number of new terms. */
 async function steady(cluster: ClusterProcess, sets: SteadySets, minutes: number): Promise<number> {
   const startMs = performance.now();
   const first = await highestTerm(cluster);
@@ -81,13 +81,13 @@ async function steady(cluster: ClusterProcess, sets: SteadySets, minutes: number
     say(`after ${seconds} s: term ${term} → ${next}, load ${loadavg()[0]?.toFixed(1)}`);
     term = next;
   }
-  const gap = `longest time without an answer ${sets.takeGapMs().toFixed(0)} ms`;
+  const gap = `longest gap between responses ${sets.takeGapMs().toFixed(0)} ms`;
   const { acknowledged, failed } = sets;
   say(`${term - first} terms in ${minutes} min; ${acknowledged} sets, ${failed} failed; ${gap}`);
   return term - first;
 }
 
-/** Nodes that do not answer in time are left out: a higher term is seen the next time. */
+/** Ignores nodes that do not respond in time. A higher term would show up in the next poll. */
 async function highestTerm(cluster: ClusterProcess): Promise<number> {
   const terms = cluster.nodes.map(async (_, index) => {
     const status = await cluster.status(index).catch(() => undefined);

@@ -1,4 +1,4 @@
-/** The clients that can make a load, behind one interface: keys are text, values bytes. */
+/** Adapts each benchmarked client to a common interface with string keys and byte values. */
 import { connect } from '@cashe/client';
 import { Consistency, type GetResponse, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
@@ -10,14 +10,14 @@ import { RestClient } from './rest-client.js';
 
 export interface LoadClient {
   set(key: string, value: Uint8Array): Promise<unknown>;
-  /** undefined: there is no such key. */
+  /** Resolves to undefined on a miss. */
   get(key: string): Promise<Uint8Array | undefined>;
   close(): Promise<void> | void;
 }
 
 const callTimeoutMs = 30_000;
 
-/** All but the SDK talk to the first endpoint alone. */
+/** Only the SDK uses all endpoints. The other clients use the first. */
 export async function openClient(
   kind: ClientKind,
   endpoints: readonly string[],
@@ -38,7 +38,7 @@ export async function openClient(
   }
 }
 
-/** A call of its own per op, as any program with a generated client makes it. */
+/** Makes one unary call per op with the generated gRPC client. */
 class GrpcLoadClient implements LoadClient {
   readonly #client: KVClient;
 

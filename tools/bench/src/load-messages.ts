@@ -1,14 +1,14 @@
-/** What the bench and its load process say to each other. */
+/** IPC messages between LoadProcess and its child. */
 
 export const loadOps = ['set', 'get', 'unary', 'rest'] as const;
 
 /**
- * `set` and `get` through the client that is connected; `unary` and `rest`: sets through the
- * generated gRPC client and over HTTP, to one node.
+ * `set` and `get` use the connected client. `unary` and `rest` send sets to a single node, with the
+ * generated gRPC client and over HTTP respectively.
  */
 export type LoadOp = (typeof loadOps)[number];
 
-/** Cashe's SDK, its generated gRPC client and HTTP, and the clients of other servers. */
+/** Cashe's SDK, generated gRPC client or REST API, or another server's client. */
 export type ClientKind = 'sdk' | 'grpc' | 'rest' | 'redis' | 'etcd';
 
 export type LoadRequest =
@@ -17,7 +17,7 @@ export type LoadRequest =
       readonly client: ClientKind;
       readonly endpoints: readonly string[];
     }
-  /** Gives every key of the key space a value of that size. */
+  /** Sets every benchmark key to a value of this size. */
   | { readonly kind: 'fill'; readonly valueBytes: number }
   | {
       readonly kind: 'run';
@@ -25,6 +25,6 @@ export type LoadRequest =
       readonly callers: number;
       readonly valueBytes: number;
       readonly seconds: number;
-      /** Where unary calls and REST go. */
+      /** The node that `unary` and `rest` requests are sent to. */
       readonly nodeEndpoint?: string;
     };

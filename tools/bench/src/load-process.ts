@@ -1,4 +1,4 @@
-/** The bench's side of the load process. */
+/** Starts and controls the load generator process (see load-worker.ts). */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -16,7 +16,7 @@ export class LoadProcess {
   readonly #child: ChildProcess;
   readonly #calls: ProcessCalls;
 
-  /** `execArgs` are arguments of `node`. */
+  /** `execArgs` are Node.js arguments for the child. */
   constructor(execArgs: readonly string[]) {
     this.#child = spawn(process.execPath, [...execArgs, workerFile], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -40,7 +40,7 @@ export class LoadProcess {
     return this.#calls.ask({ kind: 'usage' }, callTimeoutMs);
   }
 
-  /** Resolves when the process has ended. */
+  /** Resolves when the process has exited. */
   async stop(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const ended = once(this.#child, 'exit');

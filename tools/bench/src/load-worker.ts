@@ -1,18 +1,20 @@
-/** The load process: it has a CPU of its own to fight for, and nothing else to do. */
+/**
+ * The load generator. It runs in its own process, so that its CPU use can be measured separately.
+ */
 import { filled } from './filled.js';
 import { type LoadResult, runLoad } from './load.js';
 import { type LoadClient, openClient } from './load-clients.js';
 import type { ClientKind, LoadOp, LoadRequest } from './load-messages.js';
-// Here and not by --import: whoever listens first gets the messages, and the probe drops these.
+// Imported here, not with --import: the probe would listen first and drop early load requests.
 import './node-probe.js';
 
 type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
 
 const keyCount = 10_000;
-/** Sets under way at once while the key space is filled. */
+/** Concurrent sets while filling the keys. */
 const fillers = 100;
 
-/** Ops with a client of their own, which is there for one run. */
+/** Ops that open a dedicated client for each run. */
 const ownClients: Readonly<Partial<Record<LoadOp, ClientKind>>> = { unary: 'grpc', rest: 'rest' };
 
 class LoadWorker {
@@ -37,9 +39,9 @@ class LoadWorker {
       const keys = this.#keys.slice(at, at + fillers);
       await Promise.all(keys.map((key) => client.set(key, value)));
     }
-    // Gets that find nothing would be cheaper, and measured as if they had found something.
+    // Verify the fill, because misses are cheaper than hits and would inflate the get results.
     const found = await client.get(this.#keys.at(-1) as string);
-    if (found?.length !== value.length) throw new Error('the keys do not have the values');
+    if (found?.length !== value.length) throw new Error('a filled key has the wrong value');
   }
 
   async #run(request: RunRequest): Promise<LoadResult> {
@@ -63,20 +65,20 @@ class LoadWorker {
   }
 
   #connected(): LoadClient {
-    if (this.#client === undefined) throw new Error('asked to work before it was connected');
+    if (this.#client === undefined) throw new Error('received a request before connect');
     return this.#client;
   }
 }
 
 const worker = new LoadWorker();
 process.on('message', ({ id, request }: { id?: number; request?: LoadRequest }) => {
-  // Without a request it is a question for the probe, which shares the channel.
+  // Messages without a request are for the probe, which shares the IPC channel.
   if (id === undefined || request === undefined) return;
   worker.handle(request).then(
     (value) => process.send?.({ id, value }),
     (error: unknown) => process.send?.({ id, error: String(error) }),
   );
 });
-// The probe holds the channel to be no reason to stay; to this process it is the only one.
+// The probe unrefs the IPC channel, but this process needs the channel to keep it alive.
 process.channel?.ref();
 process.once('disconnect', () => process.exit());

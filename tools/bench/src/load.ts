@@ -1,4 +1,4 @@
-/** The load itself: callers that each wait for an answer before they ask again. */
+/** A closed-loop load: each caller waits for a response before sending its next request. */
 import { Latencies } from './latencies.js';
 
 interface LoadOptions {
@@ -9,17 +9,17 @@ interface LoadOptions {
 
 export interface LoadResult {
   readonly ops: number;
-  /** Until the last answer. */
+  /** Elapsed time until the last response. */
   readonly seconds: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
 }
 
-/** Keys between one caller's first key and the next one's: they do not go in step. */
+/** Offset between the callers' first keys, so that they do not hit the same keys in lockstep. */
 const stride = 7_919;
 
-/** Rejects with the first error: a load that fails measures nothing. */
+/** Rejects on the first error, because failures invalidate the measurement. */
 export async function runLoad(
   { callers, seconds, keys }: LoadOptions,
   op: (key: string) => Promise<unknown>,

@@ -1,18 +1,20 @@
-/** What an exact LRU cache of so many entries gets, read-through, one request at a time. */
+/**
+ * A model of an exact read-through LRU cache, giving the expected hits and evictions for a trace.
+ */
 export class LruModel {
   requests = 0;
   hits = 0;
   evictions = 0;
   readonly #capacity: number;
-  /** A Set iterates in order of insertion: the coldest key comes first. */
+  /** A Set iterates in insertion order, so the least recently used key comes first. */
   readonly #keys: Set<string> = new Set();
 
-  /** `capacity` 0: no limit. */
+  /** A `capacity` of 0 means no limit. */
   constructor(capacity: number) {
     this.#capacity = capacity;
   }
 
-  /** A get and, on a miss, a set. True on a hit. */
+  /** Simulates a get followed by a set on a miss. Returns true on a hit. */
   request(key: string): boolean {
     this.requests += 1;
     const isHit = this.#keys.delete(key);

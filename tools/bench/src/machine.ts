@@ -1,4 +1,4 @@
-/** What figures depend on beside the program. */
+/** Describes the hardware and system load, to be printed with benchmark results. */
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from 'node:fs';
 import { arch, cpus, loadavg, platform, release, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -9,16 +9,16 @@ interface Machine {
   readonly memoryGiB: number;
   readonly system: string;
   readonly node: string;
-  /** Of 1, 5 and 15 minutes. */
+  /** Over 1, 5 and 15 minutes. */
   readonly loadAverage: readonly number[];
-  /** Median of writing 4 KiB into a prepared file and syncing it. */
+  /** Median time to write 4 KiB to a preallocated file and fdatasync it. */
   readonly syncMs: number;
 }
 
 const syncs = 51;
 const blockBytes = 4_096;
 
-/** Measures the disk in `dir`. */
+/** Measures sync latency on the disk that holds `dir`. */
 export function describeMachine(dir: string): Machine {
   const all = cpus();
   return {

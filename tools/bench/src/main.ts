@@ -1,4 +1,6 @@
-/** `npm run bench`: sets and gets against a three-node cluster of real server processes. */
+/**
+ * `npm run bench`: benchmarks sets and gets against a three-node cluster of real server processes.
+ */
 import { mkdtempSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,7 +22,9 @@ import { runCommand } from './options.js';
 import { RestAddresses } from './rest-addresses.js';
 import { waitUntil } from './wait-until.js';
 
-/** Profiles name processes by what they do in the run: the leader is this node then. */
+/**
+ * When profiling, this node is made the leader, since profiler flags are set before the election.
+ */
 const profiledLeader = 0;
 const transferTimeoutMs = 10_000;
 
@@ -90,11 +94,11 @@ async function measureAll(
 
 function headline({ timing: { runs, seconds, warmupSeconds } }: BenchOptions): string {
   const times = `${warmupSeconds} s warm-up, ${runs} × ${seconds} s, the run with the median rate`;
-  return `3 nodes, every answer after fdatasync on a majority; ${times}\n`;
+  return `3 nodes, every response after fdatasync on a majority; ${times}\n`;
 }
 
 interface Profiler {
-  /** Where the profiles go; undefined: nothing is profiled. */
+  /** Output directory for profiles. Undefined if profiling is off. */
   readonly dir: string | undefined;
   readonly client: readonly string[];
   readonly node: (index: number) => readonly string[];

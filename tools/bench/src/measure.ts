@@ -1,4 +1,4 @@
-/** One case of the bench: several runs of the same load, and what each process spent on it. */
+/** Measures one benchmark case: several runs of the same load, with each process's resource use. */
 import type { ClusterProcess } from './cluster-process.js';
 import type { LoadResult } from './load.js';
 import type { LoadOp } from './load-messages.js';
@@ -23,7 +23,7 @@ export interface Timing {
   readonly runs: number;
 }
 
-/** What one process did during a run. */
+/** One process's resource use during a run. */
 interface ProcessShare {
   /** `client` or the node's id. */
   readonly name: string;
@@ -35,7 +35,7 @@ interface ProcessShare {
 
 interface Run extends LoadResult {
   readonly opsPerSecond: number;
-  /** The client, the leader, the followers. */
+  /** In order: the client, the leader, then the followers. */
   readonly quotas: readonly ProcessShare[];
 }
 
@@ -43,9 +43,9 @@ export interface CaseResult extends LoadCase {
   readonly runs: readonly Run[];
   /** The run with the median rate. */
   readonly median: Run;
-  /** Worst of all runs, in the order of the shares. */
+  /** Each process's maximum over all runs, in the order client, leader, followers. */
   readonly loopDelaysMaxMs: readonly number[];
-  /** Elections while it ran: figures across one are not comparable. */
+  /** Elections during the runs. Any election makes the results unreliable. */
   readonly elections: number;
 }
 
@@ -98,11 +98,11 @@ async function measureRun(
   return { ...result, opsPerSecond: result.ops / result.seconds, quotas };
 }
 
-/** Of an even number the lower of the middle two. */
+/** For an even count, returns the lower of the middle two. */
 export function medianRun<T extends { readonly opsPerSecond: number }>(runs: readonly T[]): T {
   const sorted = runs.toSorted((a, b) => a.opsPerSecond - b.opsPerSecond);
   const median = sorted[Math.floor((sorted.length - 1) / 2)];
-  if (median === undefined) throw new RangeError('there is no median of no runs');
+  if (median === undefined) throw new RangeError('a median needs at least one run');
   return median;
 }
 

@@ -1,34 +1,34 @@
 /**
- * Loaded into a node's process before the server (`node --import`): measures what only the process
- * itself can see, and tells the launcher over the IPC channel when asked.
+ * Preloaded into a server process with `node --import`. Reports the process's resource usage to the
+ * launcher over IPC on request.
  */
 import { readdirSync } from 'node:fs';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { isMainThread } from 'node:worker_threads';
 
-/** What a process used since its start, and how late its loop was since it was last asked. */
+/** A process's resource usage. `loopDelayMaxMs` covers the time since the previous request. */
 export interface ProcessUsage {
-  /** User and system time of all threads. */
+  /** User plus system CPU time of all threads since the process started. */
   readonly cpuMicros: number;
   readonly loopDelayMaxMs: number;
   readonly rssBytes: number;
-  /** After a collection when the process runs with `--expose-gc`. */
+  /** Measured after a forced GC if the process runs with `--expose-gc`. */
   readonly heapUsedBytes: number;
-  /** Buffers and what else lives outside the heap. */
+  /** Buffers and other off-heap memory. */
   readonly externalBytes: number;
-  /** TCP connections, also those under TLS. */
+  /** TCP connections, including TLS connections. */
   readonly sockets: number;
   readonly timers: number;
-  /** File descriptors: sockets, files of the log, pipes. */
+  /** Open file descriptors, including sockets and pipes. */
   readonly openFiles: number;
 }
 
 const resolutionMs = 10;
 const nanosPerMs = 1_000_000;
-/** The descriptors of whoever reads it, on Linux and on macOS. */
+/** Lists the current process's file descriptors on both Linux and macOS. */
 const descriptorDir = '/dev/fd';
 
-/** Answers every `{ kind: 'usage', id }` with `{ id, value: ProcessUsage }`. */
+/** Responds to each `{ kind: 'usage', id }` message with `{ id, value: ProcessUsage }`. */
 function answerLauncher(send: (answer: unknown) => void): void {
   const delay = monitorEventLoopDelay({ resolution: resolutionMs });
   delay.enable();
@@ -41,7 +41,7 @@ function answerLauncher(send: (answer: unknown) => void): void {
     const count = (kind: string): number => resources.filter((one) => one === kind).length;
     const value: ProcessUsage = {
       cpuMicros: user + system,
-      // A sample is the time between two timers, so it holds the timer's own interval.
+      // Each sample includes the sampling interval itself, so subtract it.
       loopDelayMaxMs: Math.max(0, delay.max / nanosPerMs - resolutionMs),
       rssBytes: rss,
       heapUsedBytes: heapUsed,
@@ -53,10 +53,10 @@ function answerLauncher(send: (answer: unknown) => void): void {
     delay.reset();
     send({ id: request.id, value });
   });
-  // To be asked is no reason to stay: the server alone decides when its process ends.
+  // The probe must not keep the process alive after the server has stopped.
   process.channel?.unref();
 }
 
-// Worker threads load what the main thread was told to load.
+// Worker threads inherit `--import`, but only the main thread should respond.
 const send = process.send?.bind(process);
 if (isMainThread && send !== undefined) answerLauncher(send);

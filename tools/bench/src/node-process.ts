@@ -1,4 +1,4 @@
-/** One node as a real server process: start, kill, pause, restart. */
+/** Controls one real server process: start, kill, pause and restart. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -13,13 +13,13 @@ interface NodeProcessOptions {
   readonly clientAddress: string;
   readonly raftAddress: string;
   readonly dataDir: string;
-  /** What the node writes to standard output and error goes here. */
+  /** Receives the node's stdout and stderr. */
   readonly logFile: string;
   /** Arguments of the `cashe` command. */
   readonly args: readonly string[];
-  /** Arguments of `node` itself. */
+  /** Arguments for Node.js itself. */
   readonly execArgs: readonly string[];
-  /** File of the `cashe` command; default: that of this tree. */
+  /** Path to the `cashe` command. Defaults to the one in this repository. */
   readonly command: string | undefined;
 }
 
@@ -34,10 +34,10 @@ interface Run {
   readonly exited: Promise<NodeExit>;
 }
 
-// Found from src/ (tests) as from dist/.
+// These paths resolve from both src/ (in tests) and dist/.
 const ownCommand = fileURLToPath(new URL('../../../packages/cli/bin/cashe.mjs', import.meta.url));
 const probeUrl = new URL('../dist/node-probe.js', import.meta.url).href;
-/** The process may first collect its garbage, on a machine that has little time for it. */
+/** Generous, because the process may first run a full GC on a busy machine. */
 const usageTimeoutMs = 60_000;
 const logTailBytes = 4_096;
 
@@ -46,7 +46,7 @@ export class NodeProcess {
   #run: Run | undefined;
   #endPauseGuard: (() => void) | undefined;
 
-  /** Made by `ClusterProcess`; `start` spawns the process. */
+  /** Created by `ClusterProcess`. Nothing is spawned until `start`. */
   constructor(options: NodeProcessOptions) {
     this.#options = options;
   }
@@ -75,23 +75,23 @@ export class NodeProcess {
     return this.#endPauseGuard !== undefined;
   }
 
-  /** Of the process that runs. */
+  /** Undefined while the node is not running. */
   get pid(): number | undefined {
     return this.#run?.child.pid;
   }
 
-  /** Settles when the process that runs has ended. */
+  /** Resolves when the current process exits. */
   get exited(): Promise<NodeExit> {
     return this.#running().exited;
   }
 
-  /** Spawns the process; whether it serves is a question to `ClusterProcess`. */
+  /** Spawns the process. Use `ClusterProcess.waitUntilServing` to wait for readiness. */
   start(): void {
-    if (this.#run !== undefined) throw new Error(`${this.id} runs already`);
+    if (this.#run !== undefined) throw new Error(`${this.id} is already running`);
     const { logFile, execArgs, args, command = ownCommand } = this.#options;
     const log = openSync(logFile, 'a');
     const { env, execArgv } = runtimeForNode(execArgs);
-    // The IPC channel ends the node when this process is gone, however it went.
+    // The node exits when the IPC channel closes, so it cannot outlive this process.
     const child = spawn(process.execPath, [...execArgv, '--import', probeUrl, command, ...args], {
       env,
       stdio: ['ignore', log, log, 'ipc'],
@@ -100,7 +100,9 @@ export class NodeProcess {
     this.#run = { child, calls: new ProcessCalls(child, this.id), exited: this.#watch(child) };
   }
 
-  /** Sends the signal; resolves when the process has ended. No effect when it does not run. */
+  /**
+   * Sends the signal and resolves when the process has exited. Does nothing if it is not running.
+   */
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<NodeExit | undefined> {
     const run = this.#run;
     if (run === undefined) return undefined;
@@ -108,7 +110,7 @@ export class NodeProcess {
     return run.exited;
   }
 
-  /** Asks for a graceful stop and kills after the bound. */
+  /** Sends SIGTERM, then SIGKILL if the process has not exited within `withinMs`. */
   async stop(withinMs: number): Promise<void> {
     if (this.#run === undefined) return;
     if (this.isPaused) this.resume();
@@ -117,7 +119,7 @@ export class NodeProcess {
     clearTimeout(timer);
   }
 
-  /** Stops the process where it is; its sockets stay open. */
+  /** Suspends the process with SIGSTOP. Its sockets stay open. */
   pause(): void {
     const { child } = this.#running();
     if (!this.isPaused && child.pid !== undefined) this.#endPauseGuard = guardProcess(child.pid);
@@ -129,18 +131,18 @@ export class NodeProcess {
     this.#noLongerPaused();
   }
 
-  /** Kills what still runs and starts again with the same arguments and data. */
+  /** Kills the process if it is running, then starts it with the same arguments and data. */
   async restart(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     await this.kill(signal);
     this.start();
   }
 
-  /** CPU since the start and the worst loop delay since the last call. */
+  /** Queries the probe in the node's process for its resource usage. */
   usage(): Promise<ProcessUsage> {
     return this.#running().calls.ask<ProcessUsage>({ kind: 'usage' }, usageTimeoutMs);
   }
 
-  /** The end of what the node wrote. */
+  /** The last few KiB of the node's log. */
   logTail(): string {
     return readFileSync(this.#options.logFile, 'utf8').slice(-logTailBytes);
   }
@@ -151,12 +153,12 @@ export class NodeProcess {
   }
 
   #running(): Run {
-    if (this.#run === undefined) throw new Error(`${this.id} does not run`);
+    if (this.#run === undefined) throw new Error(`${this.id} is not running`);
     return this.#run;
   }
 
   #watch(child: ChildProcess): Promise<NodeExit> {
-    // It may be paused, or busy for long.
+    // A paused or stuck node would not notice the closed IPC channel, so kill it on exit.
     const killWithMe = (): void => {
       child.kill('SIGKILL');
     };

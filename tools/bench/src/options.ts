@@ -1,12 +1,12 @@
-/** Command lines of the bench and the replay. */
+/** Command-line helpers shared by the bench and chaos tools. */
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 
-/** Something on the command line is wrong; the message is for the person who typed it. */
+/** Invalid command-line arguments. The message is shown to the user. */
 export class UsageError extends Error {
   override readonly name: string = 'UsageError';
 }
 
-/** parseArgs with its complaints as UsageError. */
+/** Calls `parseArgs` and rethrows its errors as UsageError. */
 export function parseCommand<T extends ParseArgsConfig>(
   config: T,
 ): ReturnType<typeof parseArgs<T>> {
@@ -27,14 +27,14 @@ export function wholeNumbers(name: string, words: string, min: number, max: numb
   return words.split(',').map((word) => wholeNumber(name, word, min, max));
 }
 
-/** The word, if it is one of those allowed. */
+/** Returns `word` if it is an allowed value, and throws a UsageError otherwise. */
 export function oneOf<T extends string>(name: string, word: string, allowed: readonly T[]): T {
   const found = allowed.find((one) => one === word);
   if (found !== undefined) return found;
   throw new UsageError(`--${name} takes ${allowed.join(', ')}; not ${word}`);
 }
 
-/** Runs a command line program; the result is the exit code. */
+/** Runs a command and uses its result as the exit code. Usage errors exit with 2, others with 1. */
 export async function runCommand(
   name: string,
   usage: string,
@@ -49,7 +49,7 @@ export async function runCommand(
   }
 }
 
-/** With the causes: the first one says what was tried, the last one why it failed. */
+/** Joins the messages of an error and its chain of causes. */
 function messageOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause === undefined ? error.message : `${error.message}: ${messageOf(error.cause)}`;

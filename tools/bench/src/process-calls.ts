@@ -1,4 +1,7 @@
-/** Questions to a child process over its IPC channel: `{ id, … }` there, `{ id, value }` back. */
+/**
+ * Request-response calls to a child process over IPC: sends `{ id, ... }`, receives `{ id, value
+ * }`.
+ */
 import type { ChildProcess } from 'node:child_process';
 
 interface Pending {
@@ -29,7 +32,7 @@ export class ProcessCalls {
     this.#lastId += 1;
     const id = this.#lastId;
     return new Promise<T>((resolve, reject) => {
-      const late = (): void => this.#fail(id, `no answer within ${timeoutMs} ms`);
+      const late = (): void => this.#fail(id, `no response within ${timeoutMs} ms`);
       const timer = setTimeout(late, timeoutMs);
       this.#pending.set(id, { resolve: (value) => resolve(value as T), reject, timer });
       this.#child.send({ ...request, id }, (error) => {

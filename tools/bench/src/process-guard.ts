@@ -1,13 +1,13 @@
 /**
- * A process that stands still, or is not ours, does not notice that this one is gone, however it
- * went. Its guard does, by the end of a pipe, and kills it.
+ * Prevents orphans. A paused or third-party child cannot notice that this process has died, so a
+ * small shell waits for its stdin pipe to close and then kills the child.
  */
 import { spawn } from 'node:child_process';
 
-/** Returns a function that calls the guard off. */
+/** Returns a function that cancels the guard. */
 export function guardProcess(pid: number): () => void {
   const guard = spawn('/bin/sh', ['-c', 'read -r _; kill -9 "$1"', 'sh', String(pid)], {
-    // What a terminal sends to this group is not for it.
+    // Detach, so that Ctrl-C in the terminal does not kill the guard too.
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });

@@ -1,4 +1,4 @@
-/** What a long run says: on a terminal one line that is rewritten, elsewhere a line at times. */
+/** A progress display: one rewritten line on a terminal, otherwise an occasional new line. */
 interface ProgressStream {
   readonly isTTY?: boolean;
   write(text: string): unknown;
@@ -19,7 +19,7 @@ export class Progress {
     this.#shownAtMs = nowMs();
   }
 
-  /** Cheap when it is not yet time; only then is the text made. */
+  /** Throttled. `text` is called only when the display is actually updated. */
   update(text: () => string): void {
     const nowMs = this.#nowMs();
     const isTerminal = this.#stream.isTTY === true;
@@ -29,7 +29,7 @@ export class Progress {
     this.#stream.write(isTerminal ? `\r\x1b[K${text()}` : `${text()}\n`);
   }
 
-  /** Leaves nothing of it on a terminal. */
+  /** Erases the progress line on a terminal. */
   end(): void {
     if (this.#isOnLine) this.#stream.write('\r\x1b[K');
     this.#isOnLine = false;

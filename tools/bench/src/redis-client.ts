@@ -1,4 +1,4 @@
-/** ioredis, which only whoever compares needs: it is a development dependency. */
+/** A Redis client for comparisons. Loads ioredis lazily, because it is only a dev dependency. */
 interface RedisClient {
   set(key: string, value: Uint8Array): Promise<unknown>;
   get(key: string): Promise<Uint8Array | undefined>;
@@ -8,13 +8,13 @@ interface RedisClient {
 export async function connectRedis(endpoint: string): Promise<RedisClient> {
   const Redis = await loadIoredis();
   const [host = '', port = ''] = endpoint.split(':');
-  // A lost connection fails the load; it is not made again behind its back.
+  // Never reconnect: a lost connection must fail the benchmark.
   const once = { lazyConnect: true, retryStrategy: () => null };
   const redis = new Redis({ host, port: Number(port), ...once });
-  redis.on('error', () => undefined); // The calls fail with it, too.
+  redis.on('error', () => undefined); // Pending calls reject with the same error.
   await redis.connect();
   return {
-    // A Buffer over the same bytes: ioredis takes no other kind of them.
+    // ioredis needs a Buffer, so wrap the bytes without copying.
     set: (key, value) => redis.set(key, Buffer.from(value.buffer, value.byteOffset, value.length)),
     get: async (key) => (await redis.getBuffer(key)) ?? undefined,
     close: async () => {
@@ -23,7 +23,7 @@ export async function connectRedis(endpoint: string): Promise<RedisClient> {
   };
 }
 
-/** The package, or a sentence that says how to get it. */
+/** Imports ioredis, or throws an error that explains how to install it. */
 async function loadIoredis(): Promise<typeof import('ioredis').Redis> {
   try {
     return (await import('ioredis')).Redis;

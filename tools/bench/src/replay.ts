@@ -1,14 +1,14 @@
-/** Replays requests read-through: a get and, on a miss, a set. */
+/** Replays keys as read-through requests: a get, followed by a set on a miss. */
 
-/** What a replay needs of a client; the SDK's is one. */
+/** The subset of the SDK client that a replay needs. */
 export interface ReplayClient {
-  /** undefined: a miss. */
+  /** Resolves to undefined on a miss. */
   get(key: string): Promise<unknown>;
   set(key: string, value: Uint8Array): Promise<unknown>;
 }
 
 interface ReplayOptions {
-  /** Requests under way at once. With one, a request ends before the next begins. */
+  /** Number of concurrent requests. With 1, the trace's order is preserved exactly. */
   readonly callers: number;
   /** Written on every miss. */
   readonly value: Uint8Array;
@@ -21,7 +21,7 @@ export interface ReplayCounts {
   readonly hits: number;
 }
 
-/** Rejects with the first error of a call; the keys are then not read on. */
+/** Rejects on the first failed call and stops reading keys. */
 export async function replay(
   client: ReplayClient,
   keys: AsyncIterable<string> | Iterable<string>,
@@ -41,20 +41,20 @@ export async function replay(
   try {
     await Promise.all(Array.from({ length: callers }, caller));
   } finally {
-    // Ends the others after an error: to them the keys are used up.
+    // Close the key source, so that the other callers stop after an error.
     await source.return();
   }
   return counts;
 }
 
-/** A generator queues its callers, so several may ask for the next key at once. */
+/** Wraps the keys in an async generator, which safely queues concurrent `next()` calls. */
 async function* asyncKeys(
   keys: AsyncIterable<string> | Iterable<string>,
 ): AsyncGenerator<string, void> {
   yield* keys;
 }
 
-/** At most so many of the keys. */
+/** Yields at most `limit` keys. */
 export async function* limited(
   keys: AsyncIterable<string>,
   limit: number,

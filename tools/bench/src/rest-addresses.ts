@@ -1,4 +1,4 @@
-/** Gives every founder of a cluster a REST port, and knows whose it is. */
+/** Assigns a REST port to each initial member of a cluster. */
 import type { FounderRoute, FounderRoutes, NodePlace } from './cluster-process.js';
 
 export class RestAddresses implements FounderRoutes {
@@ -16,10 +16,10 @@ export class RestAddresses implements FounderRoutes {
     });
   }
 
-  /** By the address for gRPC. */
+  /** The REST address of the node with this gRPC client address. */
   of(clientAddress: string): string {
     const address = this.#byClient.get(clientAddress);
-    if (address === undefined) throw new RangeError(`${clientAddress} is no founder's address`);
+    if (address === undefined) throw new RangeError(`${clientAddress} is not an initial member`);
     return address;
   }
 }

@@ -1,4 +1,4 @@
-/** Keys over REST, on connections that are kept: one for each call that is under way at once. */
+/** A minimal REST client with keep-alive, using one connection per concurrent request. */
 import { Agent, type IncomingMessage, request } from 'node:http';
 
 export class RestClient {
@@ -14,13 +14,13 @@ export class RestClient {
 
   async set(key: string, value: Uint8Array): Promise<void> {
     const { status, body } = await this.#send('PUT', key, value);
-    if (status !== 200) throw new Error(`REST answers ${status}: ${body}`);
+    if (status !== 200) throw new Error(`REST returned ${status}: ${body}`);
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     const { status, body } = await this.#send('GET', key);
     if (status === 404) return undefined;
-    if (status !== 200) throw new Error(`REST answers ${status}: ${body}`);
+    if (status !== 200) throw new Error(`REST returned ${status}: ${body}`);
     return body;
   }
 

@@ -1,4 +1,4 @@
-/** Sets without a pause, and the longest time in which none of them was acknowledged. */
+/** Writes continuously and measures the longest gap between acknowledged sets. */
 import type { Cashe } from '@cashe/client';
 
 const settleMs = 10;
@@ -12,7 +12,7 @@ export class SteadySets {
   #acknowledged = 0;
   #failed = 0;
 
-  /** Each of `callers` sets its own key again and again, with `pauseMs` between two of them. */
+  /** Each of the `callers` repeatedly sets its own key, pausing `pauseMs` between sets. */
   constructor(cashe: Cashe, callers: number, pauseMs: number) {
     this.#pauseMs = pauseMs;
     this.#callers = Array.from({ length: callers }, (_, caller) => this.#run(cashe, caller));
@@ -26,7 +26,7 @@ export class SteadySets {
     return this.#failed;
   }
 
-  /** The longest gap since the last call, the one that lasts included. */
+  /** Returns the longest gap since the last call, including one that is still ongoing. */
   takeGapMs(): number {
     const gapMs = Math.max(this.#gapMs, performance.now() - this.#acknowledgedAtMs);
     this.#gapMs = 0;

@@ -1,12 +1,12 @@
 type CpuUsage = typeof process.cpuUsage;
 
-/** Node.js 24 tells what the thread alone has used; before, other threads count as well. */
+/** Per-thread CPU usage where available (Node.js 24). Older versions include all threads. */
 const ownUsage: CpuUsage =
   (process as { readonly threadCpuUsage?: CpuUsage }).threadCpuUsage ?? process.cpuUsage;
 
-/** Times pieces of work on the main thread. */
+/** Measures the CPU time of synchronous functions on the main thread. */
 export class Stopwatch {
-  /** Of the longest piece, without what it waited for a processor. */
+  /** Duration of the longest timed function, excluding time spent waiting for a CPU. */
   longestMs = 0;
   #cpuMicros = 0;
   #pieces = 0;
@@ -17,7 +17,7 @@ export class Stopwatch {
     const ownStart = ownUsage();
     piece();
     const { user, system } = process.cpuUsage(start);
-    // Behind that of the process, which brings the system's figure for the thread up to date.
+    // Read after `process.cpuUsage`, which makes the kernel update the thread's counter.
     const own = ownUsage(ownStart);
     const ownMs = (own.user + own.system) / 1_000;
     this.longestMs = Math.max(this.longestMs, Math.min(performance.now() - startMs, ownMs));
@@ -25,7 +25,7 @@ export class Stopwatch {
     this.#pieces += 1;
   }
 
-  /** Processor time per piece since the last time, in ns; threads of the collector count. */
+  /** Returns the mean CPU time in ns per timed function, including GC threads, and resets it. */
   take(): number {
     const ns = (this.#cpuMicros * 1_000) / this.#pieces;
     this.#cpuMicros = 0;

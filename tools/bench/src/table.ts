@@ -1,4 +1,4 @@
-/** Columns as wide as their widest cell; the first is aligned left, the others right. */
+/** Formats rows as a text table. The first column is left-aligned and the others right-aligned. */
 export function table(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => rowText(row, widthsOf(rows))).join('\n');
 }

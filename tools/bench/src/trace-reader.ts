@@ -1,18 +1,18 @@
-/** Reads an access trace, one key a line, plain or gzip, chunk by chunk. */
+/** Streams a cache access trace from a plain or gzipped file with one key per line. */
 import { createReadStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { pipeline, type Readable } from 'node:stream';
 import { TextDecoder } from 'node:util';
 import { createGunzip } from 'node:zlib';
 
-/** The file cannot be read as a trace; the message says why and where. */
+/** The trace file is unreadable or invalid. The message gives the location and the cause. */
 class TraceError extends Error {
   override readonly name: string = 'TraceError';
 }
 
 const keyBytesMax = 1_024;
 
-/** The keys in order. Blank lines are none; a line ends at `\n` or `\r\n`. */
+/** Yields the keys in order, skipping blank lines. Accepts LF and CRLF line endings. */
 export async function* readTrace(file: string): AsyncGenerator<string, void> {
   const lines = new LineCutter(file);
   try {
@@ -36,12 +36,12 @@ async function openTrace(file: string): Promise<Readable> {
   }
   const stream = createReadStream(file);
   if (magic[0] !== 0x1f || magic[1] !== 0x8b) return stream;
-  // Whoever iterates sees the error of either stream; nothing is left for a callback to do.
+  // Errors from either stream reach the iterator, so the callback has nothing to do.
   return pipeline(stream, createGunzip(), () => {});
 }
 
 function reason(error: unknown): string {
-  // By its fields: an error of another realm is no instance of this one's Error.
+  // Check fields instead of using instanceof, which fails for errors from another realm (Jest).
   const { code, message } = error as Partial<NodeJS.ErrnoException>;
   if (code === 'Z_BUF_ERROR') return 'the gzip data ends too early';
   if (code?.startsWith('Z_')) return `the gzip data is damaged (${message})`;
@@ -50,7 +50,7 @@ function reason(error: unknown): string {
   return message ?? String(error);
 }
 
-/** Bytes in, lines out. */
+/** Splits a stream of UTF-8 bytes into lines. */
 class LineCutter {
   readonly #file: string;
   readonly #decoder: TextDecoder = new TextDecoder('utf-8', { fatal: true });
@@ -65,7 +65,7 @@ class LineCutter {
     yield* this.#cut(this.#decode(chunk, true));
   }
 
-  /** What is left is a line too. */
+  /** Flushes a last line that has no trailing newline. */
   *end(): Generator<string, void> {
     yield* this.#cut(`${this.#decode(new Uint8Array(0), false)}\n`);
   }
@@ -79,7 +79,7 @@ class LineCutter {
       this.#check(key);
       if (key !== '') yield key;
     }
-    // A file without line ends must not be collected whole.
+    // Fail early, so that a file without newlines is not buffered in full.
     if (this.#rest.length > keyBytesMax + 1) throw this.#error(this.#line + 1, tooLong);
   }
 
@@ -92,7 +92,7 @@ class LineCutter {
   }
 
   #check(key: string): void {
-    // A UTF-16 unit is at most 3 bytes.
+    // Fast path: a UTF-16 code unit takes at most 3 bytes in UTF-8.
     if (key.length * 3 <= keyBytesMax || Buffer.byteLength(key) <= keyBytesMax) return;
     throw this.#error(this.#line, tooLong);
   }

@@ -1,4 +1,4 @@
-/** What a replay came to, beside what the model says. */
+/** Formats the result of a trace replay next to that of the exact-LRU model. */
 import { grouped, table } from './table.js';
 
 interface TraceOutcome {

@@ -1,4 +1,4 @@
-/** `npm run trace`: replays an access trace against a fresh three-node cluster. */
+/** `npm run bench -- trace`: replays an access trace against a fresh three-node cluster. */
 import { type Cashe, connect } from '@cashe/client';
 import { ClusterProcess } from './cluster-process.js';
 import { LruModel } from './lru-model.js';
@@ -9,14 +9,14 @@ import { grouped } from './table.js';
 import { readTrace } from './trace-reader.js';
 import { isEqual, traceReport } from './trace-report.js';
 
-const usage = `usage: npm run trace -- FILE [options]
+const usage = `usage: npm run bench -- trace FILE [options]
 
 Replays FILE (one key a line, plain or gzip) read-through, a get and on a miss a set, against a
-fresh cluster of three server processes on this machine, and shows beside it what a plain exact-LRU
-model gets. With one caller the two are equal; the exit code is 1 when they are not.
+fresh cluster of three server processes on this machine, and compares the result with an exact-LRU
+model. With one caller the two must be equal; otherwise the exit code is 1.
 
-  --capacity N     entries kept at most (default 1000; 0: no limit but 256 MiB)
-  --callers N      requests under way at once (default 1)
+  --capacity N     maximum entries (default 1000; 0: no limit but 256 MiB)
+  --callers N      concurrent requests (default 1)
   --limit N        only the first N requests
   --value-bytes N  size of the values (default 64)`;
 
@@ -46,7 +46,7 @@ function parseOptions(args: readonly string[]): TraceOptions | undefined {
   });
   if (values.help) return undefined;
   const [file, ...more] = positionals;
-  if (file === undefined || more.length > 0) throw new UsageError('name one trace file');
+  if (file === undefined || more.length > 0) throw new UsageError('specify exactly one trace file');
   const { limit } = values;
   return {
     file,
@@ -63,7 +63,7 @@ async function run(args: readonly string[]): Promise<number> {
     process.stdout.write(`${usage}\n`);
     return 0;
   }
-  // The model's run first: it is quick, and it finds out whether the file can be read.
+  // Run the model first: it is fast and verifies that the file is readable.
   const model = await modelOf(options);
   const cluster = await ClusterProcess.start({ args: [`--capacity=${options.capacity}`] });
   try {
@@ -108,7 +108,7 @@ async function replayFile(
   }
 }
 
-/** The leader has applied whatever it answered. */
+/** Reads the count from the leader, which has applied every acknowledged write. */
 async function evictionsOf(cluster: ClusterProcess): Promise<number> {
   const leader = await cluster.leader();
   const { groups } = await cluster.status(cluster.nodes.indexOf(leader));

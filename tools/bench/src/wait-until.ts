@@ -1,9 +1,11 @@
 const pollMsMin = 20;
 const pollMsMax = 250;
-/** Of the time that went by: who waits long asks seldom, since each question costs the nodes. */
+/**
+ * The poll interval is this fraction of the elapsed time, since every poll puts load on the nodes.
+ */
 const pollShare = 0.1;
 
-/** Polls until there is a value. Rejects after the bound with what `poll` last complained of. */
+/** Polls until `poll` returns a value. On timeout, rejects with the last error as the cause. */
 export async function waitUntil<T>(
   what: string,
   timeoutMs: number,
@@ -17,11 +19,11 @@ export async function waitUntil<T>(
       const value = await poll();
       if (value !== undefined) return value;
     } catch (error) {
-      cause = error; // Not yet: a node that starts or stops answers with errors.
+      cause = error; // Retry: starting or stopping nodes return errors.
     }
     const shareMs = pollShare * (performance.now() - startMs);
     const pauseMs = Math.min(pollMsMax, Math.max(pollMsMin, shareMs));
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   } while (performance.now() < deadlineMs);
-  throw new Error(`waited ${timeoutMs} ms in vain: ${what}`, { cause });
+  throw new Error(`timed out after ${timeoutMs} ms: ${what}`, { cause });
 }

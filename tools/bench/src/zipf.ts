@@ -1,13 +1,13 @@
-/** Requests as caches see them: few keys often, many seldom. The same seed gives the same keys. */
+/** Generates a deterministic, Zipf-distributed sequence of keys from a seed. */
 
 interface ZipfOptions {
   readonly seed: number;
   readonly keys: number;
-  /** Key of rank r is asked for in proportion to 1 / r^exponent. */
+  /** The key of rank r is requested with a probability proportional to 1 / r^exponent. */
   readonly exponent: number;
 }
 
-/** Endless. */
+/** Yields keys forever. */
 export function* zipfKeys(options: ZipfOptions): Generator<string, never> {
   const cumulative = cumulativeWeights(options);
   const total = cumulative.at(-1) ?? 0;

@@ -1,7 +1,9 @@
-/** How long no write was acknowledged, by what was going on. */
+/**
+ * Measures write availability: the longest gap between acknowledged writes in each phase of a run.
+ */
 export class Availability {
   readonly #longestMs: Map<string, number> = new Map();
-  /** What went on since the last acknowledgement. */
+  /** The phases that were active since the last acknowledged write. */
   #since: Set<string>;
   #current: string;
   #lastMs: number;
@@ -12,12 +14,12 @@ export class Availability {
     this.#lastMs = nowMs;
   }
 
-  /** By name, ms. */
+  /** The longest gap in ms, by phase name. */
   get longestMs(): ReadonlyMap<string, number> {
     return this.#longestMs;
   }
 
-  /** Until the next call of this, gaps belong to that name. */
+  /** Starts a new phase. Gaps are attributed to it until the next call. */
   enter(name: string): void {
     this.#current = name;
     this.#since.add(name);

@@ -1,33 +1,39 @@
-/** Real nodes behind proxies, and who of them ended although nobody ended it. */
+/**
+ * A cluster of real server processes behind fault-injecting proxies. Records unexpected node exits.
+ */
 import { ClusterProcess, changeSettings, type NodeProcess } from '@cashe/bench';
 import type { Network } from './network.js';
 import { ProxiedFounders } from './proxied-founders.js';
 
 interface ChaosClusterOptions {
-  /** Data and logs stay here. */
+  /** Directory for node data and logs. It is kept after the run. */
   readonly dir: string;
-  /** The `cashe` command of another build. */
+  /** Path to another build's `cashe` command, to test that build. */
   readonly command: string | undefined;
 }
 
 const mib = 2 ** 20;
-/** Far above what a history has, and soon full under a steady load. */
+/**
+ * Maximum keys: enough that the checked history never evicts, but soon reached under steady load.
+ */
 const capacity = 20_000;
-/** So small that snapshots are made, and the log is cut, many times in a run. */
+/** Small sizes, so that snapshots and log compaction happen many times per run. */
 const raft = {
   segment_bytes: 32 * mib,
   snapshot_bytes: 8 * mib,
   proposal_bytes_max: 4 * mib,
   tail_bytes_max: 16 * mib,
 };
-/** Soon used up by whoever never takes an answer; part of every snapshot. */
+/**
+ * Small enough for a client that never acknowledges responses to exhaust. Part of every snapshot.
+ */
 const sessionBytesMax = 8 * mib;
 const settingsTimeoutMs = 10_000;
 
 export class ChaosCluster {
   readonly processes: ClusterProcess;
   readonly network: Network;
-  /** Nodes that ended by themselves: an invariant, a digest or the disk stopped them. */
+  /** Unexpected node exits, for example after a failed invariant, digest mismatch or disk error. */
   readonly deaths: string[] = [];
   readonly #killed: Set<NodeProcess> = new Set();
 
@@ -37,7 +43,7 @@ export class ChaosCluster {
     for (const node of processes.nodes) this.#watch(node);
   }
 
-  /** Leaves nothing running when it fails. */
+  /** Cleans up all processes and proxies if startup fails. */
   static async start({ dir, command }: ChaosClusterOptions): Promise<ChaosCluster> {
     const routes = new ProxiedFounders();
     try {
@@ -47,7 +53,8 @@ export class ChaosCluster {
         logLevel: 'info',
         args: [`--capacity=${capacity}`],
         config: { raft },
-        // Else garbage that waits for its collection would look like growth.
+        // Allows a forced GC before measuring, so that uncollected garbage does not look like a
+        // leak.
         execArgs: () => ['--expose-gc'],
         routes,
       });
@@ -65,17 +72,17 @@ export class ChaosCluster {
     return this.processes.nodes.length;
   }
 
-  /** Where clients connect: the proxies. */
+  /** The proxy addresses that clients connect to. */
   get endpoints(): string[] {
     return this.processes.nodes.map((_, node) => this.network.address('clients', node));
   }
 
-  /** Index of the leader; `otherwise` when nobody leads soon. */
+  /** The leader's index, or `otherwise` if no leader appears within the timeout. */
   async leader(otherwise: number, timeoutMs: number): Promise<number> {
     try {
       return this.processes.nodes.indexOf(await this.processes.leader(timeoutMs));
     } catch {
-      return otherwise; // A fault is under way; which node the next one hits matters little.
+      return otherwise; // Another fault is active, so any node will do.
     }
   }
 
@@ -95,7 +102,7 @@ export class ChaosCluster {
     this.#watch(found);
   }
 
-  /** No effect on a node that does not run. */
+  /** Does nothing if the node is not running. */
   pause(node: number): void {
     const found = this.processes.node(node);
     if (found.isRunning && !found.isPaused) found.pause();
@@ -115,7 +122,7 @@ export class ChaosCluster {
   #watch(node: NodeProcess): void {
     void node.exited.then(({ exitCode, signal }) => {
       if (this.#killed.has(node)) return;
-      this.deaths.push(`${node.id} ended by itself (${signal ?? exitCode})\n${node.logTail()}`);
+      this.deaths.push(`${node.id} exited unexpectedly (${signal ?? exitCode})\n${node.logTail()}`);
     });
   }
 }

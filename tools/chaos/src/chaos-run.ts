@@ -1,4 +1,4 @@
-/** One run: its parts one after another, and what is wrong in any of them. */
+/** Runs the selected parts of a chaos run in sequence and combines their verdicts. */
 import { join } from 'node:path';
 import { runCluster } from './cluster-run.js';
 import type { Figures } from './figures.js';

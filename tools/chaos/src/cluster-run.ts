@@ -1,4 +1,6 @@
-/** Three nodes behind proxies: faults under load, then a steady load without any. */
+/**
+ * The `faults` and `steady` parts: three proxied nodes under load, first with faults, then without.
+ */
 import { Availability } from './availability.js';
 import { ChaosCluster } from './chaos-cluster.js';
 import { calm, type FaultRun, runFaults } from './faults.js';
@@ -32,7 +34,7 @@ export async function runCluster(options: ChaosOptions, dir: string): Promise<Cl
   writeJson(dir, 'schedule.json', schedule);
   const cluster = await ChaosCluster.start({ dir, command });
   let greedy: GreedyProcess | undefined;
-  /** Violations that no history shows. */
+  /** Violations found outside the history check. */
   const others: string[] = [];
   try {
     if (parts.includes('greedy'))
@@ -43,7 +45,7 @@ export async function runCluster(options: ChaosOptions, dir: string): Promise<Cl
     const steady = parts.includes('steady')
       ? await steadily(options, cluster, dir, others)
       : undefined;
-    if (greedy?.hasEnded) others.push('the greedy client ended by itself');
+    if (greedy?.hasEnded) others.push('the greedy client exited unexpectedly');
     others.push(...cluster.deaths);
     await cluster.stop();
     const { faults, verdict } = await conclude(dir, seen, others);

@@ -1,26 +1,30 @@
-/** Goes through the schedule: begin, wait, undo, wait until the cluster serves, rest. */
+/**
+ * Executes the fault schedule. Each step injects faults, waits, heals them and waits for recovery.
+ */
 import type { Availability } from './availability.js';
 import type { ChaosCluster } from './chaos-cluster.js';
 import { type Begun, deadTransferMsMax, Nemesis } from './nemesis.js';
 import { faultKinds, nameOf, type Step } from './schedule.js';
 import type { TtlRestart } from './ttl-bounds.js';
 
-/** A step as it went, ms since the start. */
+/** The record of a completed step. Times are in ms since the start of the run. */
 export interface StepDone {
   readonly name: string;
   readonly what: readonly string[];
   readonly fromMs: number;
   readonly healedMs: number;
-  /** When the cluster served again. */
+  /** When the cluster was serving again. */
   readonly servedMs: number;
 }
 
-/** Filled in while it runs: what was done counts also when a step fails. */
+/**
+ * Filled in as the run proceeds, so that completed steps are reported even if a later one fails.
+ */
 export interface FaultRun {
   readonly steps: StepDone[];
-  /** On the clock of the history. */
+  /** Periods in which TTLs may have restarted, on the history's clock. */
   readonly restarts: TtlRestart[];
-  /** What the cluster did that no fault explains. */
+  /** Cluster behaviour that the injected faults do not explain. */
   readonly problems: string[];
 }
 
@@ -28,16 +32,18 @@ interface FaultOptions {
   readonly cluster: ChaosCluster;
   readonly availability: Availability;
   readonly schedule: readonly Step[];
-  /** After this no step begins, except those of the first round. */
+  /**
+   * No step starts after this time, except that the first round of all fault kinds always finishes.
+   */
   readonly totalMs: number;
   readonly run: FaultRun;
-  /** A fault is there, or over. */
+  /** Called with true when a step's faults begin and with false when they are healed. */
   readonly onFault: (isThere: boolean) => void;
   readonly onStep: (step: StepDone) => void;
 }
 
 export const calm = 'no fault';
-/** I15: within this time without faults the cluster must serve. */
+/** The cluster must serve again within this time after its faults are healed. */
 export const recoveryMsMax = 60_000;
 
 export async function runFaults(options: FaultOptions): Promise<void> {
@@ -99,13 +105,13 @@ function isDeadTransfer({ faults }: Step): boolean {
   return faults.some(({ kind }) => kind.startsWith('transferTo'));
 }
 
-/** A quorum is there all the time: only the operator waits. */
+/** A transfer to a dead node leaves the quorum intact, so writes must not stall for long. */
 function stoppedWrites(step: Step, { longestMs }: Availability): string[] {
   const ms = Math.round(longestMs.get(nameOf(step)) ?? 0);
   return ms > deadTransferMsMax ? [`no write for ${ms} ms during ${nameOf(step)}`] : [];
 }
 
-/** Two nodes may have been down at once. */
+/** Whether a majority may have been down at once, which can restart TTLs. */
 function mayRestartLeases({ faults }: Step): boolean {
   const kills = faults.filter(({ kind }) => kind.startsWith('kill'));
   return kills.length > 0 && (faults.length > 1 || /All|Majority/.test(kills[0]?.kind ?? ''));

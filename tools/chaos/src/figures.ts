@@ -1,4 +1,4 @@
-/** What a run measured and found. */
+/** The measurements and verdict of a chaos run. */
 import type { StepDone } from './faults.js';
 import type { GreedyFigures } from './greedy/greedy-figures.js';
 import type { JoinsFigures } from './joins/joins-run.js';
@@ -16,7 +16,7 @@ export interface Figures {
   readonly verdict: Verdict;
 }
 
-/** Of the three nodes under faults, then under steady load. */
+/** Results of the `faults`, `steady` and `greedy` parts. */
 export interface ClusterFigures {
   readonly faults: FaultFigures | undefined;
   readonly steady: SteadyFigures | undefined;
@@ -30,6 +30,6 @@ export interface FaultFigures {
   readonly keys: number;
   readonly counts: Counts;
   readonly steps: readonly StepDone[];
-  /** Without an acknowledged write, by name of the step. */
+  /** The longest gap between acknowledged writes, by step name. */
   readonly longestMs: ReadonlyMap<string, number>;
 }

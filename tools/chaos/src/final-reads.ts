@@ -1,4 +1,6 @@
-/** After the faults: every key is read through every node, and all nodes must hold the same. */
+/**
+ * The final check after the faults: reads every key through every node and compares node states.
+ */
 import type { ClusterProcess } from '@cashe/bench';
 import { recoveryMsMax } from './faults.js';
 import type { Recorder } from './recorder.js';
@@ -7,7 +9,7 @@ import { UnaryCaller } from './unary-caller.js';
 const inFlight = 32;
 const readTimeoutMs = 5_000;
 
-/** What went wrong, in words. */
+/** Returns a description of each problem found. */
 export async function readEverything(
   cluster: ClusterProcess,
   recorder: Recorder,
@@ -15,7 +17,7 @@ export async function readEverything(
   const keys = [...recorder.keys];
   const running = cluster.nodes.filter((node) => node.isRunning);
   const failures = await Promise.all(
-    // Others have left.
+    // Nodes that are not running have left the cluster.
     running.map(async ({ id, clientAddress }) => {
       const caller = new UnaryCaller(clientAddress, readTimeoutMs);
       const left = [...keys];

@@ -1,4 +1,4 @@
-/** @cashe/chaos: faults and malformed input on a cluster of real processes, for tests too. */
+/** @cashe/chaos: fault injection and fuzzing on clusters of real processes, exported for tests. */
 export { runChaos } from './chaos-run.js';
 export type { Figures } from './figures.js';
 export { canaryWrites, fuzz } from './fuzz/fuzz-process.js';

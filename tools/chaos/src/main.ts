@@ -1,4 +1,6 @@
-/** `npm run chaos`: faults on a cluster of real processes, and the check of what clients saw. */
+/**
+ * `npm run chaos`: injects faults into a cluster of real processes and checks the client history.
+ */
 import { runCommand } from '@cashe/bench';
 import { runChaos } from './chaos-run.js';
 import { chaosUsage, parseChaosCommand } from './options.js';
@@ -7,7 +9,7 @@ import { readHistory } from './run-files.js';
 import { judge } from './verdict.js';
 
 const parentDir = './data/chaos';
-/** As a shell tells it: 128 + SIGINT. */
+/** The shell convention: 128 + SIGINT. */
 const interruptedCode = 130;
 
 function say(line: string): void {
@@ -27,7 +29,7 @@ async function run(args: readonly string[]): Promise<number> {
       return kind === 'survived' ? 0 : 1;
     }
     case 'run': {
-      // Whoever ends this process ends its nodes: they are killed at its exit.
+      // Exit normally on a signal, so that the exit handler kills the nodes.
       for (const signal of ['SIGINT', 'SIGTERM'] as const) {
         process.once(signal, () => process.exit(interruptedCode));
       }

@@ -1,24 +1,26 @@
-/** Makes faults happen. Every fault is undone by the function that its beginning returns. */
+/**
+ * Injects faults into real processes and their network. Each injection returns an `undo` function.
+ */
 import { transferLeadership } from '@cashe/bench';
 import type { ChaosCluster } from './chaos-cluster.js';
 import type { Fault } from './schedule.js';
 
 export interface Begun {
-  /** What was done, to whom. */
+  /** Describes the fault and the affected nodes. */
   readonly text: string;
-  /** What the cluster did that no fault explains. */
+  /** Cluster behaviour that the fault does not explain. */
   readonly problem?: string | undefined;
   undo(): Promise<void>;
 }
 
 const leaderWaitMs = 1_000;
-/** A leader without answers steps down after an election timeout (R3, R7). */
+/** How long a resumed leader stays isolated. It steps down after an election timeout anyway. */
 const awakeMs = 400;
 const transferTimeoutMs = 5_000;
 const serveTimeoutMs = 60_000;
-/** An operator who waits: a cluster that goes on trying for so long is stopped for so long. */
+/** A long deadline for transfers to a dead node. The cluster must give up well before it. */
 const deadTransferMs = 40_000;
-/** A few seconds, and what a busy machine adds. */
+/** A transfer to a dead node must fail within a few seconds, plus slack for a busy machine. */
 export const deadTransferMsMax = 10_000;
 
 const nothing = (): Promise<void> => Promise.resolve();
@@ -128,13 +130,13 @@ export class Nemesis {
       if (style === 'refuse') await network.cut(node, other);
       else for (const wire of bothWays(network, node, other)) wire.hold();
     }
-    const how = style === 'refuse' ? 'ended and refused' : 'swallowed';
-    return { text: `n${node} from ${namesOf(others)}, ${how}`, undo: () => network.heal() };
+    const how = style === 'refuse' ? 'connections refused' : 'traffic held';
+    return { text: `n${node} cut from ${namesOf(others)}, ${how}`, undo: () => network.heal() };
   }
 
   /**
-   * Sleeps while the others elect another, and hears nothing of it for a while after it woke up:
-   * what it answers meanwhile is old unless a quorum confirms it (R4).
+   * Pauses the leader until it is replaced, then resumes it while it is still isolated. Any read
+   * that it serves without confirming its leadership would be stale.
    */
   async #wakeIsolated(leader: number): Promise<Begun> {
     const { network } = this.#cluster;
@@ -169,15 +171,15 @@ export class Nemesis {
     return { text: `${delayMs} ms on every peer link`, undo: () => network.heal() };
   }
 
-  /** The answers of the node are lost with the connections, or late. */
+  /** Holds the leader's responses to clients, then delivers them late or drops the connections. */
   async #cutClients({ style }: Fault, leader: number): Promise<Begun> {
     const { network } = this.#cluster;
     network.wire(leader, 'clients').hold();
     if (style === 'hold') {
-      return { text: `answers of n${leader} are held`, undo: () => network.heal() };
+      return { text: `responses of n${leader} are held`, undo: () => network.heal() };
     }
     return {
-      text: `answers of n${leader} are held, then lost`,
+      text: `responses of n${leader} are held, then lost`,
       undo: async () => {
         network.dropClients(leader);
         await network.heal();
@@ -196,7 +198,9 @@ export class Nemesis {
     return { text: `kill -9 and restart, one after another from n${node}`, undo: nothing };
   }
 
-  /** A transfer that fails leaves a leader; that it may is part of the contract. */
+  /**
+   * Transfers leadership. A transfer is allowed to fail as long as the group still has a leader.
+   */
   async #transfer({ node }: Fault): Promise<Begun> {
     const leader = await this.#cluster.leader(node, leaderWaitMs);
     const next = this.#others(leader)[node % 2] ?? node;
@@ -210,7 +214,10 @@ export class Nemesis {
     return { text, undo: nothing };
   }
 
-  /** To a node that cannot take it: there is a clear answer soon, whatever the deadline. */
+  /**
+   * Transfers leadership to an unreachable node. The request must return quickly, whatever its
+   * deadline.
+   */
   async #transferToDead({ node }: Fault, end: (target: number) => Promise<Begun>): Promise<Begun> {
     const leader = await this.#cluster.leader(node, leaderWaitMs);
     const target = this.#others(leader)[node % 2] ?? node;
@@ -224,7 +231,7 @@ export class Nemesis {
     const tookMs = Math.round(performance.now() - startMs);
     const told = `${text}; leadership to it: ${answer} (${tookMs} ms)`;
     const isLate = tookMs > deadTransferMsMax;
-    return { text: told, problem: isLate ? `an answer came late: ${told}` : undefined, undo };
+    return { text: told, problem: isLate ? `slow transfer response: ${told}` : undefined, undo };
   }
 }
 

@@ -1,8 +1,11 @@
-/** The network of a cluster of processes: a proxy on every directed pair and before every node. */
+/**
+ * A fault-injecting network for real processes: one proxy per directed pair of nodes, plus one in
+ * front of each node's client port.
+ */
 import { TcpProxy } from './proxy/tcp-proxy.js';
 import { Wire } from './proxy/wire.js';
 
-/** Ports where a node itself listens. */
+/** The ports on which the node itself listens. */
 export interface NodePorts {
   readonly client: number;
   readonly raft: number;
@@ -18,11 +21,11 @@ interface Path {
 
 export class Network {
   readonly #paths: readonly Path[];
-  /** By `from>to`. */
+  /** Keyed by `from>to`. */
   readonly #wires: Map<string, Wire> = new Map();
   readonly #down: Set<number> = new Set();
 
-  /** Takes `portCount(nodes.length)` ports. */
+  /** `ports` must contain `portCount(nodes.length)` free ports. */
   constructor(nodes: readonly NodePorts[], ports: readonly number[]) {
     const left = [...ports];
     this.#paths = nodes.flatMap((target, to) => {
@@ -53,14 +56,14 @@ export class Network {
     await Promise.all(this.#paths.map(({ proxy }) => proxy.refuse()));
   }
 
-  /** Where `from` dials `to`. */
+  /** The proxy address that `from` uses to reach `to`. */
   address(from: number | 'clients', to: number): string {
     const path = this.#paths.find((one) => one.from === from && one.to === to);
     if (path === undefined) throw new RangeError(`there is no path from ${from} to ${to}`);
     return `127.0.0.1:${path.port}`;
   }
 
-  /** What goes from one to the other, whoever dialled. */
+  /** The wire for all traffic in this direction, regardless of which side opened the connection. */
   wire(from: number | 'clients', to: number | 'clients'): Wire {
     const name = `${from}>${to}`;
     const wire = this.#wires.get(name) ?? new Wire();
@@ -68,12 +71,12 @@ export class Network {
     return wire;
   }
 
-  /** Every way takes that long from now on, each by itself. */
+  /** Sets the one-way delay of every wire. */
   delay(ms: number): void {
     for (const wire of this.#wires.values()) wire.delay(ms);
   }
 
-  /** Connections between the two are ended, and new ones refused. */
+  /** Closes the connections between the two sides and refuses new ones. */
   async cut(one: number | 'clients', other: number): Promise<void> {
     await this.#change(
       ({ from, to }) => (from === one && to === other) || (from === other && to === one),
@@ -83,7 +86,10 @@ export class Network {
     );
   }
 
-  /** A process that is gone refuses; a proxy that went on to listen would hide that (R7). */
+  /**
+   * Makes a dead node's proxies refuse connections, as its own ports would. Peers use refused
+   * connections to fail over faster.
+   */
   async setDown(node: number, isDown: boolean): Promise<void> {
     if (isDown) this.#down.add(node);
     else this.#down.delete(node);
@@ -93,14 +99,14 @@ export class Network {
     );
   }
 
-  /** Ends every connection of clients with the node; they may connect again at once. */
+  /** Closes all client connections to the node. Clients may reconnect immediately. */
   dropClients(node: number): void {
     for (const { from, to, proxy } of this.#paths) {
       if (from === 'clients' && to === node) proxy.dropAll();
     }
   }
 
-  /** Nothing is cut, held or slow any more; what was held arrives now. */
+  /** Removes all cuts, holds and delays, and delivers any held bytes. */
   async heal(): Promise<void> {
     for (const wire of this.#wires.values()) wire.restore();
     await this.#change(

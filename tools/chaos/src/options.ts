@@ -1,37 +1,39 @@
-/** What `npm run chaos` can be told. */
+/** Command-line options of `npm run chaos`. */
 import { randomInt } from 'node:crypto';
 import { resolve } from 'node:path';
 import { parseCommand, UsageError, wholeNumber } from '@cashe/bench';
 
-/** `greedy` is beside `faults` and `steady`, all along. */
+/** `greedy` is not a phase: it runs concurrently with `faults` and `steady`. */
 const chaosParts = ['joins', 'moves', 'faults', 'steady', 'greedy'] as const;
 type ChaosPart = (typeof chaosParts)[number];
 
 export interface ChaosOptions {
   readonly seed: number;
   readonly parts: readonly ChaosPart[];
-  /** Entries of the cluster that others join. */
+  /** Number of keys loaded before nodes join. */
   readonly keys: number;
-  /** While they join and are handed leadership, a write is acknowledged at least this often. */
+  /** Longest allowed gap between acknowledged writes in the `joins` part. */
   readonly noWriteMsMax: number;
-  /** That the cluster of several groups grows by, and loses again. */
+  /** Number of nodes that the `moves` part adds and then removes. */
   readonly joiners: number;
-  /** How long it is left alone at each size. */
+  /** How long the `moves` part stays at each cluster size. */
   readonly calmMs: number;
-  /** Time of faults under load; the first round of all kinds is always finished. */
+  /**
+   * Duration of the `faults` part. Each fault kind runs at least once, even if that takes longer.
+   */
   readonly totalMs: number;
-  /** A fault lasts up to this. */
+  /** Maximum duration of one fault. */
   readonly lastsMsMax: number;
   readonly restMsMax: number;
-  /** Callers pause so many times longer while no fault lasts. */
+  /** Multiplier for the clients' think time while no fault is active. */
   readonly calmPauses: number;
-  /** The greedy client takes some more each time. */
+  /** Interval at which the greedy client opens more streams and calls. */
   readonly greedyEveryMs: number;
-  /** Of the load without faults. */
+  /** Duration of the `steady` part. */
   readonly steadyMs: number;
-  /** The `cashe` command of another build; undefined: that of this tree. */
+  /** Path to another build's `cashe` command. If undefined, this build is tested. */
   readonly command: string | undefined;
-  /** The run makes a directory in here. */
+  /** Parent of the run's output directory. */
   readonly parentDir: string;
   readonly say: (line: string) => void;
 }
@@ -40,28 +42,28 @@ type RunOptions = Omit<ChaosOptions, 'parentDir' | 'say'>;
 
 type Command =
   | { readonly kind: 'help' }
-  /** Checks the history of an earlier run again. */
+  /** Rechecks the saved history of an earlier run. */
   | { readonly kind: 'check'; readonly dir: string }
   | { readonly kind: 'run'; readonly run: RunOptions };
 
 export const chaosUsage = `usage: npm run chaos -- [options]
 
-Server processes under load and faults, in parts:
-  joins    two nodes join a cluster with much data; leadership goes to whoever lags
+Runs server processes under load and faults. The parts are:
+  joins    two nodes join a cluster with a lot of data; leadership moves to the most lagging node
   moves    a cluster of several groups grows and shrinks, and nodes are killed meanwhile
   faults   three nodes, a proxy on every connection, clients on contended keys
   steady   the same nodes without faults: every call succeeds and no process grows
-  greedy   a client beside faults and steady that takes whatever it is given
-What the clients saw is checked. Exits with 1 when something is wrong. Files go to ./data/chaos.
+  greedy   during faults and steady, one client uses up all the resources it can get
+Checks the client history and exits with 1 on any violation. Files go to ./data/chaos.
 
-  --parts LIST        of these, comma-separated; default all
-  --keys N            that joiners take over, in both kinds of growth; default 1,500,000
-  --minutes M         of faults; default 5
-  --steady-minutes M  of steady load; default 10
-  --seed N            of the schedule of faults and of the calls; default random
-  --ci                short: each fault once, 20,000 keys, fewer calls, 6 s of steady load; what
-                      is given beside it counts
-  --command FILE      the cashe.mjs of another build, whose nodes are tried
+  --parts LIST        comma-separated parts to run; default all
+  --keys N            keys loaded for joins and moves; default 1,500,000
+  --minutes M         duration of faults; default 5
+  --steady-minutes M  duration of steady; default 10
+  --seed N            seed for the fault schedule and the workload; default random
+  --ci                short: each fault once, 20,000 keys, fewer calls, 6 s of steady load;
+                      other options override these values
+  --command FILE      test another build, given the path of its cashe.mjs
   --check DIR         check the history of an earlier run again`;
 
 const seedMax = 2 ** 31 - 1;
@@ -70,7 +72,7 @@ const keysMax = 100_000_000;
 const minuteMs = 60_000;
 const ciSizes = {
   keys: 20_000,
-  // Where tests run, processors may be away for seconds.
+  // A CI machine may starve a process of CPU for seconds.
   noWriteMsMax: 15_000,
   joiners: 1,
   calmMs: 500,
@@ -84,7 +86,8 @@ const ciSizes = {
 } as const;
 const longSizes = {
   keys: 1_500_000,
-  // Before a hand-over waited for who can serve (R45), writes stopped for 3 to 7 s.
+  // Low enough to catch a transfer to a node that cannot serve yet, which stalls writes for 3 to 7
+  // s.
   noWriteMsMax: 2_500,
   joiners: 3,
   calmMs: 10_000,
@@ -140,5 +143,5 @@ function minutesOf(name: string, word: string): number {
 function partOf(word: string): ChaosPart {
   const part = chaosParts.find((name) => name === word);
   if (part !== undefined) return part;
-  throw new UsageError(`--parts knows ${chaosParts.join(', ')}, not ${word}`);
+  throw new UsageError(`--parts accepts ${chaosParts.join(', ')}, not ${word}`);
 }

@@ -1,8 +1,10 @@
-/** What callers do next: ops on few keys that all share and that change every few seconds. */
+/**
+ * Generates the next client op. All clients contend on a few keys, which rotate every few seconds.
+ */
 import type { SeededRandom } from '@cashe/simulator';
 import type { Call } from './recorder.js';
 
-/** The history of one key stays short enough to be checked. */
+/** Keys rotate this often, so that each key's history stays short enough to check. */
 const epochMs = 4_000;
 const plainKeys = 8;
 const leasedKeys = 4;
@@ -12,10 +14,10 @@ const manyMax = 5;
 
 export type Plan =
   | { readonly kind: 'one'; readonly call: Call }
-  /** Of one kind, with distinct keys. */
+  /** A multi-key call: ops of one kind on distinct keys. */
   | { readonly kind: 'many'; readonly calls: readonly Call[] };
 
-/** The values of a run: every set writes another one. */
+/** Generates a unique value for every set in a run. */
 export class ValueNames {
   #count = 0;
 
@@ -29,7 +31,7 @@ export interface Planner {
   readonly client: string;
   readonly random: SeededRandom;
   readonly values: ValueNames;
-  /** SDK calls for many keys; else only single ones. */
+  /** Whether to generate multi-key calls, which only SDK clients use. */
   readonly hasMany: boolean;
 }
 
@@ -43,7 +45,7 @@ export function nextPlan(planner: Planner, nowMs: number): Plan {
   return { kind: 'many', calls: [...keys].map((key) => callOf(planner, kind, key)) };
 }
 
-/** A read of a key that is being written now. */
+/** A read of one of the keys that are currently being written. */
 export function probeOf({ client, random }: Planner, nowMs: number): Call {
   return { client, kind: 'get', key: plainKey(random, epochOf(nowMs)) };
 }
@@ -51,7 +53,7 @@ export function probeOf({ client, random }: Planner, nowMs: number): Call {
 function oneCall(planner: Planner, nowMs: number): Call {
   const { random } = planner;
   const epoch = epochOf(nowMs);
-  // What was written before, and is not any more: late effects would show.
+  // Sometimes read a key from the previous epoch, to expose writes that take effect late.
   if (random.chance(0.05) && epoch > 0) {
     return callOf(planner, 'get', anyKey(random, epoch - 1));
   }

@@ -1,4 +1,7 @@
-/** Founders that reach each other, and are reached, only through the proxies of a network. */
+/**
+ * Routes all client and peer traffic of a cluster's initial members through fault-injecting
+ * proxies.
+ */
 import type { FounderRoute, FounderRoutes, NodePlace } from '@cashe/bench';
 import { Network } from './network.js';
 
@@ -23,9 +26,10 @@ export class ProxiedFounders implements FounderRoutes {
     return places.map((_, to) => routeOf(network, places, to));
   }
 
-  /** Once the founders are planned. */
+  /** Available after `plan` has been called. */
   get network(): Network {
-    if (this.#network === undefined) throw new Error('no founders were planned yet');
+    if (this.#network === undefined)
+      throw new Error('the network does not exist until plan() is called');
     return this.#network;
   }
 

@@ -1,4 +1,4 @@
-/** What the clients did and saw: the history that is checked, and counts for people. */
+/** Records client calls and results: the history for the checkers, and counts for the report. */
 import {
   History,
   type HistoryKind,
@@ -22,7 +22,9 @@ export interface Counts {
   readonly codes: Map<string, number>;
 }
 
-/** Cluster time is whole ms, and stamped before the entry executes (R16). */
+/**
+ * A TTL may appear this much shorter, because cluster time is rounded and stamped before execution.
+ */
 const ttlRoundingMs = 5;
 const surprisesMax = 100;
 const finalOpsMax = 50_000;
@@ -34,7 +36,10 @@ export class Recorder {
     writes: { ok: 0, notCommitted: 0, unknown: 0 },
     codes: new Map(),
   };
-  /** What no fault explains: codes that nobody should see, promises that settled late (R31). */
+  /**
+   * Anomalies that faults do not explain: unexpected error codes and calls that overran their
+   * deadline.
+   */
   readonly surprises: string[] = [];
   readonly keys: Set<string> = new Set();
   readonly #availability: Availability;
@@ -48,15 +53,15 @@ export class Recorder {
     this.history = new History(opsMax);
   }
 
-  /** False: the callers stop, so that the reads at the end still have their place. */
+  /** False once the workload must stop to leave space in the history for the final reads. */
   get hasRoom(): boolean {
     return this.history.ops.length < this.#opsMax - finalOpsMax;
   }
 
-  /** Returns what `settle` takes. */
+  /** Records a call and returns the id to pass to `settle`. */
   begin({ client, kind, key, value, ttlMs }: Call): number {
     this.keys.add(key);
-    // When the value must be gone at the latest is known after the run: see ttl-bounds.ts.
+    // The latest possible expiry is computed after the run (see ttl-bounds.ts).
     const ttl =
       ttlMs === undefined
         ? undefined

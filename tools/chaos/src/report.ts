@@ -1,4 +1,4 @@
-/** A run in words and figures. */
+/** Formats the report of a chaos run. */
 import { calm, type StepDone } from './faults.js';
 import type { ClusterFigures, FaultFigures, Figures } from './figures.js';
 import type { JoinsFigures } from './joins/joins-run.js';
@@ -17,7 +17,7 @@ export function describeRun({ seed, dir, joins, moves, cluster, verdict }: Figur
     ...(moves === undefined ? [] : describeMoves(moves)),
     ...(cluster === undefined ? [] : describeCluster(cluster)),
     ...verdict.violations.map((text) => `VIOLATION ${text}\n`),
-    ...(verdict.unchecked.length > 0 ? [`not decided: ${verdict.unchecked.join(', ')}`] : []),
+    ...(verdict.unchecked.length > 0 ? [`inconclusive keys: ${verdict.unchecked.join(', ')}`] : []),
     `${verdict.kind}: seed ${seed}, files in ${dir}`,
   ];
   return lines.join('\n');
@@ -54,8 +54,8 @@ function describeCluster({ faults, steady, greedy }: ClusterFigures): string[] {
       ? []
       : [
           `the greedy client held ${greedy.streams} streams and ${greedy.calls} calls, ` +
-            `opened ${greedy.sessions} sessions, left ${greedy.rejectedOps} refused ops; ` +
-            `refused: ${rejections.join(', ')}`,
+            `opened ${greedy.sessions} sessions, left ${greedy.rejectedOps} rejected ops; ` +
+            `rejections: ${rejections.join(', ')}`,
           '',
         ]),
   ];
@@ -86,7 +86,7 @@ function describeSteady(figures: SteadyFigures): string[] {
     grew ? 'grew' : '',
   ]);
   return [
-    `steady load: ${ops} ops and ${joiningNodes} newcomers in ${Math.round(seconds)} s, ` +
+    `steady load: ${ops} ops and ${joiningNodes} new clients in ${Math.round(seconds)} s, ` +
       `slowest ${slowestMs} ms; ${elections} elections, ` +
       `${evictions} evictions, ${expiries} expiries`,
     ...inColumns([['median of a third', 'first', 'last', ''], ...rows]),
@@ -95,10 +95,10 @@ function describeSteady(figures: SteadyFigures): string[] {
 }
 
 function outcomes(counts: Counts['reads']): string {
-  return `${counts.ok} answered, ${counts.notCommitted} not done, ${counts.unknown} unknown`;
+  return `${counts.ok} succeeded, ${counts.notCommitted} failed, ${counts.unknown} unknown`;
 }
 
-/** Steps with two faults count as such, not as either. */
+/** Steps with two faults are grouped in their own row, not under either fault. */
 function faultTable({ steps, longestMs }: FaultFigures): string[] {
   const names = [...new Set(steps.map(({ name }) => (name.includes('+') ? 'two at once' : name)))];
   const rows = names.sort().map((name) => {

@@ -1,4 +1,4 @@
-/** What a run leaves behind, to be read and to be checked again. */
+/** Reads and writes a run's output files, including the history for later rechecking. */
 import {
   createReadStream,
   createWriteStream,
@@ -31,7 +31,7 @@ export function writeText(dir: string, name: string, text: string): void {
   writeFileSync(join(dir, name), `${text}\n`);
 }
 
-/** One op per line, in order of call. */
+/** Writes one op per line, in call order. */
 export async function writeHistory(dir: string, ops: readonly HistoryOp[]): Promise<void> {
   const lines = function* (): Generator<string> {
     for (const op of ops) yield `${JSON.stringify(op)}\n`;
@@ -46,7 +46,7 @@ export async function readHistory(dir: string): Promise<HistoryOp[]> {
   return ops;
 }
 
-/** The logs and the history say enough when nothing went wrong. */
+/** Deletes the nodes' data directories. After a clean run, logs and history are enough. */
 export function removeNodeData(dir: string): void {
   if (!existsSync(dir)) return;
   const names = readdirSync(dir).filter((name) => /^n[0-9]+$/.test(name));

@@ -1,4 +1,4 @@
-/** Which faults, in which order, for how long: a pure function of the seed. */
+/** Generates the fault schedule deterministically from the seed. */
 import { SeededRandom } from '@cashe/simulator';
 
 export const faultKinds = [
@@ -24,23 +24,23 @@ export const faultKinds = [
 ] as const;
 type FaultKind = (typeof faultKinds)[number];
 
-/** These last until they are undone, so that others can happen meanwhile. */
+/** Faults that stay active until undone, and can therefore be combined. */
 const lasting: readonly FaultKind[] = faultKinds.filter(
   (kind) => kind !== 'rollingRestart' && !kind.startsWith('transfer'),
 );
 
 export interface Fault {
   readonly kind: FaultKind;
-  /** The node of faults that hit any; else who comes first. */
+  /** The target node, or the first node for faults that affect several. */
   readonly node: number;
-  /** A partition ends connections and refuses, or swallows and says nothing. */
+  /** Partition style: close and refuse connections, or silently hold their traffic. */
   readonly style: 'refuse' | 'hold';
-  /** From the node that is cut off one way to the others; else the other way. */
+  /** For a one-way partition: true blocks traffic from the node, false blocks traffic to it. */
   readonly isOutward: boolean;
   readonly delayMs: number;
 }
 
-/** Faults that begin one after another and end together; then a time without any. */
+/** Faults that start in sequence and are healed together, followed by `restMs` without faults. */
 export interface Step {
   readonly faults: readonly Fault[];
   readonly lastsMs: number;
@@ -50,7 +50,7 @@ export interface Step {
 export interface ScheduleOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** All kinds once in any order, then again, until this much time is planned. */
+  /** Rounds of all fault kinds in random order are added until they fill this time. */
   readonly totalMs: number;
   readonly lastsMsMin: number;
   readonly lastsMsMax: number;
@@ -59,10 +59,10 @@ export interface ScheduleOptions {
 
 const delayMsMin = 10;
 const delayMsMax = 150;
-/** Of the steps after the first round: how many have a second fault. */
+/** Probability of a second, simultaneous fault in steps after the first round. */
 const doubleShare = 0.3;
 
-/** The first round is every kind alone, so that even the shortest run has them all. */
+/** The first round runs each kind alone, so that even the shortest run covers them all. */
 export function makeSchedule(options: ScheduleOptions): Step[] {
   const random = new SeededRandom(options.seed);
   const steps: Step[] = [];
@@ -83,7 +83,7 @@ export function makeSchedule(options: ScheduleOptions): Step[] {
   return steps;
 }
 
-/** What a step is called in figures. */
+/** The step's name in reports. */
 export function nameOf({ faults }: Step): string {
   return faults.map(({ kind }) => kind).join('+');
 }

@@ -1,4 +1,4 @@
-/** Calls through the SDK, recorded. */
+/** Makes calls through the SDK and records them in the history. */
 import { type Cashe, CasheError } from '@cashe/client';
 import type { HistoryOutcome, HistoryResult } from '@cashe/simulator';
 import type { Plan } from './plan.js';
@@ -6,9 +6,9 @@ import type { Call, Recorder } from './recorder.js';
 import { StallMeter } from './stall-meter.js';
 
 export const sdkTimeoutMs = 3_000;
-/** The callers share two cores with the nodes. */
+/** Slack on the deadline check, because clients compete with the nodes for CPU. */
 const settleSlackMs = 3_000;
-/** What faults explain; any other code is a surprise. */
+/** Error codes that faults can cause. Any other code is a violation. */
 const expectedCodes: readonly string[] = [
   'UNAVAILABLE',
   'DEADLINE_EXCEEDED',
@@ -29,7 +29,7 @@ export async function callSdk(cashe: Cashe, recorder: Recorder, plan: Plan): Pro
   }
   const tookMs = performance.now() - startMs - stalledMs;
   if (tookMs > sdkTimeoutMs + settleSlackMs) {
-    recorder.surprise(`a call settled after ${Math.round(tookMs)} of ${sdkTimeoutMs} ms (R31)`);
+    recorder.surprise(`a call settled after ${Math.round(tookMs)} ms (timeout ${sdkTimeoutMs} ms)`);
   }
 }
 
@@ -64,7 +64,7 @@ async function callMany(cashe: Cashe, recorder: Recorder, calls: readonly Call[]
     const results = await resultsOf(cashe, calls);
     for (const [at, id] of ids.entries()) recorder.settle(id, 'ok', results[at] ?? {});
   } catch (error) {
-    // What one of the keys had as its result is not told when another failed.
+    // When one key fails, the SDK returns no results for the others, only per-key errors.
     for (const [at, id] of ids.entries()) {
       const call = calls[at];
       if (call === undefined) continue;
@@ -87,7 +87,9 @@ async function resultsOf(cashe: Cashe, calls: readonly Call[]): Promise<HistoryR
   }
 }
 
-/** A write took effect; what a read saw is not known. */
+/**
+ * Records a successful op whose result is unavailable. A write took effect, and a read is ignored.
+ */
 function settleDone(recorder: Recorder, id: number, { kind }: Call): void {
   recorder.settle(id, kind === 'get' ? 'notCommitted' : 'ok', {});
 }
@@ -101,7 +103,7 @@ function fail(recorder: Recorder, id: number, call: Call, error: unknown): void 
   }
 }
 
-/** R29: an error may say that the write took effect. */
+/** An error's outcome may be `committed`, meaning that the write took effect anyway. */
 function outcomeOf({ kind }: Call, { outcome }: CasheError): HistoryOutcome {
   const isRead = kind === 'get' || kind === 'has';
   return outcome === 'committed' ? (isRead ? 'notCommitted' : 'ok') : outcome;

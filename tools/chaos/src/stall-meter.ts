@@ -1,6 +1,6 @@
 /**
- * How long this process stood still meanwhile: on a busy machine its own loop may wait for seconds,
- * and what it then sees late was not late.
+ * Measures how long this process's own event loop stalled, so that CPU starvation on a busy machine
+ * is not blamed on the server.
  */
 export class StallMeter {
   readonly #timer: NodeJS.Timeout;
@@ -11,7 +11,7 @@ export class StallMeter {
     this.#timer = setInterval(() => this.#look(lookMs), lookMs);
   }
 
-  /** Ends the measurement. */
+  /** Stops measuring and returns the total stall in ms. */
   end(): number {
     clearInterval(this.#timer);
     this.#look(0);

@@ -1,17 +1,17 @@
 /**
- * When a value with a TTL is gone at the latest. Expiry is a position in the log (R17), so that a
- * read that is called later cannot see it. A cluster of which a majority was down at once may have
- * no idea of the time: it then gives every lease its full length again (R16).
+ * Computes the latest time by which each value with a TTL must have expired. If a majority was down
+ * at once, the cluster may lose track of time and restart every TTL at its full length. See
+ * docs/internals.md#cluster-time-and-expiry.
  */
 import type { HistoryOp } from '@cashe/simulator';
 
-/** A time in which all leases may have been given their full length again. */
+/** A period in which all TTLs may have been restarted. */
 export interface TtlRestart {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-/** Clocks of nodes lag by what their last message took; a paused node's may be late. */
+/** Slack for cluster time, which lags by message delays and node pauses. */
 export const ttlSlackMs = 2_000;
 
 export function withTtlBounds(
@@ -22,7 +22,7 @@ export function withTtlBounds(
 }
 
 function bounded(op: HistoryOp, ttlMs: number, restarts: readonly TtlRestart[]): HistoryOp {
-  // Without a return it may execute at any time, and the checker sets no end.
+  // An op that never returned may execute at any time, and the checker ignores its upper bound.
   const returnMs = op.returnMs ?? op.callMs;
   let goneMs = returnMs + ttlMs + ttlSlackMs;
   for (const { fromMs, toMs } of restarts) {

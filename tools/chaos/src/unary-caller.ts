@@ -1,4 +1,4 @@
-/** Calls of the generated gRPC client on one node, recorded. */
+/** Makes unary calls to one node with the generated gRPC client and records them in the history. */
 import { KVClient } from '@cashe/proto';
 import type { HistoryOutcome, HistoryResult } from '@cashe/simulator';
 import { type CallOptions, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
@@ -7,7 +7,7 @@ import type { Call, Recorder } from './recorder.js';
 type Done<T> = (error: ServiceError | null, answer: T) => void;
 type Start<T> = (metadata: Metadata, options: Partial<CallOptions>, done: Done<T>) => unknown;
 
-/** What faults explain; any other status is a surprise. */
+/** Statuses that faults can cause. Any other status is a violation. */
 const expectedStatuses: readonly status[] = [
   status.UNAVAILABLE,
   status.DEADLINE_EXCEEDED,
@@ -31,7 +31,7 @@ export class UnaryCaller {
     });
   }
 
-  /** True when it was answered. */
+  /** Returns true if the call succeeded. */
   async call(recorder: Recorder, call: Call): Promise<boolean> {
     const id = recorder.begin(call);
     try {
@@ -98,7 +98,7 @@ export class UnaryCaller {
   }
 }
 
-/** R29: a missing trailer means unknown. */
+/** Without a `cashe-outcome` trailer, a write's outcome is unknown. */
 function outcomeOf({ kind }: Call, metadata: Metadata | undefined): HistoryOutcome {
   const told = metadata?.get('cashe-outcome')[0]?.toString();
   const isRead = kind === 'get' || kind === 'has';

@@ -1,10 +1,10 @@
-/** What is wrong with what the clients saw; nothing is the aim. */
+/** Runs the linearizability and exactly-once checkers on the client history. */
 import { checkExactlyOnce, checkLinearizability, type HistoryOp } from '@cashe/simulator';
 
 export interface Verdict {
   readonly kind: 'survived' | 'violation' | 'inconclusive';
   readonly violations: readonly string[];
-  /** Keys whose history was too entangled for the bound of the checker. */
+  /** Keys for which the linearizability search hit its limit. */
   readonly unchecked: readonly string[];
 }
 

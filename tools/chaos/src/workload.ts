@@ -1,4 +1,4 @@
-/** The callers of a run: SDK clients and unary clients that work on the same keys. */
+/** The workload of a chaos run: SDK and unary clients contending on the same keys. */
 import { type Cashe, connect } from '@cashe/client';
 import { SeededRandom } from '@cashe/simulator';
 import { nextPlan, type Planner, probeOf, ValueNames } from './plan.js';
@@ -10,16 +10,16 @@ const sdkClients = 3;
 const callersPerSdkClient = 6;
 const unaryCallersPerNode = 2;
 const unaryTimeoutMs = 2_000;
-/** Pauses between calls: the point is the order of calls, not their number. */
+/** Think time between calls. The checkers need interesting interleavings, not high throughput. */
 const thinkMsMax = 30;
-/** Reads that do not wait for earlier ones: a deposed leader that wakes up finds fresh ones. */
+/** Probe reads are sent open-loop, so that a deposed leader finds new reads when it resumes. */
 const probeEveryMs = 25;
 const probesInFlightMax = 32;
 const probeTimeoutMs = 500;
 
 interface WorkloadOptions {
   readonly seed: number;
-  /** So many times longer are the pauses of callers until they are told to hurry. */
+  /** Multiplier for think time, except while `hurry(true)` is in effect. */
   readonly calmPauses: number;
 }
 
@@ -85,7 +85,7 @@ export class Workload {
     this.#startProbes();
   }
 
-  /** While a fault lasts: what must never be seen can be seen for a moment only. */
+  /** Raises the call rate during a fault, because an anomaly may be visible only briefly. */
   hurry(isUrgent: boolean): void {
     this.#pauses = isUrgent ? 1 : this.#calmPauses;
   }
@@ -97,7 +97,7 @@ export class Workload {
     }
   }
 
-  /** Resolves when the calls under way are settled. */
+  /** Resolves when all in-flight calls have settled. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     await Promise.all(this.#lanes);

@@ -1,4 +1,4 @@
-/** `npm run sim`: replays a seed, searches for one that fails, or measures. */
+/** `npm run sim`: replays a seed, searches for failing seeds, or measures performance. */
 import { randomInt } from 'node:crypto';
 import { commitOf } from './cli/commit.js';
 import {
@@ -19,7 +19,7 @@ import { ThreadRunner } from './run/thread-runner.js';
 import { measureSize } from './size/size.js';
 
 const PROGRESS_MS = 5_000;
-/** Fresh seeds start below this, so that a search never runs out of them. */
+/** Upper bound for a random first seed, leaving enough 32-bit seeds for any search. */
 const FRESH_MAX = 2 ** 31;
 
 const say = (line: string): void => console.log(line);
@@ -101,7 +101,7 @@ function tell({ line, plan }: RunReport): void {
 }
 
 async function tellSmallest(found: RunReport, run: Runner, runsMax: number): Promise<void> {
-  say(`making it smaller, in at most ${runsMax} runs`);
+  say(`shrinking the failure in at most ${runsMax} runs`);
   const { report, runs } = await minimise(found, run, runsMax);
   const { size, stats } = report;
   const faults = `${injectedFaults(report).length} of ${found.stats.faultCount} faults`;
@@ -115,6 +115,6 @@ try {
   process.exitCode = await main(parseCommand(process.argv.slice(2)));
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
-  console.error(`sim: ${error.message} (--help says more)`);
+  console.error(`sim: ${error.message} (see --help)`);
   process.exitCode = 2;
 }

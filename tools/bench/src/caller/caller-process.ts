@@ -1,4 +1,4 @@
-/** A process with one SDK client, and the side of it that asks. */
+/** Starts and controls a child process that runs one SDK client (see caller-worker.ts). */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -35,7 +35,7 @@ export class CallerProcess {
     return this.#ask({ kind: 'measure', ...calls }, calls.seconds * 1_000);
   }
 
-  /** Until `endSteady`. */
+  /** Starts a fixed-rate background load that runs until `endSteady`. */
   steady(calls: SteadyCalls): Promise<void> {
     return this.#ask({ kind: 'steady', ...calls });
   }
@@ -44,7 +44,7 @@ export class CallerProcess {
     return this.#ask({ kind: 'endSteady' });
   }
 
-  /** Resolves when the process has ended. */
+  /** Resolves when the process has exited. */
   async stop(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const ended = once(this.#child, 'exit');

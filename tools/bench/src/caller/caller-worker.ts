@@ -1,4 +1,7 @@
-/** The caller process: one SDK client, whose calls are measured while it may make others. */
+/**
+ * The child of CallerProcess: one SDK client that runs a measured load and an optional background
+ * load.
+ */
 import { type Cashe, connect } from '@cashe/client';
 import { filled } from '../filled.js';
 import { type LoadResult, runLoad } from '../load.js';
@@ -48,7 +51,7 @@ class CallerWorker {
   }
 
   #connected(): Cashe<'bytes'> {
-    if (this.#cashe === undefined) throw new Error('asked to work before it was connected');
+    if (this.#cashe === undefined) throw new Error('received a request before connect');
     return this.#cashe;
   }
 }

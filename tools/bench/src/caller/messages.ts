@@ -1,9 +1,9 @@
-/** What a program and its caller process say to each other. */
+/** IPC messages between CallerProcess and its child. */
 
 export const callerOps = ['set', 'get'] as const;
 export type CallerOp = (typeof callerOps)[number];
 
-/** Calls that are measured: each caller waits for an answer before it asks again. */
+/** A closed-loop load: each of `callers` waits for a response before sending its next request. */
 export interface MeasuredCalls {
   readonly op: CallerOp;
   readonly callers: number;
@@ -11,9 +11,9 @@ export interface MeasuredCalls {
   readonly seconds: number;
 }
 
-/** Calls that are begun at a rate, whenever the answers come. */
+/** An open-loop load: requests start at a fixed rate, regardless of response times. */
 export interface SteadyCalls {
-  /** In turn. */
+  /** The ops are used round-robin. */
   readonly ops: readonly CallerOp[];
   readonly valueBytes: number;
   readonly perSecond: number;
@@ -21,7 +21,7 @@ export interface SteadyCalls {
 
 export interface SteadyResult {
   readonly answered: number;
-  /** Not begun, because too many waited for their answers. */
+  /** Requests that were not sent because too many were in flight. */
   readonly skipped: number;
   readonly p50Ms: number;
   readonly p99Ms: number;

@@ -1,11 +1,11 @@
-/** Calls that begin at a rate, whatever the answers take: as those of many independent users. */
+/** An open-loop load generator: starts requests at a fixed rate, like many independent users. */
 import type { Cashe } from '@cashe/client';
 import { filled } from '../filled.js';
 import { Latencies } from '../latencies.js';
 import type { CallerOp, SteadyCalls, SteadyResult } from './messages.js';
 
 const keyCount = 32;
-/** Enough for any rate a cluster keeps up with. */
+/** In-flight limit, reached only if the cluster cannot keep up with the rate. */
 const underWayMax = 4_096;
 const paceMs = 1;
 
@@ -30,7 +30,7 @@ export class SteadyCaller {
     this.#timer = setInterval(() => this.#beginDue(), paceMs);
   }
 
-  /** Rejects when a call failed: such a load was not what it says. */
+  /** Stops the load. Rejects if any call failed, because the measurement is then invalid. */
   async end(): Promise<SteadyResult> {
     clearInterval(this.#timer);
     await Promise.all(this.#underWay);

@@ -1,4 +1,6 @@
-/** `npm run bench -- --compare`: all servers are up, and each case is measured on them in turn. */
+/**
+ * `npm run bench -- --compare`: starts Cashe, Redis and etcd and runs each case on them in turn.
+ */
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { ClusterProcess } from '../cluster-process.js';
@@ -11,7 +13,7 @@ import { type CompareCase, type Measured, reportOf } from './report.js';
 import { RivalServer } from './rival-server.js';
 import { type Rival, rivals, type Subject, subjectsOf } from './subjects.js';
 
-/** With the servers' start it is over in ten minutes: rounds that would not fit are left out. */
+/** Keeps the whole comparison under ten minutes. Rounds that would exceed this are skipped. */
 const roundsMsMax = 540_000;
 
 type Loads = ReadonlyMap<Subject, LoadProcess>;
@@ -47,14 +49,14 @@ export async function runComparison(options: CompareOptions): Promise<void> {
   }
 }
 
-/** Starts Cashe and its rivals, and ends them however the work goes. */
+/** Starts Cashe and the other servers, runs `work`, and always stops them afterwards. */
 async function withServers<T>(
   { rivals: chosen }: CompareOptions,
   parentDir: string,
   work: (endpoints: (subject: Subject) => readonly string[]) => Promise<T>,
 ): Promise<T> {
   const servers = new Map<Rival, RivalServer>();
-  // Rivals first: what is not installed is said at once.
+  // Start the other servers first, so that a missing installation is reported immediately.
   let cluster: ClusterProcess | undefined;
   try {
     for (const rival of chosen) servers.set(rival, await RivalServer.start(rival, parentDir));
@@ -78,7 +80,7 @@ async function measureAll(
 ): Promise<readonly Measured[]> {
   const cases = ops.flatMap((op) => callers.map((count) => ({ op, callers: count })));
   const results = cases.map((one) => ({ ...one, runs: new Map<Subject, LoadResult[]>() }));
-  // All cases before any is measured: each new one makes V8 compile much of the path again.
+  // Warm up all cases before measuring any, because each new case triggers JIT recompilation.
   for (const one of cases) {
     for (const load of loads.values())
       await load.run({ ...one, valueBytes, seconds: warmupSeconds });
@@ -91,7 +93,7 @@ async function measureAll(
       break;
     }
     for (const { runs, ...one } of results) {
-      // Whoever went first goes last in the next round.
+      // Reverse the order in every other round to cancel out ordering effects.
       const order = round % 2 === 0 ? [...loads] : [...loads].reverse();
       for (const [subject, load] of order) {
         const result = await load.run({ ...one, valueBytes, seconds });

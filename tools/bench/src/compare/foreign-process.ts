@@ -1,4 +1,4 @@
-/** A server that is not ours, from a package of the system: started, asked to end, or killed. */
+/** Starts and stops a third-party server process installed on the system. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { guardProcess } from '../process-guard.js';
 
 export interface ForeignProgram {
   readonly command: string;
-  /** Debian's package that has it. */
+  /** The Debian package that provides the command. */
   readonly debianPackage: string;
 }
 
@@ -21,14 +21,14 @@ export class ForeignProcess {
     this.#exited = exited;
   }
 
-  /** What it writes goes to `logFile`. Rejects when the program is not installed. */
+  /** Sends the process's output to `logFile`. Rejects if the program is not installed. */
   static async start(
     { command, debianPackage }: ForeignProgram,
     args: readonly string[],
     logFile: string,
   ): Promise<ForeignProcess> {
     const log = openSync(logFile, 'a');
-    // No more of the environment than it needs: etcd reads options from there.
+    // Pass a minimal environment, because etcd reads options from environment variables.
     const env = { PATH: process.env['PATH'] };
     const child = spawn(command, args, { stdio: ['ignore', log, log], env });
     closeSync(log);
@@ -45,7 +45,7 @@ export class ForeignProcess {
     return new ForeignProcess(child, exited);
   }
 
-  /** Resolves when the process has ended. */
+  /** Resolves when the process has exited. */
   async stop(): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const timer = setTimeout(() => this.#child.kill('SIGKILL'), stopTimeoutMs);

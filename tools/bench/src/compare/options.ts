@@ -1,4 +1,4 @@
-/** What `npm run bench -- --compare` can be told. */
+/** Command-line options of `npm run bench -- --compare`. */
 import { oneOf, parseCommand, UsageError, wholeNumber, wholeNumbers } from '../options.js';
 import { type Rival, rivals } from './subjects.js';
 
@@ -13,7 +13,7 @@ export interface CompareOptions {
   readonly seconds: number;
   readonly warmupSeconds: number;
   readonly rounds: number;
-  /** File for the plot. */
+  /** Output path of the SVG plot. */
   readonly plot: string | undefined;
   readonly json: boolean;
   readonly dataDir: string | undefined;
@@ -21,26 +21,25 @@ export interface CompareOptions {
 
 export const compareUsage = `usage: npm run bench -- --compare redis,etcd [options]
 
-Measures other servers beside a Cashe cluster on this machine, in turn, and prints ratios: Redis
-(one instance, every write synced, ioredis) beside the SDK, etcd (three nodes) beside unary gRPC.
+Compares a Cashe cluster with other servers on this machine and prints throughput ratios: Redis
+(one instance, every write synced, ioredis) against the SDK, etcd (three nodes) against unary gRPC.
 
-  --compare LIST      of redis and etcd
-  --ops LIST          of set and get; default both
-  --callers LIST      calls under way at once; default 1,10,100,1000
+  --compare LIST      redis, etcd or both
+  --ops LIST          set, get or both; default both
+  --callers LIST      concurrent requests; default 1,10,100,1000
   --value-bytes N     default 64
-  --seconds N         of each run, such as 0.5; default 3
-  --warm-up N         seconds of each case before any is measured; default 3
+  --seconds N         duration of each run, such as 0.5; default 3
+  --warm-up N         warm-up seconds per case, before any measurement; default 3
   --rounds N          default 3
   --plot FILE         writes the rates as SVG
   --data-dir DIR      disk to measure; default the system's temporary directory
-  --json              everything measured, as JSON on standard output`;
+  --json              print all measurements as JSON`;
 
-/** Whether the bench is asked for a comparison. */
 export function isComparison(args: readonly string[]): boolean {
   return args.some((arg) => /^--compare(=|$)/.test(arg));
 }
 
-/** undefined: help was asked for. */
+/** Returns undefined for --help. */
 export function parseCompareOptions(args: readonly string[]): CompareOptions | undefined {
   const text = { type: 'string' } as const;
   const flag = { type: 'boolean', default: false } as const;
@@ -75,7 +74,7 @@ export function parseCompareOptions(args: readonly string[]): CompareOptions | u
   };
 }
 
-/** Each once, in the order of `allowed`. */
+/** Parses a comma-separated list, without duplicates and in the order of `allowed`. */
 function listOf<T extends string>(name: string, words: string, allowed: readonly T[]): T[] {
   const chosen = words.split(',').map((word) => oneOf(name, word, allowed));
   return allowed.filter((one) => chosen.includes(one));

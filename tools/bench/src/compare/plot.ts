@@ -1,6 +1,6 @@
 /**
- * The rates of a comparison as SVG. It has no background and only colours that stand out from white
- * as from black, because the page around it may be either and cannot tell an image which.
+ * Plots comparison results as SVG. The background is transparent and the colours work on both light
+ * and dark pages, because an embedded image cannot detect the page's theme.
  */
 import { grouped } from '../table.js';
 import { type Spread, spreadOf } from './ratios.js';
@@ -9,7 +9,7 @@ import { type Subject, subjectTitles } from './subjects.js';
 
 interface Style {
   readonly color: string;
-  /** Unary calls are dashed, so that pairs are told apart without colours, too. */
+  /** Unary clients use dashed lines, so that the pairs can be distinguished without colour. */
   readonly dash: string;
 }
 
@@ -27,7 +27,7 @@ const top = 78;
 const bottom = 352;
 const panelWidth = 350;
 const panelLefts = [90, 520];
-/** Room beside the first and the last number of callers. */
+/** Horizontal padding before the first and after the last data point. */
 const inset = 24;
 const gridStroke = `stroke="${inkColor}" stroke-opacity="0.35"`;
 const opTitles = { set: 'sets per second', get: 'gets per second' } as const;
@@ -97,7 +97,9 @@ function panel(
   ].join('\n');
 }
 
-/** A line through the medians, and at each the way from the slowest to the fastest round. */
+/**
+ * Draws a line through the medians, with a bar from the slowest to the fastest round at each point.
+ */
 function series(
   subject: Subject,
   points: readonly Point[],

@@ -1,4 +1,4 @@
-/** A comparison as text. */
+/** Formats comparison results as a text table. */
 import { grouped, table } from '../table.js';
 import type { CompareOp } from './options.js';
 import { ratiosOf, spreadOf } from './ratios.js';
@@ -10,11 +10,13 @@ export interface CompareCase {
 }
 
 export interface Measured extends CompareCase {
-  /** Answers per second, one figure per round. */
+  /** Throughput in ops/s, one value per round. */
   readonly rates: Readonly<Partial<Record<Subject, readonly number[]>>>;
 }
 
-/** Rates are medians; a ratio is the median of those of the rounds, then the lowest and highest. */
+/**
+ * Shows median rates. Each ratio is the median of the per-round ratios, followed by their range.
+ */
 export function reportOf(results: readonly Measured[], rivals: readonly Rival[]): string {
   const subjects = subjectsOf(rivals);
   const pairs = pairsOf(rivals);

@@ -1,4 +1,4 @@
-/** Other servers on this machine's loopback, each with its data in a temporary directory. */
+/** Runs Redis or etcd on loopback for comparison, with data in a temporary directory. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ const startTimeoutMs = 30_000;
 const logTailBytes = 2_000;
 
 export class RivalServer {
-  /** Where the load goes. */
+  /** The address to send the load to. */
   endpoint = '';
   readonly #dir: string;
   readonly #processes: ForeignProcess[] = [];
@@ -25,7 +25,7 @@ export class RivalServer {
     this.#dir = mkdtempSync(join(parentDir, 'cashe-rival-'));
   }
 
-  /** Resolves when it serves. Leaves nothing behind when it fails. */
+  /** Resolves when the server is ready. Cleans up if startup fails. */
   static async start(rival: Rival, parentDir: string = tmpdir()): Promise<RivalServer> {
     const server = new RivalServer(parentDir);
     try {
@@ -38,7 +38,7 @@ export class RivalServer {
     }
   }
 
-  /** Ends the processes and removes the data. */
+  /** Stops the processes and deletes the data. */
   async stop(): Promise<void> {
     try {
       await Promise.all(this.#processes.map((one) => one.stop()));
@@ -47,7 +47,9 @@ export class RivalServer {
     }
   }
 
-  /** One instance; a write is answered after its log was synced, and there are no snapshots. */
+  /**
+   * Starts a single Redis instance that syncs its AOF before every response, without RDB snapshots.
+   */
   async #startRedis(): Promise<string> {
     const [port] = await freePorts(1);
     const options = { bind: '127.0.0.1', port, dir: this.#dir, save: '' };
@@ -58,7 +60,7 @@ export class RivalServer {
     ]);
     await this.#spawn(redis, args, 'redis');
     const endpoint = `127.0.0.1:${port}`;
-    await this.#waitUntil('Redis answers', async () => {
+    await this.#waitUntil('Redis responds', async () => {
       const client = await connectRedis(endpoint);
       await client.close();
       return true;
@@ -66,7 +68,7 @@ export class RivalServer {
     return endpoint;
   }
 
-  /** The endpoint is the leader's. */
+  /** Starts a three-node etcd cluster and returns the leader's endpoint. */
   async #startEtcd(): Promise<string> {
     const ports = await freePorts(2 * etcdNodes);
     const nodes = Array.from({ length: etcdNodes }, (_, index) => ({

@@ -1,4 +1,4 @@
-/** What a comparison can measure, and who stands beside whom. */
+/** The clients that a comparison measures, and which Cashe client is paired with which server. */
 import type { ClientKind } from '../load-messages.js';
 
 export const rivals = ['redis', 'etcd'] as const;
@@ -7,7 +7,7 @@ export type Rival = (typeof rivals)[number];
 /** `sdk` and `grpc` are two clients of the same Cashe cluster. */
 export type Subject = Exclude<ClientKind, 'rest'>;
 
-/** How people read it. */
+/** Display names. */
 export const subjectTitles: Readonly<Record<Subject, string>> = {
   sdk: 'Cashe, SDK',
   grpc: 'Cashe, unary gRPC',

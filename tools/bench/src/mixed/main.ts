@@ -1,4 +1,6 @@
-/** `npm run mixed`: what large values do to the calls for small ones beside them. */
+/**
+ * `npm run bench -- mixed`: measures how concurrent large values affect the latency of small ones.
+ */
 import { loadavg, tmpdir } from 'node:os';
 import { CallerProcess } from '../caller/caller-process.js';
 import { type CallerOp, callerOps } from '../caller/messages.js';
@@ -11,7 +13,7 @@ import { type MixedOptions, mixedUsage, parseMixedOptions } from './options.js';
 
 const smallBytes = 64;
 const perSecondMax = 100;
-const head = ['op', 'beside it', 'by', 'p50 ms', 'p99 ms', 'ratio', 'max ms', 'ops/s'];
+const head = ['op', 'background', 'by', 'p50 ms', 'p99 ms', 'ratio', 'max ms', 'ops/s'];
 
 type Runs = readonly LoadResult[];
 interface Beside {
@@ -66,7 +68,7 @@ async function measure(
     ]),
   ];
   const runs: LoadResult[][] = kinds.map(() => []);
-  // In turn, so that what else the machine does hits all of them alike.
+  // Interleave the cases, so that background load affects all of them equally.
   for (let round = 0; round < options.rounds; round += 1) {
     for (const [kind, beside] of kinds.entries()) {
       runs[kind]?.push(await measureOnce(small, op, beside, options));
@@ -91,8 +93,7 @@ async function measureOnce(
     return await small.measure(calls);
   } finally {
     const { skipped } = await by.endSteady();
-    if (skipped > 0)
-      say(`${skipped} calls for ${valueBytes} bytes were not begun: too many waited`);
+    if (skipped > 0) say(`${skipped} calls for ${valueBytes} bytes skipped: too many in flight`);
   }
 }
 

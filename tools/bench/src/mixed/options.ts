@@ -1,4 +1,4 @@
-/** What `npm run mixed` can be told. */
+/** Command-line options of `npm run bench -- mixed`. */
 import { parseCommand, wholeNumber, wholeNumbers } from '../options.js';
 
 export interface MixedOptions {
@@ -9,16 +9,16 @@ export interface MixedOptions {
   readonly rounds: number;
 }
 
-export const mixedUsage = `usage: npm run mixed -- [options]
+export const mixedUsage = `usage: npm run bench -- mixed [options]
 
-What large values do to small ones: sets and gets of 64 bytes, alone and while the same client or
-another one sets and gets others at a steady rate, on three server processes.
+Measures 64-byte sets and gets on three server processes, alone and while the same client or
+another one runs a fixed-rate background load of larger values.
 
-  --value-bytes LIST    of the others; default 64,1024,16384,1048576: the first is there to compare
-  --kib-per-second N    of the others, in at most 100 calls; default 2048
-  --callers N           of the small ones; default 10
-  --seconds N           of each measurement; default 3
-  --rounds N            the median of their 99th percentiles is shown; default 3`;
+  --value-bytes LIST    background value sizes; default 64,1024,16384,1048576
+  --kib-per-second N    background throughput, capped at 100 calls/s; default 2048
+  --callers N           concurrent small requests; default 10
+  --seconds N           duration of each measurement; default 3
+  --rounds N            repetitions, of which the median p99 is shown; default 3`;
 
 const rateMax = 1_048_576;
 

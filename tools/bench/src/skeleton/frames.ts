@@ -1,14 +1,14 @@
-/** What travels in the skeleton: little to read, and bytes that stand for keys and values. */
+/** The skeleton's wire format: a minimal header, and filler bytes in place of keys and values. */
 import { Client, type ClientDuplexStream, credentials, type MethodDefinition } from '@grpc/grpc-js';
 
 interface Frame {
-  /** Whether it is answered only once it is durable. */
+  /** Whether the frame must be durable before the response is sent. */
   readonly isWrite: boolean;
-  /** From a leader, and not from the client. */
+  /** True for a frame replicated by a leader, false for one from the client. */
   readonly isCopy: boolean;
-  /** Named by the answer. */
+  /** Request id, echoed in the response. */
   readonly number: number;
-  /** Bytes that the answer is to carry. */
+  /** Payload size of the response. */
   readonly answerBytes: number;
 }
 
@@ -38,7 +38,7 @@ export function bodyBytesOf(frame: Buffer): number {
   return frame.length - HEAD_BYTES;
 }
 
-/** One bidirectional gRPC stream for everything; bytes are handed through. */
+/** The only RPC: a bidirectional gRPC stream of raw bytes. */
 export const streamMethod: MethodDefinition<Buffer, Buffer> = {
   path: '/cashe.bench.Skeleton/Frames',
   requestStream: true,
@@ -53,7 +53,7 @@ function same(bytes: Buffer): Buffer {
   return bytes;
 }
 
-/** A stream to a node; the process ends with it. */
+/** Opens a stream to a node. The process exits if the stream fails. */
 export function openStream(address: string): ClientDuplexStream<Buffer, Buffer> {
   const client = new Client(address, credentials.createInsecure(), {
     'grpc.enable_http_proxy': 0,

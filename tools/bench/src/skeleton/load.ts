@@ -1,13 +1,13 @@
 /**
- * The skeleton's load process: `load.js LEADER…`. Calls of one turn travel in one message to each
- * leader, once all before them are answered: there are no fewer messages to be had.
+ * The skeleton's load generator: `load.js LEADER...`. It sends the minimum number of messages: all
+ * calls from one event loop iteration go in a single message per leader.
  */
 import { runLoad } from '../load.js';
-// Here and not by --import: the first to listen gets the messages, and the probe drops these.
+// Imported here, not with --import: the probe would listen first and drop early load requests.
 import '../node-probe.js';
 import { frameOf, openStream } from './frames.js';
 
-/** What the launcher asks for; the answer is a `LoadResult`. */
+/** A request from the launcher. The response is a `LoadResult`. */
 export interface SkeletonRun {
   readonly op: 'set' | 'get';
   readonly callers: number;
@@ -15,7 +15,7 @@ export interface SkeletonRun {
   readonly seconds: number;
 }
 
-/** Around the value of an op: its key, and what says so. */
+/** Per-op overhead in addition to the value: the key and framing. */
 const opBytes = 24;
 
 class SkeletonClient {
@@ -62,6 +62,6 @@ process.on('message', ({ id, run }: { readonly id: number; readonly run?: Skelet
     (error: unknown) => process.send?.({ id, error: String(error) }),
   );
 });
-// The probe holds the channel to be no reason to stay; to this process it is the only one.
+// The probe unrefs the IPC channel, but this process needs the channel to keep it alive.
 process.channel?.ref();
 process.once('disconnect', () => process.exit());

@@ -1,4 +1,6 @@
-/** The skeleton's log: a prepared file, and a thread that writes and syncs one block at a time. */
+/**
+ * The skeleton's WAL: a preallocated file and a thread that writes and syncs one block at a time.
+ */
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';
 import { CONTROL_BYTES, JOB, LENGTH, OFFSET, type SyncWorkerData } from './sync-memory.js';
@@ -13,7 +15,7 @@ export class SkeletonLog {
   readonly #control = new Int32Array(new SharedArrayBuffer(CONTROL_BYTES));
   readonly #block = new Uint8Array(new SharedArrayBuffer(bufferBytes));
   #offset = 0;
-  /** What the block in flight completes, and what waits for the next one. */
+  /** Callbacks of the block being written. `#waiting` holds the appends for the next block. */
   #inFlight: (() => void)[] = [];
   #waiting: { readonly bytes: Uint8Array; readonly done: () => void }[] = [];
 

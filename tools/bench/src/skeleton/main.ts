@@ -1,4 +1,7 @@
-/** `npm run skeleton`: what is left to win on the path of a call. */
+/**
+ * `npm run bench -- skeleton`: compares Cashe with a "skeleton" that does only the same networking
+ * and fsyncs, to show how much overhead is left to optimize.
+ */
 import { loadavg, tmpdir } from 'node:os';
 import { ClusterProcess } from '../cluster-process.js';
 import type { LoadResult } from '../load.js';
@@ -13,22 +16,22 @@ import { SkeletonProcess } from './skeleton-process.js';
 
 type Stop = () => Promise<void>;
 
-/** One of those that take turns. */
+/** A system under test: a Cashe cluster or a skeleton. */
 interface Side {
   readonly name: string;
   run(run: SkeletonRun): Promise<LoadResult>;
-  /** Of the client, the leader, the followers. */
+  /** Resource usage of the client, the leader and the followers, in that order. */
   usages(): Promise<ProcessUsage[]>;
 }
 
 interface Figures {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
-  /** Processor time of each process. */
+  /** CPU time per op, for each process. */
   readonly microsPerOp: readonly number[];
 }
 
-/** Until V8 has compiled both sides, which takes a fifth of the processors while it lasts. */
+/** Enough for the JIT to finish on both sides. While compiling, it uses about 20 % of the CPU. */
 const warmUpRounds = 3;
 
 const say = (text: string): void => {
@@ -85,7 +88,7 @@ async function skeletonSide(isSpread: boolean, stops: Stop[]): Promise<Side> {
   };
 }
 
-/** Of the sides each Cashe is followed by its skeleton. */
+/** `sides` alternates: each Cashe cluster is followed by its skeleton. */
 async function measure(sides: readonly Side[], options: SkeletonOptions): Promise<string[][]> {
   const { callers, valueBytes, seconds, rounds } = options;
   const cpu = ['client', 'leader', 'follower', 'follower'].map((name) => `${name} µs`);
@@ -133,7 +136,7 @@ function cells(rounds: readonly Figures[]): string[] {
   ];
 }
 
-/** Of an even number the lower of the middle two. */
+/** For an even count, returns the lower of the middle two. */
 function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? 0;
 }

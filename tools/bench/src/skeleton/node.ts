@@ -1,6 +1,6 @@
 /**
- * One node of the skeleton, as a process: `node.js PORT FILE PEER…`. It leads what the client sends
- * it: it answers a write once its bytes are durable on a majority, a read once a peer answered.
+ * A skeleton node: `node.js PORT FILE PEER...`. It acts as leader for any client request,
+ * responding to a write once a majority has synced it and to a read once one peer has replied.
  */
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { bodyBytesOf, frameOf, openStream, readFrame, streamMethod } from './frames.js';
@@ -8,15 +8,15 @@ import { SkeletonLog } from './log.js';
 
 type Incoming = ServerDuplexStream<Buffer, Buffer>;
 
-/** Of three nodes. */
+/** The skeleton always has three nodes. */
 const majority = 2;
 
 class SkeletonNode {
   readonly #log: SkeletonLog;
   readonly #peers: readonly string[];
-  /** Opened by the first call, when all peers listen. */
+  /** Opened lazily on the first request, when all peers are listening. */
   #followers: readonly ReturnType<typeof openStream>[] | undefined;
-  /** Counts a voice for the call of that number. */
+  /** Maps a request number to the callback that counts its acknowledgements. */
   readonly #open: Map<number, () => void> = new Map();
   #lastNumber = 0;
 
@@ -34,7 +34,7 @@ class SkeletonNode {
   }
 
   accept(stream: Incoming): void {
-    stream.on('error', () => undefined); // Whoever called is gone.
+    stream.on('error', () => undefined); // The client disconnected.
     stream.on('data', (frame: Buffer) => {
       if (readFrame(frame).isCopy) this.#follow(stream, frame);
       else this.#lead(stream, frame);

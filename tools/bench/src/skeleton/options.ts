@@ -1,4 +1,4 @@
-/** What `npm run skeleton` can be told. */
+/** Command-line options of `npm run bench -- skeleton`. */
 import { parseCommand, wholeNumber, wholeNumbers } from '../options.js';
 
 export interface SkeletonOptions {
@@ -9,19 +9,19 @@ export interface SkeletonOptions {
   readonly groups: number;
 }
 
-export const skeletonUsage = `usage: npm run skeleton -- [options]
+export const skeletonUsage = `usage: npm run bench -- skeleton [options]
 
-Measures Cashe beside a skeleton of its path: a client, a leader and two followers as processes,
-one grpc-js stream between each, a majority's fdatasync for a set, a follower's answer for a get,
-and nothing else. What the skeleton does more is what Cashe's own work costs. Both take turns.
+Compares Cashe with a minimal implementation: a client, a leader and two followers as processes,
+one grpc-js stream between each, a majority's fdatasync for a set, a follower's reply for a get, and
+nothing else. The difference in throughput is Cashe's own overhead. The runs are interleaved.
 
-  --callers LIST     calls under way at once; default 1,10
+  --callers LIST     concurrent requests; default 1,10
   --value-bytes N    default 64
-  --seconds N        of each run; default 1
+  --seconds N        duration of each run; default 1
   --rounds N         the medians of all rounds are shown; default 7
-  --groups N         also Cashe with so many groups, and a skeleton whose three nodes all lead`;
+  --groups N         also run Cashe with N shards, and a skeleton whose three nodes all lead`;
 
-/** undefined: help was asked for. */
+/** Returns undefined for --help. */
 export function parseSkeletonOptions(args: readonly string[]): SkeletonOptions | undefined {
   const text = { type: 'string' } as const;
   const { values } = parseCommand({

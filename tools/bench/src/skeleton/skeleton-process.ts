@@ -1,4 +1,4 @@
-/** The processes of the skeleton: a leader, two followers, and the load. */
+/** Launches the skeleton's processes: a leader, two followers and the load generator. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -24,14 +24,14 @@ interface Child {
 
 export class SkeletonProcess {
   readonly #dir: string;
-  /** The load, the leader, the followers. */
+  /** In order: the load generator, the leader, the followers. */
   readonly #children: Child[] = [];
 
   private constructor(parentDir: string) {
     this.#dir = mkdtempSync(join(parentDir, 'cashe-skeleton-'));
   }
 
-  /** `isSpread`: each node leads a third of the calls, as with several groups. */
+  /** With `isSpread`, each node leads a third of the requests, as in a sharded cluster. */
   static async start(isSpread = false, parentDir: string = tmpdir()): Promise<SkeletonProcess> {
     const skeleton = new SkeletonProcess(parentDir);
     const ports = await freePorts(3);
@@ -51,7 +51,7 @@ export class SkeletonProcess {
     return load.calls.ask({ run }, callTimeoutMs + run.seconds * 1_000);
   }
 
-  /** The load, the leader, the followers. */
+  /** Resource usage of the load generator, the leader and the followers, in that order. */
   usages(): Promise<ProcessUsage[]> {
     const ask = ({ calls }: Child): Promise<ProcessUsage> =>
       calls.ask({ kind: 'usage' }, callTimeoutMs);

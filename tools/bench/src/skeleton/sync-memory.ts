@@ -1,6 +1,9 @@
-/** Memory that the skeleton's log shares with the thread that writes it. */
+/** Layout of the memory shared between the skeleton's log and its writer thread. */
 
-/** Places in the control numbers: how many blocks were posted, and where the last one goes. */
+/**
+ * Indexes into the control array: the count of posted blocks, and the last block's offset and
+ * length.
+ */
 export const JOB: number = 0;
 export const OFFSET: number = 1;
 export const LENGTH: number = 2;

@@ -1,4 +1,4 @@
-/** `npm run delay`: what distance between client and nodes and among nodes costs. */
+/** `npm run chaos -- delay`: measures how network latency affects throughput and response time. */
 import { loadavg, tmpdir } from 'node:os';
 import {
   type CallerOp,
@@ -68,7 +68,7 @@ async function measure(
       await caller.measure({ ...calls, seconds: 1 });
       const near: Run[] = [];
       const far: Run[] = [];
-      // In turn, so that what else the machine does hits both alike.
+      // Alternate the two settings, so that background load affects both equally.
       for (let round = 0; round < options.rounds; round += 1) {
         network.delay(0);
         near.push(rated(await caller.measure(calls)));

@@ -1,8 +1,8 @@
-/** What `npm run delay` can be told. */
+/** Command-line options of `npm run chaos -- delay`. */
 import { parseCommand, wholeNumber, wholeNumbers } from '@cashe/bench';
 
 export interface DelayOptions {
-  /** One way, on every connection. */
+  /** One-way delay on every connection. */
   readonly delayMs: number;
   readonly callers: readonly number[];
   readonly valueBytes: number;
@@ -10,16 +10,16 @@ export interface DelayOptions {
   readonly rounds: number;
 }
 
-export const delayUsage = `usage: npm run delay -- [options]
+export const delayUsage = `usage: npm run chaos -- delay [options]
 
-What distance costs: sets and gets through proxies between client and nodes and among nodes, which
-pass bytes on at once or after a delay, on three server processes.
+Measures the cost of network latency. Runs sets and gets against three server processes, with and
+without a delay on all client and peer connections.
 
-  --delay-ms N       each way, so that a round trip takes twice as long; default 10
-  --callers LIST     calls under way at once; default 1,100,10000
+  --delay-ms N       one-way delay; default 10
+  --callers LIST     concurrent requests; default 1,100,10000
   --value-bytes N    default 64
-  --seconds N        of each measurement; default 3
-  --rounds N         the one with the median rate is shown; default 3`;
+  --seconds N        duration of each measurement; default 3
+  --rounds N         repetitions, of which the median is shown; default 3`;
 
 export function parseDelayOptions(args: readonly string[]): DelayOptions | undefined {
   const text = { type: 'string' } as const;

@@ -1,4 +1,4 @@
-/** What a round trip of a few bytes through delayed wires takes, with nothing behind them. */
+/** Calibration: measures the round-trip time through the delaying proxy to an echo server. */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { freePorts } from '@cashe/bench';
@@ -7,7 +7,7 @@ import { Wire } from '../proxy/wire.js';
 
 const trips = 51;
 
-/** The median, ms. */
+/** Returns the median. */
 export async function roundTripMs(delayMs: number): Promise<number> {
   const [port = 0, targetPort = 0] = await freePorts(2);
   const [there, back] = [new Wire(), new Wire()];

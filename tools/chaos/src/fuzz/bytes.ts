@@ -1,4 +1,4 @@
-/** Small changes to bytes that leave most of their structure in place. */
+/** Byte-level mutations that preserve most of the input's structure. */
 import { Buffer } from 'node:buffer';
 import type { SeededRandom } from '@cashe/simulator';
 
@@ -24,14 +24,14 @@ function lengthen(random: SeededRandom, bytes: Buffer): Buffer {
   return Buffer.concat([bytes, randomBytes(random, 1 + random.below(16))]);
 }
 
-/** Repeats a part of itself in its middle. */
+/** Duplicates a random range in place. */
 function repeatPart(random: SeededRandom, bytes: Buffer): Buffer {
   const start = random.below(bytes.length + 1);
   const end = start + random.below(bytes.length - start + 1);
   return Buffer.concat([bytes.subarray(0, end), bytes.subarray(start)]);
 }
 
-/** Replaces a run of bytes by one that means something to many parsers. */
+/** Overwrites some bytes with a boundary value, such as a maximum integer or invalid UTF-8. */
 function plantValue(random: SeededRandom, bytes: Buffer): Buffer {
   const value = Buffer.from(random.pick(plantedValues), 'hex');
   const at = random.below(bytes.length + 1);

@@ -1,6 +1,6 @@
 /**
- * A client that wants nothing special, and says so when it does not get it: each of its keys has
- * one writer, so what a linearizable read may return is known (a register with a single writer).
+ * A well-behaved client that runs during fuzzing and reports any failed or incorrect response. Each
+ * key has a single writer, so the valid results of a linearizable read are known.
  */
 import { type Cashe, type ConnectOptions, connect } from '@cashe/client';
 
@@ -14,7 +14,7 @@ export interface CanaryFigures {
 const laneCount = 8;
 const pauseMs = 25;
 const errorsMax = 20;
-/** What counts is that calls are answered; how long that takes on a busy machine is reported. */
+/** Generous, because requests only have to succeed. The slowest latency is reported separately. */
 const timeoutMs = 20_000;
 
 export class Canary {
@@ -33,7 +33,7 @@ export class Canary {
     this.#reader = reader;
   }
 
-  /** Writes through one node and reads through another where there are several. */
+  /** Writes through the first endpoint and reads through the last. */
   static async connect(options: ConnectOptions, endpoints: readonly string[]): Promise<Canary> {
     const all = { ...options, values: 'string', timeoutMs } as const;
     const writer = await connect({ ...all, endpoints: endpoints.slice(0, 1) });
@@ -50,7 +50,7 @@ export class Canary {
     return this.#writes;
   }
 
-  /** Ends the lanes and reads every key once more. */
+  /** Stops the workers and verifies every key's final value. */
   async finish(): Promise<CanaryFigures> {
     this.#isStopping = true;
     await this.#lanes;
@@ -72,7 +72,7 @@ export class Canary {
         await this.#writer.set(keyOf(lane), String(next));
         this.#writes += 1;
       });
-      // While the write is under way either value is right; after it only the new one is.
+      // During the write either value is valid. After it only the new value is.
       await Promise.all([write, this.#mustRead(lane, before, next)]);
       this.#written[lane] = next;
       await this.#mustRead(lane, next, next);

@@ -1,4 +1,4 @@
-/** Three real nodes with every port they can have, and what is fuzzed of them. */
+/** Starts three real nodes with all ports enabled and lists those ports as fuzz targets. */
 import type { Buffer } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,14 +9,14 @@ import { metricsSeeds, restSeeds } from './rest-seeds.js';
 import { clientSeeds } from './seeds.js';
 import type { Target } from './targets.js';
 
-/** Files of certificates, and what this process itself uses. */
+/** Certificate files for the nodes, and credentials for the fuzzer. */
 export interface FuzzTls {
   readonly caFile: string;
-  /** Of the founder with this id. */
+  /** The certificate and key files of the node with this id. */
   readonly filesOf: (id: string) => { readonly cert: string; readonly key: string };
-  /** PEM of a client's certificate, which the client, REST and metrics ports take. */
+  /** Client certificate (PEM), accepted by the client, REST and metrics ports. */
   readonly client: KeyPair;
-  /** PEM of a node's certificate, which the peer port takes. */
+  /** Node certificate (PEM), accepted by the peer port. */
   readonly node: KeyPair;
 }
 
@@ -26,7 +26,9 @@ interface KeyPair {
   readonly key: Buffer;
 }
 
-/** The files of a directory: `ca.crt`, `client.*`, and one pair for each founder, `n0.*` and on. */
+/**
+ * Loads `ca.crt`, `client.{crt,key}` and one pair per node (`n0.{crt,key}`, ...) from a directory.
+ */
 export function tlsFrom(dir: string): FuzzTls {
   const ca = readFileSync(join(dir, 'ca.crt'));
   const filesOf = (name: string) => ({
@@ -41,7 +43,7 @@ export function tlsFrom(dir: string): FuzzTls {
   return { caFile, filesOf, client: pairOf('client'), node: pairOf('n0') };
 }
 
-/** Where there are several, group 0 has no keys: split by a changed message, it would be many. */
+/** With several shards, group 0 holds no keys, so a mutated request for group 0 cannot split it. */
 const groups = ['--groups=2'];
 
 interface HttpPlace {
@@ -64,7 +66,7 @@ export class FuzzCluster {
     this.#tls = tls;
   }
 
-  /** Data and logs stay in the directory. Leaves nothing running when it fails. */
+  /** Writes node data and logs to `dir`. Stops all processes if startup fails. */
   static async start(dir: string, tls: FuzzTls | undefined): Promise<FuzzCluster> {
     let places: readonly HttpPlace[] = [];
     const processes = await ClusterProcess.start({
@@ -89,7 +91,7 @@ export class FuzzCluster {
     return new FuzzCluster(processes, places, tls);
   }
 
-  /** Every port of every node; their order is part of what a seed means. */
+  /** Every port of every node. Changing the order changes the inputs that a seed generates. */
   async targets(): Promise<readonly Target[]> {
     const { clusterId } = await this.processes.status(0);
     return this.processes.nodes.flatMap(({ id, clientAddress, raftAddress }, index) => {

@@ -1,4 +1,4 @@
-/** Runs of `npm run fuzz` in a process of their own, for tests. */
+/** Runs the fuzzer in a child process, for tests. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
@@ -7,14 +7,13 @@ const attemptsMax = 3;
 
 interface FuzzRun {
   readonly output: string;
-  /** Of the process that sends; the ends of nodes are told in the output. */
+  /** The signal that killed the fuzzer process. Node exits are reported in `output`. */
   readonly signal: NodeJS.Signals | null;
 }
 
 /**
- * What a run says; data and logs go to the directory. Node's HTTP/2 client frees memory twice now
- * and then when both ends give a stream up at once (nodejs/node#38964): the process that sends
- * aborts, which says nothing of the nodes, and another run is made.
+ * Runs the fuzzer in `directory` and returns its output. Retries if the fuzzer itself aborts:
+ * Node's HTTP/2 client can double-free when both sides reset a stream at once (nodejs/node#38964).
  */
 export async function fuzz(directory: string, args: readonly string[]): Promise<string> {
   for (let attempt = 1; ; attempt += 1) {
@@ -32,7 +31,7 @@ function run(cwd: string, args: readonly string[]): Promise<FuzzRun> {
   });
 }
 
-/** Writes of the client that wants nothing special. */
+/** Extracts the canary client's write count from the fuzzer's output. */
 export function canaryWrites(output: string): number {
   return Number(/^canary: (\d+) writes/m.exec(output)?.[1] ?? 0);
 }

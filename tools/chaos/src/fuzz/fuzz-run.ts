@@ -1,4 +1,7 @@
-/** One run: a cluster of real processes, a canary, the inputs, and what is to hold at the end. */
+/**
+ * One fuzz run: starts a cluster and a canary client, sends the inputs, then checks the nodes'
+ * health.
+ */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterProcess } from '@cashe/bench';
@@ -13,10 +16,10 @@ interface FuzzOptions {
   /** Index of the first input. */
   readonly from: number;
   readonly inputs: number;
-  /** Data and logs of a run go to a directory in here; it stays when something was wrong. */
+  /** Parent of the run's data and log directory, which is kept only if the run finds a problem. */
   readonly parentDir: string;
   readonly say: (line: string) => void;
-  /** The nodes speak TLS on every port; without it plain text. */
+  /** Enables TLS on every port. Without it, the nodes use plaintext. */
   readonly tls?: FuzzTls | undefined;
 }
 
@@ -26,9 +29,9 @@ export interface FuzzFigures {
   readonly seconds: number;
   readonly ends: ReadonlyMap<string, number>;
   readonly findings: readonly Finding[];
-  /** What was wrong beside single inputs. */
+  /** Problems that are not tied to a single input. */
   readonly problems: readonly string[];
-  /** Nodes that a defect of Node.js ended, which were started again. */
+  /** Node crashes caused by a known Node.js bug. Those nodes were restarted. */
   readonly defects: readonly RuntimeDefect[];
   readonly canary: CanaryFigures;
   readonly memory: readonly NodeMemory[];
@@ -71,7 +74,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzFig
     const perSecond = Math.round((sent * 1000) / (performance.now() - startMs));
     say(`${sent} inputs, ${perSecond}/s, ${canary.writes} writes acknowledged`);
   };
-  // The first inputs compile code and fill caches: what they leave is no leak.
+  // Take the memory baseline after a warm-up, since JIT code and filled caches are not leaks.
   const first = Math.min(warmUpInputs, inputs);
   await sender.send(from, first, onThousand);
   await check.begin();
@@ -81,7 +84,7 @@ async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzFig
   const { memory, problems } = await check.settled();
   const figures = await canary.finish();
   const differing = await differences(processes);
-  // Those that end from here on are ended by us.
+  // Node exits after this point are part of the shutdown.
   check.close();
   const tooMany = tooManyDefects(check.defects.length, inputs);
   return {

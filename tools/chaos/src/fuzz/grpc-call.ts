@@ -1,4 +1,4 @@
-/** One gRPC call that is almost right: its headers, its frames, its messages. */
+/** Generates a gRPC call with mutated headers, framing or messages. */
 import { Buffer } from 'node:buffer';
 import { deflateSync, gzipSync } from 'node:zlib';
 import type { SeededRandom } from '@cashe/simulator';
@@ -6,15 +6,15 @@ import { changeBytes, randomBytes } from './bytes.js';
 import { changeMessage } from './protobuf.js';
 import type { MethodSeed } from './service-seeds.js';
 
-/** What is sent, and what may be expected. */
+/** A generated call and the response expected for it. */
 export interface CallInput {
   readonly kind: 'call';
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
-  /** The request ends; otherwise the client leaves it open and goes away. */
+  /** Whether the client ends the request stream. Otherwise it leaves it open and later cancels. */
   readonly ends: boolean;
-  /** The server owes a status. */
+  /** Whether the server must respond with a status. */
   readonly owesStatus: boolean;
 }
 
@@ -43,7 +43,7 @@ export function callInput(random: SeededRandom, seeds: readonly MethodSeed[]): C
   };
 }
 
-/** Mostly one message is changed; the others let it get past the hello. */
+/** Usually mutates a single message, so that the valid ones get the stream past its handshake. */
 function changeMessages(random: SeededRandom, messages: readonly Buffer[]): readonly Buffer[] {
   const target = random.below(messages.length);
   const changed = messages.map((message, index) =>
@@ -66,17 +66,17 @@ function plain(_random: SeededRandom, messages: readonly Buffer[]): Framed {
   return { body: Buffer.concat(messages.map((message) => frame(message))) };
 }
 
-/** More than any message may be, in few bytes. */
+/** A small payload that decompresses to more than the maximum message size. */
 const inflating: Buffer = gzipSync(Buffer.alloc(12 * 1024 * 1024));
 
 const framings: readonly Framing[] = [
   ...new Array<Framing>(8).fill(plain),
-  /** The compressed flag, or one that does not exist, on what is not compressed. */
+  /** The compressed flag, or an invalid flag, on uncompressed data. */
   (random, messages) => {
     const flag = random.pick([1, 2, 255]);
     return { body: Buffer.concat(messages.map((message) => frame(message, message.length, flag))) };
   },
-  /** Compressed: well, badly, under the wrong name, and to much less than it was. */
+  /** Compressed data: valid, corrupt, mislabelled, or oversized once decompressed. */
   (random, messages) => {
     const encoding = random.pick(['gzip', 'deflate', 'br']);
     const pack = random.chance(0.8) === (encoding === 'gzip') ? gzipSync : deflateSync;
@@ -84,17 +84,17 @@ const framings: readonly Framing[] = [
     const sent = random.chance(0.5) ? changeBytes(random, packed) : packed;
     return { body: frame(sent, sent.length, 1), encoding };
   },
-  /** A length that lies. */
+  /** A wrong length prefix. */
   (random, messages) => {
     const lies = [0, 1, 0x7fff_ffff, 0xffff_ffff, 9 * 1024 * 1024];
     const frames = messages.map((message) => frame(message, random.pick(lies)));
     return { body: Buffer.concat(frames) };
   },
-  /** Cut off, or with bits flipped in the prefix. */
+  /** Byte-level mutations of the framed body, such as truncation or bit flips. */
   (random, messages) => ({ body: changeBytes(random, plain(random, messages).body) }),
   (random) => ({ body: randomBytes(random, random.below(300)) }),
   () => ({ body: Buffer.alloc(0) }),
-  /** Empty messages, up to thousands. */
+  /** Up to thousands of empty messages. */
   (random) => ({ body: Buffer.alloc(5 * random.pick([1, 2, 4_000])) }),
 ];
 
@@ -102,7 +102,7 @@ function encodingHeader(encoding: string): Readonly<Record<string, string>> {
   return { 'grpc-encoding': encoding };
 }
 
-/** gRPC's frame around a message; the length may lie. */
+/** Wraps a message in a gRPC frame. `length` may be deliberately wrong. */
 function frame(message: Buffer, length: number = message.length, flags = 0): Buffer {
   const head = Buffer.alloc(5);
   head.writeUInt8(flags, 0);

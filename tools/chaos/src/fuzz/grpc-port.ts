@@ -1,4 +1,4 @@
-/** Calls on one gRPC port, many on one connection; a lost connection is opened again. */
+/** Sends calls to one gRPC port over a shared connection, reconnecting when it is lost. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import type { SecureContextOptions } from 'node:tls';
 import type { CallInput } from './grpc-call.js';
@@ -7,36 +7,36 @@ export interface GrpcStatus {
   readonly kind: 'status';
   readonly code: number;
   readonly message: string;
-  /** What only the node's own code adds (R29); absent when gRPC itself refused the call. */
+  /** Cashe's own error code. Absent if the gRPC library rejected the call. */
   readonly casheCode: string | undefined;
 }
 
-/** How a call ended, as its client saw it. */
+/** How a call ended, from the client's view. */
 export type CallEnd =
   | GrpcStatus
   | { readonly kind: 'http'; readonly status: number }
   | { readonly kind: 'reset'; readonly code: number }
-  /** The connection was lost, or the client left as it wanted to. */
+  /** `closed`: the connection was lost. `left`: the client cancelled as planned. */
   | { readonly kind: 'closed' | 'left' }
-  /** The server owed a status and sent none in time. */
+  /** The server should have sent a status but did not in time. */
   | { readonly kind: 'silent' }
-  /** Node's own client would not send it. */
+  /** Node's HTTP/2 client refused to send the request. */
   | { readonly kind: 'unsent' };
 
-/** The longest a deadline of the seeds lets a call take, and what a busy machine adds. */
+/** Longer than any deadline in the seed requests, with slack for a busy machine. */
 const responseMsMax = 30_000;
-/** Calls that would go on for ever, or whose request never ends. */
+/** Delay before cancelling a call that would never end by itself. */
 const leaveMs = 60;
-/** From there to the end of the stream, at most. */
+/** Maximum wait for the stream to close after cancelling. */
 const goneMs = 5_000;
 
 /**
- * In MB. Node's client refuses the answer to a request while it has more than this to send, and
- * tells nobody of it; a message that was doubled often enough has 140.
+ * In MB. Node's client silently drops responses while it has more than this queued for sending, and
+ * a repeatedly doubled message can reach 140 MB.
  */
 const maxSessionMemory = 1_000;
 
-/** An address is no server name (RFC 6066). */
+/** An IP address is not a valid SNI name (RFC 6066). */
 const servername = 'localhost';
 
 export class GrpcPort {
@@ -72,7 +72,7 @@ export class GrpcPort {
     const scheme = this.#tls === undefined ? 'http' : 'https';
     const options = { ...this.#tls, servername, maxSessionMemory };
     const session = connect(`${scheme}://${this.#address}`, options);
-    session.on('error', () => undefined); // Its streams end, which is what counts.
+    session.on('error', () => undefined); // Handled when its streams close.
     session.on('goaway', () => session.close());
     this.#session = session;
     return session;
@@ -82,7 +82,7 @@ export class GrpcPort {
 function settled(stream: ClientHttp2Stream, input: CallInput): Promise<CallEnd> {
   return new Promise((resolve) => {
     let end: CallEnd | undefined;
-    // Node's client does not always tell of the end of a stream whose connection ends as well.
+    // Needs a timeout, because Node's client may not emit 'close' if the connection also ends.
     const leave = (): void => {
       if (isLost(stream)) end ??= { kind: 'closed' };
       end ??= input.owesStatus ? { kind: 'silent' } : { kind: 'left' };
@@ -97,7 +97,7 @@ function settled(stream: ClientHttp2Stream, input: CallInput): Promise<CallEnd> 
     stream.on('trailers', (headers) => {
       end ??= statusOf(headers);
     });
-    stream.on('error', () => undefined); // 'close' follows.
+    stream.on('error', () => undefined); // A 'close' event follows.
     stream.on('close', () => {
       clearTimeout(timer);
       resolve(end ?? endOfClosed(stream));

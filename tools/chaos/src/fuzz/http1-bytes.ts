@@ -1,11 +1,11 @@
-/** HTTP/1.1 requests that are almost right, for REST and for metrics. */
+/** Generates mutated HTTP/1.1 requests for the REST and metrics ports. */
 import { Buffer } from 'node:buffer';
 import type { SeededRandom } from '@cashe/simulator';
 import { changeBytes } from './bytes.js';
 import { changeJson } from './json.js';
 import type { HttpSeed } from './rest-seeds.js';
 
-/** What is written on one connection, in parts. */
+/** Returns the bytes for one connection, split into separately written parts. */
 export function http1Bytes(random: SeededRandom, seeds: readonly HttpSeed[]): readonly Buffer[] {
   const requests = Array.from({ length: random.pick([1, 1, 1, 3]) }, () =>
     requestBytes(random, random.pick(seeds)),
@@ -47,7 +47,7 @@ interface FramedBody {
   readonly bytes: Buffer;
 }
 
-/** The body behind the header that announces it; both may lie. */
+/** Frames the body with a Content-Length or chunked encoding, sometimes incorrectly. */
 function framed(random: SeededRandom, body: Buffer): FramedBody {
   const length = `Content-Length: ${body.length}`;
   if (random.chance(0.75)) return { framing: body.length === 0 ? [] : [length], bytes: body };

@@ -1,4 +1,4 @@
-/** Bytes of HTTP/2 connections that are almost right: frames, header blocks, their order. */
+/** Generates raw HTTP/2 connections with malformed or misordered frames and header blocks. */
 import { Buffer } from 'node:buffer';
 import type { SeededRandom } from '@cashe/simulator';
 import { changeBytes, randomBytes } from './bytes.js';
@@ -29,7 +29,10 @@ function frame(type: number, flags: number, stream: number, body: Buffer): Buffe
   return Buffer.concat([head, body]);
 }
 
-/** A literal header field without indexing (RFC 7541 section 6.2.2); names below 127 bytes. */
+/**
+ * An HPACK literal header field without indexing (RFC 7541 section 6.2.2). Names must be under 127
+ * bytes.
+ */
 function literal(name: string, value: string): Buffer {
   const nameBytes = Buffer.from(name, 'latin1');
   const valueBytes = Buffer.from(value.slice(0, 126), 'latin1');
@@ -64,7 +67,7 @@ function setting(id: number, value: number): Buffer {
   return Buffer.concat([Buffer.from([id >> 8, id & 0xff]), uint32(value)]);
 }
 
-/** A whole connection: what is written, in parts that leave one after the other. */
+/** Returns the bytes for one connection, split into separately written parts. */
 export function http2Bytes(random: SeededRandom, paths: readonly string[]): readonly Buffer[] {
   const path = random.pick(paths);
   const body = random.pick(scripts)(random, path);
@@ -80,7 +83,7 @@ export function http2Bytes(random: SeededRandom, paths: readonly string[]): read
 
 type Script = (random: SeededRandom, path: string) => readonly Buffer[];
 
-/** A call as it should be. */
+/** A well-formed call. */
 function wholeCall(path: string, stream: number): Buffer {
   return Buffer.concat([
     frame(headersType, endHeaders, stream, headerBlock(headerPairs(path))),
@@ -96,10 +99,10 @@ const scripts: readonly Script[] = [
   (_random, path) => [wholeCall(path, 1), wholeCall(path, 3)],
   /** Frames of any type, on any stream, in any order. */
   (random, path) => Array.from({ length: 1 + random.below(12) }, () => anyFrame(random, path)),
-  /** Header blocks that cannot be decoded, or mean nothing. */
+  /** Header blocks that are undecodable or contain invalid headers. */
   (random) => [frame(headersType, endHeaders | endStream, 1, random.pick(badBlocks)(random))],
   (random, path) => [frame(headersType, endHeaders, 1, headerBlock(oddPairs(random, path)))],
-  /** Header blocks in pieces: without an end, interrupted, many and empty. */
+  /** CONTINUATION sequences that are unterminated, interrupted or empty. */
   (random, path) => [
     open(path, 1, 0),
     ...Array.from({ length: random.pick([1, 7, 9, 500]) }, () =>
@@ -113,7 +116,7 @@ const scripts: readonly Script[] = [
       frame(continuationType, 0, 1, Buffer.alloc(0)),
     ),
   ],
-  /** Windows: beyond 2^31 - 1, of nothing, by less than nothing. */
+  /** Window updates of zero or beyond 2^31 - 1, and invalid settings. */
   (random, path) => [
     open(path, 1),
     ...Array.from({ length: 1 + random.below(3) }, () =>
@@ -136,11 +139,11 @@ const scripts: readonly Script[] = [
     open(path, 1),
     frame(dataType, padded, 1, Buffer.concat([Buffer.from([255]), randomBytes(random, 20)])),
   ],
-  /** Reset in the same packet that opens the call, whether or not the method exists. */
+  /** A stream reset in the same packet that opens it, for an existing or unknown method. */
   (random, path) => [openAndReset(random.pick([path, '/nobody/nothing']), 1)],
-  /** A frame that announces 16 MiB. */
+  /** A frame header that declares a length of 16 MiB. */
   (random) => [Buffer.concat([Buffer.from('ffffff', 'hex'), randomBytes(random, 30)])],
-  /** Goodbye, and then calls. */
+  /** A call after GOAWAY. */
   (_random, path) => [frame(goawayType, 0, 0, Buffer.alloc(8)), wholeCall(path, 1)],
 ];
 
@@ -169,17 +172,17 @@ function anyFrame(random: SeededRandom, path: string): Buffer {
 
 const badBlocks: readonly ((random: SeededRandom) => Buffer)[] = [
   (random) => randomBytes(random, 1 + random.below(60)),
-  /** Index 0; an index beyond the table; an integer without end. */
+  /** Index 0, an index beyond the table, and an unterminated integer. */
   () => Buffer.from([0x80]),
   () => Buffer.from([0xff, 0xff, 0xff, 0x7f]),
   () => Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]),
-  /** A table larger than was allowed; one that changes in the middle of a block. */
+  /** A table size update that is too large, and one in the middle of a block. */
   () => Buffer.from([0x3f, 0xe1, 0xff, 0x7f]),
   () => Buffer.from([0x82, 0x20]),
-  /** A Huffman string that ends badly; a string longer than the block. */
+  /** A Huffman string with bad padding, and a string longer than the block. */
   () => Buffer.from([0x40, 0x82, 0xff, 0xff, 0x81, 0x00]),
   () => Buffer.from([0x40, 0x7f, 0xff, 0x03, 0x61]),
-  /** One large field again and again, by its index. */
+  /** One large field referenced thousands of times by its index. */
   () => {
     const large = Buffer.concat([Buffer.from([0x40, 1, 0x78, 0x7f, 0x81, 0x1e]), bigValue]);
     return Buffer.concat([large, Buffer.alloc(8_000, 0xbe)]);

@@ -1,11 +1,11 @@
-/** JSON that is almost right: values of other types, depth, numbers, duplicates, broken text. */
+/** JSON mutations: wrong types, deep nesting, odd numbers, duplicate keys and invalid syntax. */
 import { Buffer } from 'node:buffer';
 import type { SeededRandom } from '@cashe/simulator';
 import { changeBytes } from './bytes.js';
 
 type Json = string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json };
 
-/** Recursive parsers and validators run out of stack somewhere here. */
+/** Deep enough to overflow the stack of a recursive parser or validator. */
 const nestedLevels = 5_000;
 
 export function changeJson(random: SeededRandom, text: string): Buffer {
@@ -18,9 +18,9 @@ type TextChange = (random: SeededRandom, text: string) => string;
 const textChanges: readonly TextChange[] = [
   (random, text) => JSON.stringify(changeValue(random, JSON.parse(text) as Json)),
   (random, text) => JSON.stringify(changeValue(random, JSON.parse(text) as Json)),
-  /** A number or a name where the text has a value, as no serializer would write it. */
+  /** Replaces a value with a token that no serializer would write. */
   (random, text) => text.replace(/:("[^"]*"|[0-9]+)/, `:${random.pick(oddTexts)}`),
-  /** A name that stands twice. */
+  /** Duplicates a key. */
   (_random, text) => text.replace(/\{("[^"]+":(?:"[^"]*"|[0-9]+))/, '{$1,$1'),
   (_random, text) => text.replace('{', '{"__proto__":{"key":"fuzz/key"},'),
   (_random, text) => text.replace('{', '{"constructor":{"prototype":{"x":1}},'),
@@ -52,7 +52,7 @@ const oddTexts: readonly string[] = [
   'true',
 ];
 
-/** Another value somewhere inside. */
+/** Replaces or removes one randomly chosen nested value. */
 function changeValue(random: SeededRandom, value: Json): Json {
   if (Array.isArray(value) && value.length > 0 && random.chance(0.7)) {
     const at = random.below(value.length);

@@ -1,4 +1,4 @@
-/** `npm run fuzz`: malformed input at every port of a cluster of real processes. */
+/** `npm run chaos -- fuzz`: sends malformed input to every port of a local cluster. */
 import { runCommand } from '@cashe/bench';
 import { tlsFrom } from './fuzz-cluster.js';
 import { runFuzz } from './fuzz-run.js';
@@ -6,7 +6,7 @@ import { fuzzUsage, parseFuzzCommand } from './options.js';
 import { describeFuzz } from './report.js';
 
 const parentDir = './data/fuzz';
-/** As a shell tells it: 128 + SIGINT. */
+/** The shell convention: 128 + SIGINT. */
 const interruptedCode = 130;
 
 function say(line: string): void {
@@ -19,7 +19,7 @@ async function run(args: readonly string[]): Promise<number> {
     say(fuzzUsage);
     return 0;
   }
-  // Whoever ends this process ends its nodes: they are killed at its exit.
+  // Exit normally on a signal, so that the exit handler kills the nodes.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => process.exit(interruptedCode));
   }

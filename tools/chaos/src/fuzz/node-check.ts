@@ -1,4 +1,4 @@
-/** What the nodes themselves show: that they live, what they hold, and what they log. */
+/** Checks the nodes during a fuzz run for crashes, resource leaks and unexpected log output. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterProcess, NodeExit, ProcessUsage } from '@cashe/bench';
@@ -15,15 +15,15 @@ export interface NodeMemory {
 type WatchedNode = ClusterProcess['nodes'][number];
 
 const mib = 2 ** 20;
-/** What a run may leave: caches that fill, the newest part of the log, code that was compiled. */
+/** Allowed growth per run, for caches, the in-memory log tail and JIT code. */
 const heapGrowthMax = 48 * mib;
 const externalGrowthMax = 160 * mib;
-/** Connections between nodes come and go; a leak of inputs would be in the hundreds. */
+/** Allows for peer connections that come and go. A real leak would be hundreds of sockets. */
 const socketGrowthMax = 8;
 const timerGrowthMax = 40;
 const settleMs = 60_000;
 const logLinesMax = 10;
-/** Whoever sends garbage must not fill the disk with what is said about it: lines have rates. */
+/** Bad input must not fill the disk with logs, so log lines have to be rate-limited. */
 const logBytesMax = 256 * 1024;
 const logBytesPerMinuteMax = 128 * 1024;
 const minuteMs = 60_000;
@@ -38,53 +38,59 @@ export class NodeCheck {
   #before: readonly ProcessUsage[] = [];
   #loopDelaysMaxMs: number[] = [];
 
-  /** `suspects` tells what the node of that id got last. */
+  /** `suspects` lists the most recent inputs sent to the node with this id. */
   constructor(cluster: ClusterProcess, suspects: (id: string) => string) {
     this.#cluster = cluster;
     this.#suspects = suspects;
     for (const node of cluster.nodes) this.#watch(node);
   }
 
-  /** The state to compare with; taken when the nodes are warm. */
+  /** Records the baseline resource usage. Call after the warm-up. */
   async begin(): Promise<void> {
-    // A node that does not answer is told of as an end, or when all is compared.
+    // An unresponsive node is reported later, as a crash or by the final comparison.
     const ask = async (): Promise<true | undefined> => {
       this.#before = await this.#usages().catch(() => []);
       return this.#before.length > 0 || this.#deaths.length > 0 ? true : undefined;
     };
-    await waitUntil('the nodes to say what they use', settleMs, ask).catch(() => undefined);
+    await waitUntil('the nodes to report their resource usage', settleMs, ask).catch(
+      () => undefined,
+    );
   }
 
-  /** Nodes that ended, and what they wrote last. */
+  /** Node crashes, each with the end of the node's log. */
   get deaths(): readonly string[] {
     return this.#deaths;
   }
 
-  /** Nodes that were ended by a defect of Node.js, and run again. */
+  /** Crashes caused by a known Node.js bug. Those nodes were restarted. */
   get defects(): readonly RuntimeDefect[] {
     return this.#defects;
   }
 
-  /** Nodes that end from now on stay down. */
+  /** Stops reporting and restarting nodes that exit. */
   close(): void {
     this.#isOver = true;
   }
 
-  /** Waits until memory, sockets and timers are back; what stays is a problem. */
+  /**
+   * Waits for memory, sockets and timers to return to the baseline and reports those that do not.
+   */
   async settled(): Promise<{ memory: readonly NodeMemory[]; problems: readonly string[] }> {
     let last: readonly NodeMemory[] = [];
-    let problems: readonly string[] = ['what the nodes hold could not be compared'];
+    let problems: readonly string[] = ['could not compare the resource usage of the nodes'];
     if (this.#before.length === 0) return { memory: [], problems };
     const back = async (): Promise<true | undefined> => {
       last = await this.#compare();
       problems = last.flatMap(growthErrors);
       return problems.length === 0 ? true : undefined;
     };
-    await waitUntil('memory, sockets and timers to be back', settleMs, back).catch(() => undefined);
+    await waitUntil('memory, sockets and timers to be released', settleMs, back).catch(
+      () => undefined,
+    );
     return { memory: last, problems };
   }
 
-  /** Lines that no input may cause: errors, and whatever Node prints by itself. */
+  /** Log output that no input may cause: errors, floods and anything that Node.js itself prints. */
   logErrors(): string[] {
     const minutes = (performance.now() - this.#startMs) / minuteMs;
     const bytesMax = logBytesMax + minutes * logBytesPerMinuteMax;
@@ -125,7 +131,7 @@ export class NodeCheck {
 
   async #compare(): Promise<readonly NodeMemory[]> {
     const usages = await this.#usages();
-    // A node forgets its worst delay when it is asked.
+    // Reading a node's maximum loop delay resets it, so accumulate it here.
     this.#loopDelaysMaxMs = usages.map(({ loopDelayMaxMs }, index) =>
       Math.max(loopDelayMaxMs, this.#loopDelaysMaxMs[index] ?? 0),
     );
@@ -143,7 +149,7 @@ export class NodeCheck {
     );
     return asked.map((one) => {
       if (one.status === 'fulfilled') return one.value;
-      throw new Error('a node does not say what it uses', { cause: one.reason });
+      throw new Error('a node did not report its resource usage', { cause: one.reason });
     });
   }
 }
@@ -160,7 +166,7 @@ function growthErrors({ node, before, after }: NodeMemory): string[] {
     .map(([what, growth, max]) => `${node} kept ${growth} ${what}; at most ${max} are expected`);
 }
 
-/** A line of the node's own log, below error; not what Node or a library prints by itself. */
+/** Whether the line comes from Cashe's logger and is below error level. */
 function isQuietLine(line: string): boolean {
   return /^\{"time":"[^"]+","level":"(warn|info|debug)",/.test(line);
 }

@@ -38,7 +38,7 @@ const remove: DeleteRequest = DeleteRequest.fromPartial({
 });
 const step = { by: 2, initial: -1, min: -9, max: 1_000_000, renewTtl: true };
 const count = IncrementRequest.fromPartial({ key: 'fuzz/count', step, ttlMs: 60_000 });
-/** In 64 bits; powers of two are exact as numbers. */
+/** A 64-bit counter. Powers of two are exact as JavaScript numbers. */
 const wideCount = IncrementRequest.fromPartial({
   key: 'fuzz/wide',
   step: { by: 2 ** 60, initial: -(2 ** 63), min: -(2 ** 63), max: 2 ** 62 },
@@ -46,7 +46,7 @@ const wideCount = IncrementRequest.fromPartial({
 const touch = { key, ttlMs: 60_000 };
 const range = ScanRange.fromPartial({ start, end, delimiter: '/', limit: 9 });
 
-/** Without a tag in its name a key is alone, so they are all of one. */
+/** All keys of a transaction must share a slot. Without a hash tag, that means a single key. */
 const transaction: TransactionRequest = TransactionRequest.fromPartial({
   conditions: [
     { key, exists: true, revision: 7, version: 2 },
@@ -59,7 +59,7 @@ const transaction: TransactionRequest = TransactionRequest.fromPartial({
   elseOps: [{ kind: { $case: 'get', value: { key } } }, { kind: { $case: 'touch', value: touch } }],
 });
 
-/** One of each. */
+/** One op of each kind. */
 export const ops: Cases<OpKind> = {
   set,
   delete: remove,
@@ -80,7 +80,7 @@ export const ops: Cases<OpKind> = {
 const reads: readonly OpKind['$case'][] = ['get', 'has', 'ttl', 'scan', 'count', 'clear'];
 const all: readonly OpKind[] = casesOf<OpKind>(ops);
 
-/** As the bytes of batches: the writes, the reads, and what has a batch of its own. */
+/** Encoded batches: the writes, the reads, and `changes`, which needs its own batch. */
 export const batches: Readonly<Record<'writes' | 'reads' | 'changes', Uint8Array<ArrayBuffer>>> = {
   writes: batchOf([
     { $case: 'set', value: fullSet },
@@ -91,7 +91,7 @@ export const batches: Readonly<Record<'writes' | 'reads' | 'changes', Uint8Array
   changes: batchOf(all.filter(({ $case }) => $case === 'changes')),
 };
 
-/** Length-delimited ops and the random tag behind them (R14). */
+/** Encodes a batch: length-delimited ops followed by the 8-byte nonce. */
 function batchOf(kinds: readonly OpKind[]): Uint8Array<ArrayBuffer> {
   const parts = kinds.flatMap((kind) => {
     const op = Op.encode({ kind }).finish();

@@ -1,4 +1,4 @@
-/** What `npm run fuzz` can be told. */
+/** Command-line options of `npm run chaos -- fuzz`. */
 import { randomInt } from 'node:crypto';
 import { parseCommand, wholeNumber } from '@cashe/bench';
 
@@ -12,15 +12,15 @@ type Command =
       readonly certs: string | undefined;
     };
 
-export const fuzzUsage = `usage: npm run fuzz -- [options]
+export const fuzzUsage = `usage: npm run chaos -- fuzz [options]
 
-Three server processes; malformed HTTP/2, gRPC, protobuf, JSON and TLS at every port, while a client
-keeps writing and reading. Exits with 1 when an input has no typed answer, a node ends or logs an
-error, the client is not served, or memory does not come back. Files go to ./data/fuzz.
+Starts three server processes and sends malformed HTTP/2, gRPC, protobuf, JSON and TLS to every
+port while a client writes and reads. Exits with 1 if an input gets no proper response, a node
+crashes or logs an error, the client fails, or memory leaks. Files go to ./data/fuzz.
 
-  --inputs N   how many; default 10,000
-  --seed N     of the inputs; default random. Equal seeds send equal inputs
-  --from N     index of the first input; with --inputs 1 it sends one again
+  --inputs N   number of inputs; default 10,000
+  --seed N     the same seed sends the same inputs; default random
+  --from N     index of the first input; add --inputs 1 to replay a single input
   --certs DIR  TLS on every port: ca.crt, client.crt and .key, and n0, n1, n2 .crt and .key`;
 
 const seedMax = 2 ** 31 - 1;

@@ -1,4 +1,4 @@
-/** Valid messages for every method that nodes call of each other. */
+/** Valid seed messages for every node-to-node RPC. */
 import {
   type AppendEntriesRequest,
   EntryKind,
@@ -53,7 +53,7 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
     installSnapshot: snapshotMessages(place),
     forward: forwardMessages(hello, facts.nodeId),
   };
-  // What only the other port serves.
+  // Also a method that only the client port serves.
   return [...seedsOf(RaftService, requests), other('/cashe.v1.KV/Set')];
 }
 

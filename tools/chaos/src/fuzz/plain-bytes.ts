@@ -1,11 +1,10 @@
-/** Bytes for ports that expect something else: HTTP/1, TLS, and nothing known. */
+/** Generates input in the wrong protocol: HTTP/1, TLS, SSH, Redis or random bytes. */
 import { Buffer } from 'node:buffer';
 import type { SeededRandom } from '@cashe/simulator';
 import { changeBytes, randomBytes } from './bytes.js';
 
 type Parts = readonly Buffer[];
 
-/** What no port of a node speaks. */
 export function strangeBytes(random: SeededRandom): Parts {
   return [random.pick(strange)(random)];
 }
@@ -22,7 +21,7 @@ const strange: readonly ((random: SeededRandom) => Buffer)[] = [
   (random) => tlsRecord(random, randomBytes(random, random.pick([0, 1, 300]))),
 ];
 
-/** A record whose type, version and length may lie (RFC 8446 section 5.1). */
+/** A TLS record whose type, version and length may be invalid (RFC 8446 section 5.1). */
 function tlsRecord(random: SeededRandom, body: Buffer): Buffer {
   const head = Buffer.from([random.pick([20, 21, 22, 22, 22, 23, 99]), 3, random.below(5), 0, 0]);
   const length = random.chance(0.8) ? body.length : random.pick([0, 1, 16_385, 65_535]);

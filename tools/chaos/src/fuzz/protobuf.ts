@@ -1,9 +1,9 @@
-/** Protobuf messages that are almost right: changed field by field, on the wire's own structure. */
+/** Mutates protobuf messages field by field at the wire format level. */
 import { Buffer } from 'node:buffer';
 import type { SeededRandom } from '@cashe/simulator';
 import { changeBytes, randomBytes } from './bytes.js';
 
-/** A field as it stands on the wire: its number, its type and what follows the tag. */
+/** An encoded field: its number, its wire type and the bytes after the tag. */
 interface WireField {
   readonly number: number;
   readonly type: number;
@@ -17,7 +17,7 @@ const groupStartType = 3;
 const groupEndType = 4;
 const fixed32Type = 5;
 
-/** Decoders that call themselves for every level run out of stack somewhere here. */
+/** Deep enough to overflow the stack of a recursive decoder. */
 const nestedLevels = 10_000;
 
 export function varint(value: bigint): Buffer {
@@ -31,7 +31,7 @@ export function varint(value: bigint): Buffer {
   return Buffer.from(bytes);
 }
 
-/** One to three changes to a valid message. */
+/** Applies one to three mutations to a valid message. */
 export function changeMessage(random: SeededRandom, message: Buffer): Buffer {
   let changed = message;
   for (let count = 1 + random.below(3); count > 0; count -= 1) {
@@ -42,7 +42,7 @@ export function changeMessage(random: SeededRandom, message: Buffer): Buffer {
   return changed;
 }
 
-/** undefined when the bytes are no message any more. */
+/** Returns undefined if the bytes are not a well-formed message. */
 function parseFields(bytes: Buffer): WireField[] | undefined {
   const fields: WireField[] = [];
   let at = 0;
@@ -108,7 +108,7 @@ const hugeNumbers: readonly bigint[] = [
   2n ** 31n,
   2n ** 32n - 1n,
   2n ** 32n,
-  // Not 2^53 - 1: peers are trusted, and a node may have to count on from a number of theirs.
+  // Stays below 2^53 - 1, because peers are trusted and a node may increment a number they send.
   2n ** 53n - 2n ** 20n,
   2n ** 53n,
   2n ** 63n,
@@ -122,44 +122,44 @@ const notUtf8: readonly string[] = ['ff', 'c080', 'eda080', 'f8888080', 'e28'].m
 const objectNames: readonly string[] = ['__proto__', 'constructor', 'toString', 'hasOwnProperty'];
 
 const fieldChanges: readonly FieldChange[] = [
-  /** Left out. */
+  /** Omit the field. */
   () => [],
-  /** Twice, and many times. */
+  /** Repeat the field twice or many times. */
   (_random, field) => [field, field],
   (random, field) => Array.from({ length: random.pick([20, 2_000]) }, () => field),
-  /** Another number: unknown, reserved, of a neighbour. */
+  /** Use an invalid, reserved or neighbouring field number. */
   (random, field) => [
     { ...field, number: random.pick([0, field.number + 1, 19_000, 536_870_911]) },
   ],
-  /** Its bytes under another type. */
+  /** Change the wire type but keep the bytes. */
   (random, field) => [{ ...field, type: random.below(8) }],
-  /** A number beyond what the field holds. */
+  /** Use a value that is too large for the field. */
   (random, field) => [{ ...field, type: varintType, body: varint(random.pick(hugeNumbers)) }],
-  /** A varint that does not end. */
+  /** Use an unterminated varint. */
   (_random, field) => [{ ...field, type: varintType, body: Buffer.alloc(11, 0xff) }],
-  /** A varint written longer than needed. */
+  /** Use an overlong varint encoding. */
   (_random, field) => [{ ...field, type: varintType, body: Buffer.from('8180808000', 'hex') }],
-  /** A length that lies. */
+  /** Use a wrong length prefix. */
   (random, field) => {
     const lie = random.pick([0n, 1n, BigInt(field.body.length + 1), ...hugeNumbers]);
     return [{ ...field, type: lengthType, body: Buffer.concat([varint(lie), contentOf(field)]) }];
   },
-  /** Text that is not UTF-8. */
+  /** Use invalid UTF-8. */
   (random, field) => [lengthField(field.number, Buffer.from(random.pick(notUtf8), 'hex'))],
-  /** Other content of the same kind, or none. */
+  /** Mutate, randomize or empty the contents. */
   (random, field) => [lengthField(field.number, changeBytes(random, contentOf(field)))],
   (random, field) => [lengthField(field.number, randomBytes(random, random.below(200)))],
   (_random, field) => [lengthField(field.number, Buffer.alloc(0))],
-  /** Names that objects have without being asked. */
+  /** Use a property name from Object.prototype. */
   (random, field) => [lengthField(field.number, Buffer.from(random.pick(objectNames)))],
   (random, field) => [lengthField(field.number, Buffer.alloc(random.pick([1_025, 70_000]), 0x61))],
-  /** One level deeper, with changes there. */
+  /** Treat the field as a nested message and mutate one of its fields. */
   (random, field) => {
     const inner = parseFields(contentOf(field));
     if (inner === undefined || inner.length === 0) return [lengthField(field.number, field.body)];
     return [lengthField(field.number, joinFields(changeFields(random, inner)))];
   },
-  /** A message inside a message inside a message, and groups inside groups. */
+  /** Deeply nested messages and groups. */
   (random, field) => [nested(field, random.pick([10, 200]))],
   (random, field) => groups(field.number, random.pick([10, nestedLevels])),
 ];
@@ -171,7 +171,7 @@ function nested(field: WireField, levels: number): WireField {
   return inner;
 }
 
-/** All of them as one field, whose body holds the others. */
+/** Builds `levels` nested protobuf groups as a single field. */
 function groups(number: number, levels: number): readonly WireField[] {
   const starts = Buffer.concat(new Array<Buffer>(levels).fill(tagOf(number, groupStartType)));
   const ends = Buffer.concat(new Array<Buffer>(levels).fill(tagOf(number, groupEndType)));

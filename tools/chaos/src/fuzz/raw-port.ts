@@ -1,10 +1,12 @@
-/** Bytes on a connection of their own, whatever they are. */
+/** Sends arbitrary bytes on a fresh TCP or TLS connection. */
 import type { Buffer } from 'node:buffer';
 import { connect, type Socket } from 'node:net';
 import { type SecureContextOptions, connect as tlsConnect } from 'node:tls';
 import type { SeededRandom } from '@cashe/simulator';
 
-/** How a connection's client leaves it. */
+/**
+ * How the client ends the connection: half-close, destroy immediately, or wait and then destroy.
+ */
 type Leave = 'half' | 'abrupt' | 'linger';
 
 export interface BytesInput {
@@ -15,16 +17,16 @@ export interface BytesInput {
 
 export interface BytesEnd {
   readonly closedBy: 'server' | 'client';
-  /** The beginning of what came back. */
+  /** The first bytes of the response. */
   readonly answer: string;
-  /** REST called one of the requests a bug. */
+  /** Whether a REST response reported an INTERNAL error. */
   readonly isInternal: boolean;
 }
 
-/** An address is no server name (RFC 6066). */
+/** An IP address is not a valid SNI name (RFC 6066). */
 const servername = 'localhost';
 const lingerMs = 60;
-/** A server that was told that nothing more comes mostly ends its side at once. */
+/** Time to wait after a half-close. The server usually closes its side immediately. */
 const halfClosedMs = 250;
 const responseCharactersMax = 400;
 const internal = '"code":"INTERNAL"';
@@ -58,7 +60,7 @@ export function sendBytes(
       if (answer.length < responseCharactersMax) answer += bytes.toString('latin1');
       isInternal ||= bytes.includes(internal);
     });
-    socket.on('error', () => undefined); // 'close' follows.
+    socket.on('error', () => undefined); // A 'close' event follows.
     socket.on('close', () => {
       clearTimeout(timer);
       resolve({ closedBy, answer: answer.slice(0, responseCharactersMax), isInternal });
@@ -66,7 +68,7 @@ export function sendBytes(
   });
 }
 
-/** One part after the other, each in a packet of its own where the system lets it. */
+/** Writes the parts one at a time, in separate packets where the OS allows. */
 function writeParts(socket: Socket, { parts, leave }: BytesInput, abort: () => void): void {
   let index = 0;
   const next = (): void => {

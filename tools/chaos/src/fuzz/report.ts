@@ -2,7 +2,7 @@ import type { FuzzFigures } from './fuzz-run.js';
 
 const mib = 2 ** 20;
 
-/** For people: what happened, what was wrong, and how to see it again. */
+/** Formats the run's statistics and findings, with a command to reproduce each finding. */
 export function describeFuzz(figures: FuzzFigures): string {
   const { seed, inputs, seconds, ends, findings, problems, defects, canary, memory } = figures;
   const perSecond = Math.round(inputs / seconds);
@@ -22,12 +22,12 @@ export function describeFuzz(figures: FuzzFigures): string {
     ...defects.map(
       ({ node, suspects }) =>
         `KNOWN DEFECT of nghttp2 ${process.versions['nghttp2']} (CVE-2026-27135) ended ${node}, ` +
-        `which was started again; its last inputs: ${suspects}`,
+        `which was restarted; its last inputs: ${suspects}`,
     ),
     ...findings.map(
       ({ index, target, what, problem }) =>
         `FOUND input ${index} (${target}, ${what}): ${problem}\n` +
-        `  again: npm run fuzz -- --seed ${seed} --from ${index} --inputs 1`,
+        `  replay: npm run chaos -- fuzz --seed ${seed} --from ${index} --inputs 1`,
     ),
     ...problems.map((problem) => `FOUND ${problem}`),
     findings.length + problems.length === 0 ? 'survived' : 'did not survive',

@@ -1,13 +1,13 @@
-/** Requests that clients of REST and of metrics could make: what the fuzzer starts from. */
+/** Valid REST and metrics requests, used as the fuzzer's seed corpus. */
 
-/** Nothing in the seeds is destructive (see seeds.ts). */
+/** A seed request. Seeds must not be destructive (see seeds.ts). */
 export interface HttpSeed {
   readonly method: string;
   readonly target: string;
-  /** JSON unless the target takes raw bytes. */
+  /** JSON, unless `isRaw` is set. */
   readonly body?: string;
   readonly isRaw?: boolean;
-  /** Lines of its head. */
+  /** Extra header lines. */
   readonly headers?: readonly string[];
 }
 

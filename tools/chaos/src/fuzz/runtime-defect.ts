@@ -1,7 +1,7 @@
 /**
- * The one end of a node that is not its own: nghttp2 before 1.68.1 aborts the process over frames
- * of a wrong length behind the end of a connection (CVE-2026-27135). What ends a node on a Node.js
- * that has the repair, or in any other way, is a finding.
+ * Recognizes the only excusable node crash: nghttp2 before 1.68.1 aborts the process on a frame
+ * with a bad length after the connection was terminated (CVE-2026-27135). Any other crash, or this
+ * one on a patched Node.js, is a finding.
  */
 import type { NodeExit } from '@cashe/bench';
 
@@ -13,7 +13,7 @@ export interface RuntimeDefect {
 
 const assertion = /nghttp2_session_mem_recv2?: Assertion `iframe->state == NGHTTP2_IB_IGN_ALL'/;
 const repairedIn: readonly [number, number, number] = [1, 68, 1];
-/** Of one run: this often in so many inputs, or in fewer. */
+/** A run tolerates this many such crashes per `defectsMaxInputs` inputs. */
 const defectsMax = 3;
 const defectsMaxInputs = 10_000;
 
@@ -21,7 +21,9 @@ export function isDefectLine(line: string): boolean {
   return assertion.test(line);
 }
 
-/** Whether the node ended by it, when that ended it `earlier` times before. */
+/**
+ * Whether this exit was caused by the bug. `earlier` is the node's number of earlier such crashes.
+ */
 export function isRuntimeDefect(
   { signal }: NodeExit,
   log: string,
@@ -32,13 +34,13 @@ export function isRuntimeDefect(
   return log.split('\n').filter(isDefectLine).length > earlier;
 }
 
-/** Undefined when there were no more of them than a run may have. */
+/** Returns an error message if the run had too many such crashes. */
 export function tooManyDefects(count: number, inputs: number): string | undefined {
   const max = defectsMax * Math.max(1, Math.ceil(inputs / defectsMaxInputs));
   return count <= max ? undefined : `${count} nodes ended by nghttp2; at most ${max} may`;
 }
 
-/** A Node.js that does not tell counts as repaired: then nothing is excused. */
+/** Whether this nghttp2 version has the bug. An unknown version counts as patched. */
 function isBroken(version: string | undefined): boolean {
   const numbers = /^(\d+)\.(\d+)\.(\d+)/
     .exec(version ?? '')

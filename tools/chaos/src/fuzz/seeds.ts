@@ -1,4 +1,4 @@
-/** Valid messages for every method that clients may call: what the fuzzer starts from. */
+/** Valid messages for every client RPC, used as the fuzzer's seed corpus. */
 import { Buffer } from 'node:buffer';
 import {
   AddMemberRequest,
@@ -19,9 +19,9 @@ import { batches, key, ops, value } from './op-seeds.js';
 import { type Cases, casesOf, type MethodSeed, seedsOf } from './service-seeds.js';
 
 /**
- * What the seeds know of the cluster. Nothing in them is destructive, and no small change makes it
- * so: members named for removal or adding are refused for two reasons, replicas are not members,
- * and peers introduce themselves with a data directory that the cluster does not know.
+ * Cluster facts that the seeds need. No seed is destructive, even after a small mutation:
+ * membership requests are invalid for two independent reasons, the replica ids are not members, and
+ * peers present an unknown data directory.
  */
 export interface SeedFacts {
   readonly clusterId: string;
@@ -44,12 +44,12 @@ export function clientSeeds(facts: SeedFacts): readonly MethodSeed[] {
       endsByItself: true,
     })),
     other('/cashe.v1.KV/Nothing'),
-    // What only the other port serves.
+    // A method that only the peer port serves.
     other('/cashe.raft.v1.Raft/TimeoutNow'),
   ];
 }
 
-/** A method that the port does not have. */
+/** A seed for a method that the port does not serve. */
 export function other(path: string): MethodSeed {
   return { path, messages: [Buffer.from(value)], endsByItself: true };
 }
@@ -118,7 +118,7 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
     setAccess,
     getSettings: {},
     changeSettings,
-    // What every node has by default.
+    // The default value, so the request changes nothing.
     configureNode: ConfigureNodeRequest.fromPartial({ totalBytesMax: 2 ** 29 }),
     backup: { group: 1 },
     watchTopology: {},
@@ -126,7 +126,7 @@ function clusterSeeds({ nodeId }: SeedFacts): readonly MethodSeed[] {
   return seedsOf(ClusterService, requests, ['watchTopology']);
 }
 
-/** Of another cluster, with an id that is taken and a format nobody has. */
+/** Always rejected: wrong cluster id, a node id that is in use, and an obsolete format version. */
 export function addMember(nodeId: string): AddMemberRequest {
   return AddMemberRequest.fromPartial({
     nodeId,
@@ -138,14 +138,14 @@ export function addMember(nodeId: string): AddMemberRequest {
   });
 }
 
-/** Of groups that there are not, and into no more than there is. */
+/** Harmless admin requests: they name groups and nodes that do not exist. */
 export const moveReplica = { group: 7, from: 'nobody', to: 'nobody' } as const;
 export const splitGroup = { group: 99, into: 1 } as const;
 export const transferLeadership = { group: 7, nodeId: 'nobody' } as const;
 
 const verbs = [Verb.READ, Verb.WRITE, Verb.ADMIN];
 
-/** Over a policy that there is not; and one that lets everybody do everything. */
+/** Harmless: the expected revision never matches, and the policy allows everything anyway. */
 export const setAccess: SetAccessRequest = SetAccessRequest.fromPartial({
   policy: {
     roles: [{ name: 'all', grants: verbs.map((verb) => ({ verb, prefix: '' })) }],
@@ -154,7 +154,9 @@ export const setAccess: SetAccessRequest = SetAccessRequest.fromPartial({
   expectedRevision: 2 ** 40,
 });
 
-/** To what it is by default; as another setting the number harms nobody, nor does a small one. */
+/**
+ * Sets the default value. It stays harmless if a mutation shrinks it or moves it to another field.
+ */
 export const changeSettings: ChangeSettingsRequest = ChangeSettingsRequest.fromPartial({
   changes: { sessionBytesMax: 2 ** 26 },
 });

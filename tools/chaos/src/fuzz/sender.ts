@@ -1,4 +1,4 @@
-/** Sends the inputs of a range of indexes, many at a time, and keeps what was wrong. */
+/** Sends a range of fuzz inputs concurrently and collects the findings. */
 import { GrpcPort } from './grpc-port.js';
 import { sendBytes } from './raw-port.js';
 import { type FuzzInput, inputOf, type Target } from './targets.js';
@@ -14,19 +14,19 @@ export interface Finding {
 interface SenderOptions {
   readonly seed: number;
   readonly targets: readonly Target[];
-  /** Inputs under way at a time. */
+  /** Number of concurrent inputs. */
   readonly lanes: number;
 }
 
 const findingsMax = 50;
-/** What a node got last, when it ends: one of these did it. */
+/** Recent inputs to keep as suspects in case a node crashes. */
 const recentMax = 300;
 
 export class Sender {
-  /** How inputs ended: how often each way. */
+  /** Number of inputs by outcome. */
   readonly ends: Map<string, number> = new Map();
   readonly findings: Finding[] = [];
-  /** Latest last, with those under way. */
+  /** The most recent inputs, oldest first, including those in flight. */
   readonly recent: { readonly index: number; readonly target: string }[] = [];
   readonly #options: SenderOptions;
   readonly #ports: ReadonlyMap<Target, GrpcPort>;
@@ -38,7 +38,7 @@ export class Sender {
     );
   }
 
-  /** Sends `count` inputs from index `from`; calls back after each thousand. */
+  /** Sends `count` inputs starting at index `from`. Calls `onThousand` after every 1,000 inputs. */
   async send(from: number, count: number, onThousand: (sent: number) => void): Promise<void> {
     let next = from;
     let sent = 0;

@@ -1,11 +1,11 @@
-/** From one valid request for each method of a service to what the fuzzer starts from. */
+/** Builds fuzz seeds from one valid request per method of a gRPC service. */
 import type { Buffer } from 'node:buffer';
 
-/** One method with messages a client or peer could send, in this order. */
+/** A method and a valid sequence of request messages for it. */
 export interface MethodSeed {
   readonly path: string;
   readonly messages: readonly Buffer[];
-  /** It answers once the request ended; other streams stay open until their client leaves. */
+  /** Whether the server responds once the request ends. Other streams stay open until cancelled. */
   readonly endsByItself: boolean;
 }
 
@@ -15,7 +15,7 @@ interface Method {
   readonly requestSerialize: (request: never) => Buffer;
 }
 
-/** Every method by its name: a type error until a new one is here, too. */
+/** A request for every method. Adding a method without a seed is a compile error. */
 type Requests<Service extends Readonly<Record<string, Method>>> = {
   readonly [Name in keyof Service]: Service[Name]['requestStream'] extends true
     ? readonly RequestOf<Service[Name]>[]
@@ -24,7 +24,7 @@ type Requests<Service extends Readonly<Record<string, Method>>> = {
 
 type RequestOf<Served extends Method> = Parameters<Served['requestSerialize']>[0];
 
-/** `endless`: the methods that go on until their caller leaves. */
+/** `endless` lists the streaming methods that run until the client cancels. */
 export function seedsOf<Service extends Readonly<Record<string, Method>>>(
   service: Service,
   requests: Requests<Service>,
@@ -46,7 +46,7 @@ interface Case {
   readonly value: unknown;
 }
 
-/** Every case of a oneof by its name: a type error until a new one is here, too. */
+/** A value for every case of a oneof. Adding a case without a seed is a compile error. */
 export type Cases<Kind extends Case> = { readonly [One in Kind as One['$case']]: One['value'] };
 
 export function casesOf<Kind extends Case>(cases: Cases<Kind>): readonly Kind[] {

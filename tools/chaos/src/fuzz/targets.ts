@@ -1,4 +1,4 @@
-/** What is fuzzed: ports of nodes, and for an index the one input that belongs to it. */
+/** Defines fuzz targets and deterministically generates the input for each index. */
 import type { SecureContextOptions } from 'node:tls';
 import { SeededRandom } from '@cashe/simulator';
 import { type CallInput, callInput } from './grpc-call.js';
@@ -13,7 +13,7 @@ import type { MethodSeed } from './service-seeds.js';
 export interface Target {
   readonly name: string;
   readonly address: string;
-  /** How to connect when the port speaks TLS. */
+  /** TLS options, or undefined for a plaintext port. */
   readonly tls: SecureContextOptions | undefined;
   readonly speaks: Speech;
 }
@@ -24,12 +24,12 @@ type Speech =
 
 export interface FuzzInput {
   readonly target: Target;
-  /** Below TLS: what arrives is not even encrypted. */
+  /** Send the bytes over plain TCP even if the port uses TLS. */
   readonly isBare: boolean;
   readonly input: CallInput | BytesInput;
 }
 
-/** Always the same for the same seed, index and number of targets. */
+/** The result depends only on the seed, the index and the list of targets. */
 export function inputOf(seed: number, index: number, targets: readonly Target[]): FuzzInput {
   const random = new SeededRandom(Math.imul(seed, 0x9e3779b1) + index);
   const target = random.pick(targets);

@@ -1,4 +1,4 @@
-/** What may not happen to an input: every one has a typed answer, or its connection ends. */
+/** Judges the response to an input: it must be a specific status, or the connection must close. */
 import type { CallEnd, GrpcStatus } from './grpc-port.js';
 import type { BytesEnd } from './raw-port.js';
 
@@ -6,10 +6,10 @@ const unknownStatus = 2;
 const internalStatus = 13;
 const internalErrorReset = 2;
 
-/** gRPC's own answers to what its specification calls an internal error (compression, timeout). */
+/** INTERNAL errors that the gRPC specification requires, for bad compression and bad timeouts. */
 const specified: readonly RegExp[] = [/^Failed to decompress/, /^Invalid grpc-timeout value/];
 
-/** What is wrong with how the call ended; undefined when nothing is. */
+/** Describes why the call's outcome is unacceptable, or returns undefined. */
 export function errorOfCall(end: CallEnd): string | undefined {
   switch (end.kind) {
     case 'status':
@@ -19,7 +19,7 @@ export function errorOfCall(end: CallEnd): string | undefined {
     case 'reset':
       return end.code === internalErrorReset ? 'reset with INTERNAL_ERROR' : undefined;
     case 'silent':
-      return 'no answer in time';
+      return 'no response in time';
     case 'closed':
     case 'left':
     case 'unsent':
@@ -36,12 +36,12 @@ function errorOfStatus({ code, message, casheCode }: GrpcStatus): string | undef
   return isUntyped || Number.isNaN(code) ? `status ${code}: ${message}` : undefined;
 }
 
-/** 501, 503 and 505 are typed answers: not implemented, not now, not this version. */
+/** Acceptable 5xx statuses: not implemented, unavailable, and HTTP version not supported. */
 const typedStatuses: readonly string[] = ['501', '503', '505'];
 
-/** HTTP/1 answers are readable; those of HTTP/2 are looked at where calls are made. */
+/** Checks HTTP/1 responses only. HTTP/2 responses are checked by `errorOfCall`. */
 export function errorOfBytes(end: BytesEnd): string | undefined {
-  if (end.isInternal) return `an answer was INTERNAL: ${end.answer}`;
+  if (end.isInternal) return `a response was INTERNAL: ${end.answer}`;
   const status = /HTTP\/1\.[01] (5[0-9]{2})/.exec(end.answer)?.[1];
   if (status === undefined || typedStatuses.includes(status)) return undefined;
   return `HTTP status ${status}: ${end.answer}`;

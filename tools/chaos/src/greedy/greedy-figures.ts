@@ -1,12 +1,14 @@
-/** What the greedy client holds now, of all nodes together, and what it was refused. */
+/** The resources that the greedy client currently holds, and its rejection counts. */
 export interface GreedyFigures {
-  /** Session streams. */
+  /** Open Session streams. */
   readonly streams: number;
-  /** Calls that were begun and never finished. */
+  /** Calls that were started and never finished. */
   readonly calls: number;
   readonly sessions: number;
-  /** Ops whose refusals the cluster remembers, since they are never acknowledged. */
+  /**
+   * Rejected ops whose results stay in the deduplication table because they are never acknowledged.
+   */
   readonly rejectedOps: number;
-  /** Times something was refused or ended, by gRPC status or code. */
+  /** Number of rejected or terminated requests, by gRPC status or error code. */
   readonly rejections: Readonly<Record<string, number>>;
 }

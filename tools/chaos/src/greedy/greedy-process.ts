@@ -1,4 +1,7 @@
-/** A client that wants everything, in a process of its own: started here, and told of. */
+/**
+ * Runs the greedy client, which tests per-client quotas, in a child process and collects its
+ * statistics.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -7,7 +10,7 @@ import { type ClusterProcess, setFirstAccess } from '@cashe/bench';
 import { Verb } from '@cashe/proto';
 import type { GreedyFigures } from './greedy-figures.js';
 
-// Found from src/ (tests) as from dist/.
+// This path resolves from both src/ (in tests) and dist/.
 const workerFile = fileURLToPath(new URL('../../dist/greedy/greedy-worker.js', import.meta.url));
 const accessTimeoutMs = 10_000;
 
@@ -25,8 +28,8 @@ export class GreedyProcess {
   }
 
   /**
-   * At the first node. It may write keys that begin with `greedy/`; everybody else may do
-   * everything.
+   * Connects the client to the first node, with a token that may write only `greedy/` keys. All
+   * other clients keep full access.
    */
   static async start(cluster: ClusterProcess, everyMs: number): Promise<GreedyProcess> {
     const token = randomBytes(24).toString('hex');
@@ -48,7 +51,7 @@ export class GreedyProcess {
     return new GreedyProcess(cluster.node(0).clientAddress, token, everyMs);
   }
 
-  /** Undefined: it has not got anywhere yet. */
+  /** Undefined until the first report arrives. */
   get figures(): GreedyFigures | undefined {
     return this.#figures;
   }

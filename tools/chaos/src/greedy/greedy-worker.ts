@@ -1,15 +1,14 @@
 /**
- * The greedy client itself: `greedy-worker.js TOKEN ADDRESS EVERY_MS`. It has the right to write
- * one prefix, and takes whatever a node gives it: streams, unfinished calls, sessions, and refused
- * ops that it never acknowledges. What ends it opens again; its rate is that of somebody with
- * little to spend.
+ * The greedy client: `greedy-worker.js TOKEN ADDRESS EVERY_MS`. It may write a single prefix, and
+ * holds as many streams, unfinished calls, sessions and unacknowledged results as the node allows.
+ * It reopens whatever is closed, at a modest rate.
  */
 import { KVClient, KVService, Op } from '@cashe/proto';
 import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import type { GreedyFigures } from './greedy-figures.js';
 import { SessionStream } from './session-stream.js';
 
-/** More than a node has for everybody together (docs/limits-and-errors.md). */
+/** These two targets exceed a node's total limits (docs/limits-and-errors.md). */
 const streamsMax = 4_500;
 const callsMax = 10_400;
 const heldPerConnection = 900;
@@ -21,7 +20,7 @@ const batchesPerSession = 64;
 const filledFirst = 8;
 const opsPerBatch = 1_024;
 const tagBytes = 8;
-/** After a refusal. */
+/** Backoff after a rejection. */
 const againMs = 200;
 
 const [token = '', address = '', everyMs = ''] = process.argv.slice(2);
@@ -34,7 +33,7 @@ function refused(reason: string): void {
   rejections[reason] = (rejections[reason] ?? 0) + 1;
 }
 
-/** Each has a connection of its own. */
+/** Creates clients that each have their own connection. */
 function connections(count: number): KVClient[] {
   return Array.from(
     { length: count },
@@ -52,7 +51,7 @@ function connections(count: number): KVClient[] {
 const forStreams = connections(Math.ceil(streamsMax / heldPerConnection));
 const forCalls = connections(Math.ceil(callsMax / heldPerConnection));
 
-/** One after another, so that none gets more than it may carry. */
+/** Picks clients round-robin, so that no connection exceeds its stream limit. */
 function next(clients: readonly KVClient[], count: number): KVClient {
   return clients[count % clients.length] as KVClient;
 }
@@ -65,7 +64,7 @@ function holdStream(): void {
   });
 }
 
-/** The node waits for the message of a call that never sends one. */
+/** Starts a call but never sends its request message, so the node keeps waiting. */
 function holdCall(): void {
   held.calls += 1;
   const { path, requestSerialize, responseDeserialize } = KVService.set;
@@ -85,8 +84,8 @@ function holdCall(): void {
 }
 
 /**
- * Deletes of keys that it may not touch: few bytes here, a refusal each to remember there. The
- * first one is allowed, since what is forbidden entirely is refused without being remembered.
+ * A small batch of forbidden deletes, each of which adds a cached error on the server. The first op
+ * is allowed, because a fully forbidden batch is rejected without being cached.
  */
 function rejectedOps(): Buffer {
   const ops = Array.from({ length: opsPerBatch }, (_, at) => {
@@ -97,7 +96,7 @@ function rejectedOps(): Buffer {
   return Buffer.concat([...ops, Buffer.alloc(tagBytes, 1)]);
 }
 
-/** Opens sessions and never closes them; the first and some later ones get refusals to remember. */
+/** Opens sessions and never closes them. Some are also filled with cached errors. */
 async function takeSessions(): Promise<never> {
   const ops = rejectedOps();
   const [client] = connections(1);

@@ -1,4 +1,4 @@
-/** One Session stream, spoken by hand: what the SDK would never send. */
+/** A raw Session stream, for sending requests that the SDK never would. */
 import {
   Code,
   codeToJSON,
@@ -12,7 +12,7 @@ type Request = NonNullable<SessionRequest['kind']>;
 
 interface Reply {
   readonly code: string;
-  /** Of the session that was opened. */
+  /** The session id, in a response to an open request. */
   readonly session: number;
 }
 
@@ -24,11 +24,11 @@ export class SessionStream {
   #transmission = 0;
   #hasEnded = false;
 
-  /** `onEnd` gets the gRPC status. */
+  /** `onEnd` receives the name of the final gRPC status. */
   constructor(client: KVClient, metadata: Metadata, onEnd: (reason: string) => void) {
     this.#stream = client.session(metadata);
     this.#stream.on('data', (response: SessionResponse) => this.#receive(response));
-    // The status tells the same, and comes also when the stream ended without an error.
+    // Handled by 'status', which also fires when the stream ends without an error.
     this.#stream.on('error', () => undefined);
     this.#stream.once('status', ({ code }: StatusObject) => {
       const reason = status[code] ?? String(code);
@@ -51,7 +51,7 @@ export class SessionStream {
     }));
   }
 
-  /** Never says that an earlier answer arrived: the cluster has to remember them all. */
+  /** Never acknowledges earlier responses, so the cluster must keep all of them. */
   write(session: number, sequence: number, ops: Buffer): Promise<Reply> {
     return this.#ask((transmission) => ({
       $case: 'write',

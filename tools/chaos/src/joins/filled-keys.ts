@@ -1,4 +1,4 @@
-/** Many keys whose values follow from their number: data that joiners have to take over. */
+/** Fills a cluster with keys whose values derive from their index, and verifies them later. */
 import type { Cashe } from '@cashe/client';
 
 const perCall = 1_000;
@@ -11,7 +11,7 @@ export function fillKeys(cashe: Cashe<'string'>, count: number): Promise<void> {
   });
 }
 
-/** How many of them do not have their value any more. */
+/** Counts the keys that are missing or have the wrong value. */
 export async function countDamaged(cashe: Cashe<'string'>, count: number): Promise<number> {
   let damaged = 0;
   await eachCall(count, async (numbers) => {

@@ -1,6 +1,7 @@
 /**
- * Two nodes join a cluster of one that has much data, and leadership is handed to whoever lags as
- * soon as they vote. Nobody may be thrown out or end, writes go on, and none is lost.
+ * The `joins` part: two nodes join a single node that holds a lot of data, and leadership is
+ * transferred to the most lagging voter as soon as they are promoted. No node may be removed or
+ * crash, writes must continue, and none may be lost.
  */
 import { mkdirSync } from 'node:fs';
 import {
@@ -25,7 +26,7 @@ type JoinsOptions = Pick<
   ChaosOptions,
   'seed' | 'keys' | 'noWriteMsMax' | 'calmPauses' | 'command' | 'say'
 > & {
-  /** For data and logs; is made. */
+  /** Directory for data and logs. Created if missing. */
   readonly dir: string;
 };
 
@@ -33,7 +34,7 @@ export interface JoinsFigures {
   readonly keys: number;
   readonly joinedMs: number;
   readonly ops: number;
-  /** Without an acknowledged write, by what went on. */
+  /** The longest gap between acknowledged writes, by phase. */
   readonly longestMs: ReadonlyMap<string, number>;
   readonly verdict: Verdict;
 }
@@ -41,13 +42,13 @@ export interface JoinsFigures {
 const joiners = 2;
 const handOvers = 8;
 const handOverMs = 30_000;
-/** A joiner restores and applies everything, on processors that others want too. */
+/** Generous, because a joining node restores all data while competing for CPU. */
 const joinMsMax = 600_000;
 const serveMsMax = 120_000;
 const callTimeoutMs = 5_000;
 const fillTimeoutMs = 60_000;
 const opsMax = 300_000;
-/** Logical bytes: key, value, and what an entry counts beside them. */
+/** Accounted size per key: key, value and per-entry overhead. */
 const bytesPerKey = 512;
 const bytesMin = 256 * 2 ** 20;
 
@@ -61,7 +62,7 @@ export async function runJoins(options: JoinsOptions): Promise<JoinsFigures> {
   let isOver = false;
   const watch = (node: NodeProcess): void => {
     void node.exited.then(({ exitCode, signal }) => {
-      if (!isOver) ends.push(`${node.id} ended by itself (${signal ?? exitCode})`);
+      if (!isOver) ends.push(`${node.id} exited unexpectedly (${signal ?? exitCode})`);
     });
   };
   let filler: Cashe<'string'> | undefined;
@@ -82,7 +83,7 @@ interface FilledCluster {
   readonly cluster: ClusterProcess;
   readonly filler: Cashe<'string'>;
   readonly watch: (node: NodeProcess) => void;
-  /** Nodes that ended by themselves. */
+  /** Unexpected node exits. */
   readonly ends: readonly string[];
 }
 
@@ -102,9 +103,9 @@ async function joinAndHandOver(
     for (const node of await cluster.startJoiners(joiners)) watch(node);
     await waitUntil('all nodes to vote', joinMsMax, () => allVote(cluster, ends));
     joinedMs = performance.now() - startMs;
-    say(`all vote after ${Math.round(joinedMs)} ms; leadership goes to whoever lags`);
-    availability.enter('hand-overs');
-    // The joiners lag by nature; to ask how far they are would give them time.
+    say(`all vote after ${Math.round(joinedMs)} ms; transferring leadership to laggards`);
+    availability.enter('leader transfers');
+    // The new nodes are certain to lag. Querying their progress would give them time to catch up.
     for (const { id } of cluster.nodes.slice(1)) say(await handOver(cluster, id));
     for (let count = joiners; count < handOvers; count += 1) {
       say(await handOver(cluster, await lagging(cluster)));
@@ -113,7 +114,7 @@ async function joinAndHandOver(
     await workload.stop();
     problems.push(...(await readEverything(cluster, recorder)));
     const damaged = await countDamaged(filler, keys);
-    if (damaged > 0) problems.push(`${damaged} of ${keys} keys lost what was set before`);
+    if (damaged > 0) problems.push(`${damaged} of ${keys} keys lost their value`);
     const members = await votersOf(cluster);
     if (members !== joiners + 1) problems.push(`${members} members vote at the end`);
   } catch (error) {
@@ -132,7 +133,7 @@ async function allVote(
   cluster: ClusterProcess,
   ends: readonly string[],
 ): Promise<true | undefined> {
-  if (ends.length > 0) return true; // Which is a violation; there is nothing to wait for.
+  if (ends.length > 0) return true; // A node exited. That is a violation, so stop waiting.
   return (await votersOf(cluster)) === joiners + 1 ? true : undefined;
 }
 
@@ -141,7 +142,7 @@ async function votersOf(cluster: ClusterProcess): Promise<number> {
   return members.filter(({ role }) => role === MemberRole.VOTER).length;
 }
 
-/** Any node passes the call on to the leader. A refusal is an answer too. */
+/** Requests a leader transfer through node 0, which forwards it. A rejection is acceptable. */
 async function handOver(cluster: ClusterProcess, id: string): Promise<string> {
   const startMs = performance.now();
   const answer = await transferLeadership(cluster.node(0).clientAddress, id, handOverMs).then(
@@ -151,7 +152,7 @@ async function handOver(cluster: ClusterProcess, id: string): Promise<string> {
   return `leadership to ${id}: ${answer} (${Math.round(performance.now() - startMs)} ms)`;
 }
 
-/** Who has applied least of those that do not lead, as the worst operator would choose. */
+/** The follower with the lowest applied index: the worst target for a leader transfer. */
 async function lagging(cluster: ClusterProcess): Promise<string> {
   const leader = await cluster.leader();
   const followers = cluster.nodes.filter((node) => node !== leader);

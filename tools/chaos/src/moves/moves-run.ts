@@ -1,6 +1,6 @@
 /**
- * A cluster grows, splits by itself and shrinks again under load, while any of its processes may be
- * killed. Slots and replicas move all the time; nothing may be lost, and callers go on.
+ * The `moves` part: a cluster grows, splits automatically and shrinks under load, with nodes killed
+ * along the way. Slots and replicas migrate throughout. No data may be lost.
  */
 import { mkdirSync } from 'node:fs';
 import {
@@ -26,7 +26,7 @@ type MovesOptions = Pick<
   ChaosOptions,
   'seed' | 'keys' | 'joiners' | 'calmMs' | 'calmPauses' | 'command' | 'say'
 > & {
-  /** For data and logs; is made. */
+  /** Directory for data and logs. Created if missing. */
   readonly dir: string;
 };
 
@@ -41,7 +41,7 @@ const founders = 3;
 const serveMsMax = 120_000;
 const fillTimeoutMs = 60_000;
 const opsMax = 600_000;
-/** Logical bytes: key, value, and what an entry counts beside them. */
+/** Accounted size per key: key, value and per-entry overhead. */
 const bytesPerKey = 512;
 const bytesMin = 256 * 2 ** 20;
 
@@ -71,7 +71,7 @@ class MovesRun {
   readonly #recorder: Recorder = new Recorder(this.#availability, opsMax);
   readonly #begun: { readonly name: string; readonly fromMs: number }[] = [];
   readonly #problems: string[] = [];
-  /** Those that were killed, or asked to leave. */
+  /** Nodes that are expected to exit because they were killed or removed. */
   readonly #mayEnd: Set<NodeProcess> = new Set();
   #isOver = false;
 
@@ -95,7 +95,7 @@ class MovesRun {
       await workload.stop();
       this.#problems.push(...(await readEverything(cluster, this.#recorder)));
       const damaged = await countDamaged(filler, keys);
-      if (damaged > 0) this.#problems.push(`${damaged} of ${keys} keys lost what was set before`);
+      if (damaged > 0) this.#problems.push(`${damaged} of ${keys} keys lost their value`);
     } catch (error) {
       this.#problems.push(`liveness: ${error instanceof Error ? error.message : String(error)}`);
     }
@@ -120,7 +120,7 @@ class MovesRun {
     this.#enter('shrinking');
     await this.#leave(cluster.nodes.slice(founders));
     await balanced(cluster, founders);
-    // Whoever is killed while replicas move comes back to what has moved on without it.
+    // A node killed during rebalancing restarts with an outdated view of the placement.
     this.#enter('growing, with kills');
     const [again] = await cluster.startJoiners(1);
     if (again !== undefined) this.#watch(again);
@@ -135,14 +135,14 @@ class MovesRun {
     this.#options.say(name);
   }
 
-  /** One after the other, as an operator does; each ends by itself when nothing counts on it. */
+  /** Removes the nodes one at a time. Each exits by itself once its replicas have moved. */
   async #leave(nodes: readonly NodeProcess[]): Promise<void> {
     for (const node of nodes) {
       this.#mayEnd.add(node);
       const { exited } = node;
       await removeMember(this.#cluster.node(0).clientAddress, node.id, balanceMsMax);
       const { exitCode } = await exited;
-      if (exitCode !== 0) this.#problems.push(`${node.id} left and ended with ${exitCode}`);
+      if (exitCode !== 0) this.#problems.push(`${node.id} was removed but exited with ${exitCode}`);
     }
   }
 
@@ -158,7 +158,9 @@ class MovesRun {
   #watch(node: NodeProcess): void {
     void node.exited.then(({ exitCode, signal }) => {
       if (this.#isOver || this.#mayEnd.has(node)) return;
-      this.#problems.push(`${node.id} ended by itself (${signal ?? exitCode})\n${node.logTail()}`);
+      this.#problems.push(
+        `${node.id} exited unexpectedly (${signal ?? exitCode})\n${node.logTail()}`,
+      );
     });
   }
 

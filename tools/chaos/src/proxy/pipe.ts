@@ -1,7 +1,7 @@
 /**
- * Carries what one socket receives to another, over a wire. Bytes wait in a bounded queue and, once
- * that is full, in the sender: the socket is not read any more (R35). The end of a connection
- * travels like its bytes: who is behind a held wire does not hear of it.
+ * Forwards one direction of a TCP connection, subject to a Wire's hold and delay. Bytes wait in a
+ * bounded queue, with backpressure on the source once it is full. A close is queued like data, so a
+ * held wire also hides it.
  */
 import type { Socket } from 'node:net';
 import type { Wire } from './wire.js';
@@ -23,7 +23,7 @@ export class Pipe {
   #isSinkFull = false;
   #isOver = false;
 
-  /** Lives until the end of the connection was delivered, or one calls `close`. */
+  /** The pipe lasts until it has delivered the end of the connection or `close` is called. */
   constructor(source: Socket, sink: Socket, wire: Wire) {
     this.#source = source;
     this.#sink = sink;
@@ -68,7 +68,7 @@ export class Pipe {
     while (!this.#isOver && !this.#wire.isHeld && !this.#isSinkFull) {
       const parcel = this.#parcels[0];
       if (parcel === undefined) break;
-      // A wire that was restored does not delay what was late before either.
+      // After the wire is restored, previously delayed data is delivered immediately.
       const waitMs = this.#wire.delayMs === 0 ? 0 : parcel.dueMs - performance.now();
       if (waitMs > 0) {
         this.#timer = setTimeout(() => this.#move(), Math.ceil(waitMs));
@@ -92,7 +92,7 @@ export class Pipe {
         return;
       case 'break':
         this.close();
-        // Not resetAndDestroy: it first waits until everything written has left.
+        // Not resetAndDestroy, which first waits for all written data to be flushed.
         this.#sink.destroy();
     }
   }

@@ -1,4 +1,4 @@
-/** A TCP proxy on a port of loopback; what it does to the bytes is up to its two wires. */
+/** A loopback TCP proxy. Two wires, one per direction, decide whether bytes are held or delayed. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { Pipe } from './pipe.js';
 import type { Wire } from './wire.js';
@@ -6,9 +6,9 @@ import type { Wire } from './wire.js';
 interface TcpProxyOptions {
   readonly port: number;
   readonly targetPort: number;
-  /** From whoever dials to the target. */
+  /** Direction from the connecting side to the target. */
   readonly there: Wire;
-  /** From the target to whoever dialled. */
+  /** Direction from the target back to the connecting side. */
   readonly back: Wire;
 }
 
@@ -33,7 +33,7 @@ export class TcpProxy {
     return this.#connections.size;
   }
 
-  /** Resolves when the port is open. */
+  /** Resolves once the proxy is listening. */
   async open(): Promise<void> {
     if (this.#server !== undefined) return;
     const server = createServer({ allowHalfOpen: true }, (socket) => this.#accept(socket));
@@ -44,7 +44,7 @@ export class TcpProxy {
     });
   }
 
-  /** Ends all connections; who dials is refused until `open`. */
+  /** Closes all connections and refuses new ones until `open` is called. */
   async refuse(): Promise<void> {
     const server = this.#server;
     if (server === undefined) return;
@@ -54,7 +54,7 @@ export class TcpProxy {
     await closed;
   }
 
-  /** Ends all connections; new ones are taken. */
+  /** Closes all connections but keeps accepting new ones. */
   dropAll(): void {
     for (const { sockets, pipes } of [...this.#connections]) {
       for (const pipe of pipes) pipe.close();

@@ -1,6 +1,8 @@
-/** One direction between two places: every byte that goes that way obeys it. */
+/**
+ * The fault state (held or delayed) shared by all traffic in one direction between two endpoints.
+ */
 interface WireUser {
-  /** The wire let go of bytes, or delays others. */
+  /** Called when the wire's hold or delay changes. */
   onWireChange(): void;
 }
 
@@ -9,7 +11,7 @@ export class Wire {
   #delayMs = 0;
   readonly #users: Set<WireUser> = new Set();
 
-  /** True: nothing gets through, and nobody is told. */
+  /** While true, no bytes are delivered and neither side sees an error. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
@@ -36,7 +38,7 @@ export class Wire {
     this.#tell();
   }
 
-  /** What was held or delayed goes on at once, in order. */
+  /** Clears the hold and the delay. Queued bytes are delivered immediately, in order. */
   restore(): void {
     this.#isHeld = false;
     this.#delayMs = 0;

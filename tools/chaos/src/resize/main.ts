@@ -1,4 +1,4 @@
-/** `npm run resize`: what callers feel while a full cluster doubles and shrinks again. */
+/** `npm run chaos -- resize`: measures write latency while a loaded cluster doubles and shrinks. */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,14 +23,14 @@ import { countDamaged, fillKeys } from '../joins/filled-keys.js';
 import { percentile } from '../moves/phases.js';
 import { Writers } from './writers.js';
 
-const usage = `usage: npm run resize -- [options]
+const usage = `usage: npm run chaos -- resize [options]
 
-Three nodes with default settings grow to six, split by themselves, and shrink to three again. At
-five, where some have a replica more than others, one replica at a time is moved by hand.
+Three nodes with default settings grow to six, split automatically, and shrink to three again. At
+five nodes, where replica counts are uneven, single replicas are also moved manually.
 
-  --keys N      with values of 300 bytes (default 1000000)
-  --writers N   that each wait for an answer before they set again (default 64)
-  --dir DIR     an empty directory in which data and logs stay`;
+  --keys N      keys to load, with 300-byte values (default 1000000)
+  --writers N   concurrent writers, each with one request in flight (default 64)
+  --dir DIR     an empty directory in which to keep data and logs`;
 
 const founders = 3;
 const calmMs = 10_000;
@@ -66,7 +66,7 @@ async function run(args: readonly string[]): Promise<number> {
   }
 }
 
-/** Whether no call failed and no key is missing. */
+/** Returns true if no call failed and no key was lost. */
 async function measure(cluster: ClusterProcess, keys: number, callers: number): Promise<boolean> {
   const cashe = await connect({ endpoints: cluster.endpoints, timeoutMs: callTimeoutMs });
   try {
@@ -120,7 +120,9 @@ async function resize(cluster: ClusterProcess, writers: Writers): Promise<string
   return table(rows);
 }
 
-/** From a node with most replicas to one with fewest, which balancing lets be. */
+/**
+ * Moves a replica from the fullest node to the emptiest, a move that the rebalancer will not undo.
+ */
 async function moveOne(cluster: ClusterProcess): Promise<void> {
   const size = cluster.endpoints.length;
   const { members, replicas } = await balanced(cluster, size);
@@ -134,7 +136,7 @@ async function moveOne(cluster: ClusterProcess): Promise<void> {
   await balanced(cluster, size);
 }
 
-/** As the limits count them, of replicas that were not seen before. */
+/** Total accounted bytes of the replicas that have appeared since the last call. */
 async function newBytes(cluster: ClusterProcess, seen: Set<string>): Promise<number> {
   let sum = 0;
   for (const [at, { isRunning }] of cluster.nodes.entries()) {
@@ -148,7 +150,7 @@ async function newBytes(cluster: ClusterProcess, seen: Set<string>): Promise<num
   return sum;
 }
 
-/** Of each move of slots, as the nodes logged it. */
+/** How long each slot migration blocked its slots, according to the node logs. */
 function outOfServiceMs({ dir, nodes }: ClusterProcess): number[] {
   const logs = nodes.map(({ id }) => readFileSync(join(dir, `${id}.log`), 'utf8')).join();
   return [...logs.matchAll(/"outOfServiceMs":(\d+)/g)].map(([, ms]) => Number(ms));

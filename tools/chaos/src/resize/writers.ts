@@ -1,4 +1,4 @@
-/** Callers who set without a pause, and what they felt. */
+/** Closed-loop writers that record the latency of every set. */
 import { Latencies } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
 
@@ -16,7 +16,7 @@ export class Writers {
     this.#running = Array.from({ length: count }, () => this.#run(cashe));
   }
 
-  /** Of the sets that ended since the last time. */
+  /** Returns the latencies recorded since the last call and resets them. */
   take(): Latencies {
     const latencies = this.#latencies;
     this.#latencies = new Latencies();

@@ -1,26 +1,28 @@
 /**
- * Whether something grew: a pure judgement on measurements at equal distances. A process that fills
- * its caches, a log between two snapshots and a late collection must not count; a leak must.
+ * Detects leaks in evenly spaced measurements. Cache warm-up, log growth between snapshots and
+ * delayed GC must not count as leaks.
  */
 export interface Growth {
   readonly first: number;
-  /** Median of the last third; `first` of the first. */
+  /** Median of the last third of the samples. `first` is the median of the first third. */
   readonly last: number;
   readonly grew: boolean;
 }
 
-/** Of the normal distribution: 1 in 30,000 flat series has such a trend by chance. */
+/** Threshold in standard deviations. About 1 in 30,000 flat series exceeds it by chance. */
 const trendMin = 4;
-/** What filled up early is still for the rest of the time, but for this part of the allowance. */
+/**
+ * Fraction of the allowed growth that must occur after the middle third, to rule out early warm-up.
+ */
 const laterShare = 0.5;
 
 /**
- * It grew when the last third is above the first by more than what is allowed, was still growing
- * after the middle, and rose all the way since the first third.
+ * Reports growth if the last third exceeds the first by more than `allowed`, growth continued after
+ * the middle third, and the last two thirds show a significant upward trend.
  */
 export function growthOf(values: readonly number[], allowed: number): Growth {
   const third = Math.floor(values.length / 3);
-  if (third === 0) throw new RangeError('a trend takes three measurements or more');
+  if (third === 0) throw new RangeError('a trend needs at least three measurements');
   const first = median(values.slice(0, third));
   const middle = median(values.slice(third, -third));
   const last = median(values.slice(-third));
@@ -32,8 +34,8 @@ export function growthOf(values: readonly number[], allowed: number): Growth {
 }
 
 /**
- * Mann and Kendall: how many pairs rise and how many fall, in standard deviations of what chance
- * gives. How far they rise does not matter, so that no outlier decides.
+ * The Mann-Kendall trend statistic, in standard deviations. It counts rising and falling pairs
+ * regardless of magnitude, so outliers cannot dominate.
  */
 export function trendOf(values: readonly number[]): number {
   let rises = 0;

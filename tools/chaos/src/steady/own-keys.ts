@@ -1,6 +1,5 @@
 /**
- * The keys of one caller, whom nobody else disturbs: what a linearizable read may return is known,
- * though keys expire and are evicted meanwhile (a register with a single writer).
+ * A set of keys with a single writer, so every read can be verified despite expiry and eviction.
  */
 import type { Cashe } from '@cashe/client';
 import type { SeededRandom } from '@cashe/simulator';
@@ -15,7 +14,7 @@ export class OwnKeys {
   readonly #cashe: Cashe<'string'>;
   readonly #random: SeededRandom;
   readonly #name: string;
-  /** Number of the write that a key has; 0: nothing, undefined: who knows. */
+  /** Each key's last write number: 0 if the key is absent, undefined if the outcome is unknown. */
   readonly #written: (number | undefined)[] = new Array<number>(keyCount).fill(0);
   #writes = 0;
 
@@ -25,7 +24,7 @@ export class OwnKeys {
     this.#name = name;
   }
 
-  /** Does what comes next; the text says what was wrong. */
+  /** Performs one random op. Returns an error message if it failed or read the wrong value. */
   async next(): Promise<string | undefined> {
     const at = this.#random.below(keyCount);
     const key = `${this.#name}:${at}`;
@@ -59,7 +58,7 @@ export class OwnKeys {
   }
 }
 
-/** A miss is no mistake: the key may have expired, or been evicted. */
+/** A miss is always valid, because the key may have expired or been evicted. */
 function wrongRead(
   key: string,
   written: number | undefined,

@@ -1,4 +1,4 @@
-/** What server processes hold while they work, measured again and again, and whether it grew. */
+/** Samples the resource usage of the server processes and checks it for leaks. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterProcess, NodeProcess } from '@cashe/bench';
@@ -6,8 +6,8 @@ import { type Growth, growthOf } from './growth.js';
 
 const mib = 2 ** 20;
 /**
- * By name, with what may be more at the end without being a leak: memory that a collection leaves
- * behind, the log since the last snapshot, connections and timers that come and go.
+ * Growth per resource that does not count as a leak. Covers memory retained after GC, the log since
+ * the last snapshot, and short-lived connections and timers.
  */
 const allowances = {
   'resident MiB': 48,
@@ -35,13 +35,13 @@ export class ResourceCheck {
     this.#holdings = nodes.map(() => []);
   }
 
-  /** After a collection in each process. */
+  /** Takes one sample per node, after forcing a GC. */
   async measure(): Promise<void> {
     const now = await Promise.all(this.#nodes.map(holdingOf));
     for (const [node, holding] of now.entries()) this.#holdings[node]?.push(holding);
   }
 
-  /** Every measurement, by node, for who wants to look closer. */
+  /** All samples by node, for later inspection. */
   get holdings(): Readonly<Record<string, readonly Holding[]>> {
     return Object.fromEntries(this.#nodes.map(({ id }, node) => [id, this.#holdings[node] ?? []]));
   }
@@ -72,7 +72,7 @@ async function holdingOf(node: NodeProcess): Promise<Holding> {
 
 function bytesBelow(dir: string): number {
   const files = readdirSync(dir, { recursive: true, encoding: 'utf8' });
-  // A log file may be gone by the time it is its turn.
+  // A WAL segment may be deleted between listing and stat.
   const sizes = files.map((name) => statSync(join(dir, name), { throwIfNoEntry: false })?.size);
   return sizes.reduce<number>((sum, size) => sum + (size ?? 0), 0);
 }

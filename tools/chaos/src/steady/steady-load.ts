@@ -1,6 +1,7 @@
 /**
- * A time without faults, with the same load all along: reads, writes, TTLs, evictions, clients that
- * come and go. Every call must succeed, also beside a greedy client, and no process may grow.
+ * The `steady` part: a soak test without faults, with reads, writes, TTLs, evictions and
+ * short-lived clients. Every call must succeed, even alongside the greedy client, and no node may
+ * leak.
  */
 import { nodeStatus, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
@@ -15,7 +16,7 @@ export interface SteadyFigures {
   readonly ops: number;
   readonly joiningNodes: number;
   readonly slowestMs: number;
-  /** Since the load began; there is no reason for any election. */
+  /** Elections during the load. None are expected. */
   readonly elections: number;
   readonly evictions: number;
   readonly expiries: number;
@@ -31,16 +32,16 @@ interface SteadyOptions {
 
 const sdkClients = 4;
 const callersPerClient = 16;
-/** Of each caller: together 2,000 ops/s, which leaves the processors room. */
+/** Per-caller interval. The total is 2,000 ops/s, which leaves spare CPU. */
 const callEveryMs = 32;
-/** What was missed before that is not made up for. */
+/** A caller that falls further behind than this skips the missed calls. */
 const behindMsMax = 2_000;
 const newcomerEveryMs = 2_000;
-/** Each makes every process collect its garbage, and stand still for it. */
+/** Infrequent, because each measurement forces a GC pause in every node. */
 const measureEveryMs = 10_000;
 const measurementsMin = 3;
 const statusMsMax = 30_000;
-/** A promise to the caller; what it took on a busy machine is told. */
+/** Generous, because calls only have to succeed. The slowest latency is reported separately. */
 const timeoutMs = 10_000;
 const errorsMax = 50;
 
@@ -81,7 +82,7 @@ export class SteadyLoad {
         await check.measure();
       }
     } finally {
-      // Also when a node that ended cannot be measured.
+      // Clean up even if measuring fails because a node has exited.
       this.#isStopping = true;
       await Promise.all(lanes);
       await Promise.all(clients.map((cashe) => cashe.close()));
@@ -109,7 +110,7 @@ export class SteadyLoad {
     });
   }
 
-  /** Keeps its pace on average: a call that took long is followed by others at once. */
+  /** Calls at a fixed average rate, catching up immediately after a slow call. */
   async #callAgain(keys: OwnKeys, afterMs: number): Promise<void> {
     let nextMs = performance.now() + afterMs;
     while (!this.#isStopping) {
@@ -120,7 +121,9 @@ export class SteadyLoad {
     }
   }
 
-  /** Whoever is new must be served too, by the node it finds. */
+  /**
+   * Repeatedly connects a new client to each node in turn, to check that new clients are served.
+   */
   async #comeAndGo(): Promise<void> {
     const { endpoints } = this.#cluster;
     for (let count = 0; !this.#isStopping; count += 1) {
@@ -145,9 +148,9 @@ async function visit(endpoint: string, count: number): Promise<string | undefine
     cashe = await connect({ endpoints: [endpoint], timeoutMs, connectTimeoutMs: timeoutMs });
     await cashe.set('newcomer', String(count));
     const found = await cashe.get('newcomer');
-    return found === String(count) ? undefined : `a newcomer set ${count} and read ${found}`;
+    return found === String(count) ? undefined : `a new client set ${count} and read ${found}`;
   } catch (error) {
-    return `a newcomer at ${endpoint}: ${error instanceof Error ? error.message : String(error)}`;
+    return `new client at ${endpoint}: ${error instanceof Error ? error.message : String(error)}`;
   } finally {
     await cashe?.close();
   }

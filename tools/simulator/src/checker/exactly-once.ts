@@ -1,5 +1,5 @@
-// I6 and I7 as clients can see them: a key's version counts its sets, each once; its revisions
-// belong to one write each and grow with time (R14, R19).
+// Checks exactly-once writes from the client's view: a key's version counts each set once, and each
+// revision belongs to a single write and increases with time.
 import { describeOps, type HistoryOp, opsByKey } from './history.js';
 import { type Span, spansOf } from './span.js';
 
@@ -13,7 +13,7 @@ export interface ExactlyOnceViolation {
   readonly text: string;
 }
 
-/** Presupposes that only the ops of the history changed its keys. */
+/** Assumes that nothing outside the history modified its keys. */
 export function checkExactlyOnce(ops: readonly HistoryOp[]): ExactlyOnceResult {
   for (const keyOps of opsByKey(ops).values()) {
     const spans = spansOf(keyOps);
@@ -54,7 +54,10 @@ function repeatedRevision(spans: readonly Span[]): ExactlyOnceViolation | undefi
   return undefined;
 }
 
-/** All that saw a value agree on its revision: a second execution would have given it another. */
+/**
+ * All ops that saw a value must report the same revision. Executing the set twice would give the
+ * value a second revision.
+ */
 function revisionOfValue(spans: readonly Span[]): ExactlyOnceViolation | undefined {
   const first = new Map<string, HistoryOp>();
   for (const { op, isExpiry } of spans) {
@@ -69,7 +72,10 @@ function revisionOfValue(spans: readonly Span[]): ExactlyOnceViolation | undefin
   return undefined;
 }
 
-/** An op that was called after another returned has no lower revision; a write has a higher. */
+/**
+ * If op B starts after op A returned, B's revision must be at least A's, and strictly higher if B
+ * is a write.
+ */
 function revisionOrder(spans: readonly Span[]): ExactlyOnceViolation | undefined {
   const called = spans.filter(({ op, isExpiry }) => !isExpiry && op.result?.revision !== undefined);
   const returned = [...called].sort((a, b) => a.end - b.end);
@@ -84,7 +90,7 @@ function revisionOrder(spans: readonly Span[]): ExactlyOnceViolation | undefined
     const isHigher = revisionOf(op) > revisionOf(highest);
     if (highest === undefined || isHigher) continue;
     if (!isWrite(op) && revisionOf(op) === revisionOf(highest)) continue;
-    return violation('revisionOrder', [highest, op], 'a later op has not a later revision');
+    return violation('revisionOrder', [highest, op], 'a later op does not have a higher revision');
   }
   return undefined;
 }
@@ -93,7 +99,10 @@ function revisionOf(op: HistoryOp | undefined): number {
   return op?.result?.revision ?? Number.NEGATIVE_INFINITY;
 }
 
-/** What a version may be: the sets that must, and those that may, have executed since creation. */
+/**
+ * A key's version must lie between the number of sets that certainly executed since the key was
+ * created and the number that may have.
+ */
 function versionBounds(
   ops: readonly HistoryOp[],
   spans: readonly Span[],
@@ -116,22 +125,22 @@ function versionBounds(
 
 interface Mark {
   readonly at: number;
-  /** The highest of the marks up to this one. */
+  /** Running maximum of the values up to and including this mark. */
   readonly highest: number;
 }
 
-/** Sorted positions of the sets and of what may remove the key, for counting by halving. */
+/** Sorted history positions of a key's sets and removals, for counting by binary search. */
 class SetCounts {
   readonly #starts: readonly number[];
   readonly #ends: readonly number[];
-  /** Deletes and expiries, by start, with the latest position where one took effect. */
+  /** Deletes and expiries sorted by start, with the running maximum of their end positions. */
   readonly #removals: readonly Mark[];
-  /** Committed deletes, by end, with the latest start. */
+  /** Committed deletes sorted by end, with the running maximum of their start positions. */
   readonly #certainDeletes: readonly Mark[];
 
   constructor(spans: readonly Span[]) {
     const sets = spans.filter(({ op, isExpiry }) => op.kind === 'set' && !isExpiry);
-    this.#starts = sets.map(({ start }) => start); // The spans are in order of start.
+    this.#starts = sets.map(({ start }) => start); // Already sorted by start.
     this.#ends = sets.map(({ end }) => end).sort((a, b) => a - b);
     const removals = spans.filter(({ op, isExpiry }) => op.kind === 'delete' || isExpiry);
     this.#removals = marksOf(removals.map(({ start, end }) => ({ at: start, value: end })));
@@ -147,17 +156,20 @@ class SetCounts {
     return countBelow(this.#ends, position);
   }
 
-  /** Sets called after the one position that returned before the other, or fewer. */
+  /** Lower bound on the number of sets that started after `from` and returned before `to`. */
   certainBetween(from: number, to: number): number {
     return this.endedBefore(to) - this.startedBefore(from);
   }
 
-  /** Until when a removal that may have happened before the position may have taken effect. */
+  /** The latest end of any delete or expiry that started before `position`. */
   lastRemovalEnd(position: number): number {
     return highestBelow(this.#removals, position);
   }
 
-  /** Sets that returned before this cannot count at the position: a delete came in between. */
+  /**
+   * The latest start of a delete that completed before `position`. Sets that returned earlier no
+   * longer count toward the version.
+   */
   removedSince(position: number): number {
     return highestBelow(this.#certainDeletes, position);
   }
@@ -178,7 +190,7 @@ function highestBelow(marks: readonly Mark[], position: number): number {
   return marks[count - 1]?.highest ?? Number.NEGATIVE_INFINITY;
 }
 
-/** How many of the ascending list are below the position. */
+/** Binary search: the number of items in the sorted list that are below `position`. */
 function countBelow(positions: readonly number[], position: number): number;
 function countBelow<T>(items: readonly T[], position: number, at: (item: T) => number): number;
 function countBelow<T>(

@@ -1,11 +1,11 @@
-// What the clients of a run did and saw, in one total order of calls and returns.
+// The client history of a run: all calls and returns in one total order. Input to the checkers.
 
 export type HistoryKind = 'set' | 'delete' | 'get' | 'has';
 
-/** R29: committed, not committed, or unknown: took effect at any time after the call, or never. */
+/** An op with an unknown outcome may take effect at any time after its call, or never. */
 export type HistoryOutcome = 'ok' | 'notCommitted' | 'unknown';
 
-/** How long after its execution a set's value expires; max may be Infinity. */
+/** Bounds on the time from executing a set until its value expires. `maxMs` may be Infinity. */
 export interface TtlBounds {
   readonly minMs: number;
   readonly maxMs: number;
@@ -16,9 +16,9 @@ export interface HistoryResult {
   readonly value?: string | undefined;
   /** Whether a has or a delete found the key. */
   readonly found?: boolean | undefined;
-  /** The key's own counter, as of a read that found it or of a set (R19). */
+  /** The key's version, as returned by a set or by a read that found the key. */
   readonly version?: number | undefined;
-  /** The group's revision, of the value read or of the write; undefined if it changed nothing. */
+  /** The shard revision of the write or of the value read. Undefined if the op changed nothing. */
   readonly revision?: number | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface HistoryCall {
   readonly key: string;
   readonly kind: HistoryKind;
   readonly ms: number;
-  /** What a set writes: never written to the same key before. */
+  /** The value of a set. Must be unique among the sets of this key. */
   readonly value?: string | undefined;
   readonly ttl?: TtlBounds | undefined;
 }
@@ -47,7 +47,9 @@ export interface HistoryOp {
   readonly ttl: TtlBounds | undefined;
   readonly callOrder: number;
   readonly callMs: number;
-  /** Undefined while the op may still take effect: it has not returned, or nobody knows. */
+  /**
+   * Undefined if the op has not returned or its outcome is unknown, so it may still take effect.
+   */
   readonly returnOrder: number | undefined;
   readonly returnMs: number | undefined;
   readonly outcome: HistoryOutcome;
@@ -56,7 +58,7 @@ export interface HistoryOp {
 
 const opsMaxDefault = 1_000_000;
 
-/** Records ops; a call or return that breaks its contract throws: the recording code is wrong. */
+/** Records ops. Throws on invalid input, which indicates a bug in the recording code. */
 export class History {
   readonly #ops: HistoryOp[] = [];
   readonly #ended: Set<number> = new Set();
@@ -69,17 +71,17 @@ export class History {
     this.#opsMax = opsMax;
   }
 
-  /** Every op so far; one without an end yet has an unknown outcome. */
+  /** All ops so far. An op that has not returned has an unknown outcome. */
   get ops(): readonly HistoryOp[] {
     return this.#ops;
   }
 
-  /** True when begin would throw: the workload stops here. */
+  /** True at the op limit. The workload must stop, because `begin` would throw. */
   get isFull(): boolean {
     return this.#ops.length >= this.#opsMax;
   }
 
-  /** Returns the id that end() takes. */
+  /** Records a call and returns the id to pass to `end`. */
   begin(call: HistoryCall): number {
     if (this.isFull) throw new RangeError(`the history is full: ${this.#opsMax} ops`);
     if (call.kind === 'set') this.#claimValue(call.key, call.value);
@@ -107,22 +109,22 @@ export class History {
     if (op === undefined || this.#ended.has(id)) throw new RangeError(`op ${id} is not open`);
     this.#ended.add(id);
     this.#advance(ms);
-    if (outcome === 'unknown') return; // It stays open: it may take effect later.
+    if (outcome === 'unknown') return; // Stays open: the op may still take effect.
     const returned = { outcome, result, returnOrder: this.#order++, returnMs: ms };
     this.#ops[id] = { ...op, ...returned };
   }
 
-  /** The checkers tell sets apart by value. */
+  /** Enforces unique values, because the checkers identify a set by its value. */
   #claimValue(key: string, value: string | undefined): void {
     const values = this.#valuesOfKey.get(key) ?? new Set();
-    if (value === undefined) throw new TypeError('a set has a value');
+    if (value === undefined) throw new TypeError('a set needs a value');
     if (values.has(value)) throw new RangeError(`${key} was set to ${value} before`);
     this.#valuesOfKey.set(key, values.add(value));
   }
 
-  /** The times at which values expire are compared with these: one clock for all clients. */
+  /** All clients must share one monotonic clock, because expiry times are compared with it. */
   #advance(ms: number): void {
-    if (!(ms >= this.#nowMs)) throw new RangeError(`time goes back from ${this.#nowMs} to ${ms}`);
+    if (!(ms >= this.#nowMs)) throw new RangeError(`time went back from ${this.#nowMs} to ${ms}`);
     this.#nowMs = ms;
   }
 }

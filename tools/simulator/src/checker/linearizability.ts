@@ -1,13 +1,13 @@
-// Per-key linearizability of a history (Herlihy and Wing): each key is checked alone, since a
-// history is linearizable exactly when every object's part of it is.
+// Linearizability checker. Each key is checked separately, because a history is linearizable if and
+// only if each object's subhistory is (Herlihy and Wing).
 import { describeOps, type HistoryOp, opsByKey } from './history.js';
 import { search } from './search.js';
 import { spansOf } from './span.js';
 
 export interface LinearizabilityLimits {
-  /** Configurations remembered per key; a key that needs more is inconclusive. */
+  /** Limit on memoized search states per key. A key that exceeds it is reported as inconclusive. */
   readonly configsMax: number;
-  /** Searches spent on making a violation readable. */
+  /** Limit on the searches spent shrinking a violation to a small counterexample. */
   readonly windowSearchesMax: number;
 }
 
@@ -19,7 +19,7 @@ export type LinearizabilityResult =
 export interface LinearizabilityViolation {
   readonly kind: 'violation';
   readonly key: string;
-  /** Few ops that cannot be linearized; the one that returned last shows the violation. */
+  /** A small set of ops that cannot be linearized. The last op to return exposes the violation. */
   readonly ops: readonly HistoryOp[];
   readonly text: string;
 }
@@ -29,7 +29,7 @@ export const linearizabilityLimits: LinearizabilityLimits = {
   windowSearchesMax: 500,
 };
 
-/** The first key with a violation; inconclusive only when no key has one. */
+/** Returns the first violation. The result is inconclusive only if no key has a violation. */
 export function checkLinearizability(
   ops: readonly HistoryOp[],
   limits: LinearizabilityLimits = linearizabilityLimits,
@@ -58,7 +58,10 @@ function violationOf(
 
 type Predicate = (ops: readonly HistoryOp[]) => boolean;
 
-/** A longer prefix of a violation is one too, so its first return can be found by halving. */
+/**
+ * Finds the shortest violating prefix by binary search. Extending a violating prefix never makes it
+ * linearizable.
+ */
 function shortestPrefix(ops: readonly HistoryOp[], isViolation: Predicate): readonly HistoryOp[] {
   const cuts = ops.flatMap(({ returnOrder }) => (returnOrder === undefined ? [] : [returnOrder]));
   cuts.sort((a, b) => a - b);
@@ -70,10 +73,10 @@ function shortestPrefix(ops: readonly HistoryOp[], isViolation: Predicate): read
     else low = middle + 1;
   }
   const prefix = prefixOf(ops, cuts[low] ?? 0);
-  return isViolation(prefix) ? prefix : ops; // The search of the prefix may run out of memory.
+  return isViolation(prefix) ? prefix : ops; // The prefix search may be inconclusive.
 }
 
-/** What was known right after the event of that order. */
+/** The history as it was just after event number `cut`. */
 function prefixOf(ops: readonly HistoryOp[], cut: number): HistoryOp[] {
   return ops.flatMap((op): HistoryOp[] => {
     if (op.callOrder > cut) return [];
@@ -84,8 +87,8 @@ function prefixOf(ops: readonly HistoryOp[], cut: number): HistoryOp[] {
 }
 
 /**
- * Leaves out ops without which the rest is a violation still, large parts first. Only such ops go
- * whose absence cannot make a linearizable history a violation: the window never shows another.
+ * Shrinks a violation by removing ops, large chunks first. It never removes an op whose absence
+ * could turn a linearizable history into a violation, so the result shows the original bug.
  */
 function withoutIdleOps(
   ops: readonly HistoryOp[],
@@ -95,7 +98,7 @@ function withoutIdleOps(
   let kept = ops;
   let searches = 0;
   for (let size = Math.ceil(ops.length / 2); ; size = Math.floor(size / 2)) {
-    // From the end: a set can go when the reads of its value are gone.
+    // Work backwards: a set can be removed only after the reads of its value.
     for (let to = kept.length; to > 0 && searches < windowSearchesMax; to -= size) {
       const rest = leaveOut(kept, Math.max(0, to - size), to);
       searches += 1;
@@ -105,7 +108,7 @@ function withoutIdleOps(
   }
 }
 
-/** Without the ops of that part, except writes whose effect an op that stays may have seen. */
+/** Removes ops[from..to), except for writes that a remaining op may have observed. */
 function leaveOut(ops: readonly HistoryOp[], from: number, to: number): HistoryOp[] {
   const part = ops.slice(from, to);
   const isWrite = ({ kind }: HistoryOp): boolean => kind === 'set' || kind === 'delete';
@@ -124,7 +127,7 @@ function leaveOut(ops: readonly HistoryOp[], from: number, to: number): HistoryO
   return ops.filter((op, index) => index < from || index >= to || isNeeded(op));
 }
 
-/** What is known of the values that the reads of the window found. */
+/** Explains reads in the window that returned a value that was never written or never committed. */
 function causes(ops: readonly HistoryOp[], window: readonly HistoryOp[]): string[] {
   const found = window.flatMap(({ kind, outcome, result }) =>
     kind === 'get' && outcome === 'ok' && result?.value !== undefined ? [result.value] : [],

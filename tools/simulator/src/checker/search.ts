@@ -1,43 +1,45 @@
-// The search for a linearization of one key's history: Wing and Gong's, with Lowe's memoised
-// states ("Testing for linearizability", section 2). The model is a register that may be absent.
+// Searches for a linearization of one key's history, using the Wing and Gong algorithm with Lowe's
+// memoization ("Testing for linearizability", section 2). The model is a register that may be
+// empty.
 //
-// Three facts keep the search small:
-// - A step that leaves every later state as it is (a read that fits, the expiry of a value that
-//   was overwritten) may always be taken first, so nothing else is tried in its place.
-// - What may never take effect (a write of unknown outcome, an expiry without a latest time) has
-//   to take effect only right before an op that sees it: in any linearization it can be moved
-//   there, or left out if nothing sees it. It is no candidate of its own but a step's helper;
-//   a set and its expiry may help together.
-// - Deletes of unknown outcome that may take effect now are alike, so one of them is tried; but
-//   none where the value there may expire, which helps only now, while they may be needed later.
+// Three rules prune the search:
+// - A step that changes no later state (a matching read, the expiry of an overwritten value) is
+//   taken immediately, without trying alternatives.
+// - An optional op (a write with an unknown outcome, an expiry with no upper bound) is tried only
+//   as a "helper" directly before an op that observes it. Any linearization can move it there, or
+//   drop it if nothing observes it. A set and its expiry may act as helpers together.
+// - Deletes with an unknown outcome are interchangeable, so only one is tried. If the current value
+//   may expire, the expiry is used instead, because the deletes may be needed later.
 import type { Span } from './span.js';
 
 type SearchResult = 'linearizable' | 'violation' | 'inconclusive';
 
-/** The register: the index of the set that wrote the value, or one of these. */
+/**
+ * Register state for a missing key. Otherwise the state is the id of the set that wrote the value.
+ */
 const absent = -1;
-/** What a read found that no set of this history wrote. */
+/** Register state for a value that was read but that no set in this history wrote. */
 const unexplained = -2;
 
 interface Step {
-  /** Of a required span. */
+  /** Index into the required moves. */
   readonly index: number;
-  /** Which of the alternatives of this span was taken. */
+  /** Which alternative list of helpers was chosen. */
   readonly variant: number;
-  /** Of the optional spans that take effect right before, in this order. */
+  /** Indexes of the optional moves that take effect, in order, just before this step. */
   readonly helpers: readonly number[];
   readonly before: number;
   readonly after: number;
   readonly isForced: boolean;
 }
 
-/** A span as the register sees it. */
+/** A span expressed as an operation on the register. */
 interface Move {
   readonly span: Span;
   readonly kind: 'set' | 'delete' | 'expire' | 'read';
-  /** set and expire: the value's id; delete and read of anything: undefined. */
+  /** Id of the value that is set, expired or read. Undefined for deletes and existence checks. */
   readonly value: number | undefined;
-  /** Whether it saw the key; undefined when it does not tell. */
+  /** Whether the op found the key. Undefined if its result does not say. */
   readonly sees: boolean | undefined;
 }
 
@@ -63,10 +65,10 @@ function movesOf(spans: readonly Span[]): Move[] {
 }
 
 class Search {
-  /** In order of start, as the optional ones. */
+  /** Moves that must take effect. Sorted by start, like `#optional`. */
   readonly #required: readonly Move[];
   readonly #optional: readonly Move[];
-  /** Indexes of required moves in order of end, and the inverse. */
+  /** Indexes of the required moves sorted by end. `#endRank` is the inverse permutation. */
   readonly #byEnd: readonly number[];
   readonly #endRank: readonly number[];
   readonly #done: Uint8Array;
@@ -76,9 +78,9 @@ class Search {
   readonly #configsMax: number;
   readonly #path: Step[] = [];
   #state: number = absent;
-  /** Invariant: every required move before it is done. */
+  /** Invariant: every required move before this index is done. */
   #firstOpen = 0;
-  /** Of the moves in order of their end: every required one before it is done. */
+  /** Like `#firstOpen`, but an index into `#byEnd`. */
   #firstOpenByEnd = 0;
 
   constructor(spans: readonly Span[], configsMax: number) {
@@ -119,7 +121,7 @@ class Search {
     return 'linearizable';
   }
 
-  /** Before this position every move has to start that is taken now. */
+  /** The earliest end of a pending required move. The next move must start before this position. */
   #limit(): number {
     const first = this.#byEnd[this.#firstOpenByEnd];
     return first === undefined
@@ -188,7 +190,10 @@ class Search {
     return value !== undefined && this.#writers.has(value);
   }
 
-  /** The unused optional moves that make an illegal move legal when they come right before it. */
+  /**
+   * Lists the sequences of unused optional moves that would make `move` legal if run just before
+   * it.
+   */
   #alternatives(move: Move, limit: number): (readonly number[])[] {
     if (move.sees === undefined) return [];
     const sets = new Map<number | undefined, number>();
@@ -227,7 +232,7 @@ class Search {
     while (this.#done[this.#byEnd[this.#firstOpenByEnd] ?? -1] === 1) this.#firstOpenByEnd += 1;
   }
 
-  /** Undoes steps up to the last that has alternatives; undefined when none has. */
+  /** Undoes steps up to and including the last unforced step, and returns that step, if any. */
   #backtrack(): Step | undefined {
     for (;;) {
       const step = this.#path.pop();
@@ -255,14 +260,16 @@ class Search {
     else this.#writers.delete(move.value);
   }
 
-  /** Remembers the configuration; false when the search was here before or is out of memory. */
+  /**
+   * Memoizes the current search state. Returns false if it was already visited or the memo is full.
+   */
   #isNew(): boolean {
     if (this.#seen.size >= this.#configsMax) return false;
     const size = this.#seen.size;
     return this.#seen.add(this.#configuration()).size > size;
   }
 
-  /** Which moves were made and what the register holds: all that the rest depends on. */
+  /** The memoization key: the moves taken so far and the register's state. */
   #configuration(): string {
     const limit = this.#limit();
     const done = bitsOf(this.#required, this.#done, this.#firstOpen, limit);
@@ -277,7 +284,7 @@ function afterOf(move: Move, state: number): number {
   return move.kind === 'expire' && move.value === state ? absent : state;
 }
 
-/** The flags as text; no move that starts after the limit was made. */
+/** Packs the flags into a string. Stops at `limit`, since no later move can have been taken. */
 function bitsOf(moves: readonly Move[], flags: Uint8Array, from: number, limit: number): string {
   let text = '';
   let word = 1;

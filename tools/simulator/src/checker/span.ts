@@ -1,26 +1,26 @@
-// One key's history as intervals on one axis: what must, or may, take effect between two events.
+// Converts a key's history to spans: the intervals in which each op or expiry can take effect.
 import type { HistoryOp } from './history.js';
 
 export interface Span {
   readonly op: HistoryOp;
-  /** True for the expiry of what op, a set with a TTL, wrote. */
+  /** True if this span is the expiry of the value that `op`, a set with a TTL, wrote. */
   readonly isExpiry: boolean;
-  /** Position of the event after which it may take effect. */
+  /** The op can take effect only after this event position. */
   readonly start: number;
-  /** Position of the event before which it must have taken effect; Infinity: it never has to. */
+  /** The op must take effect before this event position. Infinity if it may never take effect. */
   readonly end: number;
 }
 
 interface Edge {
   readonly ms: number;
-  /** Among events of one ms: an expiry may come before all of them and must come after all. */
+  /** Tie-break within a millisecond: expiry starts sort first (0) and expiry ends last (2). */
   readonly rank: 0 | 1 | 2;
   readonly order: number;
 }
 
 /**
- * Spans in order of start, for the ops of one key. Writes that were not committed and reads
- * without an answer have none: they did nothing and tell nothing.
+ * Returns the spans for one key's ops, sorted by start. Uncommitted writes and reads without a
+ * response are skipped, because they have no effect and carry no information.
  */
 export function spansOf(ops: readonly HistoryOp[]): Span[] {
   const drafts = ops.filter(hasEffectOrResponse).flatMap((op) => [opEdges(op), ...expiryEdges(op)]);

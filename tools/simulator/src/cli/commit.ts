@@ -1,13 +1,13 @@
-/** Which code a run is a function of. */
+/** Identifies the source version, since a seed reproduces a run only on the same code. */
 import { execFileSync } from 'node:child_process';
 
-/** The commit, `-dirty` when the tree has other changes; `unknown` without git. */
+/** The git commit, with `-dirty` appended for uncommitted changes, or `unknown` without git. */
 export function commitOf(directory: string): string {
   try {
     const dirty = git(directory, ['status', '--porcelain']) === '' ? '' : '-dirty';
     return git(directory, ['rev-parse', '--short=12', 'HEAD']) + dirty;
   } catch {
-    // No git, or no repository: the seed is worth printing all the same.
+    // No git or no repository. The caller should still be able to print the seed.
     return 'unknown';
   }
 }

@@ -1,17 +1,17 @@
-/** The simulator's command line. */
+/** Parses the simulator's command line. */
 import { parseArgs } from 'node:util';
 import { planOf, type RunPlan } from '../run/run-plan.js';
 
 export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 3,7-12]
-           [--clients N] [--callers N] [--safety-ms N] [--steady]     replays one run
-       sim --seeds A..B [--jobs J] [--keep-going]       runs these
-       sim --minutes M [--from N] [--jobs J] [--keep-going]   runs fresh ones
-       sim --speed                                      measures the simulator
-       sim --size                                       measures planner and messages of many nodes
-   --groups N   so many groups of keys, whatever the seed draws
-       --minimise-runs R   runs spent on making a failing one smaller (80; 0: none)`;
+           [--clients N] [--callers N] [--safety-ms N] [--steady]     replay one seed
+       sim --seeds A..B [--jobs J] [--keep-going]       run a range of seeds
+       sim --minutes M [--from N] [--jobs J] [--keep-going]   run new seeds for M minutes
+       sim --speed                                      measure simulator speed
+       sim --size                                       measure large-cluster overhead
+   --groups N   use N shards instead of the number the seed chooses
+       --minimise-runs R   runs spent shrinking a failure (default 80; 0 disables)`;
 
-/** Seeds are numbers of 32 bits. */
+/** Seeds are 32-bit integers. */
 const SEED_MAX = 2 ** 32 - 1;
 const JOBS_MAX = 64;
 const MINUTES_MAX = 7 * 24 * 60;
@@ -19,21 +19,21 @@ const GROUPS_MAX = 16;
 const FAULTS_MAX = 1_000_000;
 const MINIMISE_RUNS = 80;
 
-/** Something on the command line is wrong; the message is for the person who typed it. */
+/** Invalid command-line arguments. The message is shown to the user. */
 export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
 export interface SearchCommand {
   readonly kind: 'search';
-  /** Undefined: fresh ones, until the time is over. */
+  /** Last seed. If undefined, the search runs until `minutes` have passed. */
   readonly last: number | undefined;
-  /** Undefined: at random. */
+  /** First seed. If undefined, it is chosen at random. */
   readonly first: number | undefined;
   readonly minutes: number;
   readonly jobs: number;
   readonly keepGoing: boolean;
-  /** Undefined: as each seed draws it. */
+  /** Number of shards. If undefined, each seed chooses its own. */
   readonly keyGroups: number | undefined;
   readonly minimiseRuns: number;
 }
@@ -71,7 +71,7 @@ const OPTIONS = {
 type Name = keyof typeof OPTIONS;
 type Values = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['values'];
 
-/** What each way of running takes; anything else beside it is a mistake. */
+/** The options that each mode accepts. Any other option is a usage error. */
 const SEARCH: readonly Name[] = ['jobs', 'keep-going', 'minimise-runs', 'groups'];
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
   seed: [
@@ -98,10 +98,10 @@ export function parseCommand(args: readonly string[]): Command {
   const ways = given.filter((name) => name in TAKES);
   const [way] = ways;
   if (way === undefined || ways.length > 1) {
-    throw new UsageError('give one of --seed, --seeds, --minutes, --speed, --size');
+    throw new UsageError('specify exactly one of --seed, --seeds, --minutes, --speed, --size');
   }
   const other = given.find((name) => name !== way && !TAKES[way]?.includes(name as Name));
-  if (other !== undefined) throw new UsageError(`--${other} does not go with --${way}`);
+  if (other !== undefined) throw new UsageError(`--${other} cannot be used with --${way}`);
   switch (way) {
     case 'seed':
       return replayOf(values);

@@ -1,4 +1,4 @@
-/** What a search has done so far, in one line. */
+/** Formats a one-line progress summary of a seed search. */
 import { addStats, noStats, type RunStats } from '../run/run-stats.js';
 
 export class Progress {

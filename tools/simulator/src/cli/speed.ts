@@ -1,12 +1,12 @@
-/** How fast the simulator is: the same five nodes under steady load, without and with faults. */
+/** Measures simulator speed on five nodes under steady load, with and without faults. */
 import { planOf, type RunPlan } from '../run/run-plan.js';
 import type { Runner } from '../run/run-report.js';
 import { addStats, noStats } from '../run/run-stats.js';
 
 const SEEDS: readonly number[] = [1, 2, 3, 4, 5];
-/** The first run of a process is slow: its code is not yet compiled. */
+/** The first run in a process is slow because the JIT has not compiled the code yet. */
 const WARM_UP: RunPlan = { ...planOf(1), steady: true };
-/** All that can be. */
+/** More faults than any run injects. Used to skip them all. */
 const FAULTS_MAX = 10_000;
 
 export async function measureSpeed(run: Runner, say: (line: string) => void): Promise<boolean> {
@@ -17,7 +17,7 @@ export async function measureSpeed(run: Runner, say: (line: string) => void): Pr
   const faulty = await measure(run, (seed) => ({ ...planOf(seed), steady: true }));
   say(`5 nodes, steady load, faults: ${faulty.text}`);
   const drawn = await measure(run, planOf);
-  say(`as the seeds draw it: ${drawn.text}`);
+  say(`random configurations: ${drawn.text}`);
   return quiet.isPassed && faulty.isPassed && drawn.isPassed;
 }
 
@@ -33,7 +33,7 @@ async function measure(
     stats = addStats(stats, report.stats);
     if (report.failure !== undefined) failed += 1;
   }
-  // Of processor time: other work on the machine does not change it much.
+  // Use CPU time, which other load on the machine barely affects.
   const used = process.cpuUsage(before);
   const cpuMs = (used.user + used.system) / 1000;
   const { virtualMs, events, calls } = stats;

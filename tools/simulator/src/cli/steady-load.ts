@@ -1,6 +1,6 @@
 /**
- * The cluster and the load that speed is measured with: five nodes with the default settings,
- * nine callers who think 50 ms between two calls, half of which write.
+ * The fixed configuration for speed measurements: five nodes with default settings and nine
+ * concurrent callers with 50 ms think time. Half of the calls are writes.
  */
 import { hostConfig } from '@cashe/host';
 import type { Swarm } from '../run/swarm.js';

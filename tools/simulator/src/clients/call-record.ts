@@ -1,57 +1,60 @@
 import type { Op } from '@cashe/codec';
 
-/** Of one key; without increments (see counter.ts): the ledger tells sets apart by their values. */
+/**
+ * Single-key ops. Increments are tested in counter.ts, because the ledger identifies writes by
+ * their unique values.
+ */
 export type CallKind = Exclude<
   Op['kind'],
   'scan' | 'count' | 'clear' | 'changes' | 'increment' | 'transaction' | 'invalidateTag'
 >;
 
-/** The `code` of a set whose condition did not hold. */
+/** The `code` of a conditional set whose condition failed. */
 export const CONDITION_FAILED = 'CONDITION_FAILED';
 
-/** What a caller asks for one key. */
+/** Describes a single-key request. */
 export interface CallSpec {
   readonly kind: CallKind;
   readonly key: string;
-  /** 0: none. */
+  /** 0 means no TTL. */
   readonly ttlMs: number;
   readonly keepTtl: boolean;
   readonly noTtl?: boolean;
-  /** Of a set with a TTL: the key becomes a lock. */
+  /** For a set with a TTL: write the key as a lock. */
   readonly lock?: boolean;
-  /** Of a set: only when there is no such key. */
+  /** For a set: write only if the key does not exist. */
   readonly ifAbsent?: boolean;
-  /** Of a set: only when there is such a key. */
+  /** For a set: write only if the key exists. */
   readonly ifPresent?: boolean;
-  /** Of a set: only over the value that this revision wrote. */
+  /** For a set: write only if the key has this revision. */
   readonly ifRevision?: number;
-  /** Of a write: to be told what it found. */
+  /** For a write: return the previous value. */
   readonly returnPrevious?: boolean;
   readonly isStale: boolean;
 }
 
-/** One call for one key as its caller saw it. */
+/** A single-key request and its result, as the client saw it. */
 export interface CallRecord extends CallSpec {
   readonly client: string;
-  /** What a set writes; every set of a run has another value. */
+  /** The value of a set. Unique within a run. */
   readonly value: string;
   readonly invokedMs: number;
   readonly deadlineMs: number;
-  /** How far the log was applied somewhere when it was called. */
+  /** The highest log index that any replica had applied when the call started. */
   readonly fromIndex: number;
-  /** Infinity: not yet. */
+  /** Infinity while the call is pending. */
   settledMs: number;
   outcome: 'committed' | 'notCommitted' | 'unknown';
-  /** Why it failed; empty: it did not. */
+  /** Error code, or empty if the call did not fail. */
   code: string;
-  /** Of a read, and of a delete. */
+  /** Whether a read or delete found the key. */
   found: boolean;
-  /** What a read saw, or why a call failed. */
+  /** The value read, or the error message if the call failed. */
   readValue: string;
   revision: number;
-  /** Of a read that found something. */
+  /** The key's version, if a read found the key. */
   version: number;
-  /** What a write was told that it found. */
+  /** The previous value that a write returned. */
   previous?: { readonly value: string; readonly revision: number } | undefined;
 }
 

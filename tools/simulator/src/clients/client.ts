@@ -1,4 +1,4 @@
-/** A client: the real SDK core over simulated links, and callers that use it at random. */
+/** A simulated SDK client: the production SDK core over simulated links, with a random workload. */
 import {
   type Caller,
   type CasheError,
@@ -15,10 +15,10 @@ import { Recorder, type Settled } from './recorder.js';
 import { simConnector } from './session-link.js';
 import { Workload } from './workload.js';
 
-/** One pass of a client's event loop. */
+/** Virtual duration of one iteration of a client's event loop. */
 const LOOP_MS = 0.01;
 
-/** What a run asks of every client, whatever it speaks. */
+/** The interface that every simulated client implements, regardless of protocol. */
 export interface RunClient {
   readonly name: string;
   readonly openCalls: number;
@@ -72,7 +72,7 @@ export class SimClient implements RunClient {
     this.#workload.stop();
   }
 
-  /** One call for one or more keys; `onDone` once all of them are settled. */
+  /** Submits one op per spec and calls `onDone` when all have settled. */
   call(
     specs: readonly CallSpec[],
     waitMs: number,
@@ -90,7 +90,9 @@ export class SimClient implements RunClient {
   }
 }
 
-/** Several ops of one kind, each with an outcome of its own: no call is atomic (R13). */
+/**
+ * Records the results of a multi-key call. The call is not atomic, so each op has its own outcome.
+ */
 export class RecordingCaller implements Caller {
   readonly records: readonly CallRecord[];
   readonly deadlineMs: number;
@@ -141,7 +143,7 @@ export class RecordingCaller implements Caller {
   }
 }
 
-/** A set whose condition does not hold is answered, but never takes effect. */
+/** Converts a write result. A set whose condition failed is recorded as not committed. */
 export function writtenAs(
   revision: number,
   found: boolean,

@@ -1,6 +1,6 @@
 /**
- * A client that counts in one key with others, and is told each sum that the log made by its call:
- * between the call and its return, and by nobody else's (R14).
+ * A client that increments a counter shared with other clients. Checks that each returned value was
+ * produced in the log by that increment, between its call and its return.
  */
 import type { Caller, CasheError } from '@cashe/client/core';
 import { type Count, type IncrementInput, type OpPayload, opFor } from '@cashe/codec';
@@ -11,10 +11,10 @@ import type { World } from '../run/world.js';
 import type { SimClient } from './client.js';
 
 const KEY = `${TRANSACTION_PREFIX}count`;
-/** Between the counts that a key may begin at, so that no two sums of a run are equal. */
+/** Gap between the counter's possible initial values, so that no value repeats within a run. */
 const ROOM = 1_000_000;
 
-/** How far the groups were when it was called: any of them may have the key by then (R41). */
+/** Each shard's log index when the call started. A split may move the key to any shard. */
 type From = ReadonlyMap<Ledger, number>;
 
 export class Counter {
@@ -24,11 +24,11 @@ export class Counter {
   readonly #random: SeededRandom;
   readonly #place: number;
   #calls = 0;
-  /** As it was told last. */
+  /** The last counter value that this client received. */
   #count: Count = 0;
   #isStopped = false;
 
-  /** `place`: which of the counters it is. */
+  /** `place` is this client's index among the counter clients. */
   constructor(world: World, place: number, client: SimClient) {
     this.#world = world;
     this.#name = `counter ${place}`;
@@ -64,7 +64,7 @@ export class Counter {
         this.#check({ step, revision, isApplied, from }, told);
         this.start();
       },
-      onRead: () => this.#fail('it was answered as a read'),
+      onRead: () => this.#fail('got a read response to a write'),
       onFailed: (_index: number, { message }: CasheError) => {
         this.#world.trace(() => `${this.#name}: ${message}`);
         this.start();
@@ -80,7 +80,7 @@ export class Counter {
   #check({ from, isApplied, revision, step }: Answered, told: OpPayload | undefined): void {
     const count = told?.counted?.count;
     if (count === undefined) {
-      this.#fail('it was told no count');
+      this.#fail('got a response without a counter value');
       return;
     }
     this.#count = count;
@@ -88,7 +88,7 @@ export class Counter {
       const fromIndex = from.get(ledger) ?? 0;
       const states = ledger.timeline.states(KEY, fromIndex, ledger.index);
       if (isApplied) {
-        // What was there before the call is not by it.
+        // Skip the first state, which predates the call.
         return states.slice(1).some((state) => {
           return state?.value === String(count) && state.revision === revision;
         });
@@ -96,8 +96,8 @@ export class Counter {
       return states.some((state) => Number(state?.value ?? step.initial) === count);
     };
     if (this.#ledgers.some(isSeen)) return;
-    const how = isApplied ? `counted ${count} @${revision}` : `found ${count}`;
-    this.#fail(`was told that it ${how}, which it did not`);
+    const how = isApplied ? `incremented to ${count} @${revision}` : `found ${count}`;
+    this.#fail(`reportedly ${how}, but the log has no such value`);
   }
 
   #fail(what: string): void {

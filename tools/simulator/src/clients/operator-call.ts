@@ -1,6 +1,6 @@
 /**
- * What operators ask of the cluster. Some grant it all the time in the world and leave before it
- * answers, as whoever presses Ctrl-C does.
+ * Issues admin requests. Some use a very long deadline and are then cancelled before the response,
+ * like an operator pressing Ctrl-C.
  */
 import type { AdminCall, AdminResponse } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
@@ -9,14 +9,16 @@ import type { World } from '../run/world.js';
 import { OPERATOR } from './principals.js';
 
 const LEFT_DEADLINE_MS = 600_000;
-/** Most answers come soon: many have to leave sooner. */
+/**
+ * Short cancellation delays. Most responses arrive quickly, so a cancellation must often be early.
+ */
 const SOON_MS: readonly number[] = [5, 200];
 
 interface OperatorCall {
   readonly world: World;
   readonly through: SimulatedNode;
   readonly call: AdminCall;
-  /** So long the operator waits. */
+  /** How long the operator waits for a response. */
   readonly waitMs: number;
   readonly random: SeededRandom;
 }

@@ -1,6 +1,7 @@
 /**
- * Who looks after the members once everything is healed (R26): removes those whose data directory
- * is lost, starts what is down or waits at a node that is no member, and says when all is in order.
+ * A simulated operator that repairs membership after all faults have healed. It removes members
+ * that lost their data directory, restarts nodes that are down or stuck joining, and reports when
+ * the cluster has converged.
  */
 import { Code } from '@cashe/codec';
 import type { RaftStatus } from '@cashe/raft';
@@ -18,10 +19,13 @@ import type { World } from '../run/world.js';
 import { OPERATOR } from './principals.js';
 
 const STEP_MS = 200;
-/** A node that does not get in is started anew this often. */
+/** Interval between restarts of a node that fails to join. */
 const RESTART_MS = 4_000;
 const CALL_MS = 4_000;
-/** Whoever still leaves then waits for a cordoned node to take over what it has, or for room. */
+/**
+ * After this long, assume that a leaving node is blocked by a cordon or a memory limit, and lift
+ * it.
+ */
 const HELP_AFTER_MS = 10_000;
 
 export class Operator {
@@ -44,7 +48,7 @@ export class Operator {
     });
   }
 
-  /** Undefined when nothing is left to do, else what is. */
+  /** Describes what has not converged yet, or returns undefined if everything has. */
   unfinished(): string | undefined {
     const { nodes, groups } = this.#world;
     const leader = currentLeader(nodes);
@@ -56,17 +60,17 @@ export class Operator {
       const problem = this.#unfinishedIn(watched, hostsAt(leader, watched.group));
       if (problem !== undefined) return `${problem} (group ${watched.group})`;
     }
-    // A group that is above its limits and may not evict moves to nobody (R48).
+    // A shard that is over its limits with eviction disabled cannot be rebalanced.
     const isTooFull = groups.all.some(({ group }) => isAboveLimits(nodes, group));
     if (groups.count > 1 && !isTooFull && !isEven(leader, records)) {
-      return 'replicas are not spread evenly';
+      return 'replicas are not balanced';
     }
     if (this.#isSplitDue(leader, records)) return 'there are fewer groups than nodes';
     const astray = nodes.find((node) => isAstray(node, records));
-    return astray && `${astray.nodeId} is neither a member nor gone`;
+    return astray && `${astray.nodeId} is neither a running member nor removed`;
   }
 
-  /** The cluster has yet to split by itself (R41): what is checked later needs groups that stay. */
+  /** Whether an automatic split is still to come. The final checks need a stable set of shards. */
   #isSplitDue({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
     if (replica === undefined || this.#world.swarm.hostConfig.splitAfterMs === Infinity) {
       return false;
@@ -86,13 +90,15 @@ export class Operator {
     if (status === undefined) return 'there is no leader';
     const { configuration, configurationIndex, commitIndex } = status;
     if (configuration.votersOutgoing.length > 0 || configurationIndex > commitIndex) {
-      return 'a membership change is under way';
+      return 'a membership change is in progress';
     }
     const { voters, learners } = configuration;
     for (const record of records) {
       const { nodeId, replicaId } = record;
       if (record.leaving) return `${nodeId} is leaving`;
-      if (!voters.includes(replicaId) && !learners.includes(replicaId)) return `${nodeId} is out`;
+      if (!voters.includes(replicaId) && !learners.includes(replicaId)) {
+        return `${nodeId} is not in the Raft configuration`;
+      }
       const node = nodeOf(record, nodes);
       if (node?.isUp !== true || replicaIdIn(node, group) !== replicaId) return `${nodeId} is down`;
     }
@@ -107,7 +113,7 @@ export class Operator {
     const isLowered = replicationFactor !== settings.replicationFactor;
     if (isLowered && voters.length > replicationFactor)
       return `${voters.length} voters are too many`;
-    return groups.isTold(ledger) ? undefined : 'it lacks settings or permissions';
+    return groups.isTold(ledger) ? undefined : 'settings or access policy are out of date';
   }
 
   #step(leader: SimulatedNode, records: readonly NodeRecord[]): void {
@@ -120,7 +126,7 @@ export class Operator {
       this.#uncordon(leader, records);
       this.#letEvict(leader);
     } else if (isLate && this.#isSplitDue(leader, records)) {
-      // No group is split while replicas wait to move.
+      // Splits wait for pending replica moves, which a full shard may block.
       this.#letEvict(leader);
     }
     for (const node of nodes) {
@@ -143,27 +149,29 @@ export class Operator {
     });
   }
 
-  /** As the status says to whoever waits for a node to leave. */
+  /** Uncordons a node, as the cluster status advises when a removal is blocked. */
   #uncordon(leader: SimulatedNode, records: readonly NodeRecord[]): void {
     const nodeId = records.find(({ cordoned }) => cordoned)?.nodeId;
     if (nodeId === undefined) return;
     leader.calls?.admin({ kind: 'uncordonMember', nodeId }, OPERATOR, CALL_MS, () => {
-      this.#world.trace(() => `operator takes the cordon of ${nodeId} back`);
+      this.#world.trace(() => `operator uncordons ${nodeId}`);
     });
   }
 
-  /** What is above its limits, and may not evict, moves to nobody (R48). */
+  /** Enables eviction, because a shard that is over its limits cannot move to another node. */
   #letEvict(leader: SimulatedNode): void {
     const { groups, nodes } = this.#world;
     const isTooFull = groups.all.some(({ group }) => isAboveLimits(nodes, group));
     if (!isTooFull || leader.replica?.store.settings().eviction === 'lru') return;
     const call = { kind: 'changeSettings', changes: { eviction: 'lru' } } as const;
     leader.calls?.admin(call, OPERATOR, CALL_MS, () => {
-      this.#world.trace(() => 'operator lets the cache evict');
+      this.#world.trace(() => 'operator enables eviction');
     });
   }
 
-  /** The lost node is the only one that does not leave: somebody else has to be there first. */
+  /**
+   * Adds a node. The lost node cannot be removed while it is the only member that is not leaving.
+   */
   #addSpare(leader: SimulatedNode): void {
     if (this.#hasSpare) return;
     this.#hasSpare = true;
@@ -185,12 +193,15 @@ export class Operator {
     node.start();
   }
 
-  /** Removed while away, and everybody it knows is gone too: nobody is left who could tell it. */
+  /**
+   * Wipes a node that was removed while offline and whose known peers are all gone, since no peer
+   * is left to notify it of its removal.
+   */
   #endIfCutOff(node: SimulatedNode, records: readonly NodeRecord[]): void {
     if (records.some(({ nodeUid }) => nodeUid === node.nodeUid)) return;
     const known = new Set(node.cluster?.members().map(({ nodeUid }) => nodeUid));
     if (records.some(({ nodeUid }) => known.has(nodeUid))) return;
-    this.#world.trace(() => `operator ends ${node.nodeId}: nobody it knows is left`);
+    this.#world.trace(() => `operator wipes ${node.nodeId}: all its known peers are gone`);
     node.wipe();
   }
 }
@@ -199,7 +210,7 @@ function isAboveLimits(nodes: readonly SimulatedNode[], group: number): boolean 
   return currentLeader(nodes, group)?.replicaOf(group)?.store.isWithinLimits() === false;
 }
 
-/** What a cordoned member still does in a group that others could do (R46). */
+/** Reports a cordoned member that still leads or votes although another member could take over. */
 function cordonedError(
   { configuration, replicaId }: Pick<RaftStatus, 'configuration' | 'replicaId'>,
   records: readonly NodeRecord[],
@@ -217,8 +228,8 @@ function cordonedError(
 }
 
 /**
- * Every node that gets any has its share (R46): none has a replica that another could take which
- * bears less by more than that replica and an eighth of it. Slots count once a group was split.
+ * Whether replicas are balanced: no replica could move to an uncordoned node whose load is lower by
+ * more than 9/8 of the replica's weight. The weight is 1, or the slot count after a split.
  */
 function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boolean {
   if (replica === undefined) return true;
@@ -240,7 +251,7 @@ function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boo
   });
 }
 
-/** Its directory is retired and nobody counts on it. */
+/** The node's data directory is retired and no member record refers to it. */
 function isGoneForGood(node: SimulatedNode, records: readonly NodeRecord[]): boolean {
   const isKnown = records.some(({ nodeUid }) => nodeUid === node.nodeUid);
   return node.isRetired && !node.isRunning && !isKnown;

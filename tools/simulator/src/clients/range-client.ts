@@ -1,7 +1,7 @@
 /**
- * A client that counts, scans and clears keys which begin alike, while others read and write them.
- * What it is told is held against the ledger: a key that is there all the time counts once, is
- * shown once and is removed, and nothing goes that was written after the clearing began (R22, R52).
+ * A client that counts, scans and clears key prefixes while other clients read and write. Results
+ * are checked against the ledger: a key that exists throughout must be counted once, scanned once
+ * or cleared, and a clear must not remove keys written after it began.
  */
 import {
   type Caller,
@@ -32,7 +32,7 @@ import { simConnector } from './session-link.js';
 const LOOP_MS = 0.01;
 const PAUSE_MS = 300;
 const WAIT_MS = 2_000;
-/** So that a few keys take several pages. */
+/** Small, so that even a few keys need several pages. */
 const KEYS_PER_PAGE = 2;
 
 const firstPortion = encodeClearRange({
@@ -42,7 +42,7 @@ const firstPortion = encodeClearRange({
   limit: KEYS_PER_PAGE,
 });
 
-/** How far each group was when the work began, by its number. */
+/** Maps each shard to its log index when the operation began. */
 type From = ReadonlyMap<number, number>;
 
 export class RangeClient implements RunClient {
@@ -124,11 +124,14 @@ export class RangeClient implements RunClient {
     });
   }
 
-  /** In order, each once, each as it was at some time, and none missing that was there always. */
+  /**
+   * Checks that the keys are sorted and unique, that each value existed during the scan, and that
+   * no key that existed throughout is missing.
+   */
   #checkScan(prefix: string, from: From, shown: readonly ScannedKey[]): void {
     const names = shown.map(({ key }) => textOf(key));
     if (names.some((name, at) => at > 0 && name <= (names[at - 1] ?? ''))) {
-      this.#fail(`was shown ${names.join()}, which is not in order`);
+      this.#fail(`scanned keys out of order: ${names.join()}`);
     }
     for (const key of this.#keys(prefix)) {
       const states = this.#statesOf(key, from);
@@ -139,7 +142,7 @@ export class RangeClient implements RunClient {
           : states.some((state) => {
               return state?.revision === one.revision && state.value === textOf(one.value);
             });
-      if (!isTrue) this.#fail(`was ${one === undefined ? 'not ' : ''}shown ${key}, wrongly`);
+      if (!isTrue) this.#fail(`scan wrongly ${one === undefined ? 'omitted' : 'returned'} ${key}`);
     }
   }
 
@@ -170,7 +173,7 @@ export class RangeClient implements RunClient {
     const caller: Caller = {
       deadlineMs: this.#world.time.nowMs + WAIT_MS,
       isStale: false,
-      onWritten: () => this.#fail(`a ${op.kind} was answered as a write`),
+      onWritten: () => this.#fail(`got a write response to a ${op.kind}`),
       onRead: (_index: number, { value }: ReadResult) => {
         this.openCalls -= 1;
         onPage(value);
@@ -209,7 +212,7 @@ function textOf(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
 }
 
-/** Certainly: what has a time to live may be due before the log says so. */
+/** Whether the key certainly exists. A key with a TTL may expire before the log records it. */
 function isThere(state: ReferenceRecord | undefined): boolean {
   return state !== undefined && state.expireAtMs === 0;
 }

@@ -1,4 +1,4 @@
-/** What one client calls and is told: kept, checked at once, and added to the run's history. */
+/** Records a client's calls, checks each result immediately and adds it to the run's history. */
 
 import type { HistoryKind, HistoryResult } from '../checker/history.js';
 import { checkCall } from '../invariants/call-check.js';
@@ -8,10 +8,10 @@ import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 import { type CallKind, type CallRecord, type CallSpec, describe } from './call-record.js';
 
-/** R31: a call settles by its deadline, within a sweep and the turn that follows. */
+/** A call must settle by its deadline, plus one timeout sweep and one loop iteration. */
 const SETTLE_SLACK_MS = 30;
 
-/** What became of a call. */
+/** The result of a call. */
 export type Settled = Pick<CallRecord, 'outcome'> &
   Partial<Pick<CallRecord, 'code' | 'found' | 'readValue' | 'revision' | 'version' | 'previous'>>;
 
@@ -23,7 +23,7 @@ export class Recorder {
   readonly #own: OwnWrites | undefined;
   readonly #ids: Map<CallRecord, number> = new Map();
 
-  /** `own`: the calls are those of one SDK client. */
+  /** Pass `own` for an SDK client, to check read-your-writes. */
   constructor(world: World, client: string, own?: OwnWrites) {
     this.#world = world;
     this.#own = own;
@@ -82,7 +82,7 @@ export class Recorder {
     this.#world.trace(() => describe(record));
     const missed = this.#own?.settled(record, ledger, !groups.isSplit);
     if (missed !== undefined) this.#fail(record, missed, 'safety');
-    // Where keys go from one log to another, the history and the groups' own ledgers have to do.
+    // After a split a key's writes span several logs, so rely on the history and ledger checks.
     if (groups.isSplit) return;
     try {
       checkCall(record, ledger);
@@ -106,7 +106,9 @@ export class Recorder {
   }
 }
 
-/** To a history of values a touch tells whether there was one; the ledger knows its revision. */
+/**
+ * The history models values only, so TTL ops become existence checks. The ledger checks the rest.
+ */
 function historyKind(kind: CallKind): HistoryKind {
   return kind === 'touch' || kind === 'getAndTouch' || kind === 'ttl' ? 'has' : kind;
 }

@@ -1,4 +1,7 @@
-/** A batch sent by hand, any number of times: what its transmissions prove together (R15). */
+/**
+ * A batch that the rogue client sends any number of times. Derives its outcome from all responses:
+ * it is "not committed" only if every transmission was rejected.
+ */
 import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
 import type { CallRecord } from './call-record.js';
 import type { Recorder } from './recorder.js';
@@ -15,7 +18,7 @@ export class RogueBatch {
   readonly waitMs: number;
   readonly #recorder: Recorder;
   readonly #records: readonly CallRecord[];
-  /** Transmissions that are not known to be refused. */
+  /** Number of transmissions not known to be rejected. */
   #open = 0;
   #isSettled = false;
   #isRejected = false;

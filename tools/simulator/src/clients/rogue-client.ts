@@ -1,8 +1,7 @@
 /**
- * A client that speaks the Session protocol itself and does what the SDK never does (R14): two
- * clones write under one number, answered batches come again, numbers skip ahead, everything goes
- * to several nodes at once. Whatever it does, each batch takes effect at most once, and of two
- * under one number only one.
+ * A client that misuses the Session protocol to test deduplication. It sends different batches
+ * under one sequence number, resends completed batches, skips numbers and sends to several nodes at
+ * once. Each batch must take effect at most once, and at most one batch per sequence number.
  */
 import type { Link } from '@cashe/client/core';
 import { Code, OpsEncoder, type SessionResponse, type WriteAnswer } from '@cashe/codec';
@@ -14,7 +13,7 @@ import { Recorder } from './recorder.js';
 import { RogueBatch } from './rogue-batch.js';
 import { simConnector } from './session-link.js';
 
-/** Batches that are remembered to be sent again. */
+/** Number of recent batches kept for resending. */
 const KEPT_BATCHES = 16;
 const OPEN_WAIT_MS = 1_000;
 const KEYS_MAX = 3;
@@ -28,11 +27,11 @@ export class RogueClient implements RunClient {
   readonly #sent: Map<number, RogueBatch> = new Map();
   #kept: RogueBatch[] = [];
   #session = 0;
-  /** Of the session, and so of most of its keys. */
+  /** The session's shard. Most keys are chosen from it. */
   #group = 0;
   #lastSequence = 0;
   #transmission = 0;
-  /** Transmission of the OpenSession that is not answered; 0: none. */
+  /** Transmission number of the pending OpenSession request, or 0 if there is none. */
   #opening = 0;
   #isStopped = false;
 
@@ -72,7 +71,7 @@ export class RogueClient implements RunClient {
     const old = this.#kept.length > 0 ? this.#random.pick(this.#kept) : undefined;
     const choice = this.#random.fraction();
     if (old !== undefined && choice < 0.3) {
-      // Not what was reported as not committed: its caller may have repeated it by then.
+      // Never resend a batch reported as not committed: the application may have retried it.
       if (old.mayBeSentAgain) this.#transmit(old);
     } else if (old !== undefined && choice < 0.5) {
       this.#write(old.sequence);
@@ -83,7 +82,7 @@ export class RogueClient implements RunClient {
   }
 
   #open(): void {
-    // What is under way in it, and what is sent again, finds no session any more.
+    // Close the old session, so that in-flight and resent batches hit an unknown session.
     if (this.#session !== 0 && this.#random.chance(0.5)) {
       this.#transmission += 1;
       const close = { kind: 'close', group: this.#group, session: this.#session } as const;
@@ -143,7 +142,7 @@ export class RogueClient implements RunClient {
     });
   }
 
-  /** To any node: who does not lead forwards it (R30). */
+  /** Returns a link to a random node. Followers forward requests to the leader. */
   #link(): Link {
     const { nodeId } = this.#random.pick(this.#world.nodes);
     const known = this.#links.get(nodeId);

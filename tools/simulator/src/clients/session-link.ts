@@ -1,6 +1,6 @@
 /**
- * A client's Session stream to one node: in order, at most once, and cut for good by a crash or a
- * cut network, as a TCP connection is. The node's end is the real Session stream.
+ * A simulated Session stream between a client and a node. Like TCP, it delivers in order and at
+ * most once, and a crash or partition breaks it permanently. The server side is production code.
  */
 import type { Connector, Link, LinkFailure, LinkHandler } from '@cashe/client/core';
 import type { SessionRequest, SessionResponse } from '@cashe/codec';
@@ -11,7 +11,7 @@ import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from '../run/world.js';
 import { principalOf } from './principals.js';
 
-/** How long after a cut an end may notice. */
+/** Longest time that either side takes to notice a broken connection. */
 const NOTICE_MS_MAX = 1_500;
 
 export function simConnector(world: World, clientName: string): Connector {
@@ -32,7 +32,7 @@ class SessionLink implements Link {
   readonly #node: SimulatedNode | undefined;
   readonly #handler: LinkHandler;
   readonly #alive: () => boolean;
-  /** When the last message of each direction arrives: none overtakes it. */
+  /** Arrival time of the last message in each direction, used to preserve order. */
   readonly #arrival: Record<Side, number> = { client: 0, server: 0 };
   readonly #stale: StaleCheck;
   readonly #fresh: FreshCheck;
@@ -57,7 +57,7 @@ class SessionLink implements Link {
     const { random, swarm } = this.#world;
     this.#fresh.asked(request);
     this.#carry('server', () => this.#receive(request));
-    // The last thing that still arrives, perhaps long after its sender has given up.
+    // Sometimes break the link, but deliver this request late, possibly after the client gave up.
     if (request.kind !== 'hello' && random.chance(swarm.cutAfterSend)) this.#cutAfterSend(request);
   }
 
@@ -82,11 +82,11 @@ class SessionLink implements Link {
     this.#carry('server', () => this.#endServer());
   }
 
-  /** The stream is dead for its client; what it sent last arrives once more on its way out. */
+  /** Breaks the stream for the client, but still delivers `request` to the node after a delay. */
   #cutAfterSend(request: SessionRequest): void {
     const { random, swarm, time } = this.#world;
     const lateMs = this.#world.network.latencyMs() + random.between(0, swarm.cutDelayMsMax);
-    // Whatever arrives on a stream arrives before its end.
+    // The server must receive the request before it sees the stream close.
     this.#break(random.between(0, NOTICE_MS_MAX), lateMs);
     const node = this.#node;
     if (node === undefined) return;
@@ -100,7 +100,7 @@ class SessionLink implements Link {
     const calls = node?.calls;
     if (node === undefined || calls === undefined) return;
     const sink: SessionSink = {
-      // What is sent is taken at once.
+      // The simulated link applies no backpressure.
       bufferedBytes: 0,
       send: (response) => this.#answer(response),
       end: (failure) => this.#endClient(failure),
@@ -135,7 +135,7 @@ class SessionLink implements Link {
     this.#unsubscribe?.();
   }
 
-  /** Brings something to the other end, unless the connection breaks first. */
+  /** Runs `run` on the other side after the network latency, unless the connection breaks first. */
   #carry(to: Side, run: () => void): void {
     const node = this.#node;
     if (this.#isBroken || node === undefined) return;
@@ -154,7 +154,7 @@ class SessionLink implements Link {
     });
   }
 
-  /** Nothing arrives any more; each end notices after a while. */
+  /** Stops all delivery. Each side notices after its own delay. */
   #break(noticeMs: number, serverNoticeMs: number = noticeMs): void {
     if (this.#isBroken) return;
     this.#isBroken = true;

@@ -1,7 +1,7 @@
 /**
- * A client that does transactions over keys of its own, and lets them go by their tag. The log is
- * held against a reference that does each transaction as one step; what the caller is told must be
- * what that step answered, between the call and its return.
+ * A client that runs transactions on dedicated keys and invalidates them by tag. The reference
+ * model executes each transaction atomically. The client's result must match the reference result,
+ * and the transaction must take effect between its call and its return.
  */
 import type { Caller, CasheError } from '@cashe/client/core';
 import {
@@ -33,7 +33,7 @@ export class Transactor {
   readonly #name: string;
   readonly #client: SimClient;
   readonly #random: SeededRandom;
-  /** As this client saw the keys last; 0: there was none. */
+  /** The last revision that this client saw for each key, or 0 if the key was missing. */
   readonly #revisions: Map<string, number> = new Map();
   #calls = 0;
   #isStopped = false;
@@ -63,7 +63,7 @@ export class Transactor {
     const { op, values } = isInvalidation
       ? { op: opFor.invalidateTag(TAG), values: [] }
       : this.#transaction();
-    // Any of them may have the keys by the time it is done (R41).
+    // A split may move the keys to any shard before the transaction completes.
     const ledgers = groups.all.map(({ ledger }) => ledger);
     const from = new Map(ledgers.map((ledger) => [ledger, ledger.index]));
     for (const ledger of ledgers) {
@@ -76,7 +76,7 @@ export class Transactor {
         if (!isInvalidation) this.#check(revision, told, from);
         this.start();
       },
-      onRead: () => this.#fail('it was answered as a read'),
+      onRead: () => this.#fail('got a read response to a write'),
       onFailed: (_index, { outcome }: CasheError) => {
         if (outcome === 'notCommitted') for (const ledger of ledgers) ledger.neverSet(values);
         this.start();
@@ -110,7 +110,7 @@ export class Transactor {
     return this.#random.chance(ttls) ? this.#random.pick(ttlsMs) : 0;
   }
 
-  /** `from`: how far the groups were when it was called. */
+  /** `from` holds each shard's log index when the call started. */
   #check(revision: number, told: OpPayload | undefined, from: ReadonlyMap<Ledger, number>): void {
     const ledgers = this.#world.groups.all.map(({ ledger }) => ledger);
     const found = ledgers.flatMap((ledger) => {
@@ -123,7 +123,7 @@ export class Transactor {
       const [fromIndex, { index }] = [from.get(same.ledger) ?? 0, same.ledger];
       const isWithin = same.done.index > fromIndex && same.done.index <= index;
       if (isWithin) this.#learn(result, revision);
-      else this.#fail(`it took effect at ${same.done.index}, outside (${fromIndex}, ${index}]`);
+      else this.#fail(`applied at index ${same.done.index}, outside (${fromIndex}, ${index}]`);
       return;
     }
     const done = found[0]?.done;
@@ -131,11 +131,13 @@ export class Transactor {
       this.#fail(`the transaction of revision ${revision} never took effect`);
     } else {
       const [is, should] = [result, done.result].map(decodeTransactionResult);
-      this.#fail(`it was told ${JSON.stringify(is)}, not ${JSON.stringify(should)}`);
+      this.#fail(`got ${JSON.stringify(is)}, expected ${JSON.stringify(should)}`);
     }
   }
 
-  /** Where a condition did not hold the answer has all keys as they are. */
+  /**
+   * Updates the known revisions. If a condition failed, the result contains a read of every key.
+   */
   #learn(result: Uint8Array, revision: number): void {
     const { results, succeeded } = decodeTransactionResult(result);
     for (let at = 0; at < KEYS; at += 1) {

@@ -1,6 +1,6 @@
 /**
- * A client that makes unary calls as any gRPC client does: to one node per call, each at most once.
- * The node runs them in a session of its own, as the real service does (R30).
+ * A client that makes plain unary gRPC calls: one node per call and no retries. As in production,
+ * the node runs each call in a proxy session.
  */
 import { type Core, coreDefaults, createCore } from '@cashe/client/core';
 import { isWrite } from '@cashe/codec';
@@ -13,10 +13,10 @@ import { UNARY } from './principals.js';
 import { Recorder, type Settled } from './recorder.js';
 import { Workload } from './workload.js';
 
-/** What a node keeps of a caller's deadline for the way back. */
+/** Fraction of the client's deadline that the node uses. The rest is left for the response. */
 const MARGIN = 0.9;
 
-/** The sessions of the nodes that unary calls run in: one per process. */
+/** The proxy sessions in which unary calls run, one per node process. */
 export class UnaryFronts {
   readonly #world: World;
   readonly #cores: Map<string, Core> = new Map();
@@ -25,7 +25,7 @@ export class UnaryFronts {
     this.#world = world;
   }
 
-  /** Undefined while the node does not run. */
+  /** Returns undefined while the node is not serving. */
   coreOf(node: SimulatedNode): Core | undefined {
     const { calls } = node;
     if (calls?.hello() === undefined) return undefined;
@@ -72,7 +72,7 @@ export class UnaryClient implements RunClient {
   readonly #workload: Workload;
   readonly #node: () => SimulatedNode;
 
-  /** `node` says where the next call goes. */
+  /** `node` chooses the target of each call. */
   constructor(world: World, name: string, fronts: UnaryFronts, node: () => SimulatedNode) {
     this.#world = world;
     this.name = name;
@@ -154,11 +154,11 @@ export class UnaryClient implements RunClient {
   }
 }
 
-/** What has come back of one call; the rest is unknown once its time is over. */
+/** Tracks the responses to one call. Ops without a response fail at the deadline. */
 class Responses {
   readonly #caller: RecordingCaller;
   readonly #settled: Set<number> = new Set();
-  /** Tells the node that nobody waits any more. */
+  /** Notifies the node that the client cancelled the call. */
   onGivenUp: (() => void) | undefined;
 
   constructor(caller: RecordingCaller) {

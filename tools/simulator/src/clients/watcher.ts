@@ -1,6 +1,6 @@
 /**
- * A client that watches all keys as the SDK does: at one node, and at another one from where it
- * stood when that ends, is cut off or falls silent. What it hears is checked against the log.
+ * A client that watches all keys. Like the SDK, it resumes from its last position on another node
+ * when the stream ends or goes silent. Every event is checked against the log.
  */
 import { decodeWatchPart } from '@cashe/codec';
 import { Watch } from '@cashe/host';
@@ -11,7 +11,7 @@ import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 import { OPERATOR } from './principals.js';
 
-/** A node says something at least every 5 s. */
+/** A node sends a watch message at least every 5 s, so longer silence means a dead connection. */
 const SILENCE_MS = 6_000;
 const RECONNECT_MS_MAX = 500;
 
@@ -20,7 +20,7 @@ export class Watcher {
   readonly #name: string;
   readonly #random: SeededRandom;
   readonly #checks: ReadonlyMap<number, WatchCheck>;
-  /** Counts connections: what an earlier one brings late is not heard. */
+  /** Connection counter, used to ignore late messages from earlier connections. */
   #connection = 0;
   #heardAtMs = 0;
   #isOver = false;
@@ -46,11 +46,11 @@ export class Watcher {
     this.#connection += 1;
   }
 
-  /** Whether it has heard all that the logs have done by now. */
+  /** Whether the watcher has received every change up to the given revision of each shard. */
   isPast(revisions: ReadonlyMap<number, number>): boolean {
     return this.#world.groups.withKeys.every(({ group }) => {
       const [check, revision] = [this.#checks.get(group), revisions.get(group)];
-      // Of a group that gives its keys away watches may hear no more: they are told a gap instead.
+      // A shard that is being split may send no more events. Its watchers get a gap instead.
       if (check === undefined || revision === undefined) return true;
       return (check.position?.revision ?? 0) > revision;
     });
@@ -133,8 +133,10 @@ export class Watcher {
     this.#heardAtMs = this.#world.time.nowMs;
     const part = decodeWatchPart(bytes);
     const { changes, gap } = part;
-    if (gap !== undefined) this.#world.trace(() => `${this.#name} hears: ${JSON.stringify(gap)}`);
-    if (changes.length > 0) this.#world.trace(() => `${this.#name} hears: ${changes.length}`);
+    if (gap !== undefined)
+      this.#world.trace(() => `${this.#name} receives gap: ${JSON.stringify(gap)}`);
+    if (changes.length > 0)
+      this.#world.trace(() => `${this.#name} receives changes: ${changes.length}`);
     try {
       for (const position of part.positions) {
         this.#checks.get(position.group)?.take(part, position);
@@ -147,5 +149,5 @@ export class Watcher {
 }
 
 function unused(): never {
-  throw new Error('a watch needs no ticks');
+  throw new Error('unexpected periodic timer in a watch');
 }

@@ -1,22 +1,23 @@
-/** Callers that think, call, wait for the answer, and think again. */
+/**
+ * A closed-loop random workload: each caller pauses, sends a request and waits for the response.
+ */
 import { isWrite } from '@cashe/codec';
 import { SeededRandom } from '../environment/random.js';
 import type { World } from '../run/world.js';
 import type { CallKind, CallRecord, CallSpec } from './call-record.js';
 
-/** Keys that everybody uses, when there is contention. */
+/** Number of keys that all callers favor when contention is enabled. */
 const HOT_KEYS = 3;
 
-/** What a caller that leaves earlier would have granted its call. */
+/** The long deadline used for calls that the caller will cancel early. */
 const LEFT_DEADLINE_MS = 60_000;
 
-/** What callers need of their client. */
 interface WorkloadClient {
   call(
     specs: readonly CallSpec[],
     waitMs: number,
     onDone: (records: readonly CallRecord[]) => void,
-    /** The caller waits no longer than this, whatever the deadline; undefined: until then. */
+    /** Cancel the call after this long. If undefined, wait until the deadline. */
     leavesAfterMs?: number,
   ): void;
 }
@@ -25,9 +26,11 @@ export class Workload {
   readonly #world: World;
   readonly #random: SeededRandom;
   readonly #client: WorkloadClient;
-  /** What came later draws from here: the seeds go on meaning what they meant. */
+  /**
+   * A separate generator for newer features, so that existing seeds keep producing the same runs.
+   */
   readonly #choices: SeededRandom = new SeededRandom(1);
-  /** Of the values that these callers saw last. */
+  /** The last revision that these callers saw for each key. */
   readonly #revisions: Map<string, number> = new Map();
   #isStopped = false;
 
@@ -89,7 +92,7 @@ export class Workload {
     return this.#choices.chance(0.3) ? { ifPresent: true } : { ifAbsent: true };
   }
 
-  /** What else the call may ask for. */
+  /** Sometimes picks a variant of the op, such as one that returns the previous value. */
   #variant(kind: CallKind): Pick<CallSpec, 'returnPrevious'> & { readonly kind?: CallKind } {
     if (kind === 'get' || !this.#choices.chance(0.3)) return {};
     if (kind === 'has') return { kind: 'ttl' };

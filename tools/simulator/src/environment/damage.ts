@@ -1,7 +1,7 @@
 /**
- * Damage of what was durable, only where the log or the file itself must expose it (R37, R38): a
- * bit of a block that a later block follows, a segment that is too short, a snapshot file. A
- * damaged last block cannot be told from a torn one, so it is left alone.
+ * Corrupts durable data in ways that recovery must detect: a bit flip in a WAL block other than the
+ * last, a truncated segment, or a bit flip in a snapshot. The last block is left alone, because its
+ * corruption looks like a torn write.
  */
 import {
   BLOCK_HEADER_BYTES,
@@ -24,7 +24,7 @@ interface Block {
   readonly number: number;
 }
 
-/** Says what was damaged; undefined: there is nothing whose damage must be found. */
+/** Returns a description of the damage, or undefined if there was nothing suitable to corrupt. */
 export function damage(
   disk: MemoryDisk,
   kind: DamageKind,
@@ -58,7 +58,7 @@ function flipBlock(blocks: readonly Block[], random: SeededRandom): string | und
   return `a bit of block ${number} in ${path} at byte ${at}`;
 }
 
-/** All of them: which one counts is written in the log. */
+/** Corrupts every snapshot file, since only the WAL records which one is current. */
 function flipSnapshots(disk: MemoryDisk, random: SeededRandom): string | undefined {
   const files = disk.files().filter(({ path, inode }) => {
     return path.endsWith('.snapshot') && inode.bytes > 0;

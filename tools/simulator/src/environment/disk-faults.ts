@@ -1,7 +1,7 @@
-/** What a node's disk does wrong next: armed by the nemesis, asked by the disk at every call. */
+/** Pending disk faults of a node. The nemesis arms them and the disk checks them on every call. */
 import type { SeededRandom } from './random.js';
 
-/** `extend`: a write or a new name that needs space. */
+/** `extend` is a write or file creation that needs more disk space. */
 export type DiskOperation = 'read' | 'write' | 'sync' | 'extend';
 
 interface DiskReport {
@@ -11,9 +11,9 @@ interface DiskReport {
 
 export class DiskFaults {
   readonly random: SeededRandom;
-  /** No space for anything that grows. */
+  /** While true, every `extend` operation fails with ENOSPC. */
   isFull = false;
-  /** Told of every injected input or output error. */
+  /** Called for every injected I/O error. */
   onReport: ((report: DiskReport) => void) | undefined;
   #armed: DiskOperation | undefined;
   #skips = 0;
@@ -23,12 +23,12 @@ export class DiskFaults {
     this.random = random;
   }
 
-  /** An error was reported to the process that runs now: it may stop. */
+  /** Whether the current process has seen an injected error, and is therefore allowed to stop. */
   get hasReported(): boolean {
     return this.#reports > 0;
   }
 
-  /** The first `operation` after `skips` others fails, once. */
+  /** Makes `operation` fail once, after succeeding `skips` more times. */
   arm(operation: DiskOperation, skips: number): void {
     this.#armed = operation;
     this.#skips = skips;
@@ -44,7 +44,7 @@ export class DiskFaults {
     this.onReport = undefined;
   }
 
-  /** The error code the call ends with; undefined: it works. */
+  /** Returns the error code to inject, or undefined if the operation should succeed. */
   check(operation: DiskOperation, path: string): string | undefined {
     if (operation === 'extend') {
       if (!this.isFull) return undefined;

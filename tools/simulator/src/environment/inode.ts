@@ -1,13 +1,13 @@
 /**
- * The content of one file in pages of 4 KiB: what is on the platter, and what the operating system
- * holds. Both share every page that was synced; a page is copied at its first write after that.
+ * A file's contents in 4 KiB pages, in two versions: on disk and in the OS page cache. The versions
+ * share synced pages, with copy-on-write.
  */
 import { Buffer } from 'node:buffer';
 
 const PAGE_BYTES = 4096;
 const ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
 
-/** Undefined: zeros, as nearly all of a prepared segment is. */
+/** Undefined stands for a page of zeros, which is most of a preallocated WAL segment. */
 type Page = Uint8Array | undefined;
 
 export class Inode {
@@ -15,7 +15,7 @@ export class Inode {
   #durableBytes = 0;
   #current: Page[] = [];
   #currentBytes = 0;
-  /** Pages not yet on the platter; those, and only those, are written in place. */
+  /** Unsynced pages. Only these may be modified in place. */
   readonly #dirty: Set<number> = new Set();
 
   get bytes(): number {
@@ -33,7 +33,7 @@ export class Inode {
     this.#currentBytes = Math.max(this.#currentBytes, offset + data.length);
   }
 
-  /** Copies what is there; returns how many bytes that was. */
+  /** Returns the number of bytes read. */
   read(into: Uint8Array, offset: number): number {
     const count = Math.max(0, Math.min(into.length, this.#currentBytes - offset));
     let done = 0;
@@ -55,8 +55,8 @@ export class Inode {
   }
 
   /**
-   * What a failed sync leaves: every page counts as clean, those that did not reach the platter
-   * are what they were before, and a second sync would find nothing to do.
+   * Models a failed fsync: all pages are marked clean, but those that did not reach the disk revert
+   * to their old contents. Retrying the fsync therefore cannot save them.
    */
   loseUnsynced(survives: () => boolean): void {
     for (const page of this.#dirty) {
@@ -67,7 +67,7 @@ export class Inode {
     this.#dirty.clear();
   }
 
-  /** Damages what is on the platter, and with it what is read. */
+  /** Flips a bit both on disk and in the page cache. */
   flipBit(offset: number, bit: number): void {
     const index = Math.floor(offset / PAGE_BYTES);
     const page = copyOf(this.#durable[index]);
@@ -82,14 +82,16 @@ export class Inode {
     this.#resize(this.#durable.slice(0), bytes);
   }
 
-  /** What a reboot finds: of what was not synced, the pages that `survives` says. */
+  /**
+   * Returns the file as found after a reboot. `survives` decides the fate of each unsynced page.
+   */
   afterCrash(survives: () => boolean): Inode {
     const inode = new Inode();
     const isLonger = this.#currentBytes > this.#durableBytes && survives();
     const bytes = isLonger ? this.#currentBytes : this.#durableBytes;
     const pages = [...this.#durable];
     for (const page of this.#dirty) if (survives()) pages[page] = this.#current[page];
-    // From here on the pages belong to the next process, too.
+    // The pages are now shared with the new inode and must not be modified in place.
     this.#dirty.clear();
     inode.#resize(pages, bytes);
     return inode;

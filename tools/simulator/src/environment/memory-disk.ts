@@ -1,7 +1,7 @@
 /**
- * A disk in memory that loses what was not synced. Everything answers later, through `schedule`.
- * `crash` gives the disk a reboot finds: synced pages and names for certain, each unsynced 4-KiB
- * page and each unsynced name as `survives` says.
+ * An in-memory disk that loses unsynced data in a crash. All callbacks run asynchronously through
+ * `schedule`. After `crash`, synced pages and directory entries remain, and `survives` decides the
+ * fate of each unsynced 4 KiB page and directory entry.
  */
 import type { StorageDone } from '@cashe/host';
 import {
@@ -20,7 +20,7 @@ type ReadDone = (error: DiskError | undefined, bytesRead: number) => void;
 
 type Node = Inode | Folder;
 
-/** A disk writes and reads these whole. */
+/** Reads and writes are atomic per sector. */
 const SECTOR_BYTES = 512;
 
 class Folder {
@@ -44,16 +44,16 @@ class Folder {
   }
 }
 
-/** Runs a step of the disk later; `sync` says that it waits for the platter. */
+/** Schedules the completion of a disk operation. `sync` is true for the slower fsync. */
 type DiskSchedule = (sync: boolean, run: () => void) => void;
 
 export class MemoryDisk {
   readonly root: Directory;
   readonly #folder: Folder;
-  /** Set for the process that runs on the disk now. */
+  /** Set by the process that currently uses the disk. */
   schedule: DiskSchedule = () => undefined;
   faults: DiskFaults | undefined;
-  /** Share of reads that take long and see the file change meanwhile. */
+  /** Fraction of reads that are slow and race with concurrent writes. */
   racingReads = 0;
 
   constructor(folder: Folder = new Folder()) {
@@ -61,7 +61,7 @@ export class MemoryDisk {
     this.root = new MemoryDirectory(this, folder, '/data');
   }
 
-  /** What a reboot finds; callbacks of this disk never run again. */
+  /** Returns the disk as found after a reboot. This disk schedules no further callbacks. */
   crash(survives: () => boolean): MemoryDisk {
     this.schedule = () => undefined;
     return new MemoryDisk(this.#folder.afterCrash(survives));
@@ -71,19 +71,19 @@ export class MemoryDisk {
     this.schedule(sync, run);
   }
 
-  /** The error that a call ends with; undefined: it works. */
+  /** Returns the error to inject, or undefined if the operation should succeed. */
   failure(operation: DiskOperation, path: string): DiskError | undefined {
     const code = this.faults?.check(operation, path);
     if (code === undefined) return undefined;
     return systemError(operation, path, { code, message: `${code}, injected` });
   }
 
-  /** A failed sync: no page is dirty any more, and what survives is a matter of luck. */
+  /** Models a failed fsync: each dirty page is kept or lost at random. */
   loseUnsynced(inode: Inode): void {
     inode.loseUnsynced(() => this.faults?.random.chance(0.5) ?? false);
   }
 
-  /** All files, in the order of their names' creation. */
+  /** All files, in order of creation. */
   files(): { readonly path: string; readonly inode: Inode }[] {
     return filesOf(this.#folder, '/data');
   }
@@ -194,7 +194,7 @@ class MemoryFile implements DiskFile {
     this.path = path;
   }
 
-  /** The operating system has the pages at once: a crash before the answer may keep some. */
+  /** The data enters the page cache immediately, so some may survive a crash before `done` runs. */
   write(data: Uint8Array, offset: number, done: StorageDone): void {
     const error = this.#write(data, offset);
     this.#disk.later(false, () => done(error));
@@ -227,13 +227,13 @@ class MemoryFile implements DiskFile {
     });
   }
 
-  /** What was written during the read may be there or not, sector by sector. */
+  /** A slow read in which each sector may or may not reflect a concurrent write. */
   #readRacing(into: Uint8Array, offset: number, random: SeededRandom, done: ReadDone): void {
     const bytesRead = this.#inode.read(into, offset);
     const sectors = Math.ceil(into.length / SECTOR_BYTES);
     const from = random.chance(0.5) ? 0 : random.below(sectors) * SECTOR_BYTES;
     const to = random.pick([from, from + SECTOR_BYTES, into.length]);
-    // Longer than a write with its sync.
+    // Take longer than a write plus its fsync.
     this.#disk.later(true, () => {
       this.#inode.read(into.subarray(from, to), offset + from);
       this.#disk.later(true, () => {
@@ -248,7 +248,7 @@ class MemoryFile implements DiskFile {
     const error =
       (grows ? this.#disk.failure('extend', this.path) : undefined) ??
       this.#disk.failure('write', this.path);
-    // Of a write that failed for another reason than space a part may be there.
+    // A write that fails for any reason other than ENOSPC may still have written data.
     if (error?.kind !== 'noSpace') this.#inode.write(data, offset);
     return error;
   }

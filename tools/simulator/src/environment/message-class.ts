@@ -1,6 +1,6 @@
 import type { PeerMessage } from '@cashe/host';
 
-/** What a fault can single out on the network. */
+/** Classes of peer messages that a network fault can drop selectively. */
 export type MessageClass =
   | 'votes'
   | 'appends'

@@ -1,6 +1,6 @@
 /**
- * The doubled network between places (nodes and clients): latency, loss, duplication, cuts, clogs
- * that hold messages and let them go in a burst, and messages that come again terms later.
+ * The simulated network between nodes and clients. Models latency, loss, duplication, partitions,
+ * clogged links that release their messages in a burst, and replay of very old messages.
  */
 
 import type { NetworkConditions } from '../run/swarm.js';
@@ -8,9 +8,9 @@ import type { MessageClass } from './message-class.js';
 import type { SeededRandom } from './random.js';
 import type { VirtualTime } from './virtual-time.js';
 
-/** Messages one clogged direction holds; more are lost. */
+/** Messages buffered per clogged direction. Further messages are dropped. */
 const CLOGGED_MAX = 2_000;
-/** Messages kept for a delivery long after their time; each new one takes another's place. */
+/** Messages kept for late replay. When the buffer is full, a new message replaces a random one. */
 const STALE_MAX = 128;
 const STALE_SHARE = 0.05;
 
@@ -22,9 +22,8 @@ interface Envelope {
 
 export class Network {
   conditions: NetworkConditions;
-  /** Messages by what became of them. */
   readonly counts = { sent: 0, lost: 0, duplicated: 0, delayed: 0, clogged: 0, stale: 0 };
-  /** Chance that a message of the class is lost, beside all other reasons. */
+  /** Additional loss probability per message class. */
   readonly dropped: Map<MessageClass, number> = new Map();
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
@@ -51,7 +50,7 @@ export class Network {
     this.#cut.add(`${from}>${to}`);
   }
 
-  /** Ends all cuts, clogs and drops. */
+  /** Removes all partitions, clogs and per-class drops. */
   heal(): void {
     this.#cut.clear();
     this.dropped.clear();
@@ -63,12 +62,12 @@ export class Network {
     if (!this.#clogged.has(direction)) this.#clogged.set(direction, []);
   }
 
-  /** What was held arrives at once, in the order it was sent. */
+  /** Delivers the buffered messages in one burst, in their original order. */
   unclog(from: string, to: string): void {
     this.#release(`${from}>${to}`);
   }
 
-  /** Messages kept since the last time come again, in any order; says how many. */
+  /** Redelivers the saved old messages in random order and returns their number. */
   replayStale(): number {
     const kept = this.#stale.splice(0);
     this.counts.stale += kept.length;
@@ -79,7 +78,9 @@ export class Network {
     return kept.length;
   }
 
-  /** A datagram: may be lost, doubled or late. `onLost` is told when it is. */
+  /**
+   * Sends a datagram, which may be lost, duplicated or delayed. Calls `onLost` if it is dropped.
+   */
   send(
     from: string,
     to: string,

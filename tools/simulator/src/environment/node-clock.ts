@@ -1,28 +1,28 @@
 /**
- * The clocks of one node: monotonic time that may drift or stand still (a suspended machine), and
- * wall time that may jump or freeze. Only where downtime counts may wall time expire a key early.
+ * A node's clocks: monotonic time, which may drift or pause (a suspended machine), and wall time,
+ * which may jump or freeze. Wall time may expire a key early only if TTLs count cluster downtime.
  */
 import type { Clock } from '@cashe/host';
 import type { VirtualTime } from './virtual-time.js';
 
 const WALL_START_MS = 1_700_000_000_000;
-/** A timer of a clock that stands still looks again after this long. */
+/** Polling interval for timers while the clock is paused. */
 const STILL_MS = 10;
-/** Less than this early is on time: sums of fractions are not exact. */
+/** Tolerance for floating-point error when deciding whether a timer has fired. */
 const EARLY_MS = 1e-6;
 
 export class NodeClock implements Clock {
   readonly #time: VirtualTime;
-  /** What this process's clock does by itself. */
+  /** The clock's natural rate in this process, without injected faults. */
   #ownRate = 1;
   #rate = 1;
   #errorMs = 0;
-  /** Virtual and local time when the rate last changed. */
+  /** Virtual and local time at the last rate change. */
   #sinceMs = 0;
   #localMs = 0;
   #wallOffsetMs = WALL_START_MS;
   #frozenWallMs: number | undefined;
-  /** The sum of the forward jumps of wall time so far, including those at the end of a freeze. */
+  /** Total of all forward jumps of wall time, including the jump at the end of a freeze. */
   wallErrorMs = 0;
 
   constructor(time: VirtualTime) {
@@ -33,7 +33,7 @@ export class NodeClock implements Clock {
     return this.#localMs + (this.#time.nowMs - this.#sinceMs) * this.#rate;
   }
 
-  /** What it shows in so much virtual time. */
+  /** The local time after `ms` more milliseconds of virtual time. */
   inMs(ms: number): number {
     return this.nowMs() + ms * this.#rate;
   }
@@ -42,7 +42,7 @@ export class NodeClock implements Clock {
     return Math.max(0, this.#frozenWallMs ?? this.#wallOffsetMs + this.nowMs());
   }
 
-  /** A new process: its monotonic time starts anywhere, and has its own slight drift. */
+  /** Starts a new process with an arbitrary monotonic origin and its own slight drift. */
   restart(startMs: number, ownRate: number): void {
     const wallMs = this.#wallOffsetMs + this.nowMs();
     this.#turnTo((this.#rate / this.#ownRate) * ownRate);
@@ -51,12 +51,12 @@ export class NodeClock implements Clock {
     this.#wallOffsetMs = wallMs - startMs;
   }
 
-  /** How much faster than by itself it goes from now on; 0: it stands still. */
+  /** Sets the speed as a multiple of the natural rate. 0 pauses the clock. */
   setRate(rate: number): void {
     this.#turnTo(rate * this.#ownRate);
   }
 
-  /** By how much the rates that were set have moved it so far, either way. */
+  /** Total absolute drift that injected rate changes have caused. */
   errorMs(): number {
     const elapsedMs = this.#time.nowMs - this.#sinceMs;
     return this.#errorMs + Math.abs(this.#rate - this.#ownRate) * elapsedMs;
@@ -84,7 +84,7 @@ export class NodeClock implements Clock {
     this.wallErrorMs += Math.max(0, this.wallMs() - frozenMs);
   }
 
-  /** Virtual time until the local clock shows `localMs`; 0: it does already. */
+  /** Virtual time until the local clock reaches `localMs`, or 0 if it already has. */
   untilMs(localMs: number): number {
     const leftMs = localMs - this.nowMs();
     if (leftMs < EARLY_MS) return 0;

@@ -1,27 +1,30 @@
 /**
- * The one thread of a node. What comes while it stands still (SIGSTOP) or is busy with a step that
- * takes long has to wait; then comes what sockets, disk and timers brought, and after that what was
- * deferred, as in a pass of Node's loop.
+ * A node's simulated event loop. Events queue up while the process is paused (SIGSTOP) or busy with
+ * a slow step. As in Node.js, socket, disk and timer callbacks then run before deferred callbacks.
  */
 import type { Clock, Scheduler, TimerHandle } from '@cashe/host';
 import type { NodeClock } from './node-clock.js';
 import type { VirtualTime } from './virtual-time.js';
 
-/** One pass of the event loop takes this long, so that nothing spins at one point of time. */
+/**
+ * Virtual duration of one event loop iteration. Nonzero, so that a busy loop still advances time.
+ */
 export const LOOP_MS = 0.01;
 
 type Step = () => void;
 
 export class NodeLoop {
-  /** As the step that runs now reads it: what it has done took its time. */
+  /**
+   * The clock as the current step sees it, including the time that the step has consumed so far.
+   */
   readonly clock: Clock;
   readonly #time: VirtualTime;
   readonly #clock: NodeClock;
   #isPaused = false;
   #isBusy = false;
-  /** Counts processes: an earlier one's work does not keep a later one busy. */
+  /** Process counter, so that a crashed process's work does not keep its successor busy. */
   #process = 0;
-  /** What the step that runs now takes. */
+  /** Virtual time consumed by the current step. */
   #workMs = 0;
   #brought: Step[] = [];
   #deferred: Step[] = [];
@@ -39,7 +42,7 @@ export class NodeLoop {
     return this.#isPaused;
   }
 
-  /** With a step that takes long. */
+  /** Whether a slow step is still occupying the loop. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
@@ -53,7 +56,7 @@ export class NodeLoop {
     this.#release();
   }
 
-  /** The process is gone, with all that waited for it. */
+  /** Ends the process and drops all its queued callbacks. */
   end(): void {
     this.#process += 1;
     this.#isPaused = false;
@@ -63,12 +66,12 @@ export class NodeLoop {
     this.#deferred = [];
   }
 
-  /** The step that runs now, or else the next one, takes so much longer. */
+  /** Adds `ms` to the duration of the current step, or of the next one if none is running. */
   work(ms: number): void {
     this.#workMs += ms;
   }
 
-  /** Runs now, or once the loop gets to it. */
+  /** Runs the callback now, or queues it if the loop is paused or busy. */
   enter(run: Step): void {
     this.#take(run, this.#brought);
   }
@@ -102,7 +105,7 @@ export class NodeLoop {
     for (const run of deferred) this.#time.after(LOOP_MS, () => this.#take(run, this.#deferred));
   }
 
-  /** Timers and deferred steps of one process; `stepped` hears of each that ran. */
+  /** Creates the scheduler for one process. `stepped` is called after each callback. */
   scheduler(alive: () => boolean, stepped: () => void): Scheduler {
     const step = (run: Step) => () => {
       if (!alive()) return;

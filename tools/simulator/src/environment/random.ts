@@ -1,13 +1,13 @@
-/** A seeded generator (mulberry32): equal seeds, equal runs. */
+/** A seeded PRNG (mulberry32). The same seed always produces the same run. */
 export class SeededRandom {
   #state: number;
 
   constructor(seed: number) {
-    // Neighbouring seeds must not give neighbouring runs.
+    // Scramble the seed so that adjacent seeds produce unrelated runs.
     this.#state = Math.imul(seed ^ 0x9e3779b9, 0x85ebca6b) >>> 0;
   }
 
-  /** In [0, 1). */
+  /** A number in [0, 1). */
   fraction(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1);
@@ -30,7 +30,7 @@ export class SeededRandom {
 
   pick<Item>(items: readonly Item[]): Item {
     const item = items[this.below(items.length)];
-    if (item === undefined) throw new Error('nothing to pick from');
+    if (item === undefined) throw new Error('cannot pick from an empty list');
     return item;
   }
 
@@ -38,7 +38,7 @@ export class SeededRandom {
     return Uint8Array.from({ length: count }, () => this.below(256));
   }
 
-  /** A generator of its own, so that one part's use does not shift another's. */
+  /** Derives an independent generator, so that draws in one component do not affect another. */
   fork(): SeededRandom {
     return new SeededRandom(this.below(0x1_0000_0000));
   }

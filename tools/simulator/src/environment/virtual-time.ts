@@ -1,12 +1,12 @@
 /**
- * Virtual time: a binary heap of what is due, in the order (time, order of scheduling). Every event
- * that runs goes into a rolling hash, so that two runs that differ anywhere end with other digests.
+ * Virtual time: a binary heap of events ordered by time, then by scheduling order. Every executed
+ * event is mixed into a rolling hash, so runs that diverge end with different digests.
  */
 import { SimulationFailure } from '../run/failure.js';
 
 /**
- * More events within one virtual millisecond are a loop that never rests. Several groups that catch
- * up at once, over a network that reorders, take 60,000.
+ * More events than this in one virtual millisecond count as a livelock. Several shards catching up
+ * at once over a reordering network legitimately need 60,000.
  */
 const SPINS_MAX = 500_000;
 
@@ -22,7 +22,7 @@ export interface Timer {
 
 export class VirtualTime {
   nowMs = 0;
-  /** Events run so far. */
+  /** Number of events executed so far. */
   events = 0;
   #hash = 0x811c9dc5;
   #order = 0;
@@ -50,7 +50,7 @@ export class VirtualTime {
     };
   }
 
-  /** Runs the next event; false when there is none. */
+  /** Runs the next event. Returns false if the queue is empty. */
   step(): boolean {
     const event = this.#pop();
     if (event === undefined) return false;
@@ -59,7 +59,8 @@ export class VirtualTime {
     const { run } = event;
     if (run === undefined) return true;
     this.#spins += 1;
-    if (this.#spins > SPINS_MAX) throw new SimulationFailure('liveness', 'work without end');
+    if (this.#spins > SPINS_MAX)
+      throw new SimulationFailure('liveness', 'livelock: time is not advancing');
     this.events += 1;
     this.note(event.order);
     this.note(event.atMs * 1000);

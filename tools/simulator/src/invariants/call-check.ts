@@ -1,6 +1,6 @@
 /**
- * Holds a settled call against the ledger: what it was told must be what the log did between its
- * call and its return. Exact, and without a search, because the ledger knows the order.
+ * Checks a completed call against the ledger: its result must match what the log did between the
+ * call and its return. No search is needed, because the ledger knows the commit order.
  */
 import { Code, opRule } from '@cashe/codec';
 import { type CallRecord, CONDITION_FAILED, describe } from '../clients/call-record.js';
@@ -10,13 +10,13 @@ import type { ReferenceRecord } from '../reference/reference-cache.js';
 import { SimulationFailure } from '../run/failure.js';
 import type { Groups } from './groups.js';
 
-/** As the SDK and as the rogue clients name it. */
+/** The error code as recorded by the SDK client and by the rogue client. */
 const DENIED: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
   `code ${Code.PERMISSION_DENIED}`,
 ]);
 
-/** For a call that has just returned. */
+/** Must be called as soon as the call returns. */
 export function checkCall(record: CallRecord, ledger: Ledger): void {
   if (DENIED.has(record.code)) checkDenied(record, ledger);
   if (record.code === CONDITION_FAILED) checkCondition(record, ledger);
@@ -47,12 +47,14 @@ export function checkCall(record: CallRecord, ledger: Ledger): void {
   }
 }
 
-/** What it was told was there is a reason, and was there. */
+/**
+ * For a failed condition: the reported revision must violate the condition and must have existed.
+ */
 function checkCondition(record: CallRecord, ledger: Ledger): void {
   const { revision, ifAbsent = false, ifPresent = false, ifRevision = 0 } = record;
   const isOne = ifPresent ? revision > 0 : revision === ifRevision;
   const holds = ifAbsent ? revision === 0 : isOne;
-  if (holds) refute('its condition holds for what was there', record);
+  if (holds) refute('the condition failed although the reported revision satisfies it', record);
   checkStates(record, ledger, (state) => (state?.revision ?? 0) === revision);
   const there = ledger.timeline.states(record.key, record.fromIndex, ledger.index);
   checkPrevious(
@@ -61,47 +63,50 @@ function checkCondition(record: CallRecord, ledger: Ledger): void {
   );
 }
 
-/** R19: it was told what it found, if it asked. */
+/** A write must return the previous value if and only if it requested it. */
 function checkPrevious(record: CallRecord, before: ReferenceRecord | undefined): void {
   const { previous, returnPrevious = false } = record;
   const found = returnPrevious ? before : undefined;
   if (previous?.revision === found?.revision && previous?.value === found?.value) return;
   const expected = found === undefined ? 'nothing' : `${found.value} @${found.revision}`;
-  refute(`it was to be told that it found ${expected}`, record);
+  refute(`the previous value should have been ${expected}`, record);
 }
 
-/** At the end of a run: what was reported as not committed never took effect (R15, R29). */
+/** End-of-run check: no write reported as not committed may have taken effect. */
 export function checkNotCommitted(records: readonly CallRecord[], groups: Groups): void {
   for (const record of records) {
     if (record.kind !== 'set' || record.outcome !== 'notCommitted') continue;
     const executed = groups.ledgerOf(record.key).setOf(record.value);
-    if (executed !== undefined) refute(`it took effect at ${executed.index}`, record);
+    if (executed !== undefined) refute(`the write took effect at ${executed.index}`, record);
   }
 }
 
 /**
- * Some policy denied it: one in force during the call, for a linearizable read; an earlier one for
- * a write, whose session may have been refused before, and for an answer of a replica that lags.
+ * A denial must be justified by an access policy. For a linearizable read, the policy must have
+ * been active during the call. Any earlier policy suffices for a stale read (the replica may lag)
+ * and for a write (its session may have been rejected earlier).
  */
 function checkDenied(record: CallRecord, ledger: Ledger): void {
   const { client, key, kind, isStale, fromIndex } = record;
   const right = opRule(kind).does;
   const from = right === 'write' || isStale ? 0 : fromIndex;
   if (ledger.access.denied(from, principalOf(client), right, key)) return;
-  refute(`no policy since ${from} denied it`, record);
+  refute(`no access policy since index ${from} denies this call`, record);
 }
 
 function checkExecuted(record: CallRecord, executed: Executed | undefined, ledger: Ledger): void {
-  if (executed === undefined) refute('it never took effect', record);
+  if (executed === undefined) refute('the write never took effect', record);
   const { index, key, revision, before } = executed;
-  if (key !== record.key) refute(`it took effect on ${key}`, record);
-  if (revision !== record.revision) refute(`it has revision ${revision}`, record);
+  if (key !== record.key) refute(`the write took effect on ${key}`, record);
+  if (revision !== record.revision) refute(`the log has revision ${revision}`, record);
   checkPrevious(record, before);
   if (index > record.fromIndex && index <= ledger.index) return;
-  refute(`it took effect at ${index}, outside (${record.fromIndex}, ${ledger.index}]`, record);
+  refute(`applied at index ${index}, outside (${record.fromIndex}, ${ledger.index}]`, record);
 }
 
-/** A linearizable read saw a state of its own time; a stale one any, even one from before. */
+/**
+ * A linearizable read must match a state from during the call. A stale read may match any state.
+ */
 function checkStates(
   record: CallRecord,
   ledger: Ledger,
@@ -110,11 +115,11 @@ function checkStates(
   const { key, isStale, fromIndex } = record;
   const from = isStale ? 0 : fromIndex;
   if (ledger.timeline.states(key, from, ledger.index).some(fits)) return;
-  // Where a stale read was answered it was checked that what is hidden was due.
+  // StaleCheck has already verified that the missing key had expired.
   if (isStale && !record.found) return;
   const states = ledger.timeline.states(key, from, ledger.index);
   const known = states.map((state) => (state === undefined ? 'none' : state.value)).join(', ');
-  refute(`the key was in (${from}, ${ledger.index}]: ${known}`, record);
+  refute(`the key's values in (${from}, ${ledger.index}]: ${known}`, record);
 }
 
 function isSeen(record: CallRecord, state: ReferenceRecord | undefined): boolean {

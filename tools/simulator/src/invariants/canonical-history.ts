@@ -1,8 +1,8 @@
 /**
- * The canonical history of one group, against which every replica is held: one leader per term, one
- * entry per (index, term), one committed entry and one state per index, no leader without a
- * committed entry, no change of members before the last one is committed. After every turn only
- * the node that took it is looked at, and only at what is new; scans come now and then.
+ * Checks Raft safety for one group across all replicas: one leader per term, one entry per (index,
+ * term), one committed entry and one state per index, leader completeness, and one membership
+ * change at a time. After each loop iteration only that node's new state is checked. Full scans run
+ * periodically.
  */
 import { crc32 } from 'node:zlib';
 import type { PeerMessage } from '@cashe/host';
@@ -14,7 +14,7 @@ import { SimulationFailure } from '../run/failure.js';
 import { Promises } from './durable-state-check.js';
 import { leaderFault } from './leader-check.js';
 
-/** A scan is linear in the memory tail of every replica. */
+/** Full scans are rare because their cost is linear in each replica's in-memory log. */
 const LOOKS_PER_SCAN = 32;
 
 interface StateAt {
@@ -23,7 +23,7 @@ interface StateAt {
   readonly nodeId: string;
 }
 
-/** What a process was when it was last looked at. */
+/** A process's state at its last check. */
 interface Seen {
   readonly generation: number;
   status: RaftStatus;
@@ -34,7 +34,7 @@ export class CanonicalHistory {
   readonly #group: number;
   elections = 0;
   commitIndexMax = 0;
-  /** The newest term that somebody campaigned for because the leader asked. */
+  /** The latest term whose election was triggered by a leader transfer. */
   handedOverTerm = 0;
   #leaderTermMax = 0;
   #looks = 0;
@@ -52,12 +52,12 @@ export class CanonicalHistory {
     this.#group = group;
   }
 
-  /** Somebody has led: the cluster was founded. */
+  /** Whether the group has ever had a leader, which means that the cluster has bootstrapped. */
   get hasLeaders(): boolean {
     return this.#leaders.size > 0;
   }
 
-  /** Every message of a node in this group, before the network has it. */
+  /** Called for every message that a node sends in this group, before it enters the network. */
   sent(node: SimulatedNode, message: PeerMessage): void {
     this.#promises.sent(message);
     if (message.kind === 'appendEntriesRequest') {
@@ -67,7 +67,7 @@ export class CanonicalHistory {
         const crc = crc32(data);
         const known = this.#entries.get(key);
         if (known === undefined) this.#entries.set(key, crc);
-        else if (known !== crc) refute(`${this.#name(node)} sent another entry ${key}`);
+        else if (known !== crc) refute(`${this.#name(node)} sent different data for entry ${key}`);
       }
     } else if (message.kind === 'heartbeatRequest') {
       this.#leads(message.term, message.from);
@@ -76,7 +76,7 @@ export class CanonicalHistory {
     }
   }
 
-  /** A process has read its state back, before its first turn. */
+  /** Called after a process has recovered its state, before its first loop iteration. */
   restored(node: SimulatedNode): void {
     const replica = node.replicaOf(this.#group);
     const isRolledBack = this.#rolledBack.delete(node);
@@ -85,15 +85,15 @@ export class CanonicalHistory {
     this.#promises.restored(replica.raft.status());
   }
 
-  /** The node's disk was replaced by an older copy: its next start may lack what it promised. */
+  /** Records that the node's disk was rolled back, so it may restart without acknowledged state. */
   rolledBack(node: SimulatedNode): void {
     this.#rolledBack.add(node);
     this.#everRolledBack.add(node);
   }
 
   /**
-   * The node took a turn: what is new since its last one. Answers with the id of a replica that the
-   * process had then and has deleted.
+   * Checks what changed in the node's last loop iteration. If the node deleted its replica in that
+   * iteration, returns the replica's id.
    */
   stepped(node: SimulatedNode): number | undefined {
     const { generation } = node;
@@ -110,7 +110,7 @@ export class CanonicalHistory {
       seen = { generation, status, comparedIndex: 0 };
       this.#seen.set(node, seen);
     }
-    // Without a rollback, reporting one would cost a correct voter its vote.
+    // A false rollback report would strip a healthy voter of its vote.
     if (status.lostIndex > 0 && !this.#everRolledBack.has(node)) {
       refute(`${this.#name(node)} reports a rollback that did not happen`);
     }
@@ -122,7 +122,7 @@ export class CanonicalHistory {
     return undefined;
   }
 
-  /** The core's own invariants, of all running replicas. */
+  /** Checks the Raft core's internal invariants on all running replicas. */
   look(nodes: readonly SimulatedNode[]): void {
     this.#looks += 1;
     const scan = this.#looks % LOOKS_PER_SCAN === 0;
@@ -134,7 +134,7 @@ export class CanonicalHistory {
     }
   }
 
-  /** Scans the whole state machine: for now and then. */
+  /** Checks the store's invariants on all replicas. Expensive: scans the whole state machine. */
   lookInside(nodes: readonly SimulatedNode[]): void {
     for (const node of nodes) {
       const replica = node.replicaOf(this.#group);
@@ -148,7 +148,9 @@ export class CanonicalHistory {
     }
   }
 
-  /** One committed entry per index (I2); of a leader's own term when it counted (I3). */
+  /**
+   * Checks that each index commits a single entry, and that a leader commits only in its own term.
+   */
   #checkCommit(
     node: SimulatedNode,
     { raft }: Replica,
@@ -160,7 +162,7 @@ export class CanonicalHistory {
     if (commitIndex > before.commitIndex) {
       const led = role === 'leader' && before.role === 'leader';
       const isOwn = raft.termAt(commitIndex) === currentTerm;
-      // Section 5.4.2: entries of earlier terms are committed by one of the leader's own.
+      // Raft paper, section 5.4.2: entries from earlier terms are committed only indirectly.
       if (led && before.currentTerm === currentTerm && !isOwn) {
         refute(`${nodeId} leads term ${currentTerm} and commits ${commitIndex} of another term`);
       }
@@ -171,7 +173,7 @@ export class CanonicalHistory {
       const known = this.#committed.get(index);
       if (known === undefined) this.#committed.set(index, term);
       else if (known !== term) {
-        refute(`${nodeId} commits ${index} of term ${term}; it was committed with term ${known}`);
+        refute(`${nodeId} commits ${index} of term ${term}, already committed with term ${known}`);
       }
     }
     this.commitIndexMax = Math.max(this.commitIndexMax, commitIndex);
@@ -204,7 +206,7 @@ export class CanonicalHistory {
     }
   }
 
-  /** Equal states after equal indexes (I4). */
+  /** Checks that all replicas have the same state digest at the same applied index. */
   #compare(node: SimulatedNode, { store }: Replica, seen: Seen): void {
     const nodeId = this.#name(node);
     for (let index = store.appliedIndex; index > seen.comparedIndex; index -= 1) {

@@ -1,15 +1,15 @@
 /**
- * The calls of a node, each of which must be answered by its deadline by the node that executes it
- * (R31), however far its state machine is behind.
+ * Wraps NodeCalls to check that the executing node responds to every request by its deadline, no
+ * matter how far its state machine lags.
  */
 import { type LeaveSignal, NodeCalls } from '@cashe/host';
 
-/** Looks at a running node, one each `LOOK_MS`, at which an answer may be late. */
+/** Grace period after the deadline, in periodic checks (one per `LOOK_MS`) of a running node. */
 const LATE_LOOKS_MAX = 10;
 
 interface Wait {
   readonly what: string;
-  /** Once the caller left, that moment. */
+  /** Set to the cancellation time if the caller cancels. */
   deadlineMs: number;
   lateLooks: number;
 }
@@ -30,7 +30,7 @@ export class CheckedCalls extends NodeCalls {
     this.#leads = leads;
   }
 
-  /** For a look at the running node: a call that should have been answered long ago. */
+  /** Called periodically. Describes a request whose response is past the grace period, if any. */
   overdue(): string | undefined {
     const nowMs = this.#clock.nowMs();
     for (const wait of this.#waits) {

@@ -1,6 +1,6 @@
 /**
- * What a replica told others holds after a crash (I7, R1): its term, its vote in that term, and
- * the entries it acknowledged to the leader of that term.
+ * Checks that a replica keeps, across a crash, all the state it has exposed to peers: its term, its
+ * vote in that term, and the entries it acknowledged to that term's leader.
  */
 
 import type { PeerMessage } from '@cashe/host';
@@ -16,7 +16,7 @@ interface Promised {
 }
 
 export class Promises {
-  /** A replica id is never reused (R8). */
+  /** Replica ids are never reused, so they are safe keys across restarts. */
   readonly #replicas = new Map<ReplicaId, Promised>();
 
   sent(message: PeerMessage): void {
@@ -34,7 +34,7 @@ export class Promises {
       case 'heartbeatRequest':
       case 'installSnapshotRequest':
       case 'timeoutNowRequest':
-        // Who leads has voted for itself.
+        // A leader has implicitly voted for itself.
         this.#vote(promised, message.from, message.term, message.from);
         break;
       case 'heartbeatResponse':
@@ -45,13 +45,14 @@ export class Promises {
       case 'digestReport':
       case 'digestVerdict':
       case 'groupNotice':
-        // The term in these is no promise. A candidate's own vote is one when it leads by it.
+        // The term in these messages need not be durable. A self-vote counts only once the node
+        // leads.
         return;
     }
     promised.term = Math.max(promised.term, message.term);
   }
 
-  /** Everything up to `index` is durable at the replica and as the leader of `term` has it. */
+  /** Records that the replica durably matches the log of the leader of `term` up to `index`. */
   holds(replicaId: ReplicaId, term: number, index: number): void {
     const promised = this.#of(replicaId);
     if (term < promised.ackTerm) return;
@@ -63,19 +64,19 @@ export class Promises {
     this.#replicas.delete(replicaId);
   }
 
-  /** A process read its state back, and has handled nothing yet. */
+  /** Called after a process has recovered its state, before it handles any message. */
   restored({ replicaId, currentTerm, votedFor, lastIndex }: RaftStatus): void {
     const { term, voteTerm, votedFor: vote, ackTerm, ackIndex } = this.#of(replicaId);
     if (currentTerm < term) {
-      refute(`replica ${replicaId} spoke in term ${term} and starts in term ${currentTerm}`);
+      refute(`replica ${replicaId} sent term ${term} but restarted in term ${currentTerm}`);
     }
     if (currentTerm === voteTerm && votedFor !== vote) {
       refute(`replica ${replicaId} voted for ${vote} in term ${voteTerm} and forgot it`);
     }
     if (currentTerm === ackTerm && lastIndex < ackIndex) {
       refute(
-        `replica ${replicaId} acknowledged ${ackIndex} in term ${ackTerm} and starts with a log ` +
-          `up to ${lastIndex}`,
+        `replica ${replicaId} acknowledged ${ackIndex} in term ${ackTerm} but restarted with ` +
+          `a log up to ${lastIndex}`,
       );
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Linearizable reads where they are answered (R4): from a state that holds everything any replica
- * had applied when the read was sent. Stricter than what the values show, which may be the same.
+ * Checks that a linearizable read is served from a revision at least as high as any replica had
+ * applied when the read was sent. This catches stale reads even if the value is unchanged.
  */
 import { Code, Consistency, type SessionRequest, type SessionResponse } from '@cashe/codec';
 import { SimulationFailure } from '../run/failure.js';
@@ -8,7 +8,7 @@ import type { World } from '../run/world.js';
 
 export class FreshCheck {
   readonly #world: World;
-  /** The group's revision when the batch was sent, by transmission. */
+  /** Maps a read's transmission number to the shard's revision when it was sent. */
   readonly #asked: Map<number, number> = new Map();
 
   constructor(world: World) {
@@ -29,7 +29,7 @@ export class FreshCheck {
     const known = this.#asked.get(transmission);
     this.#asked.delete(transmission);
     if (known === undefined || code !== Code.OK || revision >= known) return;
-    const text = `a read is answered at revision ${revision}, ${known} was known when it was sent`;
+    const text = `a read was served at revision ${revision}, but was sent after revision ${known}`;
     this.#world.fail(new SimulationFailure('safety', text));
   }
 }

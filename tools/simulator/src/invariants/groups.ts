@@ -1,6 +1,6 @@
 /**
- * What a run knows of every group: who led it, and the one order of its entries with what each did.
- * Group 0 has the members, and the settings and permissions that the operators intend (R49).
+ * The per-group checkers of a run: Raft safety (`canon`) and the reference model (`ledger`). Group
+ * 0, the meta group, holds the members and the desired settings and access policy.
  */
 import { groupOfKey } from '@cashe/codec';
 import type { History } from '../checker/history.js';
@@ -21,13 +21,13 @@ export interface WatchedGroup {
 export class Groups {
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
-  /** With which the run begins; splits make more. */
+  /** Number of groups at the start of the run. Splits add more. */
   readonly initialCount: number;
   readonly #genesis: Omit<ReferenceGenesis, 'group'>;
   readonly #removals: Removals;
   readonly #history: History;
   readonly #sets: Map<string, Executed> = new Map();
-  /** By how much faults have moved the clocks of all nodes. */
+  /** Total drift that faults have injected into the clocks of all nodes. */
   clockErrorMs: () => number = () => 0;
   wallErrorMs: () => number = () => 0;
 
@@ -56,7 +56,7 @@ export class Groups {
     return this.count > this.initialCount;
   }
 
-  /** Some node has a replica of it. */
+  /** Returns the group's checkers, creating them when a node first has a replica of the group. */
   watch(group: number): WatchedGroup {
     while (this.#all.length <= group) {
       const next = { ...this.#genesis, group: this.#all.length };
@@ -69,7 +69,7 @@ export class Groups {
     return this.#all[group] as WatchedGroup;
   }
 
-  /** Where there are several, group 0 has no keys. */
+  /** The groups that store keys. With more than one group, the meta group stores none. */
   get withKeys(): readonly WatchedGroup[] {
     return this.count === 1 ? this.all : this.all.slice(1);
   }
@@ -78,22 +78,22 @@ export class Groups {
     return this.all.reduce((sum, { canon }) => sum + canon.elections, 0);
   }
 
-  /** Undefined: a client asks for a group that there is not. */
+  /** Returns undefined if the group does not exist. */
   at(group: number): WatchedGroup | undefined {
     return this.all[group];
   }
 
-  /** One of them at random; nothing is drawn where there is one. */
+  /** Picks a random group. Consumes no randomness if there is only one. */
   pick(random: SeededRandom): WatchedGroup {
     return this.count === 1 ? this.meta : random.pick([...this.all]);
   }
 
-  /** Of the group that has it; where groups were split, of the first one that had it. */
+  /** The ledger of the key's initial shard, ignoring later splits. */
   ledgerOf(key: string): Ledger {
     return (this.at(groupOfKey(key, this.initialCount)) ?? this.meta).ledger;
   }
 
-  /** Whether the group has the settings and the permissions that operators intend (R11, R40). */
+  /** Whether the group's settings and access policy match those of the meta group. */
   isTold({ settingsRevision, access }: Ledger): boolean {
     const { ledger } = this.meta;
     return (
@@ -101,12 +101,12 @@ export class Groups {
     );
   }
 
-  /** A process has read its state back, before its first turn. */
+  /** Called after a process has recovered its state, before its first loop iteration. */
   restored(node: SimulatedNode): void {
     for (const { canon } of this.all) canon.restored(node);
   }
 
-  /** The node took a turn. */
+  /** Called after each loop iteration of the node. */
   stepped(node: SimulatedNode): void {
     for (const { group, canon } of this.all) {
       const deleted = canon.stepped(node);
@@ -114,7 +114,7 @@ export class Groups {
     }
   }
 
-  /** Once everything was applied. */
+  /** Checks that only removed replicas were deleted. Call after all entries have been applied. */
   checkDeleted(): void {
     this.#removals.checkDeleted();
   }

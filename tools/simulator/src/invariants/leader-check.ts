@@ -1,37 +1,38 @@
-/** What one look at a leader and the next one in the same term must satisfy (R3). */
+/** Invariants that compare two consecutive observations of a leader in the same term. */
 import type { Configuration, RaftStatus, ReplicaId } from '@cashe/raft';
 
 /**
- * A leader that reaches no quorum steps down within an election timeout (thesis section 6.2): this
- * is longer than any, in ticks of its own clock.
+ * A leader without a quorum must step down within an election timeout (Raft thesis, section 6.2).
+ * This bound, in the leader's own ticks, exceeds every election timeout.
  */
 const ALONE_TICKS_MAX = 250;
 
-/** What the leader did that it must not; undefined: nothing. */
+/** Describes the invariant that the leader violated, or returns undefined. */
 export function leaderFault(before: RaftStatus, after: RaftStatus): string | undefined {
   if (after.configurationIndex !== before.configurationIndex) {
     const problem = changeFault(before, after);
     if (problem !== undefined) return problem;
   }
-  // Twice: a change of members that only just left it alone is noticed with the next tick.
+  // Require two observations: after a membership change, the leader notices on its next tick.
   if (isAlone(before) && isAlone(after) && ticksOf(after) > ticksOf(before)) {
-    return `goes on leading term ${after.currentTerm} without a quorum that answers`;
+    return `still leads term ${after.currentTerm} without a responsive quorum`;
   }
   return undefined;
 }
 
-/** I8: one change at a time, and every majority before it meets every majority after it. */
+/** Checks that membership changes happen one at a time and that old and new majorities overlap. */
 function changeFault(before: RaftStatus, after: RaftStatus): string | undefined {
   const { configuration: from, configurationIndex } = before;
   const { configuration: to, commitIndex, ownTermCommitted } = after;
   if (configurationIndex > commitIndex) {
-    return `changes its members before the change at ${configurationIndex} is committed`;
+    return `changes membership before the change at ${configurationIndex} is committed`;
   }
-  // Thesis section 4.1, as corrected: else it may miss a change that an earlier leader committed.
-  if (!ownTermCommitted) return 'changes its members before an entry of its term is committed';
+  // Raft thesis, section 4.1, with the published fix: otherwise the leader could miss a change that
+  // an earlier leader committed.
+  if (!ownTermCommitted) return 'changes membership before an entry of its term is committed';
   return overlaps(from, to)
     ? undefined
-    : `goes from ${JSON.stringify(from)} to ${JSON.stringify(to)}`;
+    : `makes an unsafe membership change from ${JSON.stringify(from)} to ${JSON.stringify(to)}`;
 }
 
 function overlaps(from: Configuration, to: Configuration): boolean {
@@ -59,7 +60,7 @@ function hasQuorum(voters: readonly ReplicaId[], { replicaId, progress }: RaftSt
   return voters.length === 0 || answering.length > voters.length / 2;
 }
 
-/** Grows with every tick in which nobody answers. */
+/** A total that increases on every tick in which no follower responds. */
 function ticksOf({ progress }: RaftStatus): number {
   return progress.reduce((sum, { silentTicks }) => sum + silentTicks, 0);
 }

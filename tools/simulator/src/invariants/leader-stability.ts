@@ -1,7 +1,7 @@
 /**
- * A leader that works stays in office (R3): whoever was away and comes back costs no election, nor
- * does a moment in which every node stands still (thesis sections 4.2.3 and 9.6). For a cluster in
- * order, without faults and load.
+ * Checks that a healthy leader is not disrupted: neither a returning follower nor a brief pause of
+ * all nodes may cause an election (Raft thesis, sections 4.2.3 and 9.6). Requires a converged
+ * cluster with no faults and no load.
  */
 
 import { currentLeader, replicaName } from '../node/members.js';
@@ -11,21 +11,24 @@ import type { World } from '../run/world.js';
 import type { WatchedGroup } from './groups.js';
 
 /**
- * Longer than an election timeout of a machine that is not busy; no longer, since whoever lacks an
- * entry could not be elected anyway.
+ * Just above the election timeout of an idle machine. A longer absence would test less, because a
+ * follower that misses an entry cannot win an election anyway.
  */
 const AWAY_MS = 400;
 const BACK_MS = 200;
 
 interface Disturbance {
   readonly what: string;
-  /** Who answers nobody meanwhile, while others do. */
+  /** The node that is unreachable while the others keep running, if any. */
   readonly absent: SimulatedNode | undefined;
   begin(): void;
   end(): void;
 }
 
-/** No voter waits for its disk any more: until a slow sync ends it answers nobody in a new term. */
+/**
+ * Whether all voters have acknowledged the whole log. A voter in a slow fsync cannot respond in a
+ * new term, which would look like a disruption.
+ */
 export function haveAcknowledged(nodes: readonly SimulatedNode[], group: number): boolean {
   const raft = currentLeader(nodes, group)?.replicaOf(group)?.raft;
   if (raft === undefined) return false;
@@ -36,7 +39,7 @@ export function haveAcknowledged(nodes: readonly SimulatedNode[], group: number)
   return others.length === configuration.voters.length - 1;
 }
 
-/** Entries that the group's followers have yet to acknowledge, all together. */
+/** Total number of entries that the group's followers have not acknowledged yet. */
 export function missingEntries(nodes: readonly SimulatedNode[], group: number): number {
   const raft = currentLeader(nodes, group)?.replicaOf(group)?.raft;
   if (raft === undefined) return Number.POSITIVE_INFINITY;
@@ -60,25 +63,25 @@ export async function checkSteadiness(
     for (const { leader, watched, term } of led) {
       const replica = leader.replicaOf(watched.group);
       if (replica?.leads === true && replica.term === term) continue;
-      // It was moved to another node meanwhile.
+      // The replica has moved to another node.
       if (replica === undefined || replica.raft.status().removed) continue;
-      // Whoever is away loses what it leads.
+      // The absent node is expected to lose the groups it leads.
       if (absent === leader) continue;
-      // An operator's call from before had still to be done, or leaders are being spread (R46).
+      // A leader transfer is legitimate: an earlier admin request or leader rebalancing caused it.
       if (watched.canon.handedOverTerm > term) continue;
       const who = replicaName(leader.nodeId, watched.group);
-      const text = `${who} loses term ${term} although it works: ${what}`;
+      const text = `${who} was healthy but lost leadership of term ${term}: ${what}`;
       throw new SimulationFailure('liveness', text);
     }
   }
 }
 
-/** The voter that leads fewest groups, but never group 0. */
+/** The voter that leads the fewest groups, excluding the leader of the meta group. */
 function followerOf(world: World): SimulatedNode | undefined {
   const { nodes, groups } = world;
   const leader = currentLeader(nodes);
   const { voters = [] } = leader?.replica?.raft.status().configuration ?? {};
-  // Fewer cannot do without one of them.
+  // With fewer than three voters, losing one loses the quorum.
   if (leader === undefined || voters.length < 3) return undefined;
   const led = (node: SimulatedNode): number => {
     return groups.all.filter(({ group }) => currentLeader(nodes, group) === node).length;
@@ -108,7 +111,7 @@ function disturbances(world: World, follower: SimulatedNode): readonly Disturban
   const running = nodes.filter(({ isUp }) => isUp);
   return [
     {
-      what: `${nodeId} is cut off for a moment`,
+      what: `${nodeId} is briefly partitioned`,
       absent: follower,
       begin: () => {
         for (const other of nodes) {
@@ -119,13 +122,13 @@ function disturbances(world: World, follower: SimulatedNode): readonly Disturban
       end: () => network.heal(),
     },
     {
-      what: `${nodeId} stands still for a moment`,
+      what: `${nodeId} is briefly paused`,
       absent: follower,
       begin: () => follower.pause(),
       end: () => follower.resume(),
     },
     {
-      what: 'all nodes stand still for a moment',
+      what: 'all nodes are briefly paused',
       absent: undefined,
       begin: () => {
         for (const node of running) node.pause();

@@ -1,16 +1,16 @@
 /**
- * What one SDK client is promised beyond linearizability (R13): a `get` sees the `set`s of its key
- * that the client called before it, also those that nobody has awaited yet.
+ * Checks the SDK's read-your-writes guarantee, which is stronger than linearizability: a `get` sees
+ * every earlier `set` of that key by the same client, even if the `set` was not awaited.
  */
 import type { CallRecord } from '../clients/call-record.js';
 import type { Ledger } from '../reference/ledger.js';
 
 export class OwnWrites {
-  /** In the order of the calls. */
+  /** Each key's sets, in call order. */
   readonly #sets: Map<string, CallRecord[]> = new Map();
-  /** How many sets of its key were called before each open `get`. */
+  /** For each pending `get`, the number of earlier sets of its key. */
   readonly #before: Map<CallRecord, number> = new Map();
-  /** Sets that had not taken effect when a later `get` was answered: they must never do. */
+  /** Sets that a later `get` overtook. They must never take effect. */
   readonly #passed: Set<CallRecord> = new Set();
 
   called(record: CallRecord): void {
@@ -23,14 +23,14 @@ export class OwnWrites {
   }
 
   /**
-   * What is wrong with the answer; undefined: nothing. `isExact`: the ledger has all that ever
-   * happened to the key.
+   * Describes a violation, or returns undefined. `isExact` means that the ledger has the key's
+   * complete history, which is not the case after a split.
    */
   settled(record: CallRecord, ledger: Ledger, isExact: boolean): string | undefined {
     const { kind, value, outcome } = record;
     if (kind === 'set') {
       const isLate = this.#passed.delete(record) && ledger.setOf(value) !== undefined;
-      return isLate ? 'a get called after it was answered before it took effect' : undefined;
+      return isLate ? 'a later get returned before this set took effect' : undefined;
     }
     const count = this.#before.get(record) ?? 0;
     this.#before.delete(record);
@@ -42,17 +42,17 @@ export class OwnWrites {
     const sets = this.#sets.get(read.key) ?? [];
     for (let at = count - 1; at >= 0; at -= 1) {
       const set = sets[at];
-      // What was settled before the call is the business of linearizability.
+      // Sets that completed before the get started are covered by the linearizability check.
       if (set === undefined || set.settledMs < read.invokedMs) return undefined;
       const isOpen = set.settledMs === Number.POSITIVE_INFINITY;
       const executed = ledger.setOf(set.value);
       if (executed === undefined && isOpen) this.#passed.add(set);
-      // Nobody waits for a set whose caller was told that its outcome is unknown.
+      // Reads do not wait for a set that already failed with an unknown outcome.
       if (executed === undefined || (!isOpen && set.outcome !== 'committed')) continue;
       const { index, revision } = executed;
       const states = ledger.timeline.states(read.key, index, ledger.index);
       const isSeen = read.found ? read.revision >= revision : states.includes(undefined);
-      return isSeen ? undefined : `it misses ${set.value}, which its client had set before`;
+      return isSeen ? undefined : `missed the client's earlier set of ${set.value}`;
     }
     return undefined;
   }

@@ -1,7 +1,7 @@
 /**
- * Looks now and then at whether the cluster can do its work, also while faults go on: who votes or
- * leads serves soon (R45), a transfer refuses writes for a moment only, no call waits beyond its
- * deadline, and members are told as they are committed. Only the time a node runs counts.
+ * Periodic liveness checks that also run during faults: a new voter or leader catches up quickly, a
+ * leader transfer blocks writes only briefly, no request outlives its deadline, and the member list
+ * shows only committed voters. Time during which a node is paused does not count.
  */
 import type { Configuration } from '@cashe/raft';
 import { OPERATOR } from '../clients/principals.js';
@@ -11,16 +11,16 @@ import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 
 const LOOK_MS = 50;
-/** Looks in a row at which a leader may be handing over: an attempt ends after 320 ms, */
+/** Consecutive checks that may find a leader transfer in progress. An attempt ends after 320 ms. */
 const TRANSFER_LOOKS_MAX = 30;
-/** and later by the leader's patience (R7), whose clock may run at half the speed. */
+/** Extra checks per tick of the adaptive election timeout, allowing for a clock at half speed. */
 const LOOKS_PER_TICK = 0.4;
-/** Looks within which whoever got a vote or leads has applied what was committed before. */
+/** Checks within which a new voter or leader must apply all previously committed entries. */
 const SERVE_LOOKS_MAX = 40;
 const MEMBERS_LOOKS = 10;
 const MEMBERS_MS = 1_000;
 
-/** Somebody became a voter or the leader, and has to catch up with what was committed then. */
+/** A new voter or leader that must apply the log up to `index`. */
 interface Duty {
   readonly what: string;
   readonly node: SimulatedNode;
@@ -29,7 +29,7 @@ interface Duty {
   looks: number;
 }
 
-/** From now on; each group by itself. */
+/** Starts the periodic checks for every group. */
 export function watchService(world: World): void {
   for (const { group } of world.groups.all) new ServiceCheck(world, group).start();
 }
@@ -73,9 +73,9 @@ class ServiceCheck {
   }
 
   #lookAtCalls({ nodeId, isBusy, calls }: SimulatedNode): void {
-    // Between two steps it can answer.
+    // A node in the middle of a slow step cannot respond.
     const overdue = isBusy ? undefined : calls?.overdue();
-    if (overdue !== undefined) this.#fail(`${nodeId} has not answered ${overdue} by its deadline`);
+    if (overdue !== undefined) this.#fail(`${nodeId} missed the deadline of ${overdue}`);
   }
 
   #lookAtTransfer(node: SimulatedNode): void {
@@ -91,7 +91,7 @@ class ServiceCheck {
     const looksMax = TRANSFER_LOOKS_MAX + LOOKS_PER_TICK * patienceTicks;
     if (looks <= looksMax || cluster?.host.stalled !== false) return;
     const who = replicaName(nodeId, this.#group);
-    this.#fail(`${who} refuses writes for ${looks * LOOK_MS} ms to hand over`);
+    this.#fail(`${who} blocked writes for ${looks * LOOK_MS} ms during a leader transfer`);
   }
 
   #notePromotions(leader: SimulatedNode): void {
@@ -126,7 +126,7 @@ class ServiceCheck {
       if (duty.looks > SERVE_LOOKS_MAX) {
         const lag = `applied ${appliedIndex} of ${index}`;
         const who = replicaName(node.nodeId, this.#group);
-        this.#fail(`${who} ${what} for ${duty.looks * LOOK_MS} ms and ${lag}`);
+        this.#fail(`${who} ${what} for ${duty.looks * LOOK_MS} ms but has only ${lag}`);
       }
       return true;
     });

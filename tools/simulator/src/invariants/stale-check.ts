@@ -1,6 +1,6 @@
 /**
- * STALE reads where they are answered (R24): all of a batch from one state, that which the node has
- * applied; never what is due there, and nothing is hidden before its TTL can have ended.
+ * Checks stale reads on the serving node: every result in a batch must match that node's applied
+ * state, and a key may be reported missing only if its TTL could have expired.
  */
 import {
   Code,
@@ -27,7 +27,7 @@ interface Asked {
 export class StaleCheck {
   readonly #world: World;
   readonly #node: SimulatedNode | undefined;
-  /** Ops of the STALE batches that are not answered, by transmission. */
+  /** The ops of pending stale reads, by transmission number. */
   readonly #asked: Map<number, Asked> = new Map();
 
   constructor(world: World, node: SimulatedNode | undefined) {
@@ -38,7 +38,7 @@ export class StaleCheck {
   asked(request: SessionRequest): void {
     if (request.kind !== 'read' || request.consistency !== Consistency.STALE) return;
     const decoded = decodeOps(request.ops, { kind: 'read', limits });
-    // Who has no replica of the group, or one that has yet to catch up, asks its leader.
+    // A node without an up-to-date replica forwards the read to the leader.
     const isHere = this.#node?.replicaOf(request.group)?.ageMs() !== undefined;
     if (decoded.kind !== 'ops' || !isHere) return;
     this.#asked.set(request.transmission, { group: request.group, ops: decoded.ops });

@@ -1,19 +1,19 @@
 /**
- * What a watcher is told, against what the log did (I9): each change of every revision it is past,
- * once and in order, unless it was told a gap. Which of several changes of one revision comes first
- * is the replicas' own, and the same on all of them: only their places are looked at.
+ * Checks watch events against the log: every change before the watcher's position must be delivered
+ * once and in order, unless a gap was reported. Within one revision the store chooses the order, so
+ * only the events' ordinals are checked.
  */
 import type { Change, GroupPosition, WatchPart } from '@cashe/codec';
 import type { Effect } from '../reference/reference-cache.js';
 import { SimulationFailure } from '../run/failure.js';
 
-/** Of the group's log: what it changed in revisions from one on and before another. */
+/** Returns the changes that the shard's log made in revisions [from, to). */
 type ChangesBetween = (from: number, to: number) => readonly Effect[];
 
 export class WatchCheck {
   readonly #name: string;
   readonly #changesBetween: ChangesBetween;
-  /** Everything before it was compared. */
+  /** All revisions below this one have been checked. */
   #revision = 0;
   #pending: Change[] = [];
   #position: GroupPosition | undefined;
@@ -43,7 +43,7 @@ export class WatchCheck {
     const last = this.#pending.at(-1) ?? this.#position;
     const isNew = last === undefined || !isBefore(change, last);
     const isTwice = this.#pending.some((one) => !isBefore(one, change) && !isBefore(change, one));
-    if (!isNew || isTwice) this.#refute(`heard of ${textOf(change)} out of order`);
+    if (!isNew || isTwice) this.#refute(`received ${textOf(change)} out of order`);
     this.#pending.push(change);
   }
 
@@ -55,7 +55,7 @@ export class WatchCheck {
     const [is, should] = [told.sort(), [...done].sort()];
     const at = should.findIndex((word, index) => word !== is[index]);
     if (at >= 0 || is.length !== should.length) {
-      this.#refute(`heard ${is[at] ?? is.at(-1)} where the log has ${should[at]}`);
+      this.#refute(`received ${is[at] ?? is.at(-1)} where the log has ${should[at]}`);
     }
     this.#pending = this.#pending.filter(({ revision }) => revision >= to);
     this.#revision = to;

@@ -1,11 +1,10 @@
-/** Runs the simulator of a copy against itself until a seed fails or the time is used up. */
+/** Runs seeds on a copy of the code in a child process, until a seed fails or time runs out. */
 import { fork } from 'node:child_process';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { SeedReport } from './seed-report.js';
 
 export type Verdict = {
-  /** Processor time, ms. */
   readonly cpuMs: number;
 } & (
   | { readonly kind: 'died'; readonly seed: number; readonly says: string }
@@ -18,12 +17,14 @@ interface HuntOptions {
   readonly cpuMsMax: number;
 }
 
-/** A bug may need more memory than any run without one. */
+/** Generous, because a mutant may use more memory than any correct run. */
 const HEAP_MIB_MAX = 1_024;
-/** Of silence, ms: no run takes that long, however busy the machine; a loop without end does. */
+/**
+ * A run that takes longer than this is assumed to be in an infinite loop, even on a busy machine.
+ */
 const SILENCE_MS_MAX = 240_000;
 
-/** `root`: the tree this code runs in, of which `copy` is one. */
+/** `root` is the repository that this code runs from, and `copy` is a copy of it. */
 export function hunt(root: string, copy: string, options: HuntOptions): Promise<Verdict> {
   const { firstSeed, lastSeed, cpuMsMax } = options;
   const program = fileURLToPath(new URL('./run-seeds.js', import.meta.url));
@@ -34,7 +35,7 @@ export function hunt(root: string, copy: string, options: HuntOptions): Promise<
   return new Promise((resolve) => {
     let cpuMs = 0;
     let seed = firstSeed;
-    // A run without an end would outlive this process.
+    // Kill the child on exit, or a run in an infinite loop would outlive this process.
     const kill = (): boolean => child.kill('SIGKILL');
     process.once('exit', kill);
     const end = (verdict: Verdict): void => {
@@ -45,7 +46,7 @@ export function hunt(root: string, copy: string, options: HuntOptions): Promise<
       resolve(verdict);
     };
     const died = (says: string): void => end({ kind: 'died', seed, says, cpuMs });
-    const silence = setTimeout(() => died('the run does not end'), SILENCE_MS_MAX);
+    const silence = setTimeout(() => died('the run timed out'), SILENCE_MS_MAX);
     child.on('message', (message) => {
       const report = message as SeedReport;
       cpuMs = report.cpuMs;

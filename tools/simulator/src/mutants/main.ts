@@ -1,4 +1,7 @@
-/** `npm run mutants`: do the checks see deliberate bugs, and how soon? */
+/**
+ * `npm run sim -- mutants`: mutation testing. Reports whether and how quickly the checks detect
+ * each deliberate bug.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -31,7 +34,7 @@ async function run(command: MutantsCommand): Promise<number> {
       const trial = await trials.run(next);
       done.push(trial);
       tell(trial);
-      // At once: a long run that is cut off keeps what it found.
+      // Write after each trial, so that an interrupted run keeps its results.
       if (writes)
         writeFileSync(DOCUMENT, withTrials(readFileSync(DOCUMENT, 'utf8'), mutants, [trial]));
     }
@@ -50,7 +53,7 @@ async function run(command: MutantsCommand): Promise<number> {
   }
   const unseen = done.filter(({ seeds, test }) => seeds?.kind !== 'died' && test !== true);
   const names = unseen.map(({ mutant }) => mutant.name).join(', ');
-  say(`${done.length} mutants, ${unseen.length} not seen${names === '' ? '' : `: ${names}`}`);
+  say(`${done.length} mutants, ${unseen.length} survived${names === '' ? '' : `: ${names}`}`);
   return unseen.length === 0 ? 0 : 1;
 }
 
@@ -59,8 +62,8 @@ function tell({ mutant, seeds, test }: Trial): void {
   const seconds = `${Math.ceil((seeds?.cpuMs ?? 0) / 1000)} s`;
   if (seeds?.kind === 'died') ends.push(`seed ${seeds.seed}, ${seconds}: ${seeds.says}`);
   if (seeds?.kind === 'survived') ends.push(`nothing in ${seeds.seeds} seeds, ${seconds}`);
-  if (test === true) ends.push(`seen by the test: ${mutant.test}`);
-  if (seeds?.kind !== 'died' && test !== true) ends.push('NOT SEEN');
+  if (test === true) ends.push(`killed by the test: ${mutant.test}`);
+  if (seeds?.kind !== 'died' && test !== true) ends.push('SURVIVED');
   say(`${mutant.name.padEnd(28)} ${ends.join('; ')}`);
 }
 
@@ -72,6 +75,6 @@ try {
   process.exitCode = await main(process.argv.slice(2));
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
-  console.error(`mutants: ${error.message} (--help says more)`);
+  console.error(`mutants: ${error.message} (see --help)`);
   process.exitCode = 2;
 }

@@ -1,20 +1,20 @@
-/** Code that exists in one place of the sources; only the amount of white space may differ. */
+/** A source edit. `find` must match exactly one place in the sources, ignoring white space. */
 export interface Exchange {
   readonly find: string;
   readonly put: string;
 }
 
-/** A deliberate bug, of one place if that is enough, to learn which checks see it. */
+/** A deliberate bug, used to verify that the simulator or a test detects it. */
 export interface Mutant extends Exchange {
   readonly name: string;
-  /** What the system does wrong with it. */
+  /** The incorrect behaviour that the mutant causes. */
   readonly breaks: string;
-  /** The known bug (B17), rule (R14) or section of the paper it stands for. */
+  /** The invariant, past bug or section of the Raft paper that the mutant exercises. */
   readonly standsFor: string;
-  /** Where two guards hold alone: the other one. */
+  /** A second edit, for when two independent guards each prevent the bug. */
   readonly also?: Exchange;
-  /** The ordinary test that fails with it: its name, or a part that no other test file holds. */
+  /** The test that kills the mutant: its title, or a fragment that occurs in only one test file. */
   readonly test?: string;
-  /** False: the simulator does not run this code, so no seed can see it. */
+  /** False if the simulator does not run this code, so only a test can kill the mutant. */
   readonly isSimulated?: boolean;
 }

@@ -1,4 +1,4 @@
-/** Runs ordinary tests by their names, on the sources of a copy. */
+/** Runs Jest tests by title in a copy of the repository. */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -9,17 +9,17 @@ interface NamedTest {
   readonly name: string;
 }
 
-/** Ms. No named test takes that long, however busy the machine; one without an end does. */
+/** A test run that takes longer than this is assumed to hang, even on a busy machine. */
 const TESTS_MS_MAX = 600_000;
 
 export function findTest(files: readonly SourceFile[], name: string): NamedTest {
   const [file, other] = files.filter((one) => one.text.includes(name));
-  if (file === undefined) throw new PlaceError(`no test is called: ${name}`);
+  if (file === undefined) throw new PlaceError(`no test has this title: ${name}`);
   if (other === undefined) return { path: file.path, name };
-  throw new PlaceError(`${file.path} and ${other.path} both have a test called: ${name}`);
+  throw new PlaceError(`${file.path} and ${other.path} both have a test titled: ${name}`);
 }
 
-/** Whether all of them pass in `copy`, where Jest also keeps what it compiles. */
+/** Whether all the tests pass in `copy`. Jest's cache is kept inside the copy. */
 export async function pass(copy: string, tests: readonly NamedTest[]): Promise<boolean> {
   const program = join(copy, 'node_modules', 'jest', 'bin', 'jest.js');
   const options = ['--ci', '--silent', '--cacheDirectory', join(copy, 'jest-cache')];
@@ -36,6 +36,6 @@ export async function pass(copy: string, tests: readonly NamedTest[]): Promise<b
   process.off('exit', kill);
   if (totals === null) return false;
   const [passed, failed] = totals.slice(1).map(Number);
-  if (passed === 0 && failed === 0) throw new PlaceError(`no test is called: ${pattern}`);
+  if (passed === 0 && failed === 0) throw new PlaceError(`no test has this title: ${pattern}`);
   return failed === 0;
 }

@@ -1,4 +1,4 @@
-/** The command line of `npm run mutants`. */
+/** Parses the command line of `npm run sim -- mutants`. */
 import { parseArgs } from 'node:util';
 import { UsageError } from '../cli/options.js';
 import type { Mutant } from './mutant.js';
@@ -6,13 +6,13 @@ import type { Mutant } from './mutant.js';
 export const usage = `usage: mutants [NAME...] [--tests] [--minutes M] [--jobs J]
                [--from N] [--write]
        mutants --list
-  Puts each named bug (all of them without a name) into a copy of the code and runs seeds until
-  one fails that passes without it, or else the test that the bug names.
-  --tests       runs these tests only, no seeds
-  --from N      the first seed (1)
-  --minutes M   processor time for each before it counts as not seen (5)
-  --jobs J      so many at a time (1)
-  --write       puts the results into the table of docs/testing.md`;
+  Applies each named mutant (default: all) to a copy of the code, then runs seeds until one fails
+  only with the mutant. If no seed does, runs the test that the mutant names.
+  --tests       run only the mutants' tests, no seeds
+  --from N      first seed (default 1)
+  --minutes M   CPU minutes per mutant before it counts as surviving (default 5)
+  --jobs J      mutants to run in parallel (default 1)
+  --write       write the results to the table in docs/testing.md`;
 
 const MINUTES = 5;
 const MINUTES_MAX = 24 * 60;
@@ -48,7 +48,7 @@ export function parseMutantsCommand(
   if (values.list) return { kind: 'list' };
   const mutants = positionals.map((name) => {
     const mutant = all.find((one) => one.name === name);
-    if (mutant === undefined) throw new UsageError(`no mutant is called ${name}: see --list`);
+    if (mutant === undefined) throw new UsageError(`unknown mutant ${name}: see --list`);
     return mutant;
   });
   return {

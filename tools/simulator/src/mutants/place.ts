@@ -1,15 +1,15 @@
-/** Finds the place of a mutant by the code's own text: files are moved, split and formatted. */
+/** Locates a mutant by searching for its code, so that it survives file moves and reformatting. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Exchange, Mutant } from './mutant.js';
 
 export interface SourceFile {
-  /** From the repository root. */
+  /** Relative to the repository root. */
   readonly path: string;
   readonly text: string;
 }
 
-/** A mutant's code is not there, or not alone: it needs a look, since the code has changed. */
+/** A mutant's code was not found or is ambiguous. Update the mutant to match the current source. */
 export class PlaceError extends Error {
   override readonly name = 'PlaceError';
 }
@@ -39,7 +39,7 @@ function filesIn(root: string, folder: string, ending: string): SourceFile[] {
     .map((path) => ({ path, text: readFileSync(join(root, path), 'utf8') }));
 }
 
-/** The files that differ with the mutant, as they then are. */
+/** Returns the files that the mutant changes, with the mutation applied. */
 export function mutated(sources: readonly SourceFile[], mutant: Mutant): readonly SourceFile[] {
   const { name, also } = mutant;
   const first = exchanged(sources, name, mutant);
@@ -59,11 +59,11 @@ function exchanged(
   });
   const [place] = places;
   if (place === undefined) {
-    throw new PlaceError(`mutant ${name}: no source holds its code: ${find}`);
+    throw new PlaceError(`mutant ${name}: code not found in any source file: ${find}`);
   }
   if (places.length > 1) {
     const files = places.map(({ source }) => source.path).join(', ');
-    throw new PlaceError(`mutant ${name}: its code is in ${places.length} places: ${files}`);
+    throw new PlaceError(`mutant ${name}: code matches ${places.length} places: ${files}`);
   }
   const { source, match } = place;
   const end = match.index + match[0].length;

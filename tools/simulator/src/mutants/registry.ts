@@ -1,4 +1,4 @@
-/** All deliberate bugs. What one of them breaks must fail a seed or a test. */
+/** All mutants. Each must be killed by a simulator seed or by a test. */
 import { clientMutants } from './client-mutants.js';
 import { coreMutants } from './core-mutants.js';
 import { edgeMutants } from './edge-mutants.js';

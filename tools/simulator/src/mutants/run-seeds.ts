@@ -1,9 +1,9 @@
-/** The far end of a hunt: runs seed after seed from the given one on, until one fails. */
+/** The child process of hunt.ts: runs consecutive seeds until one fails. */
 import { setImmediate } from 'node:timers/promises';
 import { runSeed } from '../run/run.js';
 import type { SeedReport } from './seed-report.js';
 
-// A hunter that ended by force leaves nobody behind.
+// Exit if the parent is killed, so that no orphan keeps running.
 process.once('disconnect', () => process.exit());
 
 for (let seed = Number(process.argv[2]), failed = false; !failed; seed += 1) {

@@ -1,8 +1,8 @@
-/** What the process that runs seeds tells of each. */
+/** The message that the child process sends after each seed. */
 export interface SeedReport {
   readonly seed: number;
-  /** Processor time of the process so far, ms: a busy machine changes it little. */
+  /** Total CPU time of the process. Unlike wall time, it barely depends on machine load. */
   readonly cpuMs: number;
-  /** What the simulator says; undefined: the run passed. */
+  /** The failure message, or undefined if the run passed. */
   readonly failure: string | undefined;
 }

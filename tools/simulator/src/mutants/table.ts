@@ -1,4 +1,4 @@
-/** The table of the mutants in the documentation: one row each, as its last trials were. */
+/** Reads and updates the Markdown table that holds the latest result of each mutant. */
 import type { Verdict } from './hunt.js';
 import type { Mutant } from './mutant.js';
 import type { Trial } from './trial.js';
@@ -8,7 +8,7 @@ const RULE = '|---|---|---|---|---|---|---|';
 const NONE = '–';
 const SAYS_CHARACTERS_MAX = 110;
 
-/** Those that are seen according to the document, by a seed or by the test that they name now. */
+/** Names of the mutants that the table records as killed, by a seed or by their current test. */
 export function seenIn(document: string, mutants: readonly Mutant[]): string[] {
   const seen = rowsIn(document).filter((row) => {
     const [seed, , , test] = outcomeIn(row);
@@ -18,7 +18,7 @@ export function seenIn(document: string, mutants: readonly Mutant[]): string[] {
   return seen.map(nameOf);
 }
 
-/** The document with new rows for `trials`; others stay, those of no mutant go. */
+/** Returns the document with the rows for `trials` updated and rows of deleted mutants removed. */
 export function withTrials(
   document: string,
   mutants: readonly Mutant[],
@@ -36,7 +36,7 @@ export function withTrials(
   return document.slice(0, start) + [HEAD, RULE, ...table, ''].join('\n') + document.slice(end);
 }
 
-/** What was not tried stays as it was. */
+/** Keeps the old cells for any part (seeds or test) that this trial did not run. */
 function rowOf({ mutant, seeds, test }: Trial, before: string | undefined): string {
   const { name, breaks, standsFor } = mutant;
   const old = before === undefined ? [NONE, NONE, NONE, NONE] : outcomeIn(before);
@@ -62,13 +62,13 @@ function cell(text: string): string {
 
 function rowsIn(document: string): string[] {
   const start = document.indexOf(HEAD);
-  if (start < 0) throw new Error(`the document has no table with this head: ${HEAD}`);
+  if (start < 0) throw new Error(`the document has no table with this header: ${HEAD}`);
   const lines = document.slice(start).split('\n').slice(2);
   const end = lines.findIndex((line) => !line.startsWith('|'));
   return end < 0 ? lines : lines.slice(0, end);
 }
 
-/** Seed, seconds, what the simulator says, test. */
+/** The result cells: seed, seconds, failure message and test. */
 function outcomeIn(row: string): string[] {
   return row.slice(2, -2).split(' | ').slice(3);
 }

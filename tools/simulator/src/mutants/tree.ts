@@ -1,16 +1,16 @@
-/** Copies of the packages, built, each in a folder of its own, to run with one file exchanged. */
+/** Creates built copies of the repository in which a single file can be replaced by a mutant. */
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { type SourceFile, workspacesOf } from './place.js';
 
-/** What tests need beside the packages. */
+/** Files and folders outside the workspaces that tests need. */
 const SHARED = ['test', 'certs', 'scripts', 'jest.config.cjs', 'package.json'];
 
 /**
- * Copies the packages below `root` with what `npm run build` wrote. Nothing in `to` leads back to
- * them, so both may change; the packages of others are linked.
+ * Copies the workspaces and their build output. The copy is independent of the original, so either
+ * may change. Third-party dependencies are symlinked.
  */
 export function copyTree(root: string, to: string): void {
   const scope = join(to, 'node_modules', '@cashe');
@@ -31,13 +31,13 @@ export function copyTree(root: string, to: string): void {
   }
 }
 
-/** As the base configuration has it; types were checked when the code was right. */
+/** Matches the base tsconfig, without type checking, because a mutant need not be well typed. */
 const COMPILER_OPTIONS = [
   ...['--ignoreConfig', '--noCheck', '--noResolve', '--verbatimModuleSyntax'],
   ...['--module', 'nodenext', '--target', 'es2023', '--moduleDetection', 'force', '--types', ''],
 ];
 
-/** Compiles one file of `src` into its place in the copy's `dist`. */
+/** Compiles one source file into the copy's `dist` folder. */
 export async function compileInto(copy: string, { path, text }: SourceFile): Promise<void> {
   const source = join(copy, path);
   mkdirSync(dirname(source), { recursive: true });

@@ -1,4 +1,4 @@
-/** One mutant's fate: what fails with it and passes without it, a seed or else its own test. */
+/** The result of trying one mutant: first against simulator seeds, then against its named test. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,15 +10,15 @@ import { compileInto, copyTree } from './tree.js';
 
 export interface Trial {
   readonly mutant: Mutant;
-  /** Undefined: no seed was tried. */
+  /** Undefined if no seed was run. */
   readonly seeds: Verdict | undefined;
-  /** Whether its test sees it; undefined: that was not tried. */
+  /** Whether the named test killed the mutant. Undefined if the test was not run. */
   readonly test: boolean | undefined;
 }
 
 interface TrialOptions {
   readonly firstSeed: number;
-  /** Processor time of each mutant's seeds. */
+  /** CPU time limit for each mutant's seeds. */
   readonly minutes: number;
   readonly testsOnly: boolean;
 }
@@ -32,10 +32,10 @@ export class Trials {
   readonly #cpuMsMax: number;
   readonly #testsOnly: boolean;
   readonly #say: (line: string) => void;
-  /** Whether a seed passes without any mutant. */
+  /** Caches whether each seed passes on the unmodified code. */
   readonly #controls = new Map<number, Promise<boolean>>();
 
-  /** Takes a copy of the tree: from then on `root` may change. */
+  /** Copies the repository, so `root` may be edited while the trials run. */
   constructor(root: string, options: TrialOptions, say: (line: string) => void) {
     this.#root = root;
     this.#firstSeed = options.firstSeed;
@@ -47,14 +47,17 @@ export class Trials {
     copyTree(root, this.#control);
   }
 
-  /** The tests that `mutants` name must pass without them, or they say nothing. */
+  /**
+   * Verifies that the mutants' tests pass on the unmodified code. Otherwise a failure proves
+   * nothing.
+   */
   async checkTests(mutants: readonly Mutant[]): Promise<void> {
     const tests = mutants
       .flatMap(({ test }) => test ?? [])
       .map((name) => findTest(this.#tests, name));
     if (tests.length === 0 || (await pass(this.#control, tests))) return;
     const paths = [...new Set(tests.map(({ path }) => path))];
-    throw new Error(`some test fails without any mutant: npx jest ${paths.join(' ')}`);
+    throw new Error(`a test fails on the unmodified code: run npx jest ${paths.join(' ')}`);
   }
 
   async run(mutant: Mutant): Promise<Trial> {
@@ -95,7 +98,7 @@ export class Trials {
         return { ...verdict, seeds: firstSeed + verdict.seeds - this.#firstSeed, cpuMs };
       }
       if (await this.#passesWithout(verdict.seed)) return { ...verdict, cpuMs };
-      this.#say(`seed ${verdict.seed} fails without any mutant: the code has a bug of its own`);
+      this.#say(`seed ${verdict.seed} also fails on the unmodified code: this is a real bug`);
       firstSeed = verdict.seed + 1;
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Clocks that run wrong (R16, R17): wall time is not to matter, and of monotonic time only its own
- * differences. How far rates may differ is the seed's, so that checks of time can allow for it.
+ * Clock faults: wall clock jumps and freezes, drift and suspension. Cashe must tolerate any wall
+ * time and use only differences of monotonic time. The seed bounds the drift, so that timing checks
+ * can allow for it.
  */
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { Fault, FaultContext } from './context.js';
@@ -26,7 +27,7 @@ function drift({ world, random, any, later }: FaultContext): boolean {
   return driftMax > 1;
 }
 
-/** As of a virtual machine: neither the process nor its monotonic clock goes on. */
+/** Models a suspended virtual machine: both the process and its monotonic clock stop. */
 function suspend({ later }: FaultContext, node: SimulatedNode): boolean {
   node.pause();
   node.clock.setRate(0);

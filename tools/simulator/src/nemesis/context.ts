@@ -2,26 +2,26 @@ import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from '../run/world.js';
 
-/** What one fault may use. */
+/** The targets and helpers available to one injected fault. */
 export interface FaultContext {
   readonly world: World;
-  /** Of this fault alone. */
+  /** A generator used only by this fault. */
   readonly random: SeededRandom;
-  /** Places of clients on the network. */
+  /** The clients' network names. */
   readonly clients: readonly string[];
   readonly any: SimulatedNode;
-  /** What the fault is about, where groups matter. */
+  /** The Raft group that the fault targets, if it targets one. */
   readonly group: number;
-  /** The group's newest leader; any node while there is none. */
+  /** The group's latest leader, or an arbitrary node if there is none. */
   readonly leader: SimulatedNode;
-  /** Runs after the event that runs now, unless everything is healed before. */
+  /** Runs after the current event, unless all faults have been healed by then. */
   soon(run: () => void): void;
   after(ms: number, run: () => void): void;
-  /** Runs within `maxMs`, unless everything is healed before. */
+  /** Runs after a random delay of up to `maxMs`, unless all faults have been healed by then. */
   later(maxMs: number, run: () => void): void;
 }
 
-/** Injects itself; false: there was nothing to do it to. */
+/** Injects a fault. Returns false if there was no suitable target. */
 export type Fault = (context: FaultContext) => boolean;
 
 export function shuffled<Item>(items: readonly Item[], random: SeededRandom): Item[] {
@@ -29,14 +29,17 @@ export function shuffled<Item>(items: readonly Item[], random: SeededRandom): It
   return places.sort((a, b) => a.place - b.place).map(({ item }) => item);
 }
 
-/** A removed node is not started again: that is for whoever lets it rejoin (R25). */
+/** Restarts the node unless it was removed. A removed node needs an explicit rejoin. */
 export function startAgain(node: SimulatedNode): void {
   if (!node.isRetired) node.start();
 }
 
 const DOWN_MS_MAX = 2_000;
 
-/** Of a power loss unsynced pages survive by chance; of a killed process all of them. */
+/**
+ * Crashes the node and restarts it later. `survivors` is the probability that an unsynced page
+ * survives: 1 for a killed process, less for a power loss.
+ */
 export function crash(
   { world, random, later }: FaultContext,
   node: SimulatedNode,
@@ -44,11 +47,11 @@ export function crash(
   downMs: number = DOWN_MS_MAX,
 ): void {
   if (!node.isRunning) return;
-  world.trace(() => `${node.nodeId} crashes, unsynced pages survive at ${survivors}`);
+  world.trace(() => `${node.nodeId} crashes, unsynced pages survive with probability ${survivors}`);
   node.crash(() => random.chance(survivors));
   node.clock.jumpWall(random.pick(WALL_JUMPS_MS));
   later(downMs, () => startAgain(node));
 }
 
-/** A restarted node's wall clock may be years off (R16): the last is about the year 2099. */
+/** Wall clock jumps applied at a restart. The largest lands around the year 2099. */
 const WALL_JUMPS_MS: readonly number[] = [0, 0, -5_000, 3_600_000, 2_370_000_000_000];

@@ -1,4 +1,7 @@
-/** What a disk does wrong; never more than a quorum of correct disks survives. */
+/**
+ * Disk faults: slow syncs, I/O errors, full disks and corruption. A quorum of disks always stays
+ * intact.
+ */
 import type { DamageKind } from '../environment/damage.js';
 import type { DiskOperation } from '../environment/disk-faults.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -12,9 +15,9 @@ const SLOW_MS_MAX = 4_000;
 const FULL_MS_MAX = 4_000;
 const DOWN_MS_MAX = 1_500;
 const REPAIR_MS_MAX = 3_000;
-/** Operations that may go well before one fails. */
+/** Upper bound on the operations that succeed before the injected error. */
 const SKIPS_MAX = 4;
-/** R39: a node whose log could not be written or synced is gone by then. */
+/** A node must stop within this time after a failed WAL write or fsync. */
 const STOP_WITHIN_MS = 200;
 
 function slowDisk({ random, later }: FaultContext, nodes: readonly SimulatedNode[]): boolean {
@@ -27,7 +30,7 @@ function slowDisk({ random, later }: FaultContext, nodes: readonly SimulatedNode
   return nodes.length > 0;
 }
 
-/** One call fails; the node stops, or did not need what failed. It is started again later. */
+/** Makes one disk operation fail. If the node stops as a result, it is restarted later. */
 function fail(context: FaultContext, operation: DiskOperation): boolean {
   const { world, random, any, later } = context;
   const { diskFaults } = any;
@@ -42,12 +45,12 @@ function fail(context: FaultContext, operation: DiskOperation): boolean {
 
 function mustStop({ world }: FaultContext, node: SimulatedNode): void {
   const alive = node.alive();
-  // Through the node's own loop: a paused process stops when it goes on.
+  // Go through the node's loop, so that a paused process is checked only after it resumes.
   node.enter(() => {
     world.time.after(STOP_WITHIN_MS, () => {
       node.enter(() => {
         if (!alive() || !node.isUp || node.isEnding) return;
-        const text = `${node.nodeId} goes on after its log could not be written (R39)`;
+        const text = `${node.nodeId} kept running after a failed WAL write or fsync`;
         world.fail(new SimulationFailure('safety', text));
       });
     });
@@ -55,8 +58,8 @@ function mustStop({ world }: FaultContext, node: SimulatedNode): void {
 }
 
 /**
- * Damages what was durable, on fewer than half of the disks at a time: the node must refuse to
- * open (R37). Its data are restored, as they were, later or when everything is healed.
+ * Corrupts durable data, on a minority of nodes at a time. The node must refuse to start. Its data
+ * is restored after a delay or when all faults are healed.
  */
 function damageDisk(context: FaultContext, kind: DamageKind): boolean {
   const { world, random, any, later } = context;
@@ -71,7 +74,7 @@ function damageDisk(context: FaultContext, kind: DamageKind): boolean {
   return true;
 }
 
-/** The data come back from where they were intact. */
+/** Restores the node's data from before the corruption and restarts the node. */
 export function repair(node: SimulatedNode): void {
   if (node.damagedBy === undefined) return;
   node.repair();

@@ -1,4 +1,4 @@
-/** Every kind of fault the nemesis knows; a seed enables some of them. */
+/** All fault kinds that the nemesis can inject. Each seed enables a subset. */
 const networkFaultKinds = [
   'isolateAny',
   'isolateLeader',

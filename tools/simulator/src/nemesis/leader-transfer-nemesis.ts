@@ -1,7 +1,7 @@
 /**
- * An operator who acts at the worst moment: hands leadership to who lags most, or to a node that
- * has just gone, with all the time in the world, and does so, stops the leader or lets a member
- * leave in the very moment when new members begin to vote.
+ * Injects badly timed leader transfers: to the follower that lags most, or to a node that has just
+ * crashed, paused or been partitioned. It also transfers leadership, crashes the leader or removes
+ * a member at the moment a learner is promoted to voter.
  */
 
 import { askAsOperator } from '../clients/operator-call.js';
@@ -13,14 +13,16 @@ import type { World } from '../run/world.js';
 
 const JOINERS_MAX = 4;
 const AWAY_MS_MAX = 4_000;
-/** A look for new voters; a joiner that is none after so many looks is not waited for. */
+/** Polling interval while waiting for a promotion. Polling stops after `LOOKS_MAX` attempts. */
 const LOOK_MS = 5;
 const LOOKS_MAX = 2_000;
-/** What callers of a transfer grant it, in ms: the answer must not need it. */
+/**
+ * Request deadlines for transfers. A failed transfer must return early even with a long deadline.
+ */
 const DEADLINES_MS: readonly number[] = [500, 10_000, 600_000];
 const LEAVE_MS = 4_000;
 
-/** Whose leader an operator turns to. */
+/** The group and leader that a fault targets. */
 interface Moment {
   readonly group: number;
   readonly leader: SimulatedNode;
@@ -30,9 +32,9 @@ interface Moment {
 export class LeaderTransferNemesis {
   readonly counts: Map<LeaderTransferFault, number> = new Map();
   readonly #world: World;
-  /** One generator per fault, so that leaving one out changes no other's. */
+  /** Forks one generator per fault, so that skipping a fault does not change the others. */
   readonly #generators: SeededRandom;
-  /** Transfers without an answer, by what tells whether the node that was asked still runs. */
+  /** Pending transfers, each represented by a check that the target process is still alive. */
   readonly #open: Set<() => boolean> = new Set();
   #joiners = 0;
   #isOver = false;
@@ -63,7 +65,7 @@ export class LeaderTransferNemesis {
     this.#isOver = true;
   }
 
-  /** Whether a transfer may still take the leader out of office. */
+  /** Whether a leader transfer is still in flight. */
   isUnderWay(): boolean {
     if ([...this.#open].some((isAsked) => isAsked())) return true;
     return this.#world.nodes.some(({ cluster }) => {
@@ -94,7 +96,7 @@ export class LeaderTransferNemesis {
     }
   }
 
-  /** The voter, beside the leader, that has applied least. */
+  /** The voting follower with the lowest applied index. */
   #laggard({ group, leader }: Moment): SimulatedNode | undefined {
     const voters = leader.replicaOf(group)?.raft.status().configuration.voters ?? [];
     const applied = (node: SimulatedNode): number => {
@@ -135,7 +137,7 @@ export class LeaderTransferNemesis {
     this.#transfer(moment, node);
   }
 
-  /** Two nodes join; the moment one of them votes in the group is the worst. */
+  /** Joins two nodes and injects the fault as soon as one of them becomes a voter in the group. */
   #growAnd(kind: LeaderTransferFault, { group, leader, random }: Moment): void {
     if (this.#joiners >= JOINERS_MAX) return;
     const joiners = [this.#world.addNode(), this.#world.addNode()];
@@ -179,7 +181,7 @@ export class LeaderTransferNemesis {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     const world = this.#world;
     askAsOperator({ world, through, call, waitMs: LEAVE_MS, random }, (answer) => {
-      world.trace(() => `${nodeId} asked to go: ${JSON.stringify(answer)}`);
+      world.trace(() => `remove ${nodeId}: ${JSON.stringify(answer)}`);
     });
   }
 

@@ -1,6 +1,6 @@
 /**
- * Changes the members at random while everything else breaks (R26): nodes join, leave, are removed
- * while they lead, are down or cut off, lose their disk, and come back; some are cordoned (R46).
+ * Makes random membership changes while other faults are active. Nodes join, leave, are cordoned,
+ * lose their disk, rejoin, or are removed while leading, down or partitioned.
  */
 
 import { askAsOperator } from '../clients/operator-call.js';
@@ -13,19 +13,19 @@ import type { World } from '../run/world.js';
 const JOINERS_MAX = 3;
 const CALL_MS_MAX = 4_000;
 const AWAY_MS_MAX = 3_000;
-/** Silence shows a loss only after 200 ms, and a member that is asked to go leaves within 100. */
+/** Short enough that a removal (100 ms) completes before a lost node is detected (200 ms). */
 const UNNOTICED_MS = 50;
-/** Fewer stay only now and then. */
+/** Most removals are skipped once only this many members would remain. */
 const STAYING_MIN = 2;
 
 export class MembershipNemesis {
   readonly counts: Map<MembershipFault, number> = new Map();
   readonly #world: World;
-  /** One generator per fault, so that leaving one out changes no other's. */
+  /** Forks one generator per fault, so that skipping a fault does not change the others. */
   readonly #generators: SeededRandom;
   #random: SeededRandom;
   #joiners = 0;
-  /** When somebody was last asked to go. */
+  /** Time of the last removal request. */
   #askedAtMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
 
@@ -65,7 +65,7 @@ export class MembershipNemesis {
     switch (kind) {
       case 'join':
         this.#join(any, false);
-        // Two learners are promoted together, by one joint change of all voters (R26).
+        // Two learners are promoted together, which exercises joint consensus.
         if (this.#random.chance(0.5)) this.#join(any, false);
         break;
       case 'joinLate':
@@ -117,14 +117,14 @@ export class MembershipNemesis {
     node.joinThrough = member.clientAddress;
     node.start();
     if (!isLate) return;
-    // A learner that lags: it is away while the log goes on.
+    // Pause the learner so that it falls behind the log.
     this.#later(500, () => {
       node.pause();
       this.#later(AWAY_MS_MAX, () => node.resume());
     });
   }
 
-  /** A member, or no longer; many stay so until the end. */
+  /** Toggles the cordon on a random member. Many stay cordoned until the end of the run. */
   #cordon(through: SimulatedNode): void {
     const records = recordsAt(through);
     if (records.length === 0) return;
@@ -154,12 +154,15 @@ export class MembershipNemesis {
     this.#askedAtMs = this.#world.time.nowMs;
     const [world, random] = [this.#world, this.#random];
     askAsOperator({ world, through, call, waitMs: CALL_MS_MAX, random }, (answer) => {
-      world.trace(() => `${nodeId} asked to go: ${JSON.stringify(answer)}`);
+      world.trace(() => `remove ${nodeId}: ${JSON.stringify(answer)}`);
       if (answer.result === 'removed' && !this.#isOver) onRemoved?.();
     });
   }
 
-  /** It comes back without having heard of it: it must not disturb, and must learn it (R8, R9). */
+  /**
+   * Removes a partitioned node. When it returns, it must not disrupt the cluster and must learn of
+   * its removal.
+   */
   #removeIsolated(node: SimulatedNode): void {
     const { network, nodes } = this.#world;
     for (const { nodeId } of nodes) {
@@ -181,7 +184,9 @@ export class MembershipNemesis {
     if (others.length > 0) this.#remove(node, this.#random.pick(others));
   }
 
-  /** The node comes back blank under its old id: refused until the old one is removed (R25). */
+  /**
+   * Wipes a node's disk. The node reuses its id, so it is rejected until the old member is removed.
+   */
   #loseDisk(node: SimulatedNode, leader: SimulatedNode): void {
     if (!this.#canLose()) return;
     const through = leader === node ? undefined : leader;
@@ -202,17 +207,22 @@ export class MembershipNemesis {
     });
   }
 
-  /** Before anybody can have noticed the loss: the quorum may need whoever leaves now. */
+  /**
+   * Removes another member before the disk loss is detected. The quorum may still need that member.
+   */
   #letAnotherLeave(lost: SimulatedNode): void {
     const others = this.#world.nodes.filter((other) => other.isUp && other !== lost);
     if (others.length === 0) return;
     const leaving = this.#random.pick(others);
-    // It may be the last founder that knows the cluster.
+    // The leaving node may be the last initial member that knows the cluster.
     lost.joinThrough ??= leaving.clientAddress;
     this.#later(UNNOTICED_MS, () => this.#remove(leaving, leaving));
   }
 
-  /** When no founder is left that knows the cluster, blank ones would found another (R25). */
+  /**
+   * Whether no other initial member knows the cluster. Empty initial members would then bootstrap a
+   * second cluster.
+   */
   #isLastFounder({ nodeId }: SimulatedNode, leader: SimulatedNode): boolean {
     const { founders, nodes } = this.#world;
     const known = recordsAt(leader).filter((record) => nodeOf(record, nodes) !== undefined);
@@ -221,9 +231,8 @@ export class MembershipNemesis {
   }
 
   /**
-   * A correct quorum survives the loss: everybody is there, so that all configurations that may
-   * come into force are known; each has three voters or more, and none lost one before or is about
-   * to lose one that works.
+   * Whether a quorum is certain to survive a disk loss. All members must be up, so that every
+   * possible configuration is known. Each must have at least three voters, none lost or leaving.
    */
   #canLose(): boolean {
     const { nodes, time } = this.#world;
@@ -243,7 +252,9 @@ export class MembershipNemesis {
     return true;
   }
 
-  /** The other voters of the old half against the leader and whoever the new half brings. */
+  /**
+   * Partitions the other voters of the outgoing configuration from the leader and the new voters.
+   */
   #split({ leader, group, outgoing }: JointChange): void {
     const { network, nodes } = this.#world;
     const isOld = (node: SimulatedNode): boolean => {
@@ -285,8 +296,8 @@ interface JointChange {
 }
 
 /**
- * Strikes while the first message of the next joint change is on its way (thesis section 4.3): of
- * the two majorities it needs, one half alone must not do.
+ * Calls `strike` while the first message of the next joint configuration is in flight, to test that
+ * one of its two majorities is not enough (Raft thesis, section 4.3).
  */
 function onJointChange(world: World, strike: (change: JointChange) => void): void {
   const outgoingOf = (node: SimulatedNode, group: number): readonly number[] => {

@@ -1,6 +1,6 @@
 /**
- * Faults at one moment of the protocol, where random ones strike too seldom: between a promise and
- * its sync, between two followers of one append, between a round of reads and its answers.
+ * Faults aimed at narrow protocol windows that random faults rarely hit: between a response and its
+ * fsync, between two followers receiving an append, or between a ReadIndex round and its responses.
  */
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
@@ -10,18 +10,18 @@ import type { TrapEvent } from './traps.js';
 const SOON_MS = 60;
 const CUT_MS_MAX = 1_500;
 const PAUSE_MS_MAX = 1_500;
-/** A leader that is paused this long has a successor, and does not know. */
+/** A pause long enough for the other nodes to elect a new leader. */
 const DEPOSED_MS_MIN = 400;
 const DEPOSED_MS_MAX = 900;
 const LATE_ACKS_MS_MAX = 30;
 const CHUNKS_MAX = 4;
-/** A round of heartbeats and its answers. */
+/** Time for one heartbeat round trip. */
 const ROUND_MS = 40;
 
 type When = (event: TrapEvent) => boolean;
 type Spring = (event: TrapEvent) => void;
 
-/** Springs at the first event of the kind; `strike` runs once the turn is over. */
+/** Arms a trap for the first matching event. `strike` runs after the current loop iteration. */
 function trap(context: FaultContext, matches: When, strike: Spring): boolean {
   const { world } = context;
   const spring = (event: TrapEvent): void => {
@@ -32,7 +32,7 @@ function trap(context: FaultContext, matches: When, strike: Spring): boolean {
   return true;
 }
 
-/** Only the group of the fault springs it. */
+/** Arms a trap that matches only events in the fault's group. */
 function arm({ world, group }: FaultContext, matches: When, spring: Spring): void {
   world.traps.arm({ matches: (event) => event.group === group && matches(event), spring });
 }
@@ -41,7 +41,10 @@ function termMax({ world, group }: FaultContext): number {
   return Math.max(0, ...world.nodes.map((node) => node.replicaOf(group)?.term ?? 0));
 }
 
-/** A vote that was answered before it was durable is forgotten, and asked for again. */
+/**
+ * Crashes a node right after it grants a vote and replays old requests. If the vote was not
+ * durable, the node may vote twice.
+ */
 function crashAfterVote(context: FaultContext): boolean {
   const { world, later } = context;
   const isVote: When = ({ kind, message }) =>
@@ -55,7 +58,7 @@ function crashAfterVote(context: FaultContext): boolean {
   });
 }
 
-/** The first append of a new leader. */
+/** Matches the first append that a new leader sends. */
 function winning(context: FaultContext): When {
   const before = termMax(context);
   return ({ kind, message }) =>
@@ -69,7 +72,10 @@ function crashNewLeader(context: FaultContext): boolean {
   });
 }
 
-/** Of its peers a new leader reaches one at most: its entries are on few nodes (figure 8). */
+/**
+ * Cuts a new leader off from all peers but at most one, so that its entries reach only a few nodes
+ * (Raft paper, figure 8).
+ */
 function isolateNewLeader(context: FaultContext): boolean {
   const { world, random, later } = context;
   const spring = ({ from, to }: TrapEvent): void => {
@@ -85,7 +91,7 @@ function isolateNewLeader(context: FaultContext): boolean {
   return true;
 }
 
-/** Figure 8 (a): an entry is on the leader and on one follower when the leader goes. */
+/** Crashes the leader when an entry has reached only one follower (Raft paper, figure 8a). */
 function crashAfterAppend(context: FaultContext): boolean {
   const { world, random, later } = context;
   const survivors = random.pick([0, 1]);
@@ -103,7 +109,7 @@ function crashAfterAppend(context: FaultContext): boolean {
   return true;
 }
 
-/** A majority loses power just after one of it acknowledged. */
+/** A majority loses power right after one of its nodes acknowledged an append. */
 function crashAfterAck(context: FaultContext): boolean {
   const { world, random } = context;
   const isAck: When = ({ kind, message }) =>
@@ -121,7 +127,9 @@ function crashAfterAck(context: FaultContext): boolean {
 const isReadAck: When = ({ kind, message }) =>
   kind === 'delivered' && message.kind === 'heartbeatResponse' && message.readRound > 0;
 
-/** The round of a read is confirmed, and the leader stops before it answers. */
+/**
+ * Pauses the leader after a ReadIndex round is acknowledged but before it responds to the client.
+ */
 function pauseAfterReadAck(context: FaultContext): boolean {
   const { random, later } = context;
   const pause = ({ to }: TrapEvent): void => {
@@ -134,8 +142,8 @@ function pauseAfterReadAck(context: FaultContext): boolean {
 }
 
 /**
- * The answers to a round come after the leader has a successor it does not know of, and after new
- * reads have arrived: they must not confirm those (B3).
+ * Delays the acknowledgements of a ReadIndex round until the leader has unknowingly been deposed
+ * and has received new reads. The old acknowledgements must not confirm the new reads.
  */
 function lateReadAcks(context: FaultContext): boolean {
   const { world, random, after } = context;
@@ -145,7 +153,7 @@ function lateReadAcks(context: FaultContext): boolean {
     const others = world.nodes.filter((node) => node !== leader);
     leaveWith(context, leader, others);
     leader.pause();
-    // The answers are held; what comes after them, and would tell of a new term, is lost.
+    // Hold the acknowledgements, and drop later messages that would reveal the new term.
     after(ROUND_MS, () => {
       for (const { nodeId } of others) world.network.cut(nodeId, leader.nodeId);
     });
@@ -156,7 +164,9 @@ function lateReadAcks(context: FaultContext): boolean {
   });
 }
 
-/** Some clients see only the leader, and nobody hears from it. */
+/**
+ * Blocks the leader's outgoing messages, holds its incoming ones, and confines some clients to it.
+ */
 function leaveWith(
   { world, random, clients }: FaultContext,
   leader: SimulatedNode,
@@ -183,7 +193,7 @@ function letGo(
   later(CUT_MS_MAX, () => world.network.heal());
 }
 
-/** Some chunks into a snapshot. */
+/** Matches a randomly chosen early chunk of a snapshot transfer. */
 function transferring({ random }: FaultContext): When {
   let left = random.below(CHUNKS_MAX);
   return ({ kind, message }) => {

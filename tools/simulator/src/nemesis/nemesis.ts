@@ -1,4 +1,6 @@
-/** Breaks things at random, of the kinds the seed enabled, and heals everything when asked. */
+/**
+ * The fault injector. Injects random faults of the kinds that the seed enabled, until it is healed.
+ */
 
 import type { SeededRandom } from '../environment/random.js';
 import { currentLeader, replicaName } from '../node/members.js';
@@ -22,7 +24,7 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
 export class Nemesis {
   readonly counts: Map<FaultKind, number> = new Map();
   readonly #world: World;
-  /** One generator per fault, so that leaving one out changes no other's. */
+  /** Forks one generator per fault, so that skipping a fault does not change the others. */
   readonly #generators: SeededRandom;
   readonly #clients: readonly string[];
   #isOver = false;
@@ -44,7 +46,7 @@ export class Nemesis {
     });
   }
 
-  /** Ends all faults: every node runs and everybody reaches everybody. */
+  /** Ends all faults: restarts stopped nodes and restores full connectivity. */
   heal(): void {
     this.#isOver = true;
     const { network, nodes, swarm, traps } = this.#world;
@@ -53,7 +55,7 @@ export class Nemesis {
     network.conditions = { ...swarm.network, loss: 0, duplication: 0, delay: 0 };
     for (const node of nodes) {
       node.slowSyncMs = 0;
-      // A process that was told of an error may stop a moment later, when nobody starts it again.
+      // A process that saw a disk error might stop later, when nothing would restart it.
       if (node.diskFaults.hasReported) node.crash(() => true);
       node.diskFaults.heal();
       node.clock.setRate(1);

@@ -1,4 +1,6 @@
-/** Cuts in every shape, held and repeated messages, and losses of one class. */
+/**
+ * Network faults: partitions of various shapes, clogged links, replay and per-class message loss.
+ */
 import { droppableClasses } from '../environment/message-class.js';
 import type { Fault, FaultContext } from './context.js';
 import { shuffled } from './context.js';
@@ -8,7 +10,7 @@ const CUT_MS_MAX = 3_000;
 const BAD_NETWORK_MS_MAX = 2_000;
 const CLOG_MS_MAX = 2_500;
 
-/** Cuts everything between those inside and all others; clients are on either side, too. */
+/** Partitions the named nodes from the rest. Each client lands on a random side. */
 function split({ world, random, clients, later }: FaultContext, names: Iterable<string>): boolean {
   const inside = new Set(names);
   for (const client of clients) if (random.chance(0.5)) inside.add(client);
@@ -21,7 +23,7 @@ function split({ world, random, clients, later }: FaultContext, names: Iterable<
   return true;
 }
 
-/** Cuts both ways between the nodes of every pair that `isLinked` does not name. */
+/** Cuts both directions between every pair of nodes for which `isLinked` returns false. */
 function keepOnly(
   { world, random, later }: FaultContext,
   isLinked: (one: number, other: number, count: number) => boolean,
@@ -50,7 +52,7 @@ function oneWay({ world, random, any, later }: FaultContext): boolean {
   return true;
 }
 
-/** Several directions are held and let go at different times (swizzle-clog). */
+/** Clogs several links and releases them at different times ("swizzle-clogging"). */
 function clog({ world, random, later }: FaultContext): boolean {
   const { network, nodes } = world;
   let count = 0;
@@ -69,7 +71,7 @@ function dropClass({ world, random, later }: FaultContext): boolean {
   const { dropped } = world.network;
   const kind = random.pick(droppableClasses);
   const chance = random.pick([0.3, 0.9, 1]);
-  world.trace(() => `${kind} are lost at ${chance}`);
+  world.trace(() => `${kind} are dropped with probability ${chance}`);
   dropped.set(kind, chance);
   later(CUT_MS_MAX, () => dropped.delete(kind));
   return true;
@@ -86,13 +88,13 @@ export const networkFaults: Readonly<Record<NetworkFaultKind, Fault>> = {
       half.map(({ nodeId }) => nodeId),
     );
   },
-  // Two sides that see each other only through the first node.
+  // Two halves that are connected only through the first node.
   bridge: (context) =>
     keepOnly(context, (one, other, count) => {
       const middle = 1 + (count - 1) / 2;
       return one === 0 || one < middle === other < middle;
     }),
-  // Everybody sees two neighbours: a majority, but no two the same one.
+  // Each node reaches only its two neighbours, so no two nodes see the same majority.
   ring: (context) =>
     keepOnly(context, (one, other, count) => {
       return other - one === 1 || (one === 0 && other === count - 1);

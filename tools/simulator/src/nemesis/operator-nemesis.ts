@@ -1,6 +1,6 @@
 /**
- * Operators who change what they may while the cluster serves and breaks: settings (R11, R18, R26)
- * and the access policy (R40). Two at a time, through any node, some with a revision that is old.
+ * Changes settings and the access policy, and splits shards, while the cluster serves requests
+ * under faults. Requests overlap, go through any node and sometimes carry a stale revision.
  */
 import {
   type AccessGrant,
@@ -22,7 +22,7 @@ type Change = 'settings' | 'access' | 'split';
 
 const CALL_MS = 3_000;
 const KEY_BYTES = 4;
-/** Each takes as long to simulate. */
+/** Limits splits, because each additional group slows down the simulation. */
 const SPLIT_GROUPS_MAX = 4;
 
 export class OperatorNemesis {
@@ -66,7 +66,7 @@ export class OperatorNemesis {
     const call = this.#callFor(change, random);
     if (call === undefined) return;
     const text = JSON.stringify(call);
-    this.#world.trace(() => `fault ${number}: ${nodeId} is asked for ${text}`);
+    this.#world.trace(() => `fault ${number}: ${nodeId} gets admin request ${text}`);
     const world = this.#world;
     askAsOperator({ world, through, call, waitMs: CALL_MS, random }, (answer) => {
       world.trace(() => `operator, ${number}: ${JSON.stringify(answer)}`);
@@ -83,8 +83,8 @@ export class OperatorNemesis {
   }
 
   /**
-   * R49: what was changed holds in every group once the operator is answered. One that a split
-   * founds while the answer is on its way gets no slot before it has heard.
+   * Checks that a change has reached every group when its response arrives. A group newly created
+   * by a split is exempt until it gets slots.
    */
   #checkTold(answer: AdminResponse): void {
     for (const { group, ledger } of this.#world.groups.all) {
@@ -110,7 +110,7 @@ export class OperatorNemesis {
       defaultTtlMs: random.chance(0.2) ? random.pick([0, 50, 2000]) : undefined,
       eviction: some(random.pick(['lru', 'lru', 'noeviction'] as const)),
       reads: reads.length > 1 ? some(random.pick(reads)) : undefined,
-      // Members change only in runs that are made for it.
+      // Change the replication factor only in runs with membership faults.
       replicationFactor: membershipFaults.length > 0 ? some(random.pick([1, 3, 5])) : undefined,
       sessionsMax: random.chance(0.2) ? random.pick([2, 5, 16_384]) : undefined,
       sessionWindow: random.chance(0.2) ? random.pick([1, 4, 64]) : undefined,
@@ -140,7 +140,7 @@ export class OperatorNemesis {
   }
 }
 
-/** Probes, whose names begin with p, may do everything: they come when all has to be in order. */
+/** Builds a random policy. Probe clients (`p*`) keep full access for the final liveness check. */
 function somePolicy(random: SeededRandom): AccessPolicy {
   const grants = (prefix: string): AccessGrant[] => [
     { verb: 'read', prefix },

@@ -1,11 +1,11 @@
-/** Crashes, pauses and stalls of processes, and leadership that is handed over. */
+/** Process faults: crashes, power loss, pauses, stalls and leader transfers. */
 import { askAsOperator } from '../clients/operator-call.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
 import type { ProcessFaultKind } from './kinds.js';
 
 const PAUSE_MS_MAX = 2_000;
-/** As of a collection of garbage, or of a step that does too much. */
+/** Models a GC pause or a slow step. */
 const STALL_MS_MAX = 150;
 const STALLS_MAX = 6;
 const STALL_GAP_MS_MAX = 200;
@@ -17,7 +17,7 @@ function crashAll(context: FaultContext, nodes: readonly SimulatedNode[]): boole
   return true;
 }
 
-/** All at one moment, without what was not synced, and up again soon. */
+/** Crashes all nodes at once, losing unsynced data, and restarts them soon after. */
 function powerLoss(context: FaultContext): boolean {
   const { world, random } = context;
   const survivors = random.pick([0, 0, 0.5]);

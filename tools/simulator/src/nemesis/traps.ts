@@ -1,15 +1,17 @@
 /**
- * Traps for faults that must strike at one moment of the protocol: right after a vote was answered,
- * between two acknowledgements, in the middle of a snapshot.
+ * Traps trigger a fault on a specific protocol message, such as a granted vote, an acknowledgement
+ * or a snapshot chunk.
  */
 import type { PeerMessage } from '@cashe/host';
 import type { SimulatedNode } from '../node/simulated-node.js';
 
-/** More than this many wait at a time only when nothing they wait for happens: the oldest goes. */
+/**
+ * Limit on armed traps. They pile up only if their events never occur, so the oldest is dropped.
+ */
 const TRAPS_MAX = 16;
 
 export interface TrapEvent {
-  /** `sent`: by `from`, just before it travels; `delivered`: it is in the inbox of `to`. */
+  /** `sent`: the message is about to leave `from`. `delivered`: it is in the inbox of `to`. */
   readonly kind: 'sent' | 'delivered';
   readonly group: number;
   readonly from: SimulatedNode;
@@ -19,7 +21,7 @@ export interface TrapEvent {
 
 interface Trap {
   matches(event: TrapEvent): boolean;
-  /** Runs inside the turn or delivery in which it sprang: that node must not be ended there. */
+  /** Runs inside the node's current step, so it must not crash that node synchronously. */
   spring(event: TrapEvent): void;
 }
 

@@ -1,10 +1,10 @@
-/** Who the members are, as a run's checks and faults see it: by the leader's records. */
+/** Helpers that give checks and faults the cluster's current leaders and members. */
 import { type Cluster, hostsOf } from '@cashe/host';
 import type { SimulatedNode } from './simulated-node.js';
 
 export type NodeRecord = ReturnType<Cluster['members']>[number];
 
-/** The node that leads the group's newest term and has committed in it. */
+/** The leader with the highest term among those that have committed an entry in their own term. */
 export function currentLeader(
   nodes: readonly SimulatedNode[],
   group: number = 0,
@@ -21,7 +21,7 @@ export function currentLeader(
   return newest;
 }
 
-/** Says which replica of a node is meant, where it is not that of group 0: `n2/1`. */
+/** Formats a replica's name, such as `n2/1` for group 1 on node n2, or `n2` for the meta group. */
 export function replicaName(nodeId: string, group: number): string {
   return group === 0 ? nodeId : `${nodeId}/${group}`;
 }
@@ -30,17 +30,17 @@ export function recordsAt(node: SimulatedNode): readonly NodeRecord[] {
   return node.replica?.store.nodes() ?? [];
 }
 
-/** Who is to have a replica of the group, as the node knows it, under the id it has there. */
+/** The nodes that should host the group, with their replica ids, according to `node`. */
 export function hostsAt(node: SimulatedNode, group: number): readonly NodeRecord[] {
   return node.replica === undefined ? [] : hostsOf(node.replica.store, group);
 }
 
-/** The id of the node's replica in the group; 0: it has none. */
+/** The id of the node's replica in the group, or 0 if it has none. */
 export function replicaIdIn(node: SimulatedNode, group: number): number {
   return group === 0 ? node.replicaId : (node.replicaOf(group)?.replicaId ?? 0);
 }
 
-/** The node whose data directory the record is about; undefined: that directory is lost. */
+/** The node that owns the record's data directory, or undefined if that directory was lost. */
 export function nodeOf(
   record: NodeRecord,
   nodes: readonly SimulatedNode[],
@@ -48,7 +48,7 @@ export function nodeOf(
   return nodes.find(({ nodeUid }) => nodeUid === record.nodeUid);
 }
 
-/** Members that take part now; empty without a leader. */
+/** The members that are currently up. Empty if there is no leader. */
 export function runningMembers<Node extends SimulatedNode>(nodes: readonly Node[]): Node[] {
   const leader = currentLeader(nodes);
   if (leader === undefined) return [];

@@ -1,4 +1,4 @@
-/** How a node without a cluster reaches founders and members: doubles of the network. */
+/** Simulated RPCs that a new node uses to bootstrap or join a cluster. */
 
 import { Code, FORMAT_VERSION } from '@cashe/codec';
 import type { AdminResponse } from '@cashe/host';
@@ -8,7 +8,7 @@ import type { SimulatedNode } from './simulated-node.js';
 
 const CALL_MS = 10_000;
 
-/** Refusals after which a joiner gives up, as over gRPC (`node/bootstrap/join.ts`). */
+/** Errors that a joining node does not retry. Mirrors the server's `node/bootstrap/join.ts`. */
 const FINAL: ReadonlySet<Code> = new Set([
   Code.INVALID_ARGUMENT,
   Code.CLUSTER_MISMATCH,
@@ -41,7 +41,7 @@ export function simAdmissionPorts(
       const target = world.nodes.find(({ raftAddress }) => raftAddress === address);
       return ask(target, timeoutMs, (founder, answer) => {
         const handler = founder.founders;
-        if (handler === undefined) answer(new Error('the node is not up to answering yet'));
+        if (handler === undefined) answer(new Error('the node is not ready yet'));
         else answer(handler.onFound(request));
       });
     },
@@ -85,7 +85,7 @@ function admittedOf(
   if (answer.result === 'refused') {
     return new MemberRefusal(answer.message, FINAL.has(answer.code));
   }
-  if (answer.result !== 'added') return new MemberRefusal(`answered ${answer.result}`, false);
+  if (answer.result !== 'added') return new MemberRefusal(`unexpected ${answer.result}`, false);
   const { replicaId, genesisRecord } = answer;
   const members = answer.members.map((member) => ({ ...member, formatVersionMax: FORMAT_VERSION }));
   return { replicaId, genesisRecord, members };
@@ -97,7 +97,7 @@ interface Caller {
   readonly alive: () => boolean;
 }
 
-/** One call over a connection of its own: answered once, refused, or lost until it times out. */
+/** A single RPC on its own connection. It gets one response, is refused, or times out. */
 function asked<Reply>(
   { world, node, alive }: Caller,
   target: SimulatedNode | undefined,

@@ -1,7 +1,6 @@
 /**
- * One node: the real host, replicas, raft core, store, log and data directory over doubles of
- * disk, network and time, from its first start on a blank disk. A crash ends its process at any
- * event; a pause stops it as SIGSTOP does.
+ * A simulated node: the production host, Raft core, store, WAL and data directory on a simulated
+ * disk, network and clock. It starts with an empty disk and can crash or pause at any event.
  */
 
 import { crc32 } from 'node:zlib';
@@ -51,7 +50,7 @@ import type { Replica, SimulatedNode } from './simulated-node.js';
 
 const MONOTONIC_START_MS_MAX = 10_000_000;
 
-/** One process of the node. */
+/** State that lasts from one start of the node until its next crash. */
 interface Process {
   readonly alive: () => boolean;
   readonly clock: Clock;
@@ -82,7 +81,7 @@ export class SimNode implements SimulatedNode {
   calls: CheckedCalls | undefined;
   cluster: Cluster | undefined;
   #disk: MemoryDisk = new MemoryDisk();
-  /** While the disk is damaged: what it was before. */
+  /** The undamaged disk, kept while the current disk is corrupted. */
   #intact: MemoryDisk | undefined;
   #onEnd: (() => void)[] = [];
   readonly #loop: NodeLoop;
@@ -191,7 +190,7 @@ export class SimNode implements SimulatedNode {
   }
 
   #pausing({ scheduler }: Process): Pausing {
-    // A process here ends only by a crash, which leaves nothing to stop.
+    // Never aborted: a simulated process ends only by crashing.
     const { signal } = new AbortController();
     return { scheduler, signal, random: () => this.random.fraction() };
   }
@@ -245,7 +244,7 @@ export class SimNode implements SimulatedNode {
     keepRecordCurrent(calls, identity, this.#logger(), pausing, cluster);
   }
 
-  /** R26: what is being written gets written, then the tombstone, then the process ends. */
+  /** Handles the node's removal: finishes pending writes, writes the tombstone, then exits. */
   #leave(cluster: Cluster, storage: Storage, { identity }: Admission): void {
     const alive = this.alive();
     cluster.host.stop();
@@ -343,18 +342,18 @@ export class SimNode implements SimulatedNode {
     this.damagedBy = undefined;
   }
 
-  /** A damaged log or snapshot was opened. */
+  /** Fails the run if the node started despite a corrupt WAL or snapshot. */
   #refuteDamage(cluster: Cluster): void {
     if (this.damagedBy === undefined) return;
     const replicas = [...cluster.host.replicas.values()];
     const isRead = replicas.some(({ snapshotIndex }) => snapshotIndex > 0);
     if (this.damagedBy.includes('snapshot') && !isRead) {
-      // No marker names it: nobody will read it, and the next snapshot takes its place.
+      // The WAL does not refer to the corrupt snapshot, so it is never read and will be replaced.
       this.#intact = undefined;
       this.damagedBy = undefined;
       return;
     }
-    const text = `${this.nodeId} opens damaged data: ${this.damagedBy}`;
+    const text = `${this.nodeId} started on corrupt data: ${this.damagedBy}`;
     this.world.fail(new SimulationFailure('safety', text));
   }
 
@@ -382,7 +381,7 @@ export class SimNode implements SimulatedNode {
     };
   }
 
-  /** The process could not get into a cluster: it says why and exits. */
+  /** Handles a startup error. Detected corruption and a rejected join are expected exits. */
   #end(error: Error): void {
     if (this.damagedBy !== undefined && 'kind' in error && error.kind === 'corrupt') {
       this.world.trace(() => `${this.nodeId} refuses to open: ${error.message}`);
@@ -399,7 +398,7 @@ export class SimNode implements SimulatedNode {
 
   #tellApplied(...[group, entry, result, store]: Parameters<ApplyObserver>): void {
     const { groups, time, pace } = this.world;
-    // What a start reads back is applied before it is over: the loop is free once the node runs.
+    // Log replay during startup is not charged to the loop, which is idle once the node is up.
     if (!this.isBooting) this.#loop.work(applyMsOf(pace, this.index, entry.data.length));
     try {
       groups.watch(group).ledger.applied(this.nodeId, entry, { result, store }, time.nowMs);
@@ -415,7 +414,7 @@ export class SimNode implements SimulatedNode {
       return;
     }
     if (this.diskFaults.hasReported) {
-      // R39: what it was told by its disk is a reason to stop.
+      // Stopping is the correct reaction to an injected disk error.
       const alive = this.alive();
       this.isEnding = true;
       this.world.trace(() => `${this.nodeId} stops: ${error.message}`);
@@ -434,7 +433,7 @@ export class SimNode implements SimulatedNode {
 
   #stepped(): void {
     this.world.stepped(this);
-    // A replica that stops alone (R49) has the reasons for it that a node has.
+    // A single failed replica is held to the same standard as a node that stops.
     for (const [group, message] of this.cluster?.host.failures ?? []) {
       if (!this.isEnding) this.#fatal(new Error(`group ${group}: ${message}`));
     }
@@ -453,5 +452,5 @@ export class SimNode implements SimulatedNode {
 }
 
 function status(): never {
-  throw new Error('no surface here asks for the status');
+  throw new Error('the simulator does not support status requests');
 }

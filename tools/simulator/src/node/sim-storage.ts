@@ -1,4 +1,4 @@
-/** A node's data directory on a doubled disk: the real identity, log and snapshot files. */
+/** Opens the production data directory, WAL and snapshot store on a simulated disk. */
 import type { Clock, Scheduler, SnapshotReader, SnapshotStore } from '@cashe/host';
 import {
   completed,
@@ -42,7 +42,7 @@ export async function openSimStorage(
   };
 }
 
-/** Snapshots in small chunks, each of which takes its time to be read: restores last seconds. */
+/** Wraps the snapshot store with small chunks and slow reads, so that a restore takes seconds. */
 function paced(store: SnapshotStore, { pace, scheduler }: StorageEnvironment): SnapshotStore {
   const { chunkMs, chunkBytes } = pace();
   if (chunkMs === 0) return store;

@@ -1,4 +1,4 @@
-/** The doubled transport between nodes: messages, snapshots and forwarded calls. */
+/** The simulated peer transport: Raft messages, snapshot transfers and forwarded requests. */
 import type {
   ForwardedResponse,
   PeerIdentity,
@@ -19,9 +19,9 @@ type ForwardedCall = Parameters<Transport['forward']>[1];
 type InstallSnapshotRequest = Parameters<Transport['sendSnapshot']>[1];
 
 const FORWARD_LOST_MS = 2_000;
-/** A question of a watch waits there for so long, on a connection that is in order. */
+/** Extra wait for a forwarded read on a healthy connection, since a watch long-polls this long. */
 const FORWARD_QUIET_MS = 4_000;
-/** A snapshot that does not get on for this long is given up; not one that is being read. */
+/** A snapshot transfer that makes no progress for this long is aborted, unless it is finishing. */
 const TRANSFER_STALL_MS = 1_000;
 const NOTICE_MS_MAX = 50;
 
@@ -165,7 +165,7 @@ export class SimTransport implements Transport {
     const left = (): void => target.enter(() => stillThere() && caller.abort());
     leave = (): void => world.network.send(nodeId, target.nodeId, left, lost, 'forwards');
     signal?.addEventListener('abort', leave);
-    // The connection is gone, which either side notices.
+    // Models a broken connection, which both sides notice.
     const giveUp = (): void => {
       settle(undefined);
       left();
@@ -174,7 +174,7 @@ export class SimTransport implements Transport {
       if (call.kind !== 'read' || hasReplied || !stillThere()) giveUp();
       else world.time.after(FORWARD_QUIET_MS, giveUp);
     });
-    // A stream delivers a call at most once.
+    // A stream delivers a request at most once, so ignore network duplicates.
     let hasArrived = false;
     const once = (): void => {
       if (!hasArrived) arrive();
@@ -189,7 +189,10 @@ export class SimTransport implements Transport {
     return this.#world.nodes.find((node) => node.raftAddress === raftAddress);
   }
 
-  /** Who asks a node under the id it had before it rejoined hears the answer from that id. */
+  /**
+   * If the sender has rejoined under a new replica id, rewrites a `goneNotice` to use the old id,
+   * which is the one that the receiver addressed.
+   */
   #asAsked(message: PeerMessage, target: SimulatedNode): PeerMessage {
     if (message.kind !== 'goneNotice') return message;
     const { raftAddress } = this.#node;
@@ -197,13 +200,15 @@ export class SimTransport implements Transport {
     return asked === undefined ? message : { ...message, from: asked.replicaId };
   }
 
-  /** Hellos name cluster and data directory; which replica is meant is the receiver's to check. */
+  /**
+   * Models the connection handshake, which checks cluster and data directory but not replica id.
+   */
   #isAdmittedBy(target: SimulatedNode, peer: PeerIdentity | undefined): boolean {
     if (peer !== undefined && peer.nodeUid !== target.nodeUid) return false;
     return target.isUp && target.clusterId === this.#clusterId;
   }
 
-  /** Answers go back the way the request came, also to a node that is no member (any more). */
+  /** Routes a response back to the requester, even if that node is not a known member. */
   #requester(group: number, { kind, to }: PeerMessage): SimulatedNode | undefined {
     if (kind !== 'goneNotice' && !kind.endsWith('Response')) return undefined;
     return this.#world.nodes.find((node) => replicaIdIn(node, group) === to);
@@ -237,7 +242,7 @@ interface TransferParts {
   readonly done: (delivered: boolean) => void;
 }
 
-/** One snapshot on its way, a chunk at a time. */
+/** A snapshot transfer, sent one chunk at a time. */
 class Transfer {
   readonly #world: World;
   readonly #from: SimulatedNode;
@@ -251,9 +256,9 @@ class Transfer {
   readonly #done: (delivered: boolean) => void;
   #isOver = false;
   #progress = 0;
-  /** A call of the sink has not returned: it is aborted after that. */
+  /** True while a write to the sink is pending. An abort must wait for it. */
   #isSinkBusy = false;
-  /** `finish` ends the sink, whatever comes of it. */
+  /** True once `finish` was called. It closes the sink whether or not it succeeds. */
   #isFinishing = false;
 
   constructor({ world, group, from, to, message, source, sink, done }: TransferParts) {

@@ -9,70 +9,76 @@ import type { CheckedCalls } from '../invariants/checked-calls.js';
 
 export type Replica = NonNullable<ReturnType<Cluster['host']['replicas']['get']>>;
 
-/** A node as the network, the clients, the checks and the faults see it. */
+/** The node interface used by the network, clients, checks and faults. */
 export interface SimulatedNode {
   readonly nodeId: string;
   readonly clientAddress: string;
   readonly raftAddress: string;
-  /** Empty while the process belongs to no cluster. */
+  /** Empty until the process has joined a cluster. */
   readonly clusterId: string;
-  /** 0 while the process belongs to no cluster. */
+  /** 0 until the process has joined a cluster. */
   readonly replicaId: number;
-  /** Of the data directory as last opened; empty before. */
+  /** The data directory's unique id. Empty until the directory is first opened. */
   readonly nodeUid: string;
   readonly random: SeededRandom;
   readonly load: Quotas;
-  /** Counts processes: what an earlier one started must not go on in a later one. */
+  /** Changes at each start and crash, so that callbacks of a dead process can be ignored. */
   readonly generation: number;
-  /** Belongs to a cluster and takes part. */
+  /** Whether the node is an active member of a cluster. */
   readonly isUp: boolean;
-  /** It has said that it must stop. */
+  /** Whether the node has reported a fatal error and is about to stop. */
   readonly isEnding: boolean;
-  /** The process is there: it takes part, or it founds or joins, or it is on its way out. */
+  /** Whether the process exists: it is up, bootstrapping, joining or shutting down. */
   readonly isRunning: boolean;
-  /** It goes on by promises, which settle between two events. */
+  /**
+   * Whether the node is running promise-based code. The simulation drains promises between events.
+   */
   readonly isBooting: boolean;
-  /** The data directory says that the node was removed: it starts only to rejoin (R25). */
+  /** Whether the data directory is marked as removed. Such a node can start only to rejoin. */
   readonly isRetired: boolean;
-  /** Who answers founders in this process. */
+  /** Handles bootstrap requests from other initial members. */
   founders: FoundHandler | undefined;
-  /** Client address of a member to join through, from the next start on. */
+  /** Client address of the member to join through. Takes effect at the next start. */
   joinThrough: string | undefined;
   rejoin: boolean;
   readonly calls: CheckedCalls | undefined;
   readonly cluster: Cluster | undefined;
-  /** Of group 0. */
+  /** The replica of the meta group. */
   readonly replica: Replica | undefined;
   replicaOf(group: number): Replica | undefined;
   readonly clock: NodeClock;
   readonly diskFaults: DiskFaults;
-  /** What of its data is damaged: it must refuse to open them (R37). */
+  /** Describes injected corruption, if any. The node must refuse to start on that data. */
   readonly damagedBy: string | undefined;
-  /** Added to every sync. */
+  /** Extra latency added to every fsync. */
   slowSyncMs: number;
   start(): void;
-  /** SIGSTOP: timers, messages and the disk's answers wait. */
+  /** Like SIGSTOP: timers, messages and disk callbacks are held until `resume`. */
   pause(): void;
   resume(): void;
   readonly isPaused: boolean;
-  /** In the middle of a step that takes long, such as an entry with many ops. */
+  /** Whether the node is in the middle of a slow step, such as applying a large entry. */
   readonly isBusy: boolean;
-  /** Runs now, or when the process goes on. */
+  /** Runs the callback now, or once the node is no longer paused or busy. */
   enter(run: () => void): void;
-  /** Ends the process at once; `survives` decides about every unsynced page and name. */
+  /** Kills the process. `survives` decides the fate of each unsynced page and directory entry. */
   crash(survives: () => boolean): void;
-  /** Damages the data of a process that ended; undefined: there is nothing that must be found. */
+  /**
+   * Corrupts a stopped node's data. Returns a description, or undefined if nothing was suitable.
+   */
   damage(kind: DamageKind, random: SeededRandom): string | undefined;
-  /** The data are again what they were before the damage. */
+  /** Undoes `damage`. */
   repair(): void;
-  /** Ends the process and copies its disk. The result ends the process and restores that copy. */
+  /**
+   * Kills the process and copies its disk. Returns a function that kills it and restores the copy.
+   */
   copyDisk(): () => void;
-  /** Ends the process and takes its disk away: the next start is that of a new node (R25). */
+  /** Kills the process and erases its disk, so that it next starts as a new node. */
   wipe(): void;
   /** Calls `run` when this process ends. */
   onceEnded(run: () => void): void;
-  /** What tells whether the process that runs now still does. */
+  /** Returns a function that reports whether the current process is still alive. */
   alive(): () => boolean;
-  /** Timers of this process, as Session streams take them. */
+  /** The current process's timers, adapted to the SDK's scheduler interface. */
   clientScheduler(): ClientScheduler;
 }

@@ -1,48 +1,48 @@
 /**
- * I10 against true time (R16, R17). Never early: between the call of a set and the removal of what
- * it wrote lies at least its TTL. Never late: while one leader serves, nobody who calls later than
- * the TTL after the answer still finds the value; each new leader may add the age of the newest
- * message its voters had from the last one.
+ * Checks TTL expiry against true (virtual) time. Never early: at least the TTL passes between the
+ * call of a set and its key's expiry. Never late: under one leader, a read that starts more than
+ * the TTL after the write was applied must miss. A leader change may add some delay. See
+ * docs/internals.md#cluster-time-and-expiry.
  */
 import { SimulationFailure } from '../run/failure.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 
 interface Lease {
   readonly ttlMs: number;
-  /** It began after this, and before that. */
+  /** The TTL started between `calledMs` and `appliedMs`. */
   readonly calledMs: number;
   readonly appliedMs: number;
   readonly term: number;
-  /** `clockErrorMs` when it began. */
+  /** The value of `clockErrorMs` when the TTL started. */
   readonly errorMs: number;
-  /** Of the write that began it. */
+  /** Revision of the write that started the TTL. */
   readonly revision: number;
   readonly isLock: boolean;
 }
 
-/** A touch that was answered. */
+/** A touch call that has returned. */
 interface Touched {
   readonly key: string;
   readonly revision: number;
   readonly invokedMs: number;
 }
 
-/** Stamps are whole milliseconds of the leader's clock. */
+/** Slack for rounding: log timestamps are whole milliseconds. */
 const ROUNDING_MS = 2;
 /**
- * How much faster or slower than true time the clocks of nodes may go: half of what the product
- * lets two of them differ by, so that the length of a term or of an outage adds nothing (R16).
+ * Maximum drift of a node's clock from true time. It is half the relative drift that Cashe
+ * tolerates, so that the error does not grow with the length of a term or an outage.
  */
 export const CLOCK_DRIFT_MAX = 0.001;
-/** From the proposal of a clock entry, for what is due, to its commit. */
+/** Slack for proposing and committing the clock entry that expires a key. */
 const SERVE_MS = 1;
 
 export class LeaseCheck {
-  /** Sets that were called and begin a lease if they have one: value → when. */
+  /** Maps the value of each TTL-starting set to the time of its call. */
   readonly #calls: Map<string, number> = new Map();
   readonly #leases: Map<string, Lease> = new Map();
   expiries = 0;
-  /** By how much faults have moved the clocks of all nodes so far, beside their own drift. */
+  /** Total drift that faults have injected into all node clocks, on top of their natural drift. */
   clockErrorMs: () => number = () => 0;
   /** By how much wall clocks may have overstated downtime. That must not affect locks. */
   wallErrorMs: () => number = () => 0;
@@ -51,7 +51,7 @@ export class LeaseCheck {
     this.#calls.set(value, nowMs);
   }
 
-  /** What a touch began is checked from its answer on, which says which one it was. */
+  /** Records when a touch was called. Only its response, with the revision, identifies its TTL. */
   touched({ key, revision, invokedMs }: Touched): void {
     const lease = this.#leases.get(key);
     if (lease?.revision === revision) this.#leases.set(key, { ...lease, calledMs: invokedMs });
@@ -62,7 +62,7 @@ export class LeaseCheck {
     const lease = this.#leases.get(key);
     switch (kind) {
       case 'set':
-        // With keepTtl no call of its own says when the lease began: an earlier one did.
+        // A keepTtl set has no entry in `#calls`, because an earlier call started the TTL.
         this.#begin(effect, this.#calls.get(record?.value ?? ''), term, nowMs);
         break;
       case 'touch':
@@ -92,7 +92,7 @@ export class LeaseCheck {
   ): void {
     const ttlMs = record?.ttlMs ?? 0;
     const before = this.#leases.get(key);
-    // A set with keepTtl keeps the lease, but the key is no longer a lock.
+    // A keepTtl set keeps the TTL, but the key is no longer a lock.
     if (before !== undefined) this.#leases.set(key, { ...before, isLock: false });
     if (ttlMs === 0) this.#leases.delete(key);
     else if (calledMs !== undefined) {
@@ -102,13 +102,16 @@ export class LeaseCheck {
     }
   }
 
-  /** A node hid the key as due though the log has not expired it. */
+  /** A node reported the key as expired before the log did. Checks that this was not early. */
   hidden(key: string, nowMs: number): void {
     const lease = this.#leases.get(key);
     if (lease !== undefined) this.#checkNotEarly(key, lease, nowMs);
   }
 
-  /** A linearizable read that was called then has found the key; `term` is that of the log now. */
+  /**
+   * Checks that a linearizable read started at `calledMs` did not find an expired key. `term` is
+   * the log's current term.
+   */
   found(key: string, record: ReferenceRecord, calledMs: number, term: number): void {
     const lease = this.#leases.get(key);
     if (lease === undefined || lease.term !== term || record.ttlMs !== lease.ttlMs) return;
@@ -116,12 +119,13 @@ export class LeaseCheck {
     const slackMs = ROUNDING_MS + SERVE_MS + errorMs;
     const goneMs = lease.appliedMs + lease.ttlMs * (1 + CLOCK_DRIFT_MAX) + slackMs;
     if (calledMs <= goneMs) return;
-    refute(`${key} was found by a call at ${calledMs} ms; its TTL ended at ${goneMs} ms at most`);
+    refute(`${key} was found by a call at ${calledMs} ms; its TTL had ended by ${goneMs} ms`);
   }
 
   #checkNotEarly(key: string, { ttlMs, calledMs, isLock }: Lease, nowMs: number): void {
     this.expiries += 1;
-    // Of all time so far: a follower's estimate may be ahead of a leader's that fell behind before.
+    // Use the total clock error: a follower's estimate may be ahead of a leader that drifted
+    // earlier.
     const slackMs = ROUNDING_MS + this.clockErrorMs() + (isLock ? 0 : this.wallErrorMs());
     const earliestMs = calledMs + ttlMs * (1 - CLOCK_DRIFT_MAX) - slackMs;
     if (nowMs >= earliestMs) return;

@@ -1,7 +1,7 @@
 /**
- * The one history of a group: every committed entry in the order of the log, applied once to the
- * reference state machine at the moment when the first replica applies it. Every replica must do
- * with every entry what the reference did, and every call must fit into this history (I1, I6).
+ * The authoritative history of a group. Each committed entry is applied to the reference state
+ * machine when the first replica applies it. Every replica's results must match the reference, and
+ * every client call must be consistent with this history.
  */
 
 import type { Previous, Settings } from '@cashe/codec';
@@ -27,18 +27,21 @@ export interface Executed {
   readonly index: number;
   readonly key: string;
   readonly revision: number;
-  /** What it found. */
+  /** The key's record before the write. */
   readonly before: ReferenceRecord | undefined;
 }
 
-/** What the groups of a run have in common. */
+/** State shared by the ledgers of all groups. */
 interface Shared {
   readonly history: History;
   readonly removals: Removals;
   readonly sets: Map<string, Executed>;
 }
 
-/** Of the keys that only transactions write; what they do is held against the log alone. */
+/**
+ * Prefix of the keys that transactions and counters use. They are checked against the log only, not
+ * the client history.
+ */
 export const TRANSACTION_PREFIX = '{of-transactions}';
 
 interface DoneTransaction {
@@ -46,7 +49,7 @@ interface DoneTransaction {
   readonly result: Uint8Array;
 }
 
-/** Results that are kept to hold replicas against which are behind. */
+/** Number of past results kept for checking replicas that lag behind. */
 const RESULTS_MAX = 200_000;
 const COUNTED = [
   'entries',
@@ -60,32 +63,32 @@ const COUNTED = [
 
 export class Ledger {
   readonly group: number;
-  /** Of the newest entry any replica has applied. */
+  /** Index of the latest entry that any replica has applied. */
   index = 0;
-  /** Of that entry. */
+  /** Term of the entry at `index`. */
   term = 0;
   readonly timeline: Timeline = new Timeline();
   readonly leases: LeaseCheck = new LeaseCheck();
-  /** All that watchers are to hear of. */
+  /** All changes that watchers must receive. */
   readonly changes: Effect[] = [];
   readonly #history: History;
   readonly #removals: Removals;
   readonly #reference: ReferenceStore;
   readonly #results: Map<number, ReferenceResult | undefined> = new Map();
-  /** Sets by value, of all groups; other writes by revision. */
+  /** Executed sets of all groups, by value. `#others` holds other writes by revision. */
   readonly #sets: Map<string, Executed>;
   readonly #others: Map<number, Executed> = new Map();
   readonly #tags: Map<string, number> = new Map();
-  /** By revision. */
+  /** Executed transactions, by revision. */
   readonly #transactions: Map<number, DoneTransaction> = new Map();
-  /** Values of which a caller was told that nobody writes them. */
+  /** Values whose set was reported as not committed, and which must therefore never be written. */
   readonly #never: Set<string> = new Set();
-  /** Where the log stood when a set was called, by its value. */
+  /** Maps a set's value to `#leaderIndex` at the time of its call. */
   readonly #calls: Map<string, number> = new Map();
-  /** What any leader had applied, and with it every later one before it takes writes. */
+  /** The highest index a leader is known to have applied. Later leaders apply it before serving. */
   #leaderIndex = 0;
   #clearedMax = Number.POSITIVE_INFINITY;
-  /** Of the batch that is being executed. */
+  /** Principal of the batch being executed. */
   #principal = '';
   #nowMs = 0;
 
@@ -110,7 +113,7 @@ export class Ledger {
     });
   }
 
-  /** A replica has applied an entry. */
+  /** Called whenever a replica applies an entry. Compares its result with the reference. */
   applied(
     nodeId: string,
     entry: Entry,
@@ -127,7 +130,7 @@ export class Ledger {
     checkResponses(where, expected.answers, result.answers);
     const { command } = expected;
     if (command !== undefined && command !== result.command?.code) {
-      refute(`${where}: the command was answered ${result.command?.code}, expected ${command}`);
+      refute(`${where}: the command returned ${result.command?.code}, expected ${command}`);
     }
     checkCounts(where, expected.counts, store);
     checkDesiredState(where, expected, store);
@@ -137,7 +140,7 @@ export class Ledger {
     return this.#reference.settings;
   }
 
-  /** It has slots, or takes some. */
+  /** Whether the group owns or is importing any slots. */
   get hasSlots(): boolean {
     return this.#reference.slots.room > 0;
   }
@@ -150,13 +153,15 @@ export class Ledger {
     return this.#reference.access;
   }
 
-  /** What was told of keys in revisions from one on and before another, in order. */
+  /** The key changes in revisions [from, to), in order. */
   changesBetween(from: number, to: number): readonly Effect[] {
     const { changes } = this;
     return changes.slice(countBefore(changes, from), countBefore(changes, to));
   }
 
-  /** A set of this value was called now, when a leader had applied so much: 0 without one. */
+  /**
+   * Records the call of a set. `leaderIndex` is the leader's applied index, or 0 without a leader.
+   */
   called(value: string, leaderIndex: number): void {
     this.#leaderIndex = Math.max(this.#leaderIndex, leaderIndex);
     this.#calls.set(value, this.#leaderIndex);
@@ -170,10 +175,10 @@ export class Ledger {
     return this.#transactions.get(revision);
   }
 
-  /** Somebody was told that these sets are not committed (R15). */
+  /** Records that these sets were reported as not committed, and checks that none took effect. */
   neverSet(values: readonly string[]): void {
     for (const value of values) {
-      if (this.#sets.has(value)) refute(`${value} was set, and reported as not committed`);
+      if (this.#sets.has(value)) refute(`${value} was set but reported as not committed`);
       this.#never.add(value);
     }
   }
@@ -182,7 +187,7 @@ export class Ledger {
     return this.#others.get(revision);
   }
 
-  /** The key's state once that entry was applied. */
+  /** The key's state after the entry at `index` was applied. */
   at(key: string, index: number): ReferenceRecord | undefined {
     return this.timeline.at(key, index);
   }
@@ -194,7 +199,7 @@ export class Ledger {
   #advance(nodeId: string, entry: Entry, nowMs: number): void {
     if (entry.index !== this.index + 1) {
       const who = replicaName(nodeId, this.group);
-      refute(`${who} applied entry ${entry.index}, but nobody has applied ${this.index + 1}`);
+      refute(`${who} applied entry ${entry.index}, but no replica has applied ${this.index + 1}`);
     }
     this.index = entry.index;
     this.term = entry.term;
@@ -205,7 +210,7 @@ export class Ledger {
     this.#results.delete(entry.index - RESULTS_MAX);
   }
 
-  /** R40: once a leader has applied it, a policy counts for every call, whoever leads then. */
+  /** Once any leader has applied an access policy, it must govern all later calls. */
   #checkAllowed(key: string, value: string): void {
     const from = this.#calls.get(value);
     if (from === undefined) return;
@@ -243,28 +248,28 @@ export class Ledger {
     }
   }
 
-  /** To clients an eviction or expiry is a delete by somebody else, exactly now. */
+  /** Records an eviction or expiry in the client history as an instantaneous delete. */
   #removedByOther(key: string): void {
     const call = { client: 'the cluster', kind: 'delete', key, ms: this.#nowMs } as const;
     const id = this.#history.begin(call);
     this.#history.end(id, { ms: this.#nowMs, outcome: 'ok', result: { found: true } });
   }
 
-  /** Clearing has begun by now, and removes no later value; undefined: it begins. */
+  /** Sets the highest revision that the running clear may remove. Undefined means no bound yet. */
   clearing(revision: number | undefined): void {
     this.#clearedMax = revision ?? Number.POSITIVE_INFINITY;
   }
 
   #checkCleared(key: string, before: ReferenceRecord | undefined): void {
     if (before === undefined || before.revision <= this.#clearedMax) return;
-    refute(`${key}=${before.value} @${before.revision} was cleared, but is later than that began`);
+    refute(`${key}=${before.value} @${before.revision} was removed by a clear that began earlier`);
   }
 
   #onSet({ key, revision, before }: Effect, value: string): void {
-    if (this.#never.has(value)) refute(`${value} is set, and was reported as not committed`);
+    if (this.#never.has(value)) refute(`${value} is set but was reported as not committed`);
     const other = this.#sets.get(value);
     if (other !== undefined) refute(`${value} was set at ${other.index} and ${this.index}`);
-    if (!this.#reference.slots.has(key)) refute(`${key} is set in group ${this.group}`);
+    if (!this.#reference.slots.has(key)) refute(`${key} is set in the wrong group, ${this.group}`);
     this.#sets.set(value, { index: this.index, key, revision, before });
     this.#checkAllowed(key, value);
   }
@@ -302,7 +307,7 @@ function checkResponses(
       });
     if (!same) {
       const [should, is] = [JSON.stringify(one), JSON.stringify(other)];
-      refute(`${where}: batch ${at} was answered ${is}, expected ${should}`);
+      refute(`${where}: batch ${at} returned ${is}, expected ${should}`);
     }
   }
 }

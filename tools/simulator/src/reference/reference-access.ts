@@ -1,6 +1,6 @@
 /**
- * Who may do what, written down a second time and plainly (R40): every policy of the run with the
- * index of its entry, and a look at every grant.
+ * A simple, independent model of access control. Keeps every policy of the run with its log index
+ * and evaluates requests by scanning all grants.
  */
 import { type AccessPolicy, Code, type EntryCommand } from '@cashe/codec';
 
@@ -8,14 +8,14 @@ type SetAccess = Extract<EntryCommand, { kind: 'setAccess' }>;
 
 interface InForce {
   readonly index: number;
-  /** As group 0 counts them: 1 at genesis. */
+  /** The policy revision that the meta group assigned, starting at 1. */
   readonly revision: number;
   readonly policy: AccessPolicy;
 }
 
 export class ReferenceAccess {
   readonly #policies: InForce[];
-  /** Of any group but 0, which hears of most policies, each once or later again. */
+  /** True outside the meta group, where propagated policies may be skipped, repeated or late. */
   readonly #isTold: boolean;
 
   constructor(policy: AccessPolicy, group: number) {
@@ -37,12 +37,12 @@ export class ReferenceAccess {
     return Code.OK;
   }
 
-  /** Whether some policy in force from entry `from` on let the principal do it. */
+  /** Whether any policy active at or after log index `from` allows the access. */
   allowed(from: number, principal: string, verb: 'read' | 'write', key: string): boolean {
     return this.#since(from).some((policy) => grants(policy, principal, verb, key));
   }
 
-  /** Whether some policy in force from entry `from` on did not. */
+  /** Whether any policy active at or after log index `from` denies the access. */
   denied(from: number, principal: string, verb: 'read' | 'write', key: string): boolean {
     return this.#since(from).some((policy) => !grants(policy, principal, verb, key));
   }

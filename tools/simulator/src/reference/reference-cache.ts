@@ -1,6 +1,6 @@
 /**
- * What the cache must be, written down a second time and plainly (R17-R19): a map in order of last
- * use. The replicas' engine is held against it after every entry.
+ * A simple, independent model of the cache engine: a Map in LRU order, with TTLs, tags and limits.
+ * The real engine is compared with it after every log entry.
  */
 import {
   type ChangeKind,
@@ -22,13 +22,13 @@ import {
 
 export interface ReferenceRecord {
   readonly value: string;
-  /** Of key and value. */
+  /** Size of the key plus the value. */
   readonly dataBytes: number;
   readonly revision: number;
   readonly version: number;
-  /** 0: none. */
+  /** 0 means no TTL. */
   readonly ttlMs: number;
-  /** Cluster time; 0: never. */
+  /** Expiry in cluster time, or 0 for never. */
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   /** The session that wrote the lock, 0 after a slot migration; absent unless it is a lock. */
@@ -42,17 +42,19 @@ interface Size {
 
 type EffectKind = ChangeKind | 'touch' | 'restart';
 
-/** One change of one key; without a record the key is absent from here on. */
+/** A change to one key. `record` is undefined if the key was removed. */
 export interface Effect {
   readonly kind: EffectKind;
   readonly key: string;
   readonly revision: number;
   readonly record: ReferenceRecord | undefined;
-  /** Of what a caller did: what it found. */
+  /** The key's previous record. */
   readonly before?: ReferenceRecord | undefined;
 }
 
-/** What a tag counts for each record, and once beside its name. */
+/**
+ * Accounted bytes per record-to-tag link. Each distinct tag also costs `TAG_BYTES` plus its name.
+ */
 const LINK_BYTES = 24;
 const TAG_BYTES = 150;
 
@@ -67,21 +69,27 @@ export class ReferenceCache {
   evictions = 0;
   expiries = 0;
   #settings: Settings;
-  /** Of all keys and values. */
+  /** Total size of all keys and values. */
   #dataBytes = 0;
   #ttls = 0;
-  /** What sets evict down to: a lowered limit is reached in portions, one per entry. */
+  /**
+   * The limits that sets currently evict down to. A lowered limit is approached gradually, by one
+   * batch of evictions per log entry.
+   */
   #entriesLimit = Number.POSITIVE_INFINITY;
   #bytesLimit = Number.POSITIVE_INFINITY;
-  /** The least recently used key first. */
+  /** Ordered from least to most recently used. */
   readonly #records: Map<string, ReferenceRecord> = new Map();
-  /** What is older than its revision and has the tag is gone, and takes memory until later. */
+  /**
+   * Maps a tag to the revision of its invalidation. Older records with that tag count as deleted
+   * but use memory until they are reclaimed.
+   */
   readonly #invalid: Map<string, number> = new Map();
-  /** How many records have each tag. */
+  /** Number of records per tag. */
   readonly #tagged: Map<string, number> = new Map();
   #tagBytes = 0;
   readonly #locks: Set<ReferenceRecord> = new Set();
-  /** Several ops are being done as one. */
+  /** True while a transaction's ops are being applied. */
   #isOne = false;
   readonly #onEffect: (effect: Effect) => void;
 
@@ -98,7 +106,7 @@ export class ReferenceCache {
     return this.#settings;
   }
 
-  /** What counts more from now on goes in portions, too. */
+  /** If the new settings charge more per record, the excess is also evicted gradually. */
   set settings(settings: Settings) {
     this.#settings = settings;
     this.#bytesLimit = Math.max(this.#bytesLimit, this.#charged().bytes);
@@ -115,7 +123,7 @@ export class ReferenceCache {
     return { entries, bytes: Math.floor(bytesMax / 2) };
   }
 
-  /** The part of the limits that eviction cannot free: that of the locks, but half at most. */
+  /** The capacity that eviction cannot free: the size of all locks, capped at half the limits. */
   #reserved(): Size {
     const [locks, half] = [this.#sizeOf([...this.#locks]), this.#halfOfLimits()];
     return {
@@ -124,7 +132,7 @@ export class ReferenceCache {
     };
   }
 
-  /** What counts against the limits. */
+  /** The usage that counts against the limits. */
   #charged(): Size {
     const { bytes, entries } = this;
     if (this.#locks.size === 0 || this.settings.eviction !== 'lru') return { entries, bytes };
@@ -140,7 +148,10 @@ export class ReferenceCache {
     return bytes > bytesLimit || entries > entriesLimit;
   }
 
-  /** All locks fit the quota, and a holder of several takes 3/4 of what the others leave. */
+  /**
+   * All locks together must fit the lock quota. A session with several locks may use at most 3/4 of
+   * what the other sessions leave free.
+   */
   #isWithinQuota(old: ReferenceRecord | undefined, lock: ReferenceRecord): boolean {
     if (old?.lockHolder !== undefined && this.#bytesOf(lock) <= this.#bytesOf(old)) return true;
     const half = this.#halfOfLimits();
@@ -165,7 +176,10 @@ export class ReferenceCache {
     return bytes + entryBytes * this.entries + TTL_BYTES * this.#ttls;
   }
 
-  /** After the clock fallback TTLs start again: all in place, or those of locks, which are used. */
+  /**
+   * Restarts TTLs after cluster time was lost. With `ttlAfterRestart: continue`, only locks are
+   * restarted, and they become most recently used.
+   */
   restartLeases(): void {
     const isLocksOnly = this.settings.ttlAfterRestart === 'continue';
     for (const [key, record] of [...this.#records]) {
@@ -180,7 +194,7 @@ export class ReferenceCache {
     }
   }
 
-  /** All that is due goes under one revision. */
+  /** Removes all expired and invalidated keys under a single revision. */
   expire(): void {
     const gone = [...this.#due(), ...this.#invalidated()];
     if (gone.length > 0) this.revision += 1;
@@ -188,7 +202,7 @@ export class ReferenceCache {
     this.#invalid.clear();
   }
 
-  /** Before the ops of every entry: what lowered limits leave no room for goes, so many at once. */
+  /** Runs before each entry's ops. Evicts a bounded number of keys if the limits were lowered. */
   shrink(): void {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const most = entriesMax === 0 ? Number.POSITIVE_INFINITY : entriesMax;
@@ -213,7 +227,10 @@ export class ReferenceCache {
     return record === undefined || this.#isInvalid(record) ? undefined : record;
   }
 
-  /** The ops under one revision, if there is room for all; else nothing, and false. */
+  /**
+   * Applies the ops atomically under one revision. Returns false and does nothing if they don't
+   * fit.
+   */
   asOne(ops: readonly Op[], done: (op: Op) => void): boolean {
     if (!this.#hasRoomFor(ops)) return false;
     for (const { key, kind } of ops) if (kind === 'get') this.use(key);
@@ -225,7 +242,10 @@ export class ReferenceCache {
     return true;
   }
 
-  /** With `lru` all writes must fit beside the locks; else what grows, beside all that stays. */
+  /**
+   * With `lru`, the writes must fit in addition to the locks. Without eviction, any growth must fit
+   * in addition to all existing keys.
+   */
   #hasRoomFor(ops: readonly Op[]): boolean {
     const { bytesMax, entriesMax, eviction } = this.settings;
     const writes = ops.filter(({ kind }) => kind !== 'get');
@@ -249,7 +269,7 @@ export class ReferenceCache {
     return this.#records;
   }
 
-  /** A key as it comes from another group, instead of what is there (R41). */
+  /** Imports a key during slot migration, replacing any existing record. */
   take(key: string, record: ReferenceRecord): void {
     this.forget(key);
     this.#records.set(key, record);
@@ -257,7 +277,7 @@ export class ReferenceCache {
     this.revision = Math.max(this.revision, record.revision);
   }
 
-  /** The key is another group's. */
+  /** Drops a key that now belongs to another group. */
   forget(key: string): void {
     const record = this.#records.get(key);
     if (record === undefined) return;
@@ -265,7 +285,7 @@ export class ReferenceCache {
     this.#records.delete(key);
   }
 
-  /** 0: there is no such key. */
+  /** Returns 0 if the key does not exist. */
   revisionOf(key: string): number {
     return this.recordOf(key)?.revision ?? 0;
   }
@@ -292,7 +312,7 @@ export class ReferenceCache {
       case 'increment':
         return this.#increment(op);
       case 'transaction':
-        throw new Error(`no simulated client asks for ${op.kind}`);
+        throw new Error(`the reference cache cannot execute a ${op.kind} directly`);
       case 'get':
       case 'has':
       case 'ttl':
@@ -300,11 +320,11 @@ export class ReferenceCache {
       case 'clear':
       case 'scan':
       case 'changes':
-        throw new Error(`a write batch holds a ${op.kind}`);
+        throw new Error(`unexpected ${op.kind} in a write batch`);
     }
   }
 
-  /** What a set leaves. */
+  /** The record that a set would store. */
   #written(op: Op): ReferenceRecord {
     const { key, value, tags, ttlMs, keepTtl, noTtl } = op;
     const old = this.recordOf(key);
@@ -341,7 +361,7 @@ export class ReferenceCache {
     return Code.OK;
   }
 
-  /** The next count is a set like any other. */
+  /** Computes the new counter value and stores it with an ordinary set. */
   #increment({ key, noTtl, ttlMs, value }: Op): Code {
     const step = decodeStep(value);
     const old = this.recordOf(key);
@@ -393,7 +413,7 @@ export class ReferenceCache {
     return due;
   }
 
-  /** Older than one of its tags' invalidations, in the order of those and then of last use. */
+  /** Keys invalidated by a tag, ordered by invalidation and then by last use. */
   #invalidated(): string[] {
     return [...this.#invalid].flatMap(([tag, revision]) =>
       [...this.#records]
@@ -406,7 +426,7 @@ export class ReferenceCache {
     return tags.some((tag) => (this.#invalid.get(tag) ?? 0) > revision);
   }
 
-  /** What is absent already gives its memory back. */
+  /** Reclaims the memory of an expired or invalidated key. */
   #letGo(key: string): void {
     const record = this.#records.get(key);
     this.expiries += 1;
@@ -450,7 +470,7 @@ export class ReferenceCache {
     while (this.#isAbove(this.#entriesLimit, this.#bytesLimit)) this.#evictOne();
   }
 
-  /** What is due has gone at the start of the entry: only the coldest are left to go. */
+  /** Reclaims an invalidated key, or else evicts the LRU key. Expired keys were already removed. */
   #evictOne(): void {
     const [gone] = this.#invalidated();
     const coldest = this.#coldestEvictable();
@@ -474,7 +494,10 @@ export class ReferenceCache {
   }
 }
 
-/** Beyond 2^53 - 1 there are counts only for steps that have such a number, too. */
+/**
+ * Whether `text` is a valid int64 counter. Values beyond 2^53 - 1 are accepted only if one of the
+ * increment's own arguments is that large too.
+ */
 function isCountFor({ by, initial, max, min }: Step, text: string): boolean {
   if (!/^(0|-?[1-9][0-9]{0,18})$/.test(text)) return false;
   const isLarge = (count: Count): boolean => !Number.isSafeInteger(Number(count));

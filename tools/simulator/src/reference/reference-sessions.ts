@@ -1,6 +1,6 @@
 /**
- * What the session table must answer (R14), written down a second time and plainly: every executed
- * batch is kept by its number until its client has called it settled.
+ * A simple, independent model of the session table (write deduplication). Each executed batch's
+ * response is cached by sequence number until the client acknowledges it.
  */
 import { type BatchEnvelope, Code, type Settings } from '@cashe/codec';
 import { type BatchResponse, SESSIONS_EVICTED_PER_STEP_MAX } from '@cashe/store';
@@ -14,7 +14,7 @@ interface ReferenceSession {
 }
 
 export class ReferenceSessions {
-  /** The longest idle first. */
+  /** Ordered from longest idle to most recently used. */
   readonly #sessions: Map<number, ReferenceSession> = new Map();
   settings: Settings;
 
@@ -41,7 +41,7 @@ export class ReferenceSessions {
     return Code.OK;
   }
 
-  /** What a lowered limit has no room for goes as soon as it is idle, so many at once. */
+  /** After `sessionsMax` was lowered, evicts a bounded number of idle sessions above the limit. */
   trim(nowMs: number): void {
     for (let gone = 0; gone < SESSIONS_EVICTED_PER_STEP_MAX; gone += 1) {
       const isAbove = this.#sessions.size > this.settings.sessionsMax;
@@ -57,7 +57,9 @@ export class ReferenceSessions {
     return Code.OK;
   }
 
-  /** The answer to a batch that must not execute; undefined: it must. */
+  /**
+   * Returns the cached response or rejection for a batch, or undefined if the batch must execute.
+   */
   admit(envelope: BatchEnvelope, nowMs: number): BatchResponse | undefined {
     const { sequence, firstOutstanding, crc, principal } = envelope;
     const session = this.#sessions.get(envelope.session);

@@ -1,7 +1,6 @@
 /**
- * Which slots a group has, written down a second time and plainly (R41), and what all groups of a
- * run must agree on: that no two have a slot, and that it arrives with the keys that it left
- * with.
+ * A simple, independent model of slot ownership and migration. Checks across groups that no slot
+ * has two owners and that migrated keys arrive unchanged.
  */
 import {
   Code,
@@ -24,7 +23,10 @@ interface Move {
   readonly end: number;
 }
 
-/** Slots that one group has given and the other has not opened, with the keys that were in them. */
+/**
+ * Tracks each slot's owner, and the keys of slots that the source has released but the target has
+ * not opened yet.
+ */
 export class SlotsBetween {
   readonly #owners: Map<number, number> = new Map();
   readonly #given: Map<string, Records> = new Map();
@@ -43,7 +45,7 @@ export class SlotsBetween {
   open(into: number, { attempt, group }: Move): Records {
     const records = this.#given.get(`${group}>${into}/${attempt}`);
     if (records !== undefined) return records;
-    return refute(`group ${into} opens slots that group ${group} has not given`);
+    return refute(`group ${into} opens slots that group ${group} has not released`);
   }
 }
 
@@ -55,7 +57,7 @@ export class ReferenceSlots {
   #giving: Move | undefined;
   #hasStrays = false;
   isAsFounded = true;
-  /** Slots for whose keys there is room. */
+  /** Number of slots for which the group has a memory budget. */
   room: number;
 
   constructor(group: number, groupCount: number, between: SlotsBetween) {
@@ -79,14 +81,14 @@ export class ReferenceSlots {
     return this.#hasStrays;
   }
 
-  /** Whether the portion is the next one of the attempt. */
+  /** Accepts a migration chunk if it is the next one in this attempt. */
   counts(attempt: number, portion: number): boolean {
     if (this.#taking?.attempt !== attempt || this.#taking.portions !== portion) return false;
     this.#taking.portions += 1;
     return true;
   }
 
-  /** `records`: what the group holds. */
+  /** `records` are the group's current keys. */
   apply(command: MoveSlots, index: number, records: Records): Code {
     if (!this.#move(command, index, records)) return Code.ABORTED;
     this.isAsFounded = false;
@@ -134,7 +136,9 @@ export class ReferenceSlots {
     for (let slot = first; slot < end; slot += 1) this.#between.has(this.#group, slot);
   }
 
-  /** What is there is what there was; limits and times to live may have taken some of it. */
+  /**
+   * Checks that each imported key matches the source. Keys may be missing due to eviction or TTL.
+   */
   #arrived(move: Move, records: Records): void {
     const given = this.#between.open(this.#group, move);
     for (const [key, record] of records) {
@@ -143,11 +147,14 @@ export class ReferenceSlots {
       const isSame = was?.revision === record.revision && was.version === record.version;
       if (was?.value === record.value && isSame) continue;
       const text = `${key} arrives as ${record.value} @${record.revision}`;
-      refute(`${text}, and was ${was?.value ?? 'none'} @${was?.revision ?? 0} when it was given`);
+      refute(`${text}, and was ${was?.value ?? 'none'} @${was?.revision ?? 0} at the source`);
     }
   }
 
-  /** Keys that slots have lost which come here now, or back since the other group dropped them. */
+  /**
+   * Keys that were lost in a migration, when the target opens the slots or the source takes them
+   * back.
+   */
   lost({ attempt, step }: MoveSlots, records: Records): readonly string[] {
     const [taking, giving] = [this.#taking, this.#giving];
     let given: Records = new Map();
@@ -159,7 +166,7 @@ export class ReferenceSlots {
     return [...given.keys()].filter((key) => !records.has(key));
   }
 
-  /** What is told beside an answer that all groups have a part in. */
+  /** The encoded slot map that accompanies the result of a broadcast op. */
   told(): Uint8Array {
     return encodeScanPage({ keys: [], cursor: undefined, slots: packSlots(this.#map) });
   }

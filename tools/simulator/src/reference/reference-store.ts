@@ -1,4 +1,7 @@
-/** The reference state machine of one group: committed entries in, what must be answered out. */
+/**
+ * The reference state machine of one group: applies committed entries and returns the expected
+ * results.
+ */
 import {
   type AccessPolicy,
   type BatchEnvelope,
@@ -31,10 +34,10 @@ type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
 type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;
 
-/** What one entry must have done, and what the group must count after it. */
+/** The expected responses for one entry, and the expected statistics and settings after it. */
 export interface ReferenceResult {
   readonly answers: readonly BatchResponse[];
-  /** Code of a command; undefined for any other entry, and for commands about nodes. */
+  /** Result code of the entry's command. Undefined if it has none or the command concerns nodes. */
   readonly command: Code | undefined;
   readonly counts: ReferenceCounts;
   readonly settings: Settings;
@@ -54,13 +57,13 @@ export interface ReferenceCounts {
 
 interface ReferenceListener {
   onEffect(effect: Effect): void;
-  /** A batch executes; its tag is unlike that of any other batch. */
+  /** Called when a batch executes. `tag` is the batch's unique nonce. */
   onExecuted(envelope: BatchEnvelope, tag: string): void;
-  /** A transaction took effect; its answer is an encoded TransactionResult. */
+  /** Called when a transaction takes effect. `result` is an encoded TransactionResult. */
   onTransaction(revision: number, result: Uint8Array): void;
 }
 
-/** What a group starts with. */
+/** A group's initial state. */
 export interface ReferenceGenesis {
   readonly group: number;
   readonly groupCount: number;
@@ -89,7 +92,7 @@ export class ReferenceStore {
     this.slots = new ReferenceSlots(group, groupCount, genesis.between);
     const share = this.#shareOf(settings);
     this.#cache = new ReferenceCache(share, (effect) => {
-      // What becomes of a copy that nobody is served from concerns nobody.
+      // Ignore changes to keys in slots that this group does not serve.
       if (this.slots.has(effect.key)) listener.onEffect(effect);
     });
     this.#sessions = new ReferenceSessions(settings);
@@ -133,7 +136,7 @@ export class ReferenceStore {
     return this.#sessions.close(command.session, command.principal);
   }
 
-  /** Leaders propose only what is valid. Other groups than 0 are told, perhaps late or twice. */
+  /** Needs no validation, which the leader did. Shards may receive a change late or twice. */
   #change({ changes, revision }: ChangeSettings): Code {
     const { group } = this.#genesis;
     const isNew = group === 0 || revision > this.settingsRevision;
@@ -163,7 +166,7 @@ export class ReferenceStore {
     if (command.step === 'open') {
       cache.revision = Math.max(cache.revision, command.revision);
     }
-    // To their clients they are evicted, or have expired, now.
+    // To clients, keys lost in the migration look like evictions that happen now.
     const { revision } = cache;
     for (const key of lost) {
       this.#listener.onEffect({ kind: 'evict', key, revision, record: undefined });
@@ -209,7 +212,7 @@ export class ReferenceStore {
     return isElsewhere ? Code.WRONG_GROUP : this.#cache.execute(op);
   }
 
-  /** What an increment that was done, or was out of bounds, is told. */
+  /** The result payload of an increment that succeeded or was out of bounds. */
   #countedBy(op: DecodedOp | undefined, code: Code): Counted | undefined {
     if (op?.kind !== 'increment' || (code !== Code.OK && code !== Code.CONDITION_FAILED)) return;
     const record = this.#cache.recordOf(op.key);
@@ -271,10 +274,12 @@ function keyOf({ bytes, keyEnd, keyStart }: KeyPlace): string {
   return new TextDecoder().decode(bytes.subarray(keyStart, keyEnd));
 }
 
-/** What a group may hold (R48). Sessions are too small here for their bytes. */
+/**
+ * The settings with this group's share of the limits. Session byte limits are never reached here.
+ */
 function shareOf(settings: Settings, groupCount: number): Settings {
   if (groupCount === 1) return settings;
-  // Group 0 has no keys.
+  // The meta group stores no keys.
   const parts = settings.groupsPerNode === 0 ? groupCount - 1 : settings.groupsPerNode;
   return partOf(settings, 1, parts);
 }

@@ -1,7 +1,7 @@
 import { Code, encodeTransactionResult, type StepResult, type Transaction } from '@cashe/codec';
 import type { ReferenceCache, ReferenceRecord } from './reference-cache.js';
 
-/** One step over several keys: its answer; undefined: there is no room, and nothing was done. */
+/** Executes a transaction and returns its encoded result, or undefined if its writes do not fit. */
 export function transact(cache: ReferenceCache, asked: Transaction): Uint8Array | undefined {
   const { conditions, elseOps, ops } = asked;
   const succeeded = conditions.every(({ key, revision }) => cache.revisionOf(key) === revision);

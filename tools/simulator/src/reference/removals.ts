@@ -1,7 +1,6 @@
 /**
- * Nobody is removed whom no operator asked to leave: held against the logs, where the record of a
- * node in group 0 says so before any group has a configuration without it. Whoever decided it
- * cannot know better.
+ * Checks that a replica is removed only on request: the meta group's log must mark it as leaving
+ * before any group commits a configuration without it.
  */
 import type { Entry } from '@cashe/raft';
 import { configurationCodec } from '@cashe/server/simulation';
@@ -10,19 +9,19 @@ import { SimulationFailure } from '../run/failure.js';
 
 export class Removals {
   readonly #founders: ReadonlySet<number>;
-  /** By group. */
+  /** Each group's current replica ids. */
   readonly #members: Map<number, ReadonlySet<number>> = new Map();
-  /** `group/replica id`; nothing takes back that one leaves. */
+  /** Replicas marked as leaving, as `group/replicaId`. The mark is permanent. */
   readonly #leaving: Set<string> = new Set();
 
   readonly #deleted: { readonly group: number; readonly replicaId: number }[] = [];
 
-  /** Founders have the replica ids from 1 on. */
+  /** The initial members have replica ids 1 to `founders`. */
   constructor(founders: number) {
     this.#founders = new Set(Array.from({ length: founders }, (_, index) => index + 1));
   }
 
-  /** The next entry of the group's log; `store` has applied it. */
+  /** Called for each entry of the group's log, after `store` has applied it. */
   applied(group: number, { index, kind, data }: Entry, store: StateMachine): void {
     if (group === 0) {
       for (const { group: later, voters } of store.groups().later) {
@@ -41,19 +40,19 @@ export class Removals {
     for (const replicaId of this.#members.get(group) ?? this.#founders) {
       if (members.has(replicaId) || this.#leaving.has(`${group}/${replicaId}`)) continue;
       const who = `replica ${replicaId} of group ${group}`;
-      throw new SimulationFailure('safety', `${index} removes ${who}: nobody asked it to leave`);
+      throw new SimulationFailure('safety', `${index} removes ${who}, which was not leaving`);
     }
     this.#members.set(group, members);
   }
 
-  /** A node that goes on has deleted the replica (R44). */
+  /** Records that a running node has deleted its replica. */
   deleted(group: number, replicaId: number): void {
     this.#deleted.push({ group, replicaId });
   }
 
   /**
-   * Once everything that is committed was applied: a leader that removes itself knows of it before
-   * anybody applies the entry.
+   * Checks that no deleted replica is still a member. Call only after all committed entries are
+   * applied, since a leader that removes itself acts before any replica applies the entry.
    */
   checkDeleted(): void {
     for (const { group, replicaId } of this.#deleted) {

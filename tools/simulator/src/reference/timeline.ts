@@ -1,8 +1,8 @@
-/** What every key was after every applied entry, for as long as a run lasts. */
+/** The state of every key at every log index of the run. */
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 
 interface Change {
-  /** Of the entry. */
+  /** Log index of the entry that made the change. */
   readonly index: number;
   readonly effect: Effect;
 }
@@ -17,26 +17,26 @@ export class Timeline {
     else changes.push(change);
   }
 
-  /** What the key was once the entry at `index` was applied; undefined: absent. */
+  /** The key's record after the entry at `index`, or undefined if the key did not exist. */
   at(key: string, index: number): ReferenceRecord | undefined {
     const changes = this.#changes.get(key) ?? [];
     return changes[countUpTo(changes, index) - 1]?.effect.record;
   }
 
-  /** The changes by entries in (from, to]. */
+  /** The changes made by entries in (from, to]. */
   between(key: string, from: number, to: number): readonly Change[] {
     const changes = this.#changes.get(key) ?? [];
     return changes.slice(countUpTo(changes, from), countUpTo(changes, to));
   }
 
-  /** Every state an op may have met that took effect in (from, to] or right after `from`. */
+  /** All states that the key had from index `from` through index `to`. */
   states(key: string, from: number, to: number): readonly (ReferenceRecord | undefined)[] {
     const later = this.between(key, from, to).map(({ effect }) => effect.record);
     return [this.at(key, from), ...later];
   }
 }
 
-/** How many changes were made by entries up to `index`. */
+/** Number of changes made by entries up to and including `index`. */
 function countUpTo(changes: readonly Change[], index: number): number {
   let low = 0;
   let high = changes.length;

@@ -1,6 +1,6 @@
 type FailureKind = 'safety' | 'liveness' | 'crash';
 
-/** A run refuted the system: what was seen, and when. */
+/** A safety violation, liveness violation or unexpected crash found by a run. */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure';
   readonly kind: FailureKind;

@@ -1,11 +1,11 @@
 /**
- * Makes a failing run smaller while it fails in the same way: a shorter safety phase, fewer faults
- * (delta debugging), fewer clients and callers. A candidate is one run; their number is bounded.
+ * Shrinks a failing run while it keeps failing with the same kind of failure: a shorter safety
+ * phase, fewer faults (delta debugging), fewer clients and callers. The number of runs is bounded.
  */
 import type { RunPlan } from './run-plan.js';
 import type { Runner, RunReport } from './run-report.js';
 
-/** How often all of it is gone through: less of one thing may allow less of another. */
+/** The steps are repeated, because shrinking one dimension may allow shrinking another. */
 const ROUNDS_MAX = 3;
 const SAFETY_MS_MIN = 50;
 
@@ -19,7 +19,7 @@ export async function minimise(found: RunReport, run: Runner, runsMax: number): 
   return new Minimiser(found, run, runsMax).minimise();
 }
 
-/** Faults that take place in the run. */
+/** The numbers of the faults that the run did not skip. */
 export function injectedFaults({ plan, stats }: RunReport): number[] {
   const all = Array.from({ length: stats.faultCount }, (_, index) => index + 1);
   return all.filter((number) => !plan.skipFaults.has(number));
@@ -50,7 +50,7 @@ class Minimiser {
     return { report: this.#best, runs: this.#runs };
   }
 
-  /** A failure within the safety phase cannot be due to what would have come later. */
+  /** First cuts the safety phase at the failure, since later events cannot have caused it. */
   async #shortenSafety(): Promise<void> {
     const failedAtMs = Math.ceil(this.#best.stats.virtualMs) + 1;
     if (failedAtMs < this.#best.size.safetyMs) await this.#try({ safetyMs: failedAtMs });
@@ -60,7 +60,7 @@ class Minimiser {
     }
   }
 
-  /** Leaves out all, then halves, quarters, … of the faults that are left (ddmin). */
+  /** Tries skipping all remaining faults, then halves, quarters and so on (ddmin). */
   async #dropFaults(): Promise<void> {
     let parts = 1;
     for (;;) {
@@ -69,7 +69,7 @@ class Minimiser {
       const size = Math.ceil(left.length / parts);
       const isSmaller = await this.#dropOneOf(chunks(left, size));
       if (!isSmaller && size === 1) return;
-      // What is left after a success is cut into as many parts as before, less the one dropped.
+      // After a success, keep the chunk size by using one chunk fewer.
       parts = isSmaller ? Math.max(2, parts - 1) : parts * 2;
     }
   }
@@ -101,7 +101,7 @@ class Minimiser {
     this.#runs += 1;
     const report = await this.#run({ ...this.#best.plan, ...change });
     if (report.failure?.kind !== this.#kind) return false;
-    // Faults that are no longer reached need not be named.
+    // Drop skipped fault numbers that the shorter run no longer reaches.
     const { faultCount } = report.stats;
     const skipFaults = new Set([...report.plan.skipFaults].filter((n) => n <= faultCount));
     this.#best = { ...report, plan: { ...report.plan, skipFaults } };

@@ -1,4 +1,4 @@
-/** All clients of a run: what they are, how they start and end, and the probes after the faults. */
+/** Creates, starts and stops all clients of a run, and probes every node after the faults. */
 import { groupOfKey } from '@cashe/codec';
 import type { CallRecord, CallSpec } from '../clients/call-record.js';
 import { type RunClient, SimClient } from '../clients/client.js';
@@ -13,7 +13,7 @@ import type { SimulatedNode } from '../node/simulated-node.js';
 import type { World } from './world.js';
 
 const plain = { ttlMs: 0, keepTtl: false, isStale: false } as const;
-/** What a full cache under `noeviction` answers for good. */
+/** A full cache under `noeviction` returns this permanently, so it is not a probe failure. */
 const FULL = 'RESOURCE_EXHAUSTED';
 
 export class RunClients {
@@ -63,7 +63,7 @@ export class RunClients {
     for (const transactor of this.#transactors) transactor.stop();
   }
 
-  /** What tells whether all watchers have heard what the logs have done by now. */
+  /** Returns a function that reports whether all watchers have reached the current revisions. */
   haveHeardAll(): () => boolean {
     const revisions = new Map(
       this.#world.groups.withKeys.map(({ group, ledger }) => [group, ledger.counts().revision]),
@@ -76,10 +76,9 @@ export class RunClients {
   }
 
   /**
-   * A new client of each node alone sets and gets a key of every group that has keys: its calls are
-   * forwarded where they must be (R30). One node after the other: where sessions are few, a probe
-   * must not cost another its own.
-   * Returns what tells whether all are answered, and the first that was not served.
+   * Sets and gets a key in every shard through each node, using a new client that knows only that
+   * node, so requests must be forwarded. Nodes are probed one at a time, because with a low session
+   * limit one probe could evict another's session.
    */
   probe(
     nodes: readonly SimulatedNode[],
@@ -114,7 +113,7 @@ export class RunClients {
   }
 }
 
-/** The first of these keys that belongs to the group. */
+/** Finds a key with this prefix that belongs to the group. */
 function keyIn(group: number, groupCount: number, prefix: string): string {
   let key = prefix;
   for (let number = 1; groupOfKey(key, groupCount) !== group; number += 1) {
@@ -125,18 +124,18 @@ function keyIn(group: number, groupCount: number, prefix: string): string {
 
 interface Probed {
   readonly node: SimulatedNode;
-  /** What the node was when it was asked. */
+  /** The node's replica id when the probe started. */
   readonly replicaId: number;
   readonly record: CallRecord;
 }
 
-/** Who was asked to leave before the probe may have left during it: that is no refusal. */
+/** Whether a probe failed. It does not count if the node finished leaving the cluster meanwhile. */
 function wasRejected({ node, replicaId, record }: Probed): boolean {
   const isStill = node.isUp && node.replicaId === replicaId;
   return isStill && record.outcome !== 'committed' && record.code !== FULL;
 }
 
-/** Of the places that the network may cut off, beside the nodes. */
+/** The clients' network names, for use in partitions. */
 export function namesOf({ swarm }: Pick<World, 'swarm'>): readonly string[] {
   const names = (letter: string, count: number): string[] =>
     Array.from({ length: count }, (_, index) => `${letter}${index}`);

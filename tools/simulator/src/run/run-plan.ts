@@ -1,21 +1,23 @@
-/** What a run is a function of, beside the code: the seed, and what is taken away from its draw. */
+/**
+ * The inputs that determine a run: the seed, and overrides of the configuration that it generates.
+ */
 
 import { steadyLoad } from '../cli/steady-load.js';
 import type { Swarm } from './swarm.js';
 
 export interface RunPlan {
   readonly seed: number;
-  /** Numbers of the faults, from 1 in the order of the run, that are not injected. */
+  /** Faults to skip, numbered from 1 in the order they occur. */
   readonly skipFaults: ReadonlySet<number>;
-  /** Lower bounds of what the seed drew; undefined: as drawn. */
+  /** This and the next two fields override the seed's value if defined. Used for shrinking. */
   readonly clientCount: number | undefined;
   readonly callersPerClient: number | undefined;
   readonly safetyMs: number | undefined;
-  /** Whatever the seed drew; undefined: as drawn. */
+  /** Overrides the number of shards if defined. */
   readonly keyGroups: number | undefined;
-  /** What a script fixes, whatever the seed drew. */
+  /** Overrides set by a scripted scenario. */
   readonly fixed: Partial<Swarm>;
-  /** Replaces the cluster and the load by those that speed is measured with. */
+  /** Use the fixed cluster and load of the speed measurement. */
   readonly steady: boolean;
 }
 
@@ -32,7 +34,7 @@ export function planOf(seed: number): RunPlan {
   };
 }
 
-/** The swarm of the seed, cut down as the plan says. */
+/** Applies the plan's overrides to the configuration that the seed generated. */
 export function plannedSwarm(drawn: Swarm, plan: RunPlan): Swarm {
   const swarm = plan.steady ? steadyLoad(drawn) : drawn;
   return {
@@ -45,7 +47,7 @@ export function plannedSwarm(drawn: Swarm, plan: RunPlan): Swarm {
   };
 }
 
-/** The options that give exactly this run. */
+/** The command-line options that reproduce this run. */
 export function replayOptions(plan: RunPlan): string {
   const words = [`--seed ${plan.seed}`];
   if (plan.steady) words.push('--steady');
@@ -57,7 +59,7 @@ export function replayOptions(plan: RunPlan): string {
   return words.join(' ');
 }
 
-/** `1,3-7`: numbers in ascending order, neighbours as ranges. */
+/** Formats numbers as sorted ranges, such as `1,3-7`. */
 function formatRanges(numbers: Iterable<number>): string {
   const ranges: { readonly first: number; last: number }[] = [];
   for (const number of [...numbers].sort((a, b) => a - b)) {

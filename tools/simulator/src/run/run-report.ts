@@ -1,10 +1,10 @@
-/** The outcome of one run as plain data, to be sent between threads. */
+/** The outcome of a run as plain data that can be passed between threads. */
 import { lineOf, runPlan } from './run.js';
 import type { RunPlan } from './run-plan.js';
 import type { RunStats } from './run-stats.js';
 import type { Tracer } from './simulation.js';
 
-/** How large the run was, drawn or planned. */
+/** The run's effective size, after overrides. */
 interface RunSize {
   readonly clientCount: number;
   readonly callersPerClient: number;
@@ -25,7 +25,7 @@ export interface RunReport {
   readonly failure: ReportedFailure | undefined;
 }
 
-/** Runs a plan, here or in another thread. */
+/** Runs a plan in this thread or in a worker. */
 export type Runner = (plan: RunPlan) => Promise<RunReport>;
 
 export async function runAndReport(plan: RunPlan, tracer?: Tracer): Promise<RunReport> {

@@ -1,14 +1,14 @@
-/** What happened in a run, or in many: plain numbers, to be added up and sent between threads. */
+/** Statistics of one or more runs, as plain data that can be summed and passed between threads. */
 export interface RunStats {
   readonly virtualMs: number;
   readonly events: number;
   readonly calls: number;
   readonly unknown: number;
   readonly elections: number;
-  /** Number of the last fault that was due, injected or skipped. */
+  /** Number of faults scheduled, whether injected or skipped. */
   readonly faultCount: number;
   readonly faults: ReadonlyMap<string, number>;
-  /** Keys whose history the checker could not decide within its bounds. */
+  /** Number of keys for which the linearizability check was inconclusive. */
   readonly undecided: number;
 }
 

@@ -9,17 +9,17 @@ export type SeedResult = { readonly seed: number; readonly swarm: Swarm } & (
   | {
       readonly kind: 'failed';
       readonly failure: SimulationFailure;
-      /** Up to the failure. */
+      /** Statistics up to the failure. */
       readonly stats: RunStats;
     }
 );
 
-/** Runs one seed. A pure function of (seed, code). */
+/** Runs one seed. The result depends only on the seed and the code. */
 export function runSeed(seed: number, tracer?: Tracer): Promise<SeedResult> {
   return runPlan(planOf(seed), tracer);
 }
 
-/** Runs one seed without what its plan leaves out. A pure function of (plan, code). */
+/** Runs a plan. The result depends only on the plan and the code. */
 export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResult> {
   const { seed } = plan;
   const simulation = new Simulation(plan, tracer);
@@ -35,7 +35,7 @@ export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResul
   }
 }
 
-/** The line that is the same for the same seed and code. */
+/** A one-line summary, identical for the same seed and code. */
 export function lineOf(result: SeedResult): string {
   if (result.kind === 'failed') {
     const atS = (result.stats.virtualMs / 1000).toFixed(1);

@@ -1,17 +1,17 @@
-/** Runs seed after seed, on all runners at once, until there are none left or one fails. */
+/** Runs seeds in parallel on all runners until the seeds run out or one fails. */
 import { planOf } from './run-plan.js';
 import type { Runner, RunReport } from './run-report.js';
 
 interface SearchOptions {
   readonly runners: readonly Runner[];
-  /** Undefined: no more. */
+  /** Returns undefined when there are no more seeds. */
   readonly nextSeed: () => number | undefined;
   readonly keepGoing: boolean;
   readonly keyGroups: number | undefined;
   readonly onReport: (report: RunReport) => void;
 }
 
-/** The failed runs, in the order in which they ended. */
+/** Returns the failed runs in order of completion. */
 export async function search(options: SearchOptions): Promise<readonly RunReport[]> {
   const { runners, nextSeed, keepGoing, keyGroups, onReport } = options;
   const failed: RunReport[] = [];

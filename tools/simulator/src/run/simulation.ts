@@ -1,6 +1,6 @@
 /**
- * One run: the safety phase, in which everything may break, then the liveness phase, in which all
- * is healed and the cluster must elect, answer and converge within stated bounds.
+ * One simulation run. The safety phase injects faults. The liveness phase heals them all, and the
+ * cluster must then elect leaders, serve requests and converge within fixed time limits.
  */
 import { type AccessPolicy, openPolicy, type Settings } from '@cashe/codec';
 import type { Founder } from '@cashe/server/simulation';
@@ -37,29 +37,31 @@ import { type Pace, UNPACED } from './swarm-timing.js';
 import { settingsOf } from './swarm-workload.js';
 import type { World } from './world.js';
 
-/** After everything is healed: a leader that has committed an entry of its own term (I15). */
+/**
+ * After healing, each group must have a leader with a committed entry of its term within this time.
+ */
 const LEADER_WITHIN_MS = 5_000;
-/** So much later while founders still ask each other: they give a lost question up after that. */
+/** Extra time if the cluster has not bootstrapped yet: the timeout of a lost bootstrap request. */
 const FOUNDERS_ASK_MS = 5_000;
 /**
- * A write and a read through every single node: a pipeline of two appends of 1 KiB takes that long
- * to bring up a follower that was away.
+ * Deadline of the probes sent through each node. A follower can take this long to catch up with the
+ * smallest pipeline (two appends of 1 KiB).
  */
 const RESPONSES_WITHIN_MS = 15_000;
 const CONVERGENCE_WITHIN_MS = 20_000;
-/** In that time, while a follower is still behind. */
+/** A time limit is renewed if lagging followers catch up by at least this many entries. */
 const CAUGHT_UP_ENTRIES_MIN = 500;
-/** Lost members removed, learners promoted, whoever was on the way in or out has arrived (R26). */
+/** Time limit for membership to converge: lost members removed, joins and removals completed. */
 const MEMBERS_WITHIN_MS = 30_000;
-/** A transfer is one attempt, whatever time its caller grants it. */
+/** A leader transfer makes a single attempt, however long the request's deadline is. */
 const HAND_OVERS_WITHIN_MS = 5_000;
-/** Longer than a node may be silent before its watchers leave it. */
+/** Longer than the silence after which a watcher switches to another node. */
 const WATCHERS_WITHIN_MS = 20_000;
-/** Every call settles by its deadline, so this ends. */
+/** Every call settles by its deadline, which is shorter than this. */
 const SETTLE_WITHIN_MS = 15_000;
-/** A key that needs more is undecided here; the ledger has decided it all the same. */
+/** A key that exceeds this limit is inconclusive, but the ledger has already checked its calls. */
 const SEARCH_LIMITS = { ...linearizabilityLimits, configsMax: 20_000 };
-/** Events between two looks at all replicas, and between two scans of their state machines. */
+/** Events between checks of all replicas. `LOOK_INSIDE_EVENTS` is the same for full store scans. */
 const LOOK_EVENTS = 64;
 const LOOK_INSIDE_EVENTS = 20_000;
 
@@ -119,7 +121,8 @@ export class Simulation implements World {
       if (settings.ttlAfterRestart === 'reset') return 0;
       return this.nodes.reduce((sum, { clock }) => sum + clock.wallErrorMs, 0);
     };
-    // Before the clients: fewer of them must not change the faults.
+    // Fork the fault generators before the clients', so that fewer clients leave the faults
+    // unchanged.
     this.#nemesis = new Nemesis(this, namesOf(this));
     this.#membership = new MembershipNemesis(this);
     this.#operators = new OperatorNemesis(this);
@@ -150,7 +153,7 @@ export class Simulation implements World {
     clients.stop();
     const leaderMs = LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : FOUNDERS_ASK_MS);
     await this.until(() => this.#hasLeaders(), leaderMs, 'a leader');
-    await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'the answers to all calls');
+    await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'responses to all calls');
     await this.#untilInOrder(operator);
     const haveEnded = (): boolean => !this.#handovers.isUnderWay();
     await this.until(haveEnded, HAND_OVERS_WITHIN_MS, 'the end of all transfers');
@@ -161,19 +164,20 @@ export class Simulation implements World {
     await this.#whileCloser(haveWritten, CONVERGENCE_WITHIN_MS, () => what);
     await checkSteadiness(this, (ms) => this.pass(ms));
     await this.#probe(clients);
-    await this.until(clients.haveHeardAll(), WATCHERS_WITHIN_MS, 'what watchers have yet to hear');
+    await this.until(clients.haveHeardAll(), WATCHERS_WITHIN_MS, 'watchers catching up');
     clients.stopWatching();
     await this.verify(clients.records);
     return { stats: this.stats(), digest: this.#digest() };
   }
 
   /**
-   * A cluster that splits by itself does so one group after the other, and moves replicas between:
-   * each split has the whole time. They end, since it makes no more groups than it has nodes (R41).
+   * Waits for the cluster to converge. Automatic splits run one at a time with replica moves in
+   * between, so each split renews the time limit. There are never more shards than nodes, so this
+   * ends.
    */
   async #untilInOrder(operator: Operator): Promise<void> {
     const inOrder = (): boolean => operator.unfinished() === undefined;
-    const what = (): string => `members in order: ${operator.unfinished()}`;
+    const what = (): string => `membership convergence: ${operator.unfinished()}`;
     while (!inOrder()) {
       const { count } = this.groups;
       const hasSplit = (): boolean => count <= this.nodes.length && this.groups.count > count;
@@ -182,8 +186,8 @@ export class Simulation implements World {
   }
 
   /**
-   * As `until`, as often as followers that are behind come closer: of messages that hold an entry
-   * each, and overtake each other, one that was away needs many.
+   * Like `until`, but renews the time limit while followers are catching up. With one entry per
+   * message and a reordering network, catching up is slow.
    */
   async #whileCloser(done: () => boolean, withinMs: number, what: () => string): Promise<void> {
     const missing = (): number => {
@@ -195,7 +199,7 @@ export class Simulation implements World {
     }
   }
 
-  /** After the last call: all replicas agree, and the whole history holds. */
+  /** Final checks: all replicas must converge and the whole client history must be valid. */
   async verify(records: readonly CallRecord[]): Promise<void> {
     await this.until(() => this.#hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
     this.groups.look(this.nodes);
@@ -205,7 +209,7 @@ export class Simulation implements World {
     this.#checkHistory();
   }
 
-  /** Of the run so far. */
+  /** Statistics of the run so far. */
   stats(): RunStats {
     const records = this.#clients?.records ?? [];
     return {
@@ -248,25 +252,28 @@ export class Simulation implements World {
     this.#tracer?.(this.time.nowMs, line());
   }
 
-  /** Runs for so long. */
+  /** Advances the simulation by `ms`. */
   async pass(ms: number): Promise<void> {
     let isOver = false;
     this.time.after(ms, () => {
       isOver = true;
     });
-    await this.until(() => isOver, ms + 1, 'the time itself');
+    await this.until(() => isOver, ms + 1, 'time to pass');
   }
 
-  /** Runs until `done`; the run has failed when that takes longer. */
+  /** Runs until `done` returns true. Fails the run if that takes longer than `withinMs`. */
   async until(done: () => boolean, withinMs: number, what: string | (() => string)): Promise<void> {
     const endMs = this.time.nowMs + withinMs;
     while (!done()) {
       if (!this.time.step() || this.time.nowMs > endMs) {
         this.#traceReplicas();
         const missing = typeof what === 'string' ? what : what();
-        throw new SimulationFailure('liveness', `not within ${withinMs} ms: ${missing}`);
+        throw new SimulationFailure(
+          'liveness',
+          `timed out after ${withinMs} ms waiting for ${missing}`,
+        );
       }
-      // Only opening a node waits by promises; all of them settle before the next event.
+      // Only node startup uses promises. Drain them before the next event to stay deterministic.
       if (this.nodes.some(({ isBooting }) => isBooting)) {
         await new Promise<void>((resolve) => setImmediate(resolve));
       }
@@ -296,7 +303,7 @@ export class Simulation implements World {
     const members = runningMembers(this.nodes);
     const probe = clients.probe(members, RESPONSES_WITHIN_MS);
     const withinMs = 3 * members.length * RESPONSES_WITHIN_MS;
-    await this.until(() => probe.isDone(), withinMs, 'answers through every node');
+    await this.until(() => probe.isDone(), withinMs, 'probe responses from every node');
     const refused = probe.refused();
     if (refused !== undefined) throw new SimulationFailure('liveness', describe(refused));
   }
@@ -314,7 +321,7 @@ export class Simulation implements World {
   }
 
   #checkHistory(): void {
-    // What the log never held took no effect: nothing is left of it for the search to consider.
+    // Sets with an unknown outcome that never reached the log can be left out of the search.
     const ops = this.history.ops.filter(({ key, kind, outcome, value }) => {
       if (kind !== 'set' || outcome !== 'unknown') return true;
       return this.groups.ledgerOf(key).setOf(value ?? '') !== undefined;

@@ -1,17 +1,17 @@
 /**
- * What takes time in a run (applying, restoring, reading), how slow each node is at it, and what an
- * operator does to nodes that are not ready for it.
+ * The timing part of a run's configuration: how long each node takes to apply entries and read
+ * snapshots, and which badly timed leader transfers are injected.
  */
 import type { HostConfig } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
 
 export interface Pace {
-  /** For an entry of 1 KiB, by node, since machines differ; empty: nothing takes time. */
+  /** Time to apply a 1 KiB entry, per node. Empty if applying takes no time. */
   readonly applyMs: readonly number[];
-  /** For a chunk of a snapshot that is read, and how large chunks are. */
+  /** Time to read one snapshot chunk of `chunkBytes`. */
   readonly chunkMs: number;
   readonly chunkBytes: number;
-  /** Share of reads of a file that see it change while they are under way. */
+  /** Fraction of file reads that race with concurrent writes. */
   readonly racingReads: number;
 }
 
@@ -29,13 +29,13 @@ export type LeaderTransferFault = (typeof LEADER_TRANSFER_FAULTS)[number];
 
 export interface PacedSwarm {
   readonly pace: Pace;
-  /** Empty: no operator acts at the worst moment. */
+  /** Empty if the run injects no leader transfer faults. */
   readonly handoverFaults: readonly LeaderTransferFault[];
   readonly handoverGapMs: number;
   readonly handoverSeed: number;
-  /** Share of calls whose callers leave long before the deadline. */
+  /** Fraction of calls that are cancelled long before their deadline. */
   readonly leaving: number;
-  /** Whether the cluster can do its work is looked at also while faults go on. */
+  /** Whether liveness is also checked while faults are active (see service-check.ts). */
   readonly isServiceChecked: boolean;
 }
 
@@ -46,18 +46,22 @@ const NO_PACE: Pace = {
   racingReads: 0,
 };
 
-/** Of a turn's work on committed entries: heartbeats must get through between two. */
+/**
+ * Choices for the time one loop iteration spends applying. Heartbeats must get through in between.
+ */
 const TURN_MS: readonly number[] = [2, 10, 40];
-/** As the host counts it, an entry of 1 KiB. */
+/** The work units that the host charges for a 1 KiB entry. */
 const ENTRY_WORK = 32;
-/** Founders and joiners; more of them are as slow as the first. */
+/** Number of nodes with their own speed. Further nodes reuse these speeds. */
 const NODES_MAX = 15;
-/** In half of these runs who joins is so much slower: it has the log long before the state. */
+/**
+ * Slowdown of joining nodes in half of the slow runs, so they hold the log long before applying it.
+ */
 const JOINED_SLOWER = 10;
-/** What a node that needs 1 ms for 1 KiB applies within 300 ms, in small entries. */
+/** Bytes of small entries that a node applies in 300 ms at 1 ms per KiB. */
 const LAG_BYTES = 180_000;
 
-/** Everything at once, and nobody hands over. */
+/** No processing delays and no leader transfer faults. */
 export const UNPACED: PacedSwarm = {
   pace: NO_PACE,
   handoverFaults: [],
@@ -88,8 +92,8 @@ export function pacedOf(
 }
 
 /**
- * In a third of all runs applying takes time. Fast nodes apply as quickly as clients write; slow
- * ones fall seconds behind when they get a log at once, as joiners do.
+ * Applying takes time in a third of all runs. Fast nodes keep up with the clients, while slow ones
+ * fall seconds behind when they receive a long log, as joining nodes do.
  */
 function paceOf(
   random: SeededRandom,
@@ -116,7 +120,7 @@ function paceOf(
   return { pace: { applyMs, chunkMs, chunkBytes, racingReads }, host };
 }
 
-/** How long the node's loop is busy with a committed entry of so many bytes. */
+/** Time that the node needs to apply an entry of this size. */
 export function applyMsOf({ applyMs }: Pace, node: number, bytes: number): number {
   if (applyMs.length === 0) return 0;
   return (applyMs[node % applyMs.length] ?? 0) * (0.1 + bytes / 1024);

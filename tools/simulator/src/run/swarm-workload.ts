@@ -1,4 +1,4 @@
-/** The part of a swarm that clients see: the limits of the cluster, and what is asked of it. */
+/** The client-facing part of a run's configuration: cluster limits and workload. */
 import { initialSettings, type Settings } from '@cashe/codec';
 import { recordBytes } from '@cashe/store';
 import type { SeededRandom } from '../environment/random.js';
@@ -7,49 +7,49 @@ export interface WorkloadSwarm {
   readonly sessionWindow: number;
   readonly sessionsMax: number;
   readonly sessionIdleMs: number;
-  /** 0: no limit. */
+  /** 0 means no limit. */
   readonly entriesMax: number;
   readonly bytesMax: number;
   readonly eviction: Settings['eviction'];
-  /** The cluster starts with the first; operators choose one of them. */
+  /** The read modes that operators switch between. The cluster starts with the first. */
   readonly reads: readonly Settings['reads'][];
   readonly ttlAfterRestart: Settings['ttlAfterRestart'];
-  /** Share of the sets with a TTL that write a lock. */
+  /** Fraction of the sets with a TTL that write a lock. */
   readonly locks: number;
-  /** Clients with the SDK's core. */
+  /** Number of SDK clients. */
   readonly clientCount: number;
-  /** Clients that make unary calls, each at most once. */
+  /** Number of clients that make unary calls without retries. */
   readonly unaryCount: number;
-  /** Clients that speak the Session protocol and break its rules. */
+  /** Number of clients that misuse the Session protocol. */
   readonly rogueCount: number;
   readonly callersPerClient: number;
   readonly keyCount: number;
-  /** Share of the calls that go to the first three keys. */
+  /** Fraction of calls that go to the three hot keys. */
   readonly contention: number;
   readonly valueBytes: number;
   readonly thinkMs: number;
-  /** Share of calls that write. */
+  /** Fraction of calls that are writes. */
   readonly writes: number;
-  /** Share of sets with a TTL, drawn from `ttlsMs`. */
+  /** Fraction of sets with a TTL, which is chosen from `ttlsMs`. */
   readonly ttls: number;
   readonly ttlsMs: readonly number[];
-  /** Share of sets with a condition. */
+  /** Fraction of sets that are conditional. */
   readonly conditions: number;
-  /** Share of reads that are STALE. */
+  /** Fraction of reads that are stale reads. */
   readonly stale: number;
-  /** Keys of one call, at most; 1: no call is for many. */
+  /** Maximum keys per call. 1 disables multi-key calls. */
   readonly keysPerCallMax: number;
   readonly deadlineMinMs: number;
   readonly deadlineMaxMs: number;
-  /** Chance per request that its stream dies right after it has left. */
+  /** Probability that a stream breaks right after a request is sent. */
   readonly cutAfterSend: number;
-  /** How much later than others such a last request may arrive. */
+  /** Maximum extra delay of the last request on a broken stream. */
   readonly cutDelayMsMax: number;
 }
 
 const BYTES_MAX_DEFAULT = 256 * 1024 * 1024;
 const KEY_BYTES = 4;
-/** Of all callers together: a run's length is bounded, and more calls find nothing new. */
+/** Cap on the total call rate. More calls make a run slower without finding more bugs. */
 const CALLS_PER_MS_MAX = 4;
 
 export function workloadOf(
@@ -92,7 +92,7 @@ export function workloadOf(
   return { ...workload, thinkMs: Math.max(workload.thinkMs, callers / CALLS_PER_MS_MAX) };
 }
 
-/** Limits that some part of the keys does not fit into. */
+/** Chooses limits, sometimes too small for all keys, to exercise eviction. */
 function limitsOf(
   random: SeededRandom,
   keyCount: number,
@@ -106,7 +106,7 @@ function limitsOf(
   return { entriesMax, bytesMax, eviction: random.pick(['lru', 'lru', 'lru', 'noeviction']) };
 }
 
-/** What the cluster starts with. */
+/** The cluster's initial settings. */
 export function settingsOf(swarm: WorkloadSwarm, replicationFactor: number): Settings {
   const { entriesMax, bytesMax, eviction, sessionWindow, sessionsMax, sessionIdleMs } = swarm;
   const [reads = initialSettings.reads] = swarm.reads;

@@ -1,4 +1,7 @@
-/** One seed chooses the whole run: sizes, speeds, limits, faults and their rates. */
+/**
+ * Swarm testing: the seed generates a run's whole configuration, including sizes, speeds, limits,
+ * enabled faults and their rates.
+ */
 import { type HostConfig, hostConfig } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
 import { type FaultKind, faultKinds } from '../nemesis/kinds.js';
@@ -35,22 +38,25 @@ const MEMBERSHIP_FAULTS: readonly MembershipFault[] = [
 
 const GROWTH_FAULTS: readonly MembershipFault[] = ['join', 'splitJoint', 'crashJoint'];
 
-/** Chances are per message. */
+/** Probabilities are per message. */
 export interface NetworkConditions {
   readonly latencyMinMs: number;
   readonly latencyMaxMs: number;
   readonly loss: number;
   readonly duplication: number;
-  /** Delayed by up to delayMaxMs: reordered, perhaps across terms. */
+  /**
+   * Probability of an extra delay of up to `delayMaxMs`, which reorders messages, even across
+   * terms.
+   */
   readonly delay: number;
   readonly delayMaxMs: number;
 }
 
 export interface Swarm extends WorkloadSwarm, PacedSwarm {
   readonly nodeCount: number;
-  /** Groups with keys; where there are several, group 0 is beside them. */
+  /** Number of shards. With more than one, the meta group is a separate, additional group. */
   readonly keyGroups: number;
-  /** One more client counts and clears. */
+  /** Whether to add a client that counts, scans and clears prefixes. */
   readonly ranges: boolean;
   readonly network: NetworkConditions;
   readonly badNetwork: NetworkConditions;
@@ -58,29 +64,29 @@ export interface Swarm extends WorkloadSwarm, PacedSwarm {
   readonly syncMs: number;
   readonly faults: readonly FaultKind[];
   readonly faultGapMs: number;
-  /** A node's clock runs at most so much faster or slower than another's; 1: all alike. */
+  /** Maximum factor by which a drift fault speeds up or slows down a clock. 1 means no drift. */
   readonly driftMax: number;
   readonly replicationFactor: number;
-  /** Empty: the members stay who they are. */
+  /** Empty if membership does not change in this run. */
   readonly membershipFaults: readonly MembershipFault[];
   readonly membershipGapMs: number;
   readonly safetyMs: number;
-  /** Mean time between two changes of the settings, and of the access policy; 0: none. */
+  /** Mean time between settings changes, or 0 for none. `accessGapMs` is the same for policies. */
   readonly settingsGapMs: number;
   readonly accessGapMs: number;
-  /** Between two splits that operators ask for; 0: none, and the cluster makes none by itself. */
+  /** Mean time between manual splits. 0 disables both manual and automatic splits. */
   readonly splitGapMs: number;
   readonly hostConfig: HostConfig;
   readonly segmentBytes: number;
   readonly blockBytesMax: number;
   readonly walBytesMax: number;
-  /** A refused connection is noticed and told to the host (R7). */
+  /** Whether the transport reports refused connections to the host, which speeds up failover. */
   readonly rejectedNoticed: boolean;
-  /** Share of losses that are reported to the sender's host. */
+  /** Fraction of lost messages that are reported to the sender's host. */
   readonly lossReported: number;
-  /** Clients that hear of every change. */
+  /** Number of clients that watch all keys. */
   readonly watcherCount: number;
-  /** Clients that do transactions. */
+  /** Number of clients that run transactions. */
   readonly transactorCount: number;
 }
 
@@ -118,7 +124,7 @@ export function swarmOf(random: SeededRandom): Swarm {
     settingsGapMs: random.pick([0, 0, 200, 1_000]),
     accessGapMs: random.pick([0, 0, 200, 1_000]),
   };
-  // Drawn last: what is drawn for other reasons stays the same.
+  // Generated last, so that the values above stay the same for existing seeds.
   const { swarm, host } = pacedOf(random, drawn.nodeCount);
   const hosted = { ...drawn, ...swarm, hostConfig: { ...drawn.hostConfig, ...host } };
   const timed = readsOf(random, drawn);
@@ -145,23 +151,25 @@ export function swarmOf(random: SeededRandom): Swarm {
   };
 }
 
-/** A cluster splits by itself in the runs in which operators split it, and in no others (R41). */
+/** Enables automatic splits only in runs that also have manual splits. */
 function withSplits(random: SeededRandom, swarm: Swarm): Swarm {
   const drawnMs = random.pick(SPLITS_AFTER_MS);
   const hasSplits = swarm.splitGapMs > 0;
   const splitAfterMs = hasSplits ? drawnMs : Infinity;
-  // These name groups by themselves, or hold what they are told against the log of one.
+  // Rogue and range clients assume a fixed mapping of keys to shards.
   const none = hasSplits ? { rogueCount: 0, ranges: false } : {};
   return { ...swarm, ...none, hostConfig: { ...swarm.hostConfig, splitAfterMs } };
 }
 
-/** Now and then there are more groups than a cluster of that size would split into. */
+/** Occasionally uses more shards than a cluster of that size would create by itself. */
 function withManyGroups(random: SeededRandom, swarm: Swarm): Swarm {
   if (!random.chance(MANY_GROUPS_CHANCE)) return swarm;
   return { ...swarm, keyGroups: random.pick(MANY_KEY_GROUPS) };
 }
 
-/** In half of the runs that change their members some are cordoned, too: every fourth fault. */
+/**
+ * Adds cordons, as a quarter of the membership faults, to half of the runs that have such faults.
+ */
 function cordonsOf(
   random: SeededRandom,
   { membershipFaults: others }: Pick<Swarm, 'membershipFaults'>,
@@ -171,24 +179,26 @@ function cordonsOf(
   return { membershipFaults: [...others, ...Array<MembershipFault>(count).fill('cordon')] };
 }
 
-/** One, in most runs: each further group takes as long to simulate. */
+/** Most runs use one shard, because simulation time grows with each additional group. */
 const KEY_GROUPS: readonly number[] = [1, 1, 1, 1, 1, 2, 3, 4];
 const MANY_KEY_GROUPS: readonly number[] = [5, 6, 8, 12];
 const MANY_GROUPS_CHANCE = 0.02;
 
 const SPLIT_GAPS_MS: readonly number[] = [0, 0, 0, 500, 2_000];
 
-/** With the time of the product most splits begin when the faults are over. */
+/** With the default delay, most automatic splits would start only after the faults have ended. */
 const SPLITS_AFTER_MS: readonly number[] = [1_000, hostConfig().splitAfterMs];
 
-/** One clock may be as much too quick as another is too slow. */
+/**
+ * Drift bound with lease reads. One clock may be this much fast while another is this much slow.
+ */
 const LEASE_DRIFT_MAX = 1.1;
 
 type Timed = Pick<Swarm, 'reads' | 'faults' | 'driftMax'>;
 
 /**
- * In half of all runs reads may rest on leases. Those rely on clocks: none stands still then, and
- * their rates differ by no more than the product allows for (R57).
+ * Enables lease reads in half of all runs. Leases rely on clocks, so those runs never suspend a
+ * clock and keep drift within the supported bound. See docs/internals.md#leader-leases.
  */
 function readsOf(random: SeededRandom, { faults, driftMax }: Omit<Timed, 'reads'>): Timed {
   const reads = random.pick<Timed['reads']>([
@@ -200,7 +210,7 @@ function readsOf(random: SeededRandom, { faults, driftMax }: Omit<Timed, 'reads'
   return { reads, faults: timely, driftMax: Math.min(driftMax, LEASE_DRIFT_MAX) };
 }
 
-/** Many kinds at once, or few that strike again and again. */
+/** Enables either many fault kinds, or a few that then recur often. */
 function faultsOf(random: SeededRandom): FaultKind[] {
   const share = random.pick([0, 0.1, 0.3, 0.6]);
   const enabled = faultKinds.filter(() => random.chance(share));
@@ -209,7 +219,7 @@ function faultsOf(random: SeededRandom): FaultKind[] {
 
 type Membership = 'nodeCount' | 'replicationFactor' | 'membershipFaults' | 'membershipGapMs';
 
-/** Half of all runs change their members; some of these only let three founders become five. */
+/** Half of all runs change membership. Some of those only grow from three nodes to five. */
 function membershipOf(random: SeededRandom): Pick<Swarm, Membership> {
   const nodeCount = random.pick([1, 2, 3, 3, 3, 3, 4, 5, 5, 6, 7]);
   const replicationFactor = random.pick([1, 3, 3, 5, 7]);
@@ -231,9 +241,11 @@ type Storage =
   | 'blockBytesMax'
   | 'walBytesMax';
 
-/** Of the log, KiB; a segment holds two blocks. */
+/** WAL sizes in KiB. A segment must hold two blocks. */
 interface LogSizes {
-  /** Of an entry with the largest batch: a paused node wakes up to all its unary callers' calls. */
+  /**
+   * Fits the largest entry, which arises when a paused node resumes with all unary calls queued.
+   */
   readonly block: number;
   readonly segments: readonly [number, number];
 }
@@ -244,7 +256,9 @@ function logSizes(valueBytes: number): LogSizes {
   return { block: 64, segments: [192, 512] };
 }
 
-/** As in production, the largest entry fits a block (R20), a usual one the memory tail (R6). */
+/**
+ * As in production, the largest entry fits in a WAL block and a typical one in the in-memory log.
+ */
 function storageOf(random: SeededRandom, valueBytes: number): Pick<Swarm, Storage> {
   const { block, segments } = logSizes(valueBytes);
   const blockBytesMax = block * 1024;
@@ -259,7 +273,7 @@ function storageOf(random: SeededRandom, valueBytes: number): Pick<Swarm, Storag
     blockBytesMax,
     walBytesMax: segmentBytes * segmentsMax,
     hostConfig: hostConfig({
-      // With a small log nobody is waited for: whoever is behind needs a snapshot, as often as not.
+      // With a small WAL, keep no log for slow followers, so that they often need a snapshot.
       followerLogBytesMax: segmentsMax > 4 ? Number.MAX_SAFE_INTEGER : 0,
       tailBytesMax:
         (2 * 1024 + 32 * valueBytes) * random.pick([4, 16, valueBytes > 1_000 ? 32 : 256]),

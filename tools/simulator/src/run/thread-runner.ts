@@ -1,4 +1,4 @@
-/** Runs plans in a thread of its own, one at a time. */
+/** Runs plans in a worker thread, one at a time. */
 import { Worker } from 'node:worker_threads';
 import type { RunPlan } from './run-plan.js';
 import type { RunReport } from './run-report.js';
@@ -15,7 +15,7 @@ export class ThreadRunner {
         worker.off('error', onError);
         resolve(report);
       };
-      // The thread is gone (out of memory, an error outside of the run); the next plan starts one.
+      // The worker died, for example from running out of memory. The next plan starts a new one.
       const onError = (error: Error): void => {
         worker.off('message', onReport);
         this.#worker = undefined;

@@ -1,4 +1,4 @@
-/** The far end of a thread runner: a plan comes in, its report goes out. */
+/** The worker thread of ThreadRunner: receives a plan and posts back its report. */
 import { parentPort } from 'node:worker_threads';
 import type { RunPlan } from './run-plan.js';
 import { runAndReport } from './run-report.js';

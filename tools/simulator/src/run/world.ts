@@ -1,4 +1,4 @@
-/** What every part of a run shares. */
+/** The state shared by all components of a run. */
 import type { AccessPolicy, Settings } from '@cashe/codec';
 import type { Founder } from '@cashe/server/simulation';
 import type { History } from '../checker/history.js';
@@ -17,25 +17,25 @@ export interface World {
   readonly random: SeededRandom;
   readonly network: Network;
   readonly swarm: Swarm;
-  /** What takes time now: all is quick again once the faults are over. */
+  /** The current processing delays. They drop to zero when the faults are healed. */
   readonly pace: Pace;
   readonly nodes: readonly SimulatedNode[];
   readonly groups: Groups;
   readonly traps: Traps;
-  /** The node took a turn: it is looked at before the next event. */
+  /** Reports that the node ran a step, so that its invariants are checked before the next event. */
   stepped(node: SimulatedNode): void;
-  /** Numbers a fault that is due, from 1; undefined: the plan leaves it out. */
+  /** Returns the next fault's number, starting at 1, or undefined if the plan skips that fault. */
   nextFault(): number | undefined;
-  /** What all clients did and saw. */
+  /** The calls and results of all clients. */
   readonly history: History;
-  /** The file all founders are started with (R25). */
+  /** The initial members with which the cluster is bootstrapped. */
   readonly founders: readonly Founder[];
-  /** What the cluster starts with. */
+  /** The cluster's initial settings. */
   readonly settings: Settings;
   readonly access: AccessPolicy;
-  /** A node more, on a blank disk; it is not started. */
+  /** Adds a node with an empty disk, without starting it. */
   addNode(): SimulatedNode;
-  /** Ends the run: something was refuted. The first one counts. */
+  /** Fails the run. Only the first failure is kept. */
   fail(failure: SimulationFailure): void;
   trace(line: () => string): void;
 }

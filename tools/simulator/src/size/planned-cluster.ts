@@ -1,6 +1,6 @@
 /**
- * The planner alone, over a cluster that is nothing but its table. It decides until it has to
- * wait; then all moves that are under way end at once.
+ * Runs the placement planner on a model of a cluster. The planner issues moves until it has to
+ * wait, and then all pending moves complete at once.
  */
 import { type PlacementInput, type PlacementStep, planPlacement } from '@cashe/host';
 
@@ -12,9 +12,9 @@ const FACTOR = 3;
 
 export interface Settling {
   readonly moves: number;
-  /** What no planner could do with fewer. */
+  /** Lower bound on the moves that any planner would need. */
   readonly movesMin: number;
-  /** Replicas of the fullest node beyond those of the emptiest. */
+  /** Difference in replica count between the fullest and the emptiest node. */
   readonly spread: number;
   readonly decisionsMs: readonly number[];
 }
@@ -26,7 +26,7 @@ export class PlannedCluster {
   #groupsPerNode: number;
   #lastId = 0;
 
-  /** With replicas that are dealt round. */
+  /** Creates a cluster with replicas placed round-robin. */
   constructor(nodes: number, groups: number) {
     this.join(nodes);
     for (let at = 0; at < groups * FACTOR; at++) {
@@ -44,7 +44,7 @@ export class PlannedCluster {
     }
   }
 
-  /** The oldest ones. */
+  /** Marks the `count` oldest nodes as leaving. */
   leave(count: number): void {
     this.#hosts = this.#hosts.map((host, at) => ({ ...host, leaving: at < count }));
   }
@@ -84,7 +84,7 @@ export class PlannedCluster {
       this.#groupsPerNode = step.groupsPerNode;
       return;
     }
-    if (step.kind !== 'place') throw new Error(`no group has a replica too many: ${step.kind}`);
+    if (step.kind !== 'place') throw new Error(`unexpected placement step: ${step.kind}`);
     this.#replicas = this.#replicas.map((one) => {
       return one.replicaId === step.leaves ? { ...one, leaving: true } : one;
     });
@@ -117,7 +117,7 @@ export class PlannedCluster {
     });
   }
 
-  /** What nodes have above their share must go, and what they lack of it must come. */
+  /** Every replica above a node's fair share must move out, and every shortfall must be filled. */
   #movesMin(): number {
     const loads = this.#loads();
     const share = this.#replicas.length / this.#hosts.filter(({ leaving }) => !leaving).length;

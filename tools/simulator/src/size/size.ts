@@ -1,4 +1,4 @@
-/** `npm run sim -- --size`: what it takes to steer clusters that no one machine could run. */
+/** `npm run sim -- --size`: measures rebalance planning and idle traffic in large clusters. */
 import { idleMessagesPerSecond } from './idle-messages.js';
 import { PlannedCluster, type Settling } from './planned-cluster.js';
 

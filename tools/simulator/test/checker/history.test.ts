@@ -23,8 +23,8 @@ describe('a history', () => {
     const history = new History(2);
     const id = history.begin(call);
     expect(() => history.begin({ ...call, client: 'b' })).toThrow('k was set to 1 before');
-    expect(() => history.begin({ ...call, value: undefined })).toThrow('a set has a value');
-    expect(() => history.begin({ ...call, value: '2', ms: 4 })).toThrow('time goes back');
+    expect(() => history.begin({ ...call, value: undefined })).toThrow('a set needs a value');
+    expect(() => history.begin({ ...call, value: '2', ms: 4 })).toThrow('time went back');
     history.end(id, { ms: 6, outcome: 'unknown' });
     expect(() => history.end(id, { ms: 6, outcome: 'ok' })).toThrow('op 0 is not open');
     history.begin({ ...call, value: '3', ms: 6 });

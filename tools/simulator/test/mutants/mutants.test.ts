@@ -68,11 +68,11 @@ describe('the place of a mutant', () => {
   });
 
   it.each([
-    ['missing', [source('a.ts', 'if (a) c();')], 'mutant m: no source holds its code'],
+    ['missing', [source('a.ts', 'if (a) c();')], 'mutant m: code not found in any source file'],
     [
       'not the only one',
       [source('a.ts', 'if (a) b();'), source('b.ts', 'if (a) b();')],
-      'mutant m: its code is in 2 places: a.ts, b.ts',
+      'mutant m: code matches 2 places: a.ts, b.ts',
     ],
   ])('that is %s is an error that names it', (_case, files, message) => {
     expect(() => mutated(files, mutant)).toThrow(PlaceError);
