@@ -1,5 +1,5 @@
-// Goal: a comparison says what was measured, and its plot can be read on any page. Method: figures
-// written here; etcd's interface is spoken by a small server that encodes what its .proto says.
+// Tests the comparison's options, statistics and plot on fixed data, and the etcd client against a
+// small server that follows etcd's .proto.
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
@@ -15,14 +15,14 @@ const results = [
   { op: 'set', callers: 1_000, rates: { sdk: [90_000, 90_000], redis: [60_000, 45_000] } },
 ] as const;
 
-describe('the options of a comparison', () => {
-  it('are chosen by --compare, in both of its forms', () => {
+describe('comparison options', () => {
+  it('are selected by --compare in both of its forms', () => {
     expect(isComparison(['--ops=set', '--compare', 'redis'])).toBe(true);
     expect(isComparison(['--compare=etcd'])).toBe(true);
     expect(isComparison(['--callers=1'])).toBe(false);
   });
 
-  it('have defaults, and refuse what is not known', () => {
+  it('have defaults and reject unknown values', () => {
     expect(parseCompareOptions(['--compare', 'etcd,redis', '--seconds=0.5'])).toMatchObject({
       rivals: ['redis', 'etcd'],
       ops: ['set', 'get'],
@@ -37,19 +37,19 @@ describe('the options of a comparison', () => {
   });
 });
 
-describe('the figures of a comparison', () => {
-  it('are the median and the ends', () => {
+describe('comparison statistics', () => {
+  it('are the median, minimum and maximum', () => {
     expect(spreadOf([3, 9, 1])).toEqual({ median: 3, min: 1, max: 9 });
     expect(spreadOf([4, 2])).toEqual({ median: 3, min: 2, max: 4 });
     expect(() => spreadOf([])).toThrow(RangeError);
   });
 
-  it('compare within each round, not the medians of all', () => {
+  it('compute ratios per round, not from the overall medians', () => {
     expect(ratiosOf([10, 40, 20], [10, 20, 40])).toEqual({ median: 1, min: 0.5, max: 2 });
     expect(() => ratiosOf([1, 2], [1])).toThrow(RangeError);
   });
 
-  it('stand in a table with both sides and their ratio', () => {
+  it('are printed in a table with both sides and their ratio', () => {
     expect(reportOf(results, ['redis'])).toBe(
       [
         'op   callers  Cashe, SDK/s  Redis, ioredis/s       sdk : redis',
@@ -60,7 +60,7 @@ describe('the figures of a comparison', () => {
   });
 });
 
-/** WCAG 2.1: 1 for equal colours, 21 for black on white. */
+/** WCAG 2.1 contrast ratio: 1 for equal colours, 21 for black on white. */
 function contrast(one: string, other: string): number {
   const luminance = (color: string): number => {
     const channels = [1, 3, 5].map((at) => Number.parseInt(color.slice(at, at + 2), 16) / 255);
@@ -74,7 +74,7 @@ function contrast(one: string, other: string): number {
 }
 
 describe('the plot', () => {
-  it('draws what was measured, and nothing else', () => {
+  it('draws only the measured subjects', () => {
     const svg = plotOf(results, 'one & only machine');
     expect(svg).toMatch(/^<svg xmlns="http:\/\/www\.w3\.org\/2000\/svg" viewBox="0 0 \d+ \d+"/);
     expect(svg.match(/<circle /g)).toHaveLength(4);
@@ -84,7 +84,7 @@ describe('the plot', () => {
     expect(svg).not.toMatch(/NaN|undefined|Infinity/);
   });
 
-  it('can be read on white and on dark pages', () => {
+  it('is legible on light and dark pages', () => {
     for (const page of ['#ffffff', '#0d1117']) {
       for (const { color } of Object.values(subjectStyles)) {
         expect(contrast(color, page)).toBeGreaterThan(3);
@@ -94,15 +94,15 @@ describe('the plot', () => {
   });
 });
 
-describe('other servers', () => {
-  it('that are not installed are named, with what installs them', async () => {
+describe('third-party servers', () => {
+  it('report how to install a missing program', async () => {
     const program = { command: 'no-such-server', debianPackage: 'no-such-package' };
     await expect(ForeignProcess.start(program, [], '/dev/null')).rejects.toThrow(
       'no-such-server is not installed; on Debian: apt-get update && apt-get install -y no-such-pa',
     );
   });
 
-  it('etcd is asked and understood as its interface says', async () => {
+  it('the etcd client follows the etcd gRPC API', async () => {
     const stored = new Map<string, Uint8Array>();
     const endpoint = await serveEtcd(stored);
     const client = new EtcdClient(endpoint.address);

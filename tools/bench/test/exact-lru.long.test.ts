@@ -1,6 +1,5 @@
-// One caller and no leader change: a cluster is an exact LRU cache (R18). With the leader killed
-// after that, or replaced on a busy machine, hints that were not yet attached to an entry are lost
-// with it, and nothing else is.
+// With one caller and a stable leader, a cluster behaves as an exact LRU cache. A leader change
+// loses only the recency hints that had not yet been attached to a log entry.
 
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -10,9 +9,9 @@ import { replay } from '../src/replay.js';
 import { zipfKeys } from '../src/zipf.js';
 import { first } from './support/keys.js';
 
-/** Before the kill, and after it again. */
+/** Requests before the leader is killed, and again after. */
 const half = 1_000;
-/** Hits and evictions that the hints of one leader make. */
+/** Maximum difference in hits or evictions that one leader's lost hints may cause. */
 const lostMax = 5;
 const capacity = 150;
 const keys = first(2 * half, zipfKeys({ seed: 20_260, keys: 900, exponent: 1.2 }));
@@ -34,7 +33,7 @@ describe('a Zipf trace replayed with one caller', () => {
     await cluster?.stop('kill');
   });
 
-  /** Evictions and term of the cluster, once all its replicas are equal. */
+  /** Replays the trace and returns the evictions and term once all replicas have converged. */
   async function replayed(
     requests: readonly string[],
     onRequest: (at: number) => void = () => undefined,
@@ -59,7 +58,7 @@ describe('a Zipf trace replayed with one caller', () => {
     expect(evictions).toBeGreaterThan(50);
   });
 
-  it('differs by hints alone when the leader is killed half-way; replicas end equal', async () => {
+  it('loses only recency hints when the leader is killed, and converges', async () => {
     let restarted: Promise<void> | undefined;
     const restart = async (): Promise<void> => {
       const leader = await cluster.leader();

@@ -1,5 +1,5 @@
-// Goal: a run that is killed leaves no paused node behind. Method: a process that pauses another
-// one, as runs do, and is killed. Both write to one pipe, so its end tells that none is left.
+// A killed run must not leave a paused node behind. The test kills a process that has paused its
+// child. Both hold the same pipe open, so the pipe closes only when both have exited.
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
@@ -13,7 +13,7 @@ const run = `
   console.log('paused');
 `;
 
-it('a paused process ends with the one that paused it', async () => {
+it('a paused process is killed when its parent dies', async () => {
   const built = join(__dirname, '../dist/process-guard.js');
   const child = spawn(process.execPath, ['--input-type=module', '-e', run, built], {
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -6,7 +6,7 @@ import { first } from './support/keys.js';
 
 const value = new Uint8Array(1);
 
-/** An LRU cache that answers a turn later, and notes how many calls were under way at once. */
+/** An asynchronous in-memory LRU cache that records the peak number of concurrent calls. */
 class MemoryClient implements ReplayClient {
   underWay = 0;
   underWayMax = 0;
@@ -49,7 +49,7 @@ class MemoryClient implements ReplayClient {
 describe('a replay', () => {
   const keys = first(3_000, zipfKeys({ seed: 3, keys: 500, exponent: 1 }));
 
-  it('with one caller gets what the model gets', async () => {
+  it('with one caller matches the model', async () => {
     const client = new MemoryClient(100);
     const model = new LruModel(100);
     for (const key of keys) model.request(key);
@@ -67,7 +67,7 @@ describe('a replay', () => {
     expect(client.underWayMax).toBe(7);
   });
 
-  it('tells of every request before it is made', async () => {
+  it('reports every request before sending it', async () => {
     const seen: [string, number][] = [];
     const onRequest = (key: string, { requests }: { requests: number }): void => {
       seen.push([key, requests]);
@@ -80,7 +80,7 @@ describe('a replay', () => {
     ]);
   });
 
-  it('ends with the first error and reads no further', async () => {
+  it('stops at the first error and reads no more keys', async () => {
     const client = new MemoryClient(9);
     let read = 0;
     let closed = false;

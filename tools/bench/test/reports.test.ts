@@ -10,7 +10,7 @@ import { traceReport } from '../src/trace-report.js';
 describe('the report of a replay', () => {
   const model = { requests: 20_000, hits: 5_136, evictions: 14_764 };
 
-  it('has the model beside the cluster, and says when they are equal', () => {
+  it('shows the cluster and the model, and says when they are equal', () => {
     expect(traceReport(model, model, { seconds: 10, callers: 1 })).toBe(
       [
         '           requests   hits  hit ratio  evictions  requests/s',
@@ -21,7 +21,7 @@ describe('the report of a replay', () => {
     );
   });
 
-  it('says by how much they differ', () => {
+  it('shows the difference when they are not equal', () => {
     const other = { ...model, hits: 5_130, evictions: 14_770 };
     const text = traceReport(other, model, { seconds: 10, callers: 1 });
     expect(text).toMatch(/\ndiffer by 6 hits and 6 evictions$/);
@@ -43,17 +43,17 @@ describe('progress', () => {
     return text;
   };
 
-  it('rewrites one line of a terminal and leaves nothing of it', () => {
+  it('rewrites one line on a terminal and erases it at the end', () => {
     expect(written(true, [100, 250, 300, 500])).toBe('\r\x1b[Kat 250\r\x1b[Kat 500\r\x1b[K');
   });
 
-  it('writes whole lines elsewhere, and seldom', () => {
+  it('writes occasional whole lines when not on a terminal', () => {
     expect(written(false, [5_000, 10_000, 15_000, 20_000])).toBe('at 10000\nat 20000\n');
   });
 });
 
 describe('the bench', () => {
-  it('takes lists and refuses what it does not know', () => {
+  it('parses lists and rejects unknown values', () => {
     const options = parseBenchOptions(['--ops=get,set', '--callers=5', '--value-bytes=64,8']);
     expect(options?.cases).toEqual([
       { op: 'get', valueBytes: 64, callers: 5 },
@@ -76,7 +76,7 @@ describe('the bench', () => {
     expect(() => medianRun([])).toThrow(RangeError);
   });
 
-  it('prints rows whose columns are under their names', () => {
+  it('aligns row cells with the column headers', () => {
     const share = { name: 'n0', role: 'leader', cpuMicrosPerOp: 1.25, loopDelayMaxMs: 3 } as const;
     const median = {
       ops: 9,
@@ -101,7 +101,7 @@ describe('the bench', () => {
 describe('the load', () => {
   const options = { callers: 3, seconds: 0.02, keys: ['a', 'b'] };
 
-  it('counts what was answered and how long it took', async () => {
+  it('counts responses and measures their latency', async () => {
     let calls = 0;
     let underWay = 0;
     let underWayMax = 0;
@@ -125,7 +125,7 @@ describe('the load', () => {
 });
 
 describe('npm run leadership', () => {
-  it('measures faults, or looks on for some minutes, but not both', () => {
+  it('accepts --faults or --minutes, but not both', () => {
     const faults = {
       kind: 'faults',
       faults: ['kill', 'stop', 'term', 'move'],

@@ -1,7 +1,4 @@
-/**
- * Goal: the skeleton answers sets and gets, so that its figures are figures of something. Method:
- * its real processes, as built.
- */
+/** Smoke test: the built skeleton processes serve sets and gets. */
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { SkeletonProcess } from '../src/skeleton/skeleton-process.js';
 
@@ -15,7 +12,7 @@ describe('the skeleton', () => {
   afterAll(() => skeleton.stop());
 
   for (const op of ['set', 'get'] as const) {
-    it(`answers every ${op}`, async () => {
+    it(`responds to every ${op}`, async () => {
       const { ops } = await skeleton.run({ op, callers: 10, valueBytes: 64, seconds: 1 });
       expect(ops).toBeGreaterThan(10);
     });

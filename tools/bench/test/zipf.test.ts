@@ -5,15 +5,15 @@ import { first } from './support/keys.js';
 const options = { seed: 7, keys: 1_000, exponent: 1 };
 
 describe('zipf keys', () => {
-  it('are the same for the same seed, and others for another one', () => {
+  it('are the same for the same seed and differ between seeds', () => {
     const keys = first(2_000, zipfKeys(options));
     expect(first(2_000, zipfKeys(options))).toEqual(keys);
     expect(first(2_000, zipfKeys({ ...options, seed: 8 }))).not.toEqual(keys);
-    // Recorded once: traces that tests and figures refer to must not change under them.
+    // Golden values: tests and published results depend on this exact sequence.
     expect(keys.slice(0, 6)).toEqual(['key-0', 'key-0', 'key-841', 'key-104', 'key-27', 'key-11']);
   });
 
-  it('come as often as their rank says', () => {
+  it('occur with the frequency that their rank implies', () => {
     const count = 200_000;
     const counts = new Map<string, number>();
     for (const key of first(count, zipfKeys(options))) {

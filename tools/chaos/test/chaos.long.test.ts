@@ -1,7 +1,6 @@
-// Goal: whatever happens to real nodes and the network between them, every key's history stays
-// linearizable, no write takes effect twice, all nodes end equal, and the cluster serves again; so
-// it is when nodes join much data, beside a greedy client, and without faults every call succeeds.
-// Method: the short form of `npm run chaos`, from a seed that is new each time and told.
+// Runs the short form of `npm run chaos` with a random, printed seed. Under all faults, joins and
+// the greedy client, histories must be linearizable, writes must execute at most once, and the
+// nodes must converge and recover. Without faults every call must succeed.
 import { randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,13 +11,13 @@ import { ciRun, describeRun, type Figures, faultKinds, runChaos } from '../src/i
 const parentDir = mkdtempSync(join(tmpdir(), 'cashe-chaos-'));
 let figures: Figures | undefined;
 
-// What went wrong stays, to be read.
+// Keep the files of a failed run for debugging.
 afterAll(() => {
   if (figures?.verdict.kind !== 'survived') return;
   rmSync(parentDir, { recursive: true, force: true });
 });
 
-it('joins, every kind of fault and a steady load beside a greedy client are survived', async () => {
+it('a cluster survives joins, all faults and steady load with a greedy client', async () => {
   figures = await runChaos({ ...ciRun(randomInt(2 ** 31 - 1)), parentDir, say: () => undefined });
   process.stdout.write(`${describeRun(figures)}\n`);
   expect(figures.verdict).toEqual({ kind: 'survived', violations: [], unchecked: [] });

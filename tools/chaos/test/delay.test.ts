@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { parseDelayOptions } from '../src/delay/options.js';
 
 describe('npm run delay', () => {
-  it('takes a delay, callers and times, and refuses what it does not know', () => {
+  it('parses delay, callers and durations, and rejects invalid values', () => {
     const given = ['--delay-ms=25', '--callers=1,50', '--value-bytes=100', '--seconds=2'];
     expect(parseDelayOptions([...given, '--rounds=5'])).toEqual({
       delayMs: 25,

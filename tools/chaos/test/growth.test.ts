@@ -1,5 +1,4 @@
-// Goal: a leak is seen, and what only fills up, swings or is noisy is not. Method: series made by
-// hand, with noise from many seeds.
+// Leak detection must flag leaks but not warm-up, oscillation or noise. Uses synthetic series.
 import { SeededRandom } from '@cashe/simulator';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
@@ -9,7 +8,7 @@ const count = 60;
 const allowed = 12;
 const seeds = fc.integer({ min: 0, max: 2 ** 31 - 1 });
 
-/** `shape` gets the time, 0 to 1; the noise is up to the whole allowance. */
+/** `shape` maps a time in [0, 1] to a value. The added noise is up to the full allowance. */
 function series(seed: number, shape: (part: number) => number): number[] {
   const random = new SeededRandom(seed);
   return Array.from(
@@ -18,14 +17,14 @@ function series(seed: number, shape: (part: number) => number): number[] {
   );
 }
 
-describe('what a process holds (I16)', () => {
+describe('resource usage', () => {
   it.each([
     ['stays', () => 0],
     ['fills up in the first third', (part: number) => 200 * Math.min(part * 4, 1)],
     ['rises and falls between two snapshots', (part: number) => 90 * ((part * 9) % 1)],
     ['falls', (part: number) => -50 * part],
     ['had one large moment', (part: number) => (Math.abs(part - 0.9) < 0.02 ? 500 : 0)],
-  ])('did not grow when it %s', (_, shape) => {
+  ])('is not a leak when it %s', (_, shape) => {
     fc.assert(
       fc.property(seeds, (seed) => {
         expect(growthOf(series(seed, shape), allowed).grew).toBe(false);
@@ -33,7 +32,7 @@ describe('what a process holds (I16)', () => {
     );
   });
 
-  it('grew when it leaks, however noisy it is', () => {
+  it('is a leak when it keeps growing, despite noise', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const { grew, first, last } = growthOf(
@@ -46,7 +45,7 @@ describe('what a process holds (I16)', () => {
     );
   });
 
-  it('has no trend when all values are equal, or too few to tell', () => {
+  it('has no trend when all values are equal or there are too few', () => {
     expect(trendOf([5, 5, 5, 5, 5])).toBe(0);
     expect(trendOf([1])).toBe(0);
     expect(growthOf([1, 100, 200], 1).grew).toBe(false);

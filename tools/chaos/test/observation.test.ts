@@ -1,4 +1,4 @@
-// Goal: what a run concludes from what it saw. Method: small histories and times made by hand.
+// Tests how a chaos run evaluates its observations, using small synthetic histories.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,14 +33,14 @@ function leased(outcome: 'ok' | 'unknown'): History {
 }
 
 describe('the verdict', () => {
-  it('names a stale read, and what else was found', () => {
+  it('reports a stale read along with other violations', () => {
     const { kind, violations } = judge(staleRead().ops, ['a node ended']);
     expect(kind).toBe('violation');
     expect(violations).toEqual(expect.arrayContaining(['a node ended']));
     expect(violations.join()).toContain('k is not linearizable');
   });
 
-  it('is that all was survived when nothing is wrong', () => {
+  it('is "survived" when there is no violation', () => {
     const ops = staleRead().ops.slice(0, 2);
     expect(judge(ops, [])).toEqual({ kind: 'survived', violations: [], unchecked: [] });
   });
@@ -57,16 +57,16 @@ describe('a history file', () => {
   });
 });
 
-describe('the end of a lease', () => {
+describe('the latest expiry of a TTL', () => {
   const maxMs = (history: History, restarts: { fromMs: number; toMs: number }[]): number =>
     withTtlBounds(history.ops, restarts)[0]?.ttl?.maxMs ?? Number.NaN;
 
-  it('is its length and a slack after the set', () => {
+  it('is the TTL plus slack after the set', () => {
     expect(maxMs(leased('ok'), [])).toBe(100 + ttlSlackMs);
     expect(maxMs(leased('ok'), [{ fromMs: 0, toMs: 900 }])).toBe(100 + ttlSlackMs);
   });
 
-  it('moves when all leases may have been restarted while it ran, also repeatedly', () => {
+  it('is extended by every period in which TTLs may have restarted', () => {
     const restart = { fromMs: 1_050, toMs: 3_000 };
     expect(maxMs(leased('ok'), [restart])).toBe(1_990 + 100 + ttlSlackMs);
     const second = { fromMs: 5_000, toMs: 6_000 };
@@ -77,7 +77,7 @@ describe('the end of a lease', () => {
 });
 
 describe('availability', () => {
-  it('counts the longest time without an acknowledgement for all that went on in it', () => {
+  it('attributes the longest write gap to every phase it overlaps', () => {
     const availability = new Availability('calm', 0);
     availability.acknowledged(10);
     availability.enter('kill');
@@ -94,7 +94,7 @@ describe('availability', () => {
 });
 
 describe('the command line', () => {
-  it('is 5 minutes of a random seed unless it says otherwise', () => {
+  it('defaults to 5 minutes and a random seed', () => {
     expect(parseChaosCommand([])).toMatchObject({ kind: 'run', run: { totalMs: 300_000 } });
     expect(parseChaosCommand(['--minutes', '2', '--seed', '9'])).toMatchObject({
       run: { totalMs: 120_000, seed: 9, parts: ['joins', 'moves', 'faults', 'steady', 'greedy'] },

@@ -1,5 +1,5 @@
-// Goal: the fuzzer knows every route of REST. Method: its seeds against the document of the API. Of
-// gRPC the compiler sees to that (`seedsOf`, `casesOf`).
+// Checks the fuzzer's REST seeds against the OpenAPI document. For gRPC, the types of `seedsOf` and
+// `casesOf` enforce the same coverage.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
@@ -7,7 +7,7 @@ import { restSeeds } from '../src/fuzz/rest-seeds.js';
 
 const file = join(__dirname, '../../../docs/openapi.json');
 
-it('the fuzzer starts from a request for every route', () => {
+it('the fuzzer has a seed request for every route', () => {
   const { paths } = JSON.parse(readFileSync(file, 'utf8')) as { readonly paths: object };
   const left = Object.entries(paths).flatMap(([path, methods]) => {
     const target = new RegExp(`^${path.replace(/\{\w+\}/g, '[^/?]+')}(\\?|$)`);

@@ -1,4 +1,4 @@
-// Goal: a run is as its seed says, and has every kind of fault. Method: properties over seeds.
+// Property tests: a fault schedule is determined by its seed and contains every fault kind.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { faultKinds, makeSchedule, nameOf, type ScheduleOptions } from '../src/schedule.js';
@@ -14,12 +14,12 @@ const options = (seed: number, totalMs = 120_000): ScheduleOptions => ({
 const seeds = fc.integer({ min: 0, max: 2 ** 31 - 1 });
 
 describe('a schedule', () => {
-  it('is the same for the same seed, and another for another', () => {
+  it('is the same for the same seed and differs between seeds', () => {
     expect(makeSchedule(options(7))).toEqual(makeSchedule(options(7)));
     expect(makeSchedule(options(7))).not.toEqual(makeSchedule(options(8)));
   });
 
-  it('begins with every kind of fault alone, however short it is', () => {
+  it('starts with each fault kind alone, even in the shortest run', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const round = makeSchedule(options(seed, 1)).map(nameOf);
@@ -28,7 +28,7 @@ describe('a schedule', () => {
     );
   });
 
-  it('fills its time within its bounds, and later has two faults at once', () => {
+  it('fills its duration within its bounds and later combines two faults', () => {
     fc.assert(
       fc.property(seeds, (seed) => {
         const steps = makeSchedule(options(seed));

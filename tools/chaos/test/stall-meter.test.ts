@@ -1,8 +1,8 @@
-// Goal: a check of deadlines does not blame a node for the time in which the process itself stood.
+// Deadline checks must not blame a node for time in which the client's own event loop stalled.
 import { expect, it } from '@jest/globals';
 import { StallMeter } from '../src/stall-meter.js';
 
-it('counts the time in which the loop stood still', () => {
+it('measures the time that the event loop was blocked', () => {
   const meter = new StallMeter();
   const untilMs = performance.now() + 300;
   while (performance.now() < untilMs);

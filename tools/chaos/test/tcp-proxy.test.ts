@@ -1,4 +1,4 @@
-// Goal: the proxy changes nothing by itself, and its faults do what they say. Method: real sockets.
+// Tests on real sockets that the proxy is transparent by default and that each fault works.
 import { freePorts, waitUntil } from '@cashe/bench';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Network } from '../src/network.js';
@@ -38,7 +38,7 @@ afterEach(async () => {
 });
 
 describe('a proxy', () => {
-  it('carries bytes both ways, and the end of each way by itself', async () => {
+  it('forwards bytes in both directions and supports half-close', async () => {
     const [near, far] = await connected();
     near.socket.end('question');
     await far.receives('question');
@@ -52,12 +52,12 @@ describe('a proxy', () => {
     );
   });
 
-  it('ends a connection whose target refuses', async () => {
+  it('closes a connection that the target refuses', async () => {
     await server.close();
     await (await dial(port)).ends();
   });
 
-  it('refuses: what is open ends, who dials is turned away, until it opens again', async () => {
+  it('closes and refuses connections until it is reopened', async () => {
     const [near, far] = await connected();
     await proxy.refuse();
     await Promise.all([near.ends(), far.ends()]);
@@ -70,7 +70,7 @@ describe('a proxy', () => {
 });
 
 describe('a wire', () => {
-  it('that is held lets nothing through one way, the end included, and loses nothing', async () => {
+  it('when held blocks data and close in one direction, and loses nothing', async () => {
     const [near, far] = await connected();
     near.socket.write('a');
     await far.receives('a');
@@ -84,7 +84,7 @@ describe('a wire', () => {
     await far.ends();
   });
 
-  it('with a delay keeps the order and gives every byte', async () => {
+  it('with a delay delivers every byte in order', async () => {
     there.delay(5);
     const [near, far] = await connected();
     const sent = Buffer.from(Array.from({ length: 300_000 }, (_, at) => at % 251));
@@ -98,7 +98,7 @@ describe('a wire', () => {
     expect(far.bytes.equals(sent)).toBe(true);
   });
 
-  it('delays: nothing arrives before its time', async () => {
+  it('with a delay delivers nothing early', async () => {
     const [near, far] = await connected();
     there.delay(80);
     const startMs = performance.now();
@@ -108,7 +108,7 @@ describe('a wire', () => {
   });
 });
 
-it('a receiver that does not read makes the sender wait, not the proxy grow (R35)', async () => {
+it('a slow receiver causes backpressure instead of unbounded buffering', async () => {
   const [near, far] = await connected();
   far.socket.pause();
   const chunk = Buffer.alloc(pipeBytesMax);
@@ -133,7 +133,7 @@ it('a receiver that does not read makes the sender wait, not the proxy grow (R35
 });
 
 describe('a network', () => {
-  it('stops what goes from one node to another, whoever dialled, and nothing else', async () => {
+  it('blocks one direction between two nodes, whichever side connected', async () => {
     const ports = await freePorts(4 + Network.portCount(2));
     const nodes = [0, 1].map((at) => ({
       client: ports[2 * at] ?? 0,

@@ -1,4 +1,4 @@
-/** The first keys of an endless generator. */
+/** The first `count` keys of an infinite generator. */
 export function first(count: number, keys: Iterable<string>): string[] {
   const taken: string[] = [];
   for (const key of keys) {

@@ -1,4 +1,4 @@
-/** A TCP server that keeps what it got, and clients that do. */
+/** A TCP server and clients that record everything they receive. */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { waitUntil } from '@cashe/bench';
@@ -14,7 +14,7 @@ export class End {
   constructor(socket: Socket) {
     this.socket = socket;
     socket.on('data', (chunk: Buffer) => this.#chunks.push(chunk));
-    socket.on('error', () => undefined); // Whoever cuts a connection breaks it for both ends.
+    socket.on('error', () => undefined); // Errors are expected, because the tests cut connections.
     socket.once('close', () => {
       this.hasEnded = true;
     });
@@ -58,7 +58,7 @@ export class LineServer {
     return new LineServer(server);
   }
 
-  /** The end of that connection, in order of their coming. */
+  /** The server side of the connection with this number, in order of arrival. */
   end(number: number): Promise<End> {
     return waitUntil('a connection', withinMs, async () => this.ends[number]);
   }
@@ -69,7 +69,7 @@ export class LineServer {
   }
 }
 
-/** Rejects when it is refused. */
+/** Rejects if the connection is refused. */
 export async function dial(port: number): Promise<End> {
   const socket = connect({ host, port, allowHalfOpen: true });
   const end = new End(socket);

@@ -30,7 +30,7 @@ export const groupMutants: readonly Mutant[] = [
     name: 'group-takes-all',
     breaks: 'each group may hold as much as the whole node',
     standsFor: 'R48',
-    test: 'does what the real one does',
+    test: 'matches the real one:',
     find: 'Math.floor(total / sharers));',
     put: 'total / Math.min(1, sharers));',
   },

@@ -14,7 +14,7 @@ export const rollbackMutants: readonly Mutant[] = [
     name: 'rolled-back-votes',
     breaks: 'a rolled-back voter elects a leader that lacks committed entries',
     standsFor: 'section 5.4.1',
-    test: 'elects nobody together with a voter that missed writes',
+    test: 'cannot form a quorum with a voter that missed writes',
     find: 'const isRolledBack = state.lostIndex > 0;',
     put: 'const isRolledBack = false;',
   },

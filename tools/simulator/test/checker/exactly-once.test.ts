@@ -112,7 +112,7 @@ describe('the exactly-once checker rejects', () => {
     expect(brokenRule(historyOf(...given))).toBe(rule);
   });
 
-  it('showing the key, the ops and the bounds', () => {
+  it('and reports the key, the ops and the version bounds', () => {
     const result = checkExactlyOnce(historyOf(set('1', 0, 1), get('1', 2, 3, { version: 2 })));
     expect(result).toMatchObject({
       kind: 'violation',
@@ -127,7 +127,7 @@ describe('the exactly-once checker rejects', () => {
 });
 
 describe('the exactly-once checker', () => {
-  it('accepts whatever clients of an atomic map saw', () => {
+  it('accepts every history of an atomic map', () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 8 }), (seed, clients) => {
         const ops = execute({ keys: 2, clients, ops: 150 }, randomOf(seed));

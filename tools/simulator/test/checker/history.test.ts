@@ -19,7 +19,7 @@ describe('a history', () => {
     ]);
   });
 
-  it('refuses what would make its checks unsound', () => {
+  it('rejects input that would make the checks unsound', () => {
     const history = new History(2);
     const id = history.begin(call);
     expect(() => history.begin({ ...call, client: 'b' })).toThrow('k was set to 1 before');

@@ -108,7 +108,7 @@ describe('the linearizability checker rejects', () => {
     expect(checkLinearizability(historyOf(...given)).kind).toBe('violation');
   });
 
-  it('one key among others, showing few ops and where a value came from', () => {
+  it('one bad key among others, with a small counterexample and its cause', () => {
     const noise = Array.from({ length: 40 }, (_, i) => [
       set(`n${i}`, 10 * i, 10 * i + 3),
       get(`n${i}`, 10 * i + 4, 10 * i + 5),
@@ -126,7 +126,7 @@ describe('the linearizability checker rejects', () => {
     ]);
   });
 
-  it('a stale read with the two sets that show it, and no later op', () => {
+  it('a stale read, reporting the two relevant sets and no later op', () => {
     const early = [set('a', 0, 1), get('a', 2, 3), has(true, 4, 5)];
     const stale = [set('b', 6, 7), get('b', 8, 9), set('c', 10, 11), get('b', 12, 13)];
     const result = checkLinearizability(historyOf(...early, ...stale, get('b', 14, 15)));
@@ -140,7 +140,7 @@ describe('the linearizability checker rejects', () => {
 });
 
 describe('the linearizability checker', () => {
-  it('says so when its memory does not suffice', () => {
+  it('is inconclusive when it reaches its state limit', () => {
     const sets = Array.from({ length: 12 }, (_, i) => set(`${i}`, i, 100 + i));
     const ops = historyOf(...sets, get('0', 200, 201), get('1', 202, 203));
     expect(checkLinearizability(ops, { configsMax: 50, windowSearchesMax: 50 })).toEqual({
@@ -150,18 +150,18 @@ describe('the linearizability checker', () => {
     expect(checkLinearizability(ops).kind).toBe('violation');
   });
 
-  it('remembers few configurations of a history in which few calls overlap', () => {
+  it('needs few states for a history with little concurrency', () => {
     const ops = execute({ keys: 50, clients: 40, ops: 2_000 }, randomOf(1));
     const limits = { configsMax: 200, windowSearchesMax: 0 };
     expect(checkLinearizability(ops, limits)).toEqual({ kind: 'linearizable' });
   });
 
-  it('keeps a delete of unknown outcome for later where an expiry explains a miss', () => {
+  it('saves a delete with unknown outcome when an expiry explains a miss', () => {
     const ops = execute({ keys: 2, clients: 6, ops: 40 }, randomOf(2054063986));
     expect(checkLinearizability(ops)).toEqual({ kind: 'linearizable' });
   });
 
-  it('accepts whatever clients of an atomic map saw', () => {
+  it('accepts every history of an atomic map', () => {
     const run = fc.record({
       keys: fc.integer({ min: 1, max: 3 }),
       clients: fc.integer({ min: 1, max: 8 }),
@@ -177,9 +177,9 @@ describe('the linearizability checker', () => {
     );
   });
 
-  // A read that is changed to another value of its history is often still possible: the
-  // definition decides. Both verdicts have to be frequent, or this compares nothing.
-  it('agrees with the definition when one read of a short history is corrupted', () => {
+  // A corrupted read is often still linearizable, so brute force decides. Both verdicts must occur
+  // often, or the comparison would prove nothing.
+  it('agrees with brute force on short histories with one corrupted read', () => {
     const verdicts = { linearizable: 0, violation: 0, inconclusive: 0 };
     for (let seed = 0; seed < 3_000; seed += 1) {
       const random = randomOf(seed);
@@ -195,7 +195,7 @@ describe('the linearizability checker', () => {
   });
 });
 
-/** With another answer to one of the reads, if there is one. */
+/** Changes the result of one read, if the history has any. */
 function corrupted(ops: readonly HistoryOp[], random: () => number): readonly HistoryOp[] {
   const reads = ops.filter(({ result }) => result !== undefined);
   const victim = reads[Math.floor(random() * reads.length)];
@@ -208,7 +208,7 @@ function corrupted(ops: readonly HistoryOp[], random: () => number): readonly Hi
   });
 }
 
-/** The same events at times that all differ, so that no tie is left to decide. */
+/** Gives all events distinct times, so that there are no ties. */
 function spread(ops: readonly HistoryOp[]): readonly HistoryOp[] {
   return ops.map((op) => ({
     ...op,

@@ -17,7 +17,7 @@ describe('the command line', () => {
     ['--seed 1 --skip-faults 0'],
     ['--seed 1 --frob'],
     ['1'],
-  ])('refuses "%s" in one line', (line) => {
+  ])('rejects "%s" with a one-line error', (line) => {
     let message = '';
     try {
       parseCommand(line.split(' ').filter((word) => word !== ''));
@@ -29,7 +29,7 @@ describe('the command line', () => {
     expect(message).not.toContain('\n');
   });
 
-  it('reads back the options of a replay', () => {
+  it('parses the replay options that it prints', () => {
     const plan = {
       ...planOf(7),
       skipFaults: new Set([1, 2, 3, 9]),

@@ -1,5 +1,5 @@
-// The doubled clock, network and disk do what their faults say, and what replicas promise is held
-// against what they start with. Whole runs are in seeds.long.test.ts.
+// Tests the faults of the simulated clock, network and disk, and the durable state check. Whole
+// runs are in seeds.long.test.ts.
 
 import type { PeerMessage } from '@cashe/host';
 import type { RaftStatus } from '@cashe/raft';
@@ -22,7 +22,7 @@ function pass(time: VirtualTime, ms: number): void {
 }
 
 describe('the clock of a node', () => {
-  it('stands still, runs faster and knows how far that has moved it', () => {
+  it('can pause and drift, and tracks its accumulated error', () => {
     const time = new VirtualTime();
     const clock = new NodeClock(time);
     clock.restart(1_000, 1);
@@ -36,7 +36,7 @@ describe('the clock of a node', () => {
     expect(clock.errorMs()).toBe(600);
   });
 
-  it('keeps wall time over a restart, and lets it jump and freeze alone', () => {
+  it('keeps wall time across a restart and can jump or freeze it separately', () => {
     const time = new VirtualTime();
     const clock = new NodeClock(time);
     const wallMs = clock.wallMs();
@@ -60,7 +60,7 @@ describe('the network', () => {
     return { time, network: new Network(time, new SeededRandom(1), conditions), arrived: [] };
   }
 
-  it('holds what a clogged direction carries, and brings it in order when released', () => {
+  it('buffers messages on a clogged link and releases them in order', () => {
     const { time, network: net, arrived } = network();
     net.clog('a', 'b');
     for (const i of [1, 2, 3]) {
@@ -78,7 +78,7 @@ describe('the network', () => {
     expect(arrived).toEqual([1, 2, 3]);
   });
 
-  it('loses one class alone, and brings old messages again when asked', () => {
+  it('drops a single message class and replays old messages', () => {
     const { time, network: net, arrived } = network();
     net.dropped.set('votes', 1);
     for (let i = 0; i < 500; i += 1) {
@@ -100,7 +100,7 @@ describe('the network', () => {
 });
 
 describe('the disk', () => {
-  it('makes nothing durable after a sync that failed, however often it is asked again', () => {
+  it('cannot recover lost pages by retrying a failed sync', () => {
     const disk = new MemoryDisk();
     disk.schedule = (_sync, run) => run();
     disk.faults = new DiskFaults(new SeededRandom(7));
@@ -122,7 +122,7 @@ describe('the disk', () => {
   });
 });
 
-describe('what a replica told others (I7)', () => {
+describe('the durable state check', () => {
   const vote = (to: number): PeerMessage => ({
     kind: 'requestVoteResponse',
     from: 1,
@@ -137,7 +137,7 @@ describe('what a replica told others (I7)', () => {
   const status = (currentTerm: number, votedFor: number): RaftStatus =>
     ({ replicaId: 1, currentTerm, votedFor, lastIndex: 0 }) as RaftStatus;
 
-  it('is its term and its vote, also after a crash', () => {
+  it('requires the term and vote to survive a crash', () => {
     const promises = new Promises();
     promises.sent(vote(2));
     expect(() => promises.restored(status(5, 2))).not.toThrow();
@@ -147,7 +147,7 @@ describe('what a replica told others (I7)', () => {
     expect(() => promises.sent(vote(3))).toThrow(/votes for 2 and 3/);
   });
 
-  it('is what it acknowledged, until another leader may have cut it off', () => {
+  it('requires acknowledged entries until a new leader may truncate them', () => {
     const promises = new Promises();
     promises.holds(1, 5, 10);
     expect(() => promises.restored({ ...status(5, 0), lastIndex: 9 })).toThrow(/acknowledged 10/);

@@ -1,5 +1,5 @@
-// Goal: `npm run mutants` can be relied on. Every mutant still finds its one place and makes code
-// that can be read, the documented table says what sees each, and mistakes are named.
+// Keeps mutation testing reliable: every mutant must match exactly one place, yield code that
+// parses, and be recorded as killed in the results table.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
@@ -19,13 +19,16 @@ describe('the registry', () => {
   const sources = readSources(root);
   const tests = readTests(root);
 
-  it.each(mutants.map((mutant) => [mutant.name, mutant] as const))('places %s', (_name, mutant) => {
-    for (const { path, text } of mutated(sources, mutant)) {
-      expect(text).not.toBe(sources.find((source) => source.path === path)?.text);
-      expect(() => parseSync(text, { syntax: 'typescript', target: 'es2022' })).not.toThrow();
-    }
-    if (mutant.test !== undefined) expect(findTest(tests, mutant.test).name).toBe(mutant.test);
-  });
+  it.each(mutants.map((mutant) => [mutant.name, mutant] as const))(
+    'locates %s',
+    (_name, mutant) => {
+      for (const { path, text } of mutated(sources, mutant)) {
+        expect(text).not.toBe(sources.find((source) => source.path === path)?.text);
+        expect(() => parseSync(text, { syntax: 'typescript', target: 'es2022' })).not.toThrow();
+      }
+      if (mutant.test !== undefined) expect(findTest(tests, mutant.test).name).toBe(mutant.test);
+    },
+  );
 
   it('has none that is not seen: `npm run mutants -- --tests --write NAME` tries it', () => {
     const names = mutants.map(({ name }) => name);
@@ -53,13 +56,13 @@ const mutant: Mutant = {
 };
 const source = (path: string, text: string) => ({ path, text });
 
-describe('the place of a mutant', () => {
-  it('is found however the code is wrapped', () => {
+describe('locating a mutant', () => {
+  it('ignores line wrapping', () => {
     const files = mutated([source('a.ts', 'x;\nif (a)\n  b();\ny;')], mutant);
     expect(files).toEqual([source('a.ts', 'x;\nb();\ny;')]);
   });
 
-  it('may be two, in one file or in two', () => {
+  it('supports two edits, in one file or in two', () => {
     const both = { ...mutant, also: { find: 'c();', put: 'd();' } };
     const [one, other] = [source('a.ts', 'if (a) b(); c();'), source('b.ts', 'c();')];
     expect(mutated([one], both)).toEqual([source('a.ts', 'b(); d();')]);
@@ -74,7 +77,7 @@ describe('the place of a mutant', () => {
       [source('a.ts', 'if (a) b();'), source('b.ts', 'if (a) b();')],
       'mutant m: code matches 2 places: a.ts, b.ts',
     ],
-  ])('that is %s is an error that names it', (_case, files, message) => {
+  ])('fails with the name of the mutant if its code is %s', (_case, files, message) => {
     expect(() => mutated(files, mutant)).toThrow(PlaceError);
     expect(() => mutated(files, mutant)).toThrow(message);
   });
@@ -83,7 +86,7 @@ describe('the place of a mutant', () => {
 describe('the table', () => {
   const head = testing.slice(testing.indexOf('| mutant |')).split('\n').slice(0, 2).join('\n');
 
-  it('takes new rows, keeps others, and drops those of no mutant', () => {
+  it('updates rows, keeps the others and drops rows of deleted mutants', () => {
     const other = { ...mutant, name: 'other' };
     const before = `a\n\n${head}\n| \`gone\` | x |\n| \`other\` | old |\n\nb\n`;
     const died = { kind: 'died', seed: 3, cpuMs: 1_200, says: 'a | b\nat x' } as const;
@@ -96,11 +99,11 @@ describe('the table', () => {
 });
 
 describe('the command line', () => {
-  it.each([['frob'], ['m --minutes 0'], ['--jobs x'], ['--frob']])('refuses "%s"', (line) => {
+  it.each([['frob'], ['m --minutes 0'], ['--jobs x'], ['--frob']])('rejects "%s"', (line) => {
     expect(() => parseMutantsCommand(line.split(' '), [mutant])).toThrow(UsageError);
   });
 
-  it('runs the mutants that are named, or all', () => {
+  it('runs the named mutants, or all by default', () => {
     expect(parseMutantsCommand(['m', '--minutes', '1'], [mutant])).toEqual({
       kind: 'run',
       mutants: [mutant],

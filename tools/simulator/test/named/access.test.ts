@@ -1,6 +1,5 @@
-// Named cases of permissions and of settings that change while the cluster serves (R11, R14, R18,
-// R40), each on a whole simulated cluster. Every scenario ends with the log held against what was
-// answered.
+// Scenarios in which permissions and settings change on a serving simulated cluster. Each ends by
+// checking all responses against the log.
 import { type AccessPolicy, Code, Outcome, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { OPERATOR } from '../../src/clients/principals.js';
@@ -8,7 +7,7 @@ import type { SimNode } from '../../src/node/sim-node.js';
 import { batchOf } from '../support/raw-session.js';
 import { Scenario } from '../support/scenario.js';
 
-// Whole clusters are simulated: seconds of work on a busy machine.
+// Simulating a whole cluster takes seconds on a busy machine.
 
 const WAIT_MS = 3_000;
 const text = new TextEncoder();
@@ -17,7 +16,7 @@ function setBatch(tag: number, value: string, key = 'k'): Uint8Array {
   return batchOf(tag, opFor.set(key, text.encode(value)));
 }
 
-/** Everybody reads everything and writes what begins with `open-`. */
+/** All clients may read every key, but write only keys that start with `open-`. */
 const readOnly: AccessPolicy = {
   roles: [
     {
@@ -55,8 +54,8 @@ function stored({ simulation: { groups } }: Scenario, key = 'k'): string | undef
   return ledger.at(key, ledger.index)?.value;
 }
 
-describe('the right to write, taken away', () => {
-  it('counts at once on open streams; an executed batch keeps its answer', async () => {
+describe('a revoked write permission', () => {
+  it('applies at once to open streams; executed batches keep their response', async () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const session = await scenario.session(follower);
@@ -80,7 +79,7 @@ describe('the right to write, taken away', () => {
     await scenario.finish();
   });
 
-  it('stays denied for a retransmission, also once the right is given back', async () => {
+  it('still denies a retransmission after the permission is restored', async () => {
     const scenario = await Scenario.start();
     const leader = await scenario.leader();
     const session = await scenario.session(leader);
@@ -101,30 +100,27 @@ describe('the right to write, taken away', () => {
     await scenario.finish();
   });
 
-  it.each([1, 2, 3, 4, 5, 6])(
-    'is denied by the next leader from its first turn on (%i)',
-    async (seed) => {
-      const scenario = await Scenario.start({}, seed);
-      const leader = await scenario.leader();
-      const session = await scenario.session(leader);
-      await scenario.write(session, leader, { sequence: 1, ops: setBatch(1, 'before') });
-      await ask(scenario, leader, setAccess(1));
-      scenario.crash(leader);
-      const others = scenario.nodes.filter((node) => node !== leader);
-      const { simulation } = scenario;
-      const leads = (): SimNode | undefined => others.find(({ replica }) => replica?.leads);
-      await simulation.until(() => leads() !== undefined, WAIT_MS, 'a new leader');
-      const batch = { sequence: 2, ops: setBatch(2, 'after') };
-      const denied = await scenario.write(session, leads() as SimNode, batch);
-      expect(denied.exceptions).toMatchObject([{ code: Code.PERMISSION_DENIED }]);
-      expect(stored(scenario)).toBe('before');
-      await scenario.finish();
-    },
-  );
+  it.each([1, 2, 3, 4, 5, 6])('is enforced by the next leader immediately (%i)', async (seed) => {
+    const scenario = await Scenario.start({}, seed);
+    const leader = await scenario.leader();
+    const session = await scenario.session(leader);
+    await scenario.write(session, leader, { sequence: 1, ops: setBatch(1, 'before') });
+    await ask(scenario, leader, setAccess(1));
+    scenario.crash(leader);
+    const others = scenario.nodes.filter((node) => node !== leader);
+    const { simulation } = scenario;
+    const leads = (): SimNode | undefined => others.find(({ replica }) => replica?.leads);
+    await simulation.until(() => leads() !== undefined, WAIT_MS, 'a new leader');
+    const batch = { sequence: 2, ops: setBatch(2, 'after') };
+    const denied = await scenario.write(session, leads() as SimNode, batch);
+    expect(denied.exceptions).toMatchObject([{ code: Code.PERMISSION_DENIED }]);
+    expect(stored(scenario)).toBe('before');
+    await scenario.finish();
+  });
 });
 
 describe('the access policy', () => {
-  it('is read without the hashes of its tokens, which a change may keep', async () => {
+  it('is returned without token hashes, which an update can preserve', async () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const tokens = [{ name: 'ci', sha256: 'a'.repeat(64) }];
@@ -142,7 +138,7 @@ describe('the access policy', () => {
     await scenario.finish();
   });
 
-  it('that another operator has replaced meanwhile is left alone', async () => {
+  it('is not overwritten if another operator changed it concurrently', async () => {
     const scenario = await Scenario.start();
     const node = await scenario.follower();
     const answers = await Promise.all([
@@ -161,7 +157,7 @@ describe('the access policy', () => {
     await scenario.finish();
   });
 
-  it('cannot be set so that its author loses admin, but by an admin certificate', async () => {
+  it('cannot lock out its author, unless set with an admin certificate', async () => {
     const scenario = await Scenario.start();
     const node = await scenario.follower();
     const bindings = [{ principal: 'client/boss', role: 'boss' }];
@@ -183,7 +179,7 @@ describe('the access policy', () => {
 });
 
 describe('settings', () => {
-  it('change through any node, are read back, and shrink an idle cache to its end', async () => {
+  it('change through any node and shrink an idle cache to the new limit', async () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const client = scenario.client();
@@ -201,7 +197,7 @@ describe('settings', () => {
     await scenario.finish();
   });
 
-  it('out of range, or none at all, are refused with what is allowed', async () => {
+  it('that are out of range or empty are rejected with the allowed values', async () => {
     const scenario = await Scenario.start();
     const node = await scenario.leader();
     const none = await ask(scenario, node, { kind: 'changeSettings', changes: {} });
@@ -213,7 +209,7 @@ describe('settings', () => {
     await scenario.finish();
   });
 
-  it('that lower the replication factor take votes away, and give them back', async () => {
+  it('demote and promote voters when the replication factor changes', async () => {
     const scenario = await Scenario.start({ nodeCount: 5, replicationFactor: 5 });
     const voters = (): number => {
       const leader = scenario.nodes.find(({ replica }) => replica?.leads);

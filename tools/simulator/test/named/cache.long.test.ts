@@ -1,5 +1,5 @@
-// Named cases of eviction and time to live (R16-R18), each on a whole simulated cluster. Which keys
-// go, and when, is held against the reference state machine after every entry on every node.
+// Eviction and TTL scenarios on a simulated cluster. Every node is compared with the reference
+// state machine after every entry.
 import { initialSettings } from '@cashe/codec';
 import { recordBytes } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
@@ -7,7 +7,7 @@ import type { CallRecord } from '../../src/clients/call-record.js';
 import { OPERATOR } from '../../src/clients/principals.js';
 import { Scenario } from '../support/scenario.js';
 
-// Whole clusters are simulated: seconds of work on a busy machine.
+// Simulating a whole cluster takes seconds on a busy machine.
 
 const YEAR_2099_MS = 76 * 365 * 86_400_000;
 
@@ -34,7 +34,7 @@ describe('a full cache', () => {
   });
 
   it.each([1, 2, 3])(
-    'evicts the same keys everywhere, a failover mid-way or not: %i',
+    'evicts the same keys on all nodes, with or without a failover: %i',
     async (n) => {
       const scenario = await Scenario.start({ entriesMax: 10 }, n);
       const client = scenario.client();
@@ -52,8 +52,8 @@ describe('a full cache', () => {
   );
 });
 
-describe('a time to live', () => {
-  it('of 100 ms: after 120 ms the key is a miss', async () => {
+describe('a TTL', () => {
+  it('of 100 ms makes the key a miss after 120 ms', async () => {
     const scenario = await Scenario.start();
     const client = scenario.client();
     await scenario.call(client, 'set', 'k', { ttlMs: 100 });
@@ -64,7 +64,7 @@ describe('a time to live', () => {
     await scenario.finish();
   });
 
-  it('is not shortened by one node that restarts in the year 2099 and leads', async () => {
+  it('is not shortened by a leader whose clock jumped to the year 2099', async () => {
     const scenario = await Scenario.start();
     const client = scenario.client();
     await scenario.call(client, 'set', 'k', { ttlMs: 30_000 });
@@ -83,9 +83,9 @@ describe('a time to live', () => {
     await scenario.finish();
   });
 
-  // What the simulator found: B leads without knowing the time that A told C, and starts from
-  // less. C keeps A's, and judged the leases that B began by it when it led next.
-  it('is not shortened when one who knew more of the time follows one who knew less', async () => {
+  // Regression: B became leader with an earlier cluster time than A had sent to C. When C led next,
+  // it used A's later time to expire the TTLs that B had started.
+  it('is not shortened when the next leader has a later cluster time', async () => {
     const scenario = await Scenario.start();
     const { simulation, nodes } = scenario;
     const client = scenario.client();
@@ -94,7 +94,7 @@ describe('a time to live', () => {
     if (behind === undefined || ahead === undefined) throw new Error('three nodes');
     await scenario.call(client, 'set', 'k');
     await simulation.pass(2_000);
-    // Both that will elect have forgotten the time; who knows it is away.
+    // The two electing nodes have lost the cluster time, and the node that knows it is partitioned.
     scenario.separate(ahead, [first, behind]);
     scenario.crash(first);
     scenario.crash(behind);

@@ -1,17 +1,16 @@
-// What a call takes when client and nodes are 10 ms apart, each way, in virtual time: two round
-// trips, one to the leader and one from there to a majority, and the syncs. For nothing else a call
-// is to wait.
+// Latency with a one-way delay of 10 ms, in virtual time. A call must take only two round trips
+// (client to leader, leader to majority) plus the fsyncs.
 import { describe, expect, it } from '@jest/globals';
 import type { CallKind } from '../../src/clients/call-record.js';
 import type { SimClient } from '../../src/clients/client.js';
 import { Scenario } from '../support/scenario.js';
 
-// Whole clusters are simulated: seconds of work on a busy machine.
+// Simulating a whole cluster takes seconds on a busy machine.
 
 const distance = { latencyMinMs: 10, latencyMaxMs: 10 };
 const calm = { loss: 0, duplication: 0, delay: 0, delayMaxMs: 0 };
 const twoRoundTripsMs = 40;
-/** Two syncs of 0.2 ms, one after the other at worst, and passes of event loops. */
+/** Allows for two sequential 0.2 ms fsyncs and some event loop iterations. */
 const worksMs = 1;
 
 async function farApart(): Promise<Scenario> {
@@ -19,7 +18,7 @@ async function farApart(): Promise<Scenario> {
   return Scenario.start({ network, diskMs: 0.01, syncMs: 0.2, driftMax: 1 });
 }
 
-/** The longest of `count` calls that begin one after the other, whatever became of those before. */
+/** The highest latency of `count` staggered calls that do not wait for each other. */
 async function longestMs(
   scenario: Scenario,
   clients: readonly SimClient[],
@@ -40,7 +39,7 @@ async function longestMs(
   return Math.max(...tookMs);
 }
 
-describe('over a distance', () => {
+describe('with network latency', () => {
   it.each(['set', 'get'] as const)('one %s takes two round trips', async (kind) => {
     const scenario = await farApart();
     const client = scenario.client();
@@ -49,11 +48,11 @@ describe('over a distance', () => {
     expect(await longestMs(scenario, [client], call)).toBeLessThan(twoRoundTripsMs + worksMs);
   });
 
-  it('gets of one client that begin one after the other do not wait for each other', async () => {
+  it('staggered gets from one client do not wait for each other', async () => {
     const scenario = await farApart();
     const client = scenario.client();
     await scenario.call(client, 'set', 'k0');
-    // One after the other: small answers are known by then.
+    // Warm up first, so that the client has learned that responses are small.
     await longestMs(scenario, [client], { kind: 'get', count: 50, gapMs: 5 });
     const calls = { kind: 'get', count: 200, gapMs: 0.5 } as const;
     expect(await longestMs(scenario, [client], calls)).toBeLessThan(twoRoundTripsMs + worksMs);

@@ -1,25 +1,24 @@
-// R25: genesis interrupted at every step. Goal: whatever happens to a founder between two events of
-// the founding (each message that arrives and each answer of a disk is one), there is never more
-// than one cluster, and the founders that still exist get into it. Method: the founding of three is
-// run once to count its events, then again for one event in 16, with the fault at one of the
-// founders after it; founders take turns, and so do the events from one start to the next.
+// Interrupts bootstrap at many points. Whatever happens to an initial member, at most one cluster
+// may form, and the surviving members must join it. A three-node bootstrap runs once to count its
+// events (messages and disk completions), then again with a fault after every 16th event. The
+// faulty node rotates, and the event offset varies between test runs.
 import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { FoundingRun, foundingSeeds } from '../support/founding.js';
 
 const FOUNDERS = [0, 1, 2];
-/** No multiple of the founders: each has its turn. */
+/** Not a multiple of the node count, so that every node gets faults. */
 const STRIDE = 16;
 const [seed = 0, otherSeed = 0] = foundingSeeds(2);
 
-/** Events until three blank founders are members of a cluster with a leader. */
+/** Number of events until three empty nodes have bootstrapped a cluster with a leader. */
 async function eventsOfFounding(of: number): Promise<number> {
   const run = new FoundingRun(of);
   await run.untilFounded();
   return run.simulation.time.events;
 }
 
-/** After which events of a founding the first founder has the record, and nobody else. */
+/** The bootstrap events after which only the first node has the genesis record. */
 async function eventsOfRecordAlone(of: number): Promise<number[]> {
   const run = new FoundingRun(of);
   const alone: number[] = [];
@@ -47,11 +46,11 @@ async function afterEvents(
   }
 }
 
-describe('genesis', () => {
+describe('bootstrap', () => {
   it.each([
     ['keeps its unsynced pages', true, seed],
     ['loses its unsynced pages', false, otherSeed],
-  ])('survives a crash of any founder at any step that %s', async (_name, survives, of) => {
+  ])('survives a crash of any initial member at any step that %s', async (_name, survives, of) => {
     await afterEvents(of, async (run, founder) => {
       run.node(founder).crash(() => survives);
       run.node(founder).start();
@@ -60,7 +59,7 @@ describe('genesis', () => {
     });
   });
 
-  it('goes on without a founder that is away, once its record is there', async () => {
+  it('continues without an absent member once the genesis record exists', async () => {
     await afterEvents(seed, async (run, founder) => {
       run.node(founder).crash(() => false);
       await run.pass(700);
@@ -70,7 +69,7 @@ describe('genesis', () => {
     });
   });
 
-  it('forms one cluster at most when a founder loses its disk at any step', async () => {
+  it('forms at most one cluster when a member loses its disk at any step', async () => {
     await afterEvents(otherSeed, async (run, founder) => {
       run.node(founder).wipe();
       run.node(founder).start();
@@ -78,7 +77,7 @@ describe('genesis', () => {
     });
   });
 
-  it('of A and C, which formed with B: B without its disk and C alone form nothing', async () => {
+  it('forms no second cluster from a wiped node and one surviving member', async () => {
     for (const down of FOUNDERS) {
       const wiped = (down + 1) % 3;
       const run = new FoundingRun(seed);
@@ -100,7 +99,7 @@ describe('genesis', () => {
     }
   });
 
-  it('is finished by a first founder that died right after it persisted the record', async () => {
+  it('completes if the first member crashes right after writing the record', async () => {
     const alone = await eventsOfRecordAlone(seed);
     expect(alone.length).toBeGreaterThan(0);
     for (let at = randomInt(STRIDE) % alone.length; at < alone.length; at += STRIDE) {

@@ -1,4 +1,4 @@
-// R8, R9, R25, R26: members that leave, are lost or come back, whole nodes under the simulator.
+// Scenarios in which members of a simulated cluster leave, lose their data or rejoin.
 import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { currentLeader, recordsAt } from '../../src/node/members.js';
@@ -7,7 +7,7 @@ import { FoundingRun, foundingSeeds } from '../support/founding.js';
 
 const [seed = 0] = foundingSeeds(1);
 
-/** On the way of one swap; other ones at every start. */
+/** Crash points tried during one voter swap. They differ between test runs. */
 const CRASHES = 15;
 
 async function founded(): Promise<FoundingRun> {
@@ -27,8 +27,8 @@ function members(run: FoundingRun): string[] {
   return recordsAt(run.leader()).map(({ nodeId }) => nodeId);
 }
 
-describe('a node that was removed while it was cut off', () => {
-  it('disturbs nobody when it is back, learns it, and rejoins as a new replica', async () => {
+describe('a node that was removed while partitioned', () => {
+  it('causes no disruption, learns of its removal and rejoins as a new replica', async () => {
     const run = await founded();
     const leader = run.leader();
     const [gone] = followers(run);
@@ -55,7 +55,7 @@ describe('a node that was removed while it was cut off', () => {
 });
 
 describe('a node that was removed while it was down', () => {
-  it('learns it from nodes that left meanwhile and came back as new replicas', async () => {
+  it('learns of its removal from peers that have rejoined as new replicas', async () => {
     const run = await founded();
     const first = run.leader();
     const [gone, second] = followers(run);
@@ -69,10 +69,10 @@ describe('a node that was removed while it was down', () => {
   });
 });
 
-describe('a joiner that is removed before its log arrived', () => {
-  it('learns it from the members that admission named', async () => {
+describe('a joining node that is removed before it receives the log', () => {
+  it('learns of its removal from the members listed in its join response', async () => {
     const run = await founded();
-    // The genesis record, all it starts with, names replicas that are no more.
+    // It starts with only the genesis record, which lists replicas that no longer exist.
     for (const node of run.nodes) {
       const [other] = run.nodes.filter((one) => one !== node);
       if (other !== undefined) await rejoin(run, node, other);
@@ -94,8 +94,8 @@ describe('a joiner that is removed before its log arrived', () => {
   });
 });
 
-describe('a node that comes back blank under its old id', () => {
-  it('is refused until the old one is removed, and is then a new replica', async () => {
+describe('a node that restarts with an empty disk under its old id', () => {
+  it('is rejected until the old member is removed, then joins as a new replica', async () => {
     const run = await founded();
     const leader = run.leader();
     const [blank] = followers(run);
@@ -110,7 +110,7 @@ describe('a node that comes back blank under its old id', () => {
     expect(blank.replicaId).toBeGreaterThan(before);
   });
 
-  it('takes no working voter with it: the lost one goes first', async () => {
+  it('does not cost a healthy voter: the lost member is removed first', async () => {
     const run = await founded();
     const leader = run.leader();
     const [lost, leaving] = followers(run);
@@ -127,7 +127,7 @@ describe('a node that comes back blank under its old id', () => {
 });
 
 describe('a swap of voters', () => {
-  it('is finished whenever its leader crashes on the way', async () => {
+  it('completes even if the leader crashes at any point', async () => {
     const events = await swap(Number.POSITIVE_INFINITY);
     expect(events).toBeGreaterThan(20);
     const step = Math.ceil(events / CRASHES);
@@ -135,11 +135,11 @@ describe('a swap of voters', () => {
   });
 });
 
-/** Removes the node, through itself, and lets it rejoin as a new replica. */
+/** Removes the node with a request to itself, then rejoins it as a new replica. */
 async function rejoin(run: FoundingRun, node: SimNode, through: SimNode): Promise<void> {
   run.remove(node.nodeId, node);
   await run.until(() => node.isRetired && !node.isRunning, `the end of ${node.nodeId}`);
-  // Its record goes last: until then its id is taken.
+  // The node record is deleted last. Until then its id cannot be reused.
   const isForgotten = (): boolean => {
     const leader = currentLeader(run.simulation.nodes);
     return leader !== undefined && recordsAt(leader).every(({ nodeId }) => nodeId !== node.nodeId);
@@ -155,7 +155,10 @@ async function rejoin(run: FoundingRun, node: SimNode, through: SimNode): Promis
   await run.until(isBack, `the return of ${node.nodeId}`);
 }
 
-/** Swaps a voter for a joiner; the leader crashes after event `at` of it. Returns its events. */
+/**
+ * Replaces a voter with a new node and crashes the leader after event `at`. Returns the event
+ * count.
+ */
 async function swap(at: number): Promise<number> {
   const run = await founded();
   const leader = run.leader();
@@ -180,7 +183,7 @@ async function swap(at: number): Promise<number> {
     leader.crash(() => false);
     await run.pass(300);
     leader.start();
-    // The call may have died with the leader before it was recorded.
+    // Repeat the request, which may have been lost with the leader.
     run.remove(leaving.nodeId, staying);
     await run.until(isDone, `the swap, with a crash after event ${at}`);
   }

@@ -69,7 +69,7 @@ describe('a node that is rolled back', () => {
     await scenario.finish();
   });
 
-  it('elects nobody together with a voter that missed writes', async () => {
+  it('cannot form a quorum with a voter that missed writes', async () => {
     const scenario = await Scenario.start();
     const [leader, node] = [await scenario.leader(), await scenario.follower()];
     const third = scenario.nodes.find((one) => one !== leader && one !== node);
@@ -88,7 +88,7 @@ describe('a node that is rolled back', () => {
     await untilHealed(scenario, node);
   });
 
-  it('counts when all voters agree, so that two of three can be rolled back', async () => {
+  it('may vote when all voters agree, so two of three can be rolled back', async () => {
     const scenario = await Scenario.start();
     const followers = [];
     const restores = [];

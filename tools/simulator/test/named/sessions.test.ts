@@ -1,5 +1,5 @@
-// Named cases of sessions and retries (R14, R15, R29), each on a whole simulated cluster. That
-// nothing took effect twice is what every scenario checks at its end, against the log itself.
+// Session and retry scenarios on a simulated cluster. Each ends by checking against the log that no
+// write took effect twice.
 import { Code, Outcome, opFor, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import type { CallRecord } from '../../src/clients/call-record.js';
@@ -7,7 +7,7 @@ import type { SimNode } from '../../src/node/sim-node.js';
 import { batchOf } from '../support/raw-session.js';
 import { Scenario } from '../support/scenario.js';
 
-// Whole clusters are simulated: seconds of work on a busy machine.
+// Simulating a whole cluster takes seconds on a busy machine.
 
 const text = new TextEncoder();
 
@@ -15,14 +15,14 @@ function setBatch(tag: number, value: string): Uint8Array {
   return batchOf(tag, opFor.set('k', text.encode(value)));
 }
 
-/** How often the key was set: the log says it, and every node agrees with the log. */
+/** The number of times the key was set, according to the ledger. */
 function versionOf({ simulation: { groups } }: Scenario): number | undefined {
   const { ledger } = groups.meta;
   return ledger.at('k', ledger.index)?.version;
 }
 
 describe('a retry', () => {
-  it('in an evicted session is told that nobody knows, and does not execute again', async () => {
+  it('in an evicted session has an unknown outcome and does not run again', async () => {
     const scenario = await Scenario.start({ sessionsMax: 2, sessionIdleMs: 100 });
     const leader = await scenario.leader();
     const session = await scenario.session(leader);
@@ -30,7 +30,7 @@ describe('a retry', () => {
     const first = await scenario.write(session, leader, { sequence: 1, ops });
     expect(first).toMatchObject({ code: Code.OK, outcome: Outcome.COMMITTED });
     await scenario.simulation.pass(200);
-    // Two others need the room.
+    // Open two more sessions to evict the first.
     await scenario.session(leader);
     await scenario.session(leader);
     const retry = await scenario.write(session, leader, { sequence: 1, ops });
@@ -39,7 +39,7 @@ describe('a retry', () => {
     await scenario.finish();
   });
 
-  it('of the SDK after an eviction is unknown or done once, and the next call works', async () => {
+  it('by the SDK after an eviction runs at most once, and the next call works', async () => {
     const scenario = await Scenario.start({ sessionsMax: 2, sessionIdleMs: 100 });
     const leader = await scenario.leader();
     const client = scenario.client();
@@ -53,7 +53,7 @@ describe('a retry', () => {
     await scenario.finish();
   });
 
-  it('of the SDK whose answer was lost before the eviction is reported as unknown', async () => {
+  it('by the SDK is unknown if the response was lost before the eviction', async () => {
     const scenario = await Scenario.start({ sessionsMax: 2, sessionIdleMs: 100 });
     const { simulation, nodes } = scenario;
     const leader = await scenario.leader();
@@ -74,7 +74,7 @@ describe('a retry', () => {
     await scenario.finish();
   });
 
-  it('of an executed batch gets its answer, after a denied one and a failover too', async () => {
+  it('returns the cached response, even after a denial and a failover', async () => {
     const scenario = await Scenario.start();
     const leader = await scenario.leader();
     const session = await scenario.session(leader);
@@ -96,7 +96,7 @@ describe('a retry', () => {
 });
 
 describe('a delayed copy of an abandoned batch', () => {
-  it('takes effect no more once the client has called its number settled', async () => {
+  it('has no effect once the client has settled its sequence number', async () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const session = await scenario.session(leader);
@@ -112,7 +112,7 @@ describe('a delayed copy of an abandoned batch', () => {
 });
 
 describe('two clones of one session', () => {
-  it('that use one number with other bytes: one executes, the other is refused', async () => {
+  it('that send different batches under one number: only one executes', async () => {
     const scenario = await Scenario.start();
     const [leader, follower] = [await scenario.leader(), await scenario.follower()];
     const session = await scenario.session(leader);
@@ -127,8 +127,8 @@ describe('two clones of one session', () => {
   });
 });
 
-describe('a client that is wrong about the cluster', () => {
-  it('or knows of a split before a node does, is sent on to another one', async () => {
+describe('a client with a different view of the cluster', () => {
+  it('is redirected if it knows of a split before the node does', async () => {
     const scenario = await Scenario.start();
     const session = await scenario.session(await scenario.leader());
     for (const node of scenario.nodes) {
@@ -142,11 +142,11 @@ describe('a client that is wrong about the cluster', () => {
     await scenario.finish();
   });
 
-  it('and newer than its leader: what that does not know is refused, alone', async () => {
+  it('that is newer than the leader has only its unknown op rejected', async () => {
     const scenario = await Scenario.start();
     const session = await scenario.session(await scenario.leader());
     const ops = batchOf(1, opFor.set('k', text.encode('old')), opFor.set('new', new Uint8Array(0)));
-    // Field 15 of the second set: `x 0`, in place of what follows its key.
+    // Give the second set an unknown field, number 15.
     const newer = withUnknownField(ops);
     const answer = await scenario.write(session, await scenario.follower(), {
       sequence: 1,
@@ -159,7 +159,9 @@ describe('a client that is wrong about the cluster', () => {
   });
 });
 
-/** Adds `15: 0` to the request in the last op: its lengths grow by two. */
+/**
+ * Appends field 15 with value 0 to the last op's request, adding two bytes to its length prefixes.
+ */
 function withUnknownField(ops: Uint8Array): Uint8Array {
   const tagStart = ops.length - 8;
   const lastOp = tagStart - 8;
@@ -184,7 +186,7 @@ describe('an entry that is overwritten on one node and committed from another', 
     const [keeper, ...rest] = scenario.nodes.filter((node) => node !== first);
     if (keeper === undefined) throw new Error('five nodes');
     const session = await scenario.session(first);
-    // The entry reaches the keeper alone.
+    // The entry reaches only the node called `keeper`.
     for (const node of rest) {
       scenario.separate(first, [node]);
       scenario.separate(keeper, [node]);
@@ -195,7 +197,7 @@ describe('an entry that is overwritten on one node and committed from another', 
     session.write(first, batch, (answer) => answers.push(answer));
     const hasEntry = (): boolean => (keeper.replica?.raft.status().lastIndex ?? 0) > before;
     await simulation.until(hasEntry, 5_000, 'the entry at the keeper');
-    // A second leader is elected; of its entries the voters hear nothing.
+    // A second leader is elected, but its entries do not reach the voters.
     const candidate = (): SimNode | undefined =>
       rest.find(({ replica }) => replica?.raft.status().role === 'candidate');
     await simulation.until(() => candidate() !== undefined, 5_000, 'a candidate');
@@ -205,7 +207,7 @@ describe('an entry that is overwritten on one node and committed from another', 
     await simulation.until(() => others.every(hasVoted), 5_000, 'the votes');
     for (const node of others) simulation.network.cut(second.nodeId, node.nodeId);
     await simulation.until(() => second.replica?.leads === true, 5_000, 'a second leader');
-    // It overwrites the entry on the first, and dies.
+    // The second leader overwrites the entry on the first leader, then crashes.
     simulation.network.heal();
     scenario.separate(second, [keeper, ...others]);
     scenario.separate(first, [keeper, ...others]);

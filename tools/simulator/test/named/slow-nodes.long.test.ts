@@ -1,6 +1,5 @@
-// R26, R31, R42, R45: nodes that need time for what they apply, and an operator who does not wait.
-// That nobody is removed unasked, that who votes or leads serves soon, that calls end in time and
-// that members are told as committed is checked all along (`service-check.ts`, `removals.ts`).
+// Scenarios with slow nodes and an impatient operator. `service-check.ts` and `removals.ts` run
+// throughout and check removals, catch-up time, deadlines and the member list.
 import { type AdminResponse, hostConfig } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { OPERATOR } from '../../src/clients/principals.js';
@@ -9,9 +8,9 @@ import type { SimNode } from '../../src/node/sim-node.js';
 import type { Swarm } from '../../src/run/swarm.js';
 import { Scenario } from '../support/scenario.js';
 
-// Whole clusters are simulated: seconds of work on a busy machine.
+// Simulating a whole cluster takes seconds on a busy machine.
 
-/** The founder is quick; who joins needs seconds for its log. */
+/** The first node is fast. Joining nodes need seconds to apply the log. */
 const pace = { applyMs: [0, 75, 75], chunkMs: 0, chunkBytes: 4096, racingReads: 0 };
 const growing: Partial<Swarm> = {
   nodeCount: 1,
@@ -20,10 +19,10 @@ const growing: Partial<Swarm> = {
 };
 const ENTRIES = 400;
 const WAIT_MS = 30_000;
-/** Longest time without a write, whatever an operator does. */
+/** Longest allowed gap between writes, whatever the operator does. */
 const GAP_MS = 1_000;
 
-/** A founder with data, and two nodes that join until the leader shows them as voters. */
+/** Loads one node with data, then joins two more and waits until they are voters. */
 async function grown(): Promise<{ scenario: Scenario; joiners: readonly SimNode[] }> {
   const scenario = await Scenario.start(growing);
   await fill(scenario);
@@ -56,7 +55,7 @@ function transfer(from: SimNode, nodeId: string, ms: number): AdminResponse[] {
   return answers;
 }
 
-/** Writes one after the other for so long, each of which must be acknowledged within `GAP_MS`. */
+/** Writes sequentially for `ms`. Each write must be acknowledged within `GAP_MS`. */
 async function writesGoOn(scenario: Scenario, ms: number): Promise<void> {
   const { simulation } = scenario;
   const client = scenario.client();
@@ -71,8 +70,8 @@ async function writesGoOn(scenario: Scenario, ms: number): Promise<void> {
   }
 }
 
-describe('two nodes that joined onto much data', () => {
-  it('stay members when one of them is told to lead at once (R42)', async () => {
+describe('two nodes that join a cluster with a lot of data', () => {
+  it('stay members if leadership is transferred to one immediately', async () => {
     const { scenario, joiners } = await grown();
     const [first] = joiners;
     transfer(await scenario.leader(), first?.nodeId ?? '', WAIT_MS);
@@ -82,14 +81,14 @@ describe('two nodes that joined onto much data', () => {
     await scenario.finish();
   });
 
-  it('take no longer than their work: nobody else needs their time (R27)', async () => {
+  it('catch up at full speed, without throttling', async () => {
     const { scenario } = await grown();
-    // Applying takes them some five seconds; with pauses in between it would be twenty.
+    // Applying takes about five seconds. With throttling it would take twenty.
     expect(scenario.simulation.time.nowMs).toBeLessThan(10_000);
     await scenario.finish();
   });
 
-  it('vote only once they can serve: the founder may stop then (R26, R45)', async () => {
+  it('are promoted only when they can serve, so the first node may stop', async () => {
     const { scenario } = await grown();
     const founder = await scenario.leader();
     scenario.crash(founder);
@@ -98,8 +97,8 @@ describe('two nodes that joined onto much data', () => {
   });
 });
 
-describe('leadership handed to a node that does not answer', () => {
-  it.each(['down', 'paused', 'cut off'])('(%s) stops writes for a moment only', async (state) => {
+describe('a leader transfer to an unresponsive node', () => {
+  it.each(['down', 'paused', 'cut off'])('(%s) blocks writes only briefly', async (state) => {
     const scenario = await Scenario.start();
     const leader = await scenario.leader();
     const target = await scenario.follower();
@@ -114,8 +113,8 @@ describe('leadership handed to a node that does not answer', () => {
   });
 });
 
-describe('leadership handed over by a node whose clock went slowly for a while', () => {
-  it('arrives: it was behind what others think of it for minutes (R45)', async () => {
+describe('a leader transfer from a node whose clock ran slow', () => {
+  it('succeeds although its clock is minutes behind what peers expect', async () => {
     const scenario = await Scenario.start();
     const leader = await scenario.leader();
     const target = await scenario.follower();
@@ -132,7 +131,7 @@ describe('leadership handed over by a node whose clock went slowly for a while',
 });
 
 describe('a call to a leader that cannot serve it', () => {
-  it('ends at its deadline (R31)', async () => {
+  it('fails at its deadline', async () => {
     const scenario = await Scenario.start();
     const leader = await scenario.leader();
     const { time } = scenario.simulation;

@@ -1,6 +1,5 @@
-// The reference state machine and the real one, held against each other entry by entry: they were
-// written apart, so what they agree on is what the rules say (R14, R16-R19). And the ledger is
-// told of what a replica did wrong, to see that it notices.
+// Differential tests of the real state machine against the independently written reference, entry
+// by entry. Also feeds the ledger wrong results to verify that it detects them.
 import {
   asLock,
   type BatchEnvelope,
@@ -134,12 +133,12 @@ function payloadOf(
   };
 }
 
-/** Of the last group where there are three. */
+/** Keys belong to the last group when there are three groups. */
 function keyOf(key: number): string {
   return `{${TAG}}${key}`;
 }
 
-/** Revisions are small here: some of the conditions hold. */
+/** Revisions stay small in these tests, so some of the conditions hold. */
 function conditionOf(condition: number): ProvidedFields {
   if (condition === 0) return { ifAbsent: true };
   if (condition === 1) return { ifPresent: true };
@@ -172,7 +171,10 @@ function plainOpOf({ kind, key, ttlMs, condition }: Step['ops'][number], value: 
   return provided(set, conditionOf(condition));
 }
 
-/** Reads three keys, of which it writes one and removes another; else it writes the third. */
+/**
+ * A transaction that reads three keys, sets one and deletes another. Its else branch sets the
+ * third.
+ */
 function transactionOf(key: number, ttlMs: number, revision: number, value: string): Op {
   const keys = [0, 1, 2].map((at) => keyOf((key + at) % 7)) as [string, string, string];
   const set = (name: string): Op => {
@@ -223,7 +225,7 @@ describe('the reference state machine', () => {
     ['lru', 0],
     ['noeviction', 0],
     ['lru', 2],
-  ] as const)('does what the real one does: %s, last group %i (R48)', (eviction, group) => {
+  ] as const)('matches the real one: %s, last group %i', (eviction, group) => {
     fc.assert(
       fc.property(steps, (list) => {
         const ledger = ledgerOf({ ...settings, eviction }, group);
@@ -261,23 +263,23 @@ describe('the ledger', () => {
     }
   }
 
-  it('accepts replicas that do the same', () => {
+  it('accepts replicas that match the reference', () => {
     expect(() => replay([open, write], (data) => data)).not.toThrow();
   });
 
-  it('refutes a replica that answers otherwise', () => {
+  it('detects a replica with a different response', () => {
     const others = entriesOf([open, { ...write, sequence: 3, settled: 2 }]);
     const change = (data: Uint8Array, at: number): Uint8Array => others[at] ?? data;
     expect(() => replay([open, write], change)).toThrow('n1, entry 2: batch 0 was answered');
   });
 
-  it('refutes a replica that counts otherwise', () => {
+  it('detects a replica with different statistics', () => {
     const others = entriesOf([{ ...open, elapsedMs: 9 }]);
     const change = (data: Uint8Array, at: number): Uint8Array => others[at] ?? data;
     expect(() => replay([open], change)).toThrow('clusterTimeMs is 9, expected 1');
   });
 
-  it('refutes a gap: an entry is applied that nobody had committed', () => {
+  it('detects a gap in the applied entries', () => {
     const [data] = entriesOf([open]);
     const entry = { index: 2, term: 1, kind: 'normal', data: data ?? new Uint8Array(0) } as const;
     const ledger = ledgerOf(settings);
@@ -285,7 +287,7 @@ describe('the ledger', () => {
     expect(() => ledger.applied('n0', entry, made, 0)).toThrow('nobody has applied 1');
   });
 
-  it('refutes a batch that executes under another number again', () => {
+  it('detects a batch that executes again under another sequence number', () => {
     const ledger = ledgerOf(settings);
     const store = storeOf('lru');
     const apply = (index: number, data: Uint8Array): void => {
@@ -300,7 +302,7 @@ describe('the ledger', () => {
   });
 });
 
-describe('leases (I10)', () => {
+describe('TTLs', () => {
   const record = {
     value: 'v',
     dataBytes: 2,
@@ -320,19 +322,19 @@ describe('leases (I10)', () => {
     return leases;
   }
 
-  it('may end once their time has passed since the call, and not before', () => {
+  it('may expire only after their full length since the call', () => {
     expect(() => leased().onEffect(ended, 1, 1_100)).not.toThrow();
     expect(() => leased().onEffect(ended, 1, 1_090)).toThrow('expired at 1090 ms');
     expect(() => leased().hidden('k', 1_090)).toThrow('expired at 1090 ms');
   });
 
-  it('have ended for who calls their time after they began, under one leader', () => {
+  it('must have expired for later reads under the same leader', () => {
     expect(() => leased().found('k', record, 1_110, 1)).not.toThrow();
     expect(() => leased().found('k', record, 1_120, 1)).toThrow('was found by a call at 1120 ms');
     expect(() => leased().found('k', record, 1_120, 2)).not.toThrow();
   });
 
-  it('begin again with a touch, and count from its call once it was answered', () => {
+  it('restart with a touch and count from its call once it has returned', () => {
     const leases = leased();
     leases.onEffect({ ...began, kind: 'touch', revision: 2 }, 1, 1_060);
     leases.touched({ key: 'k', revision: 2, invokedMs: 1_050 });
@@ -342,7 +344,7 @@ describe('leases (I10)', () => {
     expect(() => leases.hidden('k', 1_150)).not.toThrow();
   });
 
-  it('begin again with a set, and end with one that has no TTL', () => {
+  it('restart with a set and end with a set that has no TTL', () => {
     const leases = leased();
     leases.onEffect({ ...began, record: { ...record, value: 'w', ttlMs: 0 } }, 1, 1_020);
     expect(() => leases.onEffect(ended, 1, 1_030)).not.toThrow();

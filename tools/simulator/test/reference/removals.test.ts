@@ -20,8 +20,8 @@ function configuration(voters: readonly number[]): Parameters<Removals['applied'
   return { index: 7, term: 1, kind: 'configuration', data };
 }
 
-describe('a configuration without a member (R42)', () => {
-  it('may be committed only when the record of that node says that it leaves', () => {
+describe('a configuration that drops a member', () => {
+  it('may be committed only if that node is marked as leaving', () => {
     const removes = (leaving: boolean | undefined) => () =>
       new Removals(3).applied(0, configuration([1, 2]), storeWith(leaving));
     expect(removes(true)).not.toThrow();
@@ -30,8 +30,8 @@ describe('a configuration without a member (R42)', () => {
   });
 });
 
-describe('a replica that a node deletes (R44)', () => {
-  it('is no member of its group any more', () => {
+describe('a replica that a node deletes', () => {
+  it('must no longer be a member of its group', () => {
     const removals = new Removals(3);
     removals.applied(0, configuration([1, 2]), storeWith(true));
     removals.deleted(0, 3);

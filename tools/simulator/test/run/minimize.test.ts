@@ -1,5 +1,5 @@
-// The minimiser against runs made up here: a run "fails" when its plan still has what the failure
-// needs. What it must find is known, and so is how many runs it may take.
+// Tests the minimizer on fake runs that fail while the plan still contains the required faults and
+// clients, so the smallest plan is known.
 import { describe, expect, it } from '@jest/globals';
 import { injectedFaults, minimise } from '../../src/run/minimize.js';
 import { planOf, type RunPlan, replayOptions } from '../../src/run/run-plan.js';
@@ -12,7 +12,7 @@ const SIZE = { clientCount: 4, callersPerClient: 3, safetyMs: 8_000 };
 interface Needs {
   readonly faults: readonly number[];
   readonly clients: number;
-  /** Another failure without these faults. */
+  /** The kind of failure that occurs without the required faults. */
   readonly otherwise?: string;
 }
 
@@ -50,14 +50,14 @@ describe('the minimiser', () => {
     expect(replayOptions(report.plan)).toBe(options);
   });
 
-  it('takes no other kind of failure for the one it was given', async () => {
+  it('does not accept a different kind of failure', async () => {
     const run = runnerOf({ faults: [3], clients: 1, otherwise: 'liveness' });
     const { report } = await minimise(await run(planOf(1)), run, 100);
     expect(report.failure?.kind).toBe('safety');
     expect(injectedFaults(report)).toEqual([3]);
   });
 
-  it('stops at its bound with the smallest run so far', async () => {
+  it('stops at its run limit with the smallest run so far', async () => {
     let runs = 0;
     const needs = runnerOf({ faults: [7, 23], clients: 2 });
     const run: Runner = (plan) => {

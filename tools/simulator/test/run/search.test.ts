@@ -3,7 +3,7 @@ import type { Runner } from '../../src/run/run-report.js';
 import { noStats } from '../../src/run/run-stats.js';
 import { search, seedsOf } from '../../src/run/search.js';
 
-/** Fails at the seeds named; remembers which ones it was given. */
+/** A runner that fails on the `bad` seeds and records every seed in `ran`. */
 function runnerOf(bad: readonly number[], ran: number[]): Runner {
   return async (plan) => {
     ran.push(plan.seed);
@@ -33,7 +33,7 @@ describe('a search', () => {
     expect(ran).toEqual([2, 3, 4]);
   });
 
-  it('gives every seed to one of its runners and goes on when asked', async () => {
+  it('runs every seed once and continues after failures with keepGoing', async () => {
     const ran: number[] = [];
     const runners = [runnerOf([4, 7], ran), runnerOf([4, 7], ran)];
     const told: string[] = [];

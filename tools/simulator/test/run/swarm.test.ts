@@ -19,7 +19,7 @@ const LONGEST_PRINCIPAL = 'client/u99';
 const LONGEST_TTL_MS = 86_400_000;
 const ENTRY_FRAMING_BYTES = 1_024;
 
-/** What a node proposes as one entry after it was paused for long: R20 holds here as anywhere. */
+/** The largest entry that a node can propose after a long pause. It must fit in a WAL block. */
 function largestEntryBytes({ valueBytes }: Swarm): number {
   const { batchBytesMax, batchOpsMax } = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
   const op = opFor.set(LONGEST_KEY, new Uint8Array(valueBytes), LONGEST_TTL_MS, true);
@@ -32,7 +32,7 @@ function largestEntryBytes({ valueBytes }: Swarm): number {
 }
 
 describe('a simulated cluster', () => {
-  it('splits by itself in the runs whose clients can follow, and in no others (R41)', () => {
+  it('splits automatically only in runs whose clients support splits', () => {
     const times = new Set<number>();
     for (let seed = 0; seed < 100; seed += 1) {
       const { hostConfig, ranges, rogueCount, splitGapMs } = swarmOf(new SeededRandom(seed));
@@ -48,7 +48,7 @@ describe('the log of a simulated node', () => {
   const drawn = Array.from({ length: 100 }, (_, seed) => swarmOf(new SeededRandom(seed)));
   const swarms = [...drawn, ...drawn.slice(0, 1).map(steadyLoad)];
 
-  it('is drawn for small, middle and large values', () => {
+  it('is generated for small, medium and large values', () => {
     expect(new Set(drawn.map(({ valueBytes }) => valueBytes))).toEqual(new Set([12, 200, 1_500]));
   });
 

@@ -1,4 +1,4 @@
-// What takes time in a run: steps of a node's loop, and reads that see a file change.
+// Tests simulated delays: slow event loop steps, and reads that race with writes.
 import type { DiskFile } from '@cashe/server/simulation';
 import { describe, expect, it } from '@jest/globals';
 import { DiskFaults } from '../../src/environment/disk-faults.js';
@@ -9,7 +9,7 @@ import { SeededRandom } from '../../src/environment/random.js';
 import { VirtualTime } from '../../src/environment/virtual-time.js';
 
 describe('a busy node', () => {
-  it('handles what came meanwhile after the step, and what was deferred last', () => {
+  it('runs queued events after the slow step, and deferred callbacks last', () => {
     const time = new VirtualTime();
     const loop = new NodeLoop(time, new NodeClock(time));
     const scheduler = loop.scheduler(
@@ -26,7 +26,7 @@ describe('a busy node', () => {
     expect(seen).toEqual(['message', 5, 'turn', 5]);
   });
 
-  it('forgets its work with its process', () => {
+  it('drops pending work when its process ends', () => {
     const time = new VirtualTime();
     const loop = new NodeLoop(time, new NodeClock(time));
     const seen: number[] = [];
@@ -39,8 +39,8 @@ describe('a busy node', () => {
   });
 });
 
-describe('a read that takes long', () => {
-  it('has of a write beside it all, some or nothing, by whole sectors', () => {
+describe('a slow read', () => {
+  it('sees all, some or none of a concurrent write, in whole sectors', () => {
     const disk = new MemoryDisk();
     disk.faults = new DiskFaults(new SeededRandom(3));
     disk.racingReads = 1;

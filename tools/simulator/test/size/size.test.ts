@@ -1,8 +1,8 @@
-// Goal: the planner is as good over a hundred nodes as over the few of other tests (R46).
+// The placement planner must work as well on a hundred nodes as on the few in other tests.
 import { expect, it } from '@jest/globals';
 import { PlannedCluster } from '../../src/size/planned-cluster.js';
 
-it('balances 1,000 groups over 100 nodes with the fewest moves there are (R46)', () => {
+it('balances 1,000 groups over 100 nodes with the minimum number of moves', () => {
   const cluster = new PlannedCluster(99, 1_000);
   cluster.join(1);
   expect(cluster.settle()).toMatchObject({ moves: 30, movesMin: 30, spread: 0 });

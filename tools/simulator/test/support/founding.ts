@@ -1,6 +1,6 @@
 /**
- * Three founders under the simulator, from blank disks, up to any single event: every message and
- * every answer of a disk is one, so what happens after event N happens at each of their boundaries.
+ * Steps a three-node bootstrap event by event. Each message and disk completion is an event, so a
+ * test can inject a fault at any of these boundaries.
  */
 
 import { OPERATOR } from '../../src/clients/principals.js';
@@ -15,7 +15,7 @@ const WITHIN_MS = 10_000;
 export class FoundingRun {
   readonly simulation: Simulation;
   readonly nodes: readonly SimNode[];
-  /** Clusters that ever had a leader. */
+  /** Ids of all clusters that ever had a leader. */
   readonly led: Set<string> = new Set();
 
   constructor(seed: number, tracer?: Tracer) {
@@ -40,7 +40,7 @@ export class FoundingRun {
     await this.#until(() => this.simulation.time.nowMs >= endMs, 'the time itself');
   }
 
-  /** Until these founders, all of them by default, are members of one cluster that has a leader. */
+  /** Runs until these nodes (default: all) are members of one cluster that has a leader. */
   async untilFounded(nodes: readonly SimNode[] = this.nodes): Promise<void> {
     await this.#until(() => {
       const leaders = nodes.map(({ replica }) => replica?.leaderId ?? 0);
@@ -48,7 +48,7 @@ export class FoundingRun {
     }, 'a cluster with a leader');
   }
 
-  /** Until `done`, which is checked after every event. */
+  /** Runs until `done`, which is checked after every event. */
   async until(done: () => boolean, what: string): Promise<void> {
     await this.#until(done, what);
   }
@@ -59,13 +59,13 @@ export class FoundingRun {
     return leader;
   }
 
-  /** Asks a member to remove a node; the answer is not waited for. */
+  /** Sends a removal request through a member, without waiting for the response. */
   remove(nodeId: string, through: SimNode): void {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     through.calls?.admin(call, OPERATOR, WITHIN_MS, () => undefined);
   }
 
-  /** A blank node that joins through a member. */
+  /** Starts an empty node that joins through a member. */
   join(through: SimNode): SimNode {
     const node = this.simulation.addNode();
     node.joinThrough = through.clientAddress;
@@ -89,7 +89,7 @@ export class FoundingRun {
   }
 }
 
-/** Seeds that draw three founders and a network that loses nothing. */
+/** Seeds that generate three initial members and a lossless network. */
 export function foundingSeeds(count: number): number[] {
   const seeds: number[] = [];
   for (let seed = 1; seeds.length < count; seed += 1) {

@@ -1,4 +1,5 @@
-// The Session protocol by hand (R14): one session, any number of links, numbers as the test says.
+// A raw Session protocol client: one session, any number of links, and test-chosen sequence
+// numbers.
 import type { Link } from '@cashe/client/core';
 import {
   Code,
@@ -35,7 +36,7 @@ export class RawSession {
     this.#name = name;
   }
 
-  /** Again while others make room, as clients do. */
+  /** Opens the session, retrying while the session table is full. */
   open(node: SimNode, done: () => void): void {
     this.#transmission += 1;
     this.#waiting.set(this.#transmission, (answer) => {
@@ -85,7 +86,7 @@ export class RawSession {
   }
 }
 
-/** The bytes of a batch; `tag` tells it from any other. */
+/** Encodes a batch. `tag` is its unique nonce. */
 export function batchOf(tag: number, ...ops: readonly Op[]): Uint8Array {
   const encoder = new OpsEncoder();
   for (const op of ops) encoder.add(op);

@@ -1,4 +1,4 @@
-// A scripted cluster: the same simulation as a run's, without faults but those the script causes.
+// A simulated cluster for scripted tests. It has no faults except those that the test injects.
 import type { WriteAnswer } from '@cashe/codec';
 import type { CallKind, CallRecord, CallSpec } from '../../src/clients/call-record.js';
 import { SimClient } from '../../src/clients/client.js';
@@ -24,7 +24,10 @@ export class Scenario {
     this.#fronts = new UnaryFronts(simulation);
   }
 
-  /** Three nodes on a good network with a leader, unless `fixed` says otherwise. */
+  /**
+   * Starts three nodes on a reliable network and waits for a leader. `fixed` overrides the
+   * defaults.
+   */
   static async start(fixed: Partial<Swarm> = {}, seed = 1): Promise<Scenario> {
     const calm = { nodeCount: 3, replicationFactor: 3, valueBytes: 12 };
     const plan = { ...planOf(seed), steady: true, fixed: { ...calm, ...fixed } };
@@ -52,7 +55,7 @@ export class Scenario {
     return this.nodes.find((node) => node !== leader) as SimNode;
   }
 
-  /** An SDK client of these nodes, or of all. */
+  /** An SDK client that connects to these nodes (default: all). */
   client(nodes: readonly SimNode[] = this.nodes): SimClient {
     const endpoints = nodes.map(({ clientAddress }) => clientAddress);
     const client = new SimClient(this.simulation, this.#name(), endpoints, endpoints.length);
@@ -94,7 +97,7 @@ export class Scenario {
     return record as CallRecord;
   }
 
-  /** Runs until `ask` has its answer. */
+  /** Runs the simulation until the request that `ask` sends has a response. */
   async answer<Reply>(ask: (done: (answer: Reply) => void) => void): Promise<Reply> {
     const answers: Reply[] = [];
     ask((answer) => answers.push(answer));
@@ -102,7 +105,7 @@ export class Scenario {
     return answers[0] as Reply;
   }
 
-  /** Ends a process as a power loss does, and starts it again when asked. */
+  /** Crashes the node as a power loss would. */
   crash(node: SimNode): void {
     node.crash(() => false);
   }
@@ -114,7 +117,7 @@ export class Scenario {
     }
   }
 
-  /** Everybody is up and agrees, and everything that was ever answered holds. */
+  /** Restarts all nodes, waits for convergence and verifies every response so far. */
   async finish(): Promise<void> {
     this.simulation.network.heal();
     for (const node of this.nodes) node.start();

@@ -1,5 +1,5 @@
-// Histories that are linearizable because they were executed: clients call an atomic map, whose
-// ops take effect at one random moment between call and return.
+// Generates linearizable histories by running clients against an atomic map. Each op takes effect
+// at a random moment between its call and its return.
 import { History, type HistoryKind, type HistoryOp } from '../../../src/checker/history.js';
 
 /** Numbers in [0, 1). */
@@ -29,7 +29,7 @@ interface Pending {
 
 const kinds: readonly HistoryKind[] = ['set', 'set', 'delete', 'get', 'get', 'get', 'has'];
 
-/** A number generator with a seed (mulberry32). */
+/** A seeded PRNG (mulberry32). */
 export function randomOf(seed: number): Random {
   let state = seed;
   return () => {
@@ -50,7 +50,7 @@ class Execution {
   readonly #history: History = new History();
   readonly #map: Map<string, Entry> = new Map();
   readonly #open: Map<number, Pending> = new Map();
-  /** Given up by their clients; each may still take effect. */
+  /** Ops whose clients gave up. Each may still take effect. */
   readonly #abandoned: Pending[] = [];
   #revision = 0;
   #ms = 0;
@@ -89,7 +89,7 @@ class Execution {
     this.#open.set(client, { id, kind, key, value, ttlMs, result: undefined });
   }
 
-  /** The effect, the return, or the loss of an answer. */
+  /** Advances an op by one step: it takes effect, returns, or loses its response. */
   #proceed(client: number, pending: Pending): void {
     const ms = this.#ms;
     if (this.#below(20) === 0) {

@@ -1,4 +1,4 @@
-// The definition of linearizability, tried out literally: every order of every choice of effects.
+// A brute-force linearizability check that tries every order of every subset of effects.
 import type { HistoryOp } from '../../../src/checker/history.js';
 
 interface Effect {
@@ -8,7 +8,7 @@ interface Effect {
   readonly toMs: number;
 }
 
-/** For a few ops on one key whose calls and returns all have different times. */
+/** Only for a few ops on one key, with distinct call and return times. */
 export function isLinearizable(ops: readonly HistoryOp[]): boolean {
   const effects: Effect[] = [];
   for (const op of ops) {

@@ -1,4 +1,4 @@
-// Histories written by hand: each op with the times of its call and return.
+// Helpers for writing histories by hand, giving each op's call and return time.
 import {
   History,
   type HistoryCall,
@@ -23,7 +23,7 @@ export function set(value: string, from: number, to: number, more: Partial<Given
   return { kind: 'set', value, from, to, outcome: 'ok', ...more };
 }
 
-/** A set of unknown outcome. */
+/** A set with an unknown outcome. */
 export function lostSet(value: string, from: number, ttl?: TtlBounds): Given {
   return { kind: 'set', value, ttl, from, to: Number.POSITIVE_INFINITY, outcome: 'unknown' };
 }
@@ -32,7 +32,7 @@ export function rejectedSet(value: string, from: number, to: number): Given {
   return { kind: 'set', value, from, to, outcome: 'notCommitted' };
 }
 
-/** `value` undefined: a miss. */
+/** An undefined `value` is a miss. */
 export function get(
   value: string | undefined,
   from: number,
@@ -51,7 +51,7 @@ export function remove(from: number, to: number, result: HistoryResult = {}): Gi
   return { kind: 'delete', from, to, outcome, result };
 }
 
-/** The events of the ops in order of time; of one time, in order of the list, returns first. */
+/** Builds a history in time order. On ties, returns come first, then list order. */
 export function historyOf(...given: readonly Given[]): readonly HistoryOp[] {
   const history = new History();
   const ids = new Map<Given, number>();
