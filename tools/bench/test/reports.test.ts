@@ -135,7 +135,7 @@ describe('npm run leadership', () => {
     expect(parseLeadershipOptions([])).toEqual(faults);
     const steady = { kind: 'steady', minutes: 30, busyLoops: 8 };
     expect(parseLeadershipOptions(['--minutes=30', '--busy-loops=8'])).toEqual(steady);
-    expect(() => parseLeadershipOptions(['--minutes=3', '--rounds=2'])).toThrow('leave out');
+    expect(() => parseLeadershipOptions(['--minutes=3', '--rounds=2'])).toThrow('omit');
     expect(() => parseLeadershipOptions(['--faults=fire'])).toThrow('not fire');
   });
 });

@@ -143,7 +143,7 @@ describe('the durable state check', () => {
     expect(() => promises.restored(status(5, 2))).not.toThrow();
     expect(() => promises.restored(status(6, 0))).not.toThrow();
     expect(() => promises.restored(status(5, 0))).toThrow(/forgot/);
-    expect(() => promises.restored(status(4, 0))).toThrow(/starts in term 4/);
+    expect(() => promises.restored(status(4, 0))).toThrow(/restarted in term 4/);
     expect(() => promises.sent(vote(3))).toThrow(/votes for 2 and 3/);
   });
 

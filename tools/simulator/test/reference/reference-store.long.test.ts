@@ -270,7 +270,7 @@ describe('the ledger', () => {
   it('detects a replica with a different response', () => {
     const others = entriesOf([open, { ...write, sequence: 3, settled: 2 }]);
     const change = (data: Uint8Array, at: number): Uint8Array => others[at] ?? data;
-    expect(() => replay([open, write], change)).toThrow('n1, entry 2: batch 0 was answered');
+    expect(() => replay([open, write], change)).toThrow('n1, entry 2: batch 0 returned');
   });
 
   it('detects a replica with different statistics', () => {
@@ -284,7 +284,7 @@ describe('the ledger', () => {
     const entry = { index: 2, term: 1, kind: 'normal', data: data ?? new Uint8Array(0) } as const;
     const ledger = ledgerOf(settings);
     const made = { result: undefined, store: storeOf('lru') };
-    expect(() => ledger.applied('n0', entry, made, 0)).toThrow('nobody has applied 1');
+    expect(() => ledger.applied('n0', entry, made, 0)).toThrow('no replica has applied 1');
   });
 
   it('detects a batch that executes again under another sequence number', () => {

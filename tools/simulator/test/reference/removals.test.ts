@@ -25,8 +25,8 @@ describe('a configuration that drops a member', () => {
     const removes = (leaving: boolean | undefined) => () =>
       new Removals(3).applied(0, configuration([1, 2]), storeWith(leaving));
     expect(removes(true)).not.toThrow();
-    expect(removes(false)).toThrow('7 removes replica 3 of group 0: nobody asked it');
-    expect(removes(undefined)).toThrow('7 removes replica 3 of group 0: nobody asked it');
+    expect(removes(false)).toThrow('7 removes replica 3 of group 0, which was not leaving');
+    expect(removes(undefined)).toThrow('7 removes replica 3 of group 0, which was not leaving');
   });
 });
 
