@@ -1,12 +1,12 @@
 import type { ServiceError } from '@grpc/grpc-js';
 
 /** Wraps a callback-style unary gRPC call in a promise. */
-export function answered<T>(
-  start: (done: (error: ServiceError | null, answer?: T) => void) => unknown,
+export function unaryCall<T>(
+  start: (done: (error: ServiceError | null, response?: T) => void) => unknown,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    start((error, answer) => {
-      if (error === null) resolve(answer as T);
+    start((error, response) => {
+      if (error === null) resolve(response as T);
       else reject(error);
     });
   });

@@ -10,25 +10,27 @@ const callTimeoutMs = 5_000;
 const askMs = 500;
 
 /** Polls the first node's member list until it satisfies the predicate. */
-export function membersOnce(
+export function waitForMembers(
   cluster: ClusterProcess,
   what: string,
-  isSo: (answer: ListMembersResponse) => boolean,
+  isSo: (response: ListMembersResponse) => boolean,
 ): Promise<ListMembersResponse> {
   return waitUntil(what, balanceMsMax, async () => {
     await pause(askMs);
-    const answer = await listMembers(cluster.node(0).clientAddress, callTimeoutMs);
-    if (isSo(answer)) return answer;
-    throw new Error(answer.waitsFor.join('; '));
+    const response = await listMembers(cluster.node(0).clientAddress, callTimeoutMs);
+    if (isSo(response)) return response;
+    throw new Error(response.waitsFor.join('; '));
   });
 }
 
 /** Waits until the cluster has `size` members, each hosts a shard, and rebalancing has finished. */
 export function balanced(cluster: ClusterProcess, size: number): Promise<ListMembersResponse> {
-  return membersOnce(cluster, `a balanced cluster of ${size}`, (answer) => {
+  return waitForMembers(cluster, `a balanced cluster of ${size}`, (response) => {
     const hosts = new Set(
-      answer.replicas.filter(({ group }) => group > 0).map((one) => one.nodeId),
+      response.replicas.filter(({ group }) => group > 0).map((one) => one.nodeId),
     );
-    return answer.members.length === size && hosts.size === size && answer.waitsFor.length === 0;
+    return (
+      response.members.length === size && hosts.size === size && response.waitsFor.length === 0
+    );
   });
 }

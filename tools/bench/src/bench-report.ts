@@ -57,7 +57,7 @@ export function tableRow({ median, loopDelaysMaxMs, elections, ...one }: CaseRes
     String(one.callers),
     grouped(median.opsPerSecond),
     ...[median.p50Ms, median.p99Ms, median.maxMs].map((ms) => ms.toFixed(2)),
-    ...median.quotas.map((share) => share.cpuMicrosPerOp.toFixed(1)),
+    ...median.shares.map((share) => share.cpuMicrosPerOp.toFixed(1)),
     ...loopDelaysMaxMs.map((ms) => ms.toFixed(0)),
   ];
   const note = elections === 0 ? '' : `  (${elections} elections during the runs)`;

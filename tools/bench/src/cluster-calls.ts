@@ -20,7 +20,7 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 
-type Done<T> = (error: ServiceError | null, answer: T) => void;
+type Done<T> = (error: ServiceError | null, response: T) => void;
 type Start<T> = (
   client: ClusterClient,
   metadata: Metadata,
@@ -107,12 +107,12 @@ function call<T>(
     'grpc.enable_http_proxy': 0,
     'grpc.use_local_subchannel_pool': 1,
   });
-  const answer = new Promise<T>((resolve, reject) => {
+  const response = new Promise<T>((resolve, reject) => {
     const options = { deadline: Date.now() + timeoutMs };
     start(client, new Metadata(), options, (error, value) => {
       if (error === null) resolve(value);
       else reject(error);
     });
   });
-  return answer.finally(() => client.close());
+  return response.finally(() => client.close());
 }

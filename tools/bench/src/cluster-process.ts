@@ -30,7 +30,7 @@ export interface ClusterProcessOptions {
   /** Credentials for calling the nodes if they use TLS. */
   readonly credentials?: ChannelCredentials;
   /** Customizes the initial members' addresses and flags, for example to route through proxies. */
-  readonly routes?: FounderRoutes;
+  readonly routes?: MemberRoutes;
   /** Default `warn`. */
   readonly logLevel?: 'error' | 'warn' | 'info' | 'debug';
   /** How long to wait for the cluster to serve. Default 120,000. */
@@ -53,19 +53,19 @@ export interface NodePlace {
   readonly raft: string;
 }
 
-export interface FounderRoutes {
+export interface MemberRoutes {
   /** Number of free ports needed in addition to the nodes' own. */
-  readonly portCount: (founders: number) => number;
+  readonly portCount: (initialNodes: number) => number;
   /**
    * Called before startup. Returns each initial member's advertised client address and extra flags.
    */
   readonly plan: (
     places: readonly NodePlace[],
     ports: readonly number[],
-  ) => Promise<readonly FounderRoute[]>;
+  ) => Promise<readonly MemberRoute[]>;
 }
 
-export interface FounderRoute {
+export interface MemberRoute {
   readonly client: string;
   readonly args: readonly string[];
 }
@@ -92,7 +92,7 @@ export class ClusterProcess {
     const dir = options.dir ?? mkdtempSync(join(options.parentDir ?? tmpdir(), 'cashe-cluster-'));
     const cluster = new ClusterProcess(options, dir);
     try {
-      await cluster.#found(options.size ?? sizeDefault);
+      await cluster.#bootstrap(options.size ?? sizeDefault);
       await cluster.waitUntilServing();
       return cluster;
     } catch (error) {
@@ -104,7 +104,7 @@ export class ClusterProcess {
 
   /** Client addresses of the nodes that are running and not paused. */
   get endpoints(): string[] {
-    return this.#answering().map((node) => node.clientAddress);
+    return this.#reachable().map((node) => node.clientAddress);
   }
 
   node(index: number): NodeProcess {
@@ -122,9 +122,9 @@ export class ClusterProcess {
   leader(timeoutMs: number = leaderTimeoutMsDefault): Promise<NodeProcess> {
     return waitUntil('a leader', timeoutMs, async () => {
       const groups = await Promise.all(
-        this.#answering().map(async (node) => ({
+        this.#reachable().map(async (node) => ({
           node,
-          group: await this.#groupIfAnswered(node),
+          group: await this.#groupIfReachable(node),
         })),
       );
       // A deposed leader may still claim the role, so pick the one with the highest term.
@@ -139,7 +139,7 @@ export class ClusterProcess {
   async waitUntilServing(timeoutMs?: number): Promise<void> {
     const boundMs = timeoutMs ?? this.#options.serveTimeoutMs ?? serveTimeoutMsDefault;
     await waitUntil('all nodes serve', boundMs, async () => {
-      const nodes = this.#answering();
+      const nodes = this.#reachable();
       if (nodes.length === 0) throw new Error('no node is running');
       const { credentials } = this.#options;
       const states = await Promise.all(
@@ -162,7 +162,7 @@ export class ClusterProcess {
    */
   waitUntilEqual(timeoutMs: number = leaderTimeoutMsDefault): Promise<readonly GroupStatus[]> {
     return waitUntil('equal digests at the same index', timeoutMs, async () => {
-      const nodes = await Promise.all(this.#answering().map((node) => this.#statusOf(node)));
+      const nodes = await Promise.all(this.#reachable().map((node) => this.#statusOf(node)));
       const groups = nodes.flatMap((node) => node.groups);
       const positions = groups.map((one) => `${one.group}: ${one.appliedIndex} ${one.digest}`);
       const first = groups.filter(({ group }) => group === 0);
@@ -181,7 +181,7 @@ export class ClusterProcess {
 
   /** Starts several joining nodes at once, without waiting for them. */
   async startJoiners(count: number, args: readonly string[] = []): Promise<NodeProcess[]> {
-    const member = this.#answering()[0];
+    const member = this.#reachable()[0];
     if (member === undefined) throw new Error('no running node to join through');
     const places = await this.#places(count);
     return places.map((place) => {
@@ -207,7 +207,7 @@ export class ClusterProcess {
     }
   }
 
-  async #found(size: number): Promise<void> {
+  async #bootstrap(size: number): Promise<void> {
     const { routes, args = [], config } = this.#options;
     const ports = await freePorts(2 * size + (routes?.portCount(size) ?? 0));
     const places = this.#placesAt(ports, size);
@@ -254,7 +254,7 @@ export class ClusterProcess {
     return node;
   }
 
-  #answering(): NodeProcess[] {
+  #reachable(): NodeProcess[] {
     return this.#nodes.filter((node) => node.isRunning && !node.isPaused);
   }
 
@@ -268,7 +268,7 @@ export class ClusterProcess {
   }
 
   /** Ignores errors from a node that is starting or stopping. The other nodes reveal the leader. */
-  #groupIfAnswered(node: NodeProcess): Promise<GroupStatus | undefined> {
+  #groupIfReachable(node: NodeProcess): Promise<GroupStatus | undefined> {
     return this.#groupOf(node).catch(() => undefined);
   }
 }

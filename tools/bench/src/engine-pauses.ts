@@ -24,17 +24,17 @@ export async function measurePauses(keys: number, random: () => number): Promise
     const batch = Array.from({ length: FILL_BATCH }, (_, at) => first + at);
     filling.time(subject.sets(batch));
   }
-  const collector = watchCollector();
+  const gc = watchGc();
   const turns = new Stopwatch();
   await load(subject, random, turns);
-  const collectorMs = await collector.longestMs();
+  const gcMs = await gc.longestMs();
   const [scans, steps] = [new Stopwatch(), new Stopwatch()];
   const restoreMs = restoreCopy(subject.machine, scans, steps);
   return table([
     ['longest of', 'ms'],
     [`entries of ${FILL_BATCH} new keys`, filling.longestMs.toFixed(1)],
     [`turns at ${OPS_PER_MS * 1_000} ops/s, half sets, half gets`, turns.longestMs.toFixed(1)],
-    ['GC pauses during the load', collectorMs.toFixed(1)],
+    ['GC pauses during the load', gcMs.toFixed(1)],
     ['snapshot chunks', scans.longestMs.toFixed(1)],
     ['steps of its restore', steps.longestMs.toFixed(1)],
     ['', ''],
@@ -62,7 +62,7 @@ async function load(subject: CasheSubject, random: () => number, turns: Stopwatc
   }
 }
 
-function watchCollector(): { longestMs(): Promise<number> } {
+function watchGc(): { longestMs(): Promise<number> } {
   let longestMs = 0;
   const observer = new PerformanceObserver((list) => {
     for (const { duration } of list.getEntries()) longestMs = Math.max(longestMs, duration);

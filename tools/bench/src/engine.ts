@@ -38,7 +38,7 @@ const caseNames = {
   newBytes: 'memory per key, bytes',
   churnedBytes: 'the same after the overwrites, bytes',
 } as const;
-type Figures = Record<keyof typeof caseNames, number>;
+type Measurements = Record<keyof typeof caseNames, number>;
 
 async function run(args: readonly string[]): Promise<number> {
   const text = { type: 'string' } as const;
@@ -67,11 +67,11 @@ async function run(args: readonly string[]): Promise<number> {
 }
 
 async function compare(keys: number, rounds: number): Promise<void> {
-  const found = new Map<SubjectName, Figures[]>(subjectNames.map((name) => [name, []]));
+  const found = new Map<SubjectName, Measurements[]>(subjectNames.map((name) => [name, []]));
   for (let round = 0; round < rounds; round++) {
     for (const name of subjectNames) found.get(name)?.push(JSON.parse(await apart(name, keys)));
   }
-  const rows = (Object.keys(caseNames) as (keyof Figures)[]).map((one) => {
+  const rows = (Object.keys(caseNames) as (keyof Measurements)[]).map((one) => {
     const [ours = 0, theirs = 0] = subjectNames.map((name) => {
       return median((found.get(name) ?? []).map((figures) => figures[one]));
     });
@@ -96,7 +96,7 @@ async function apart(name: SubjectName, keys: number, ...more: string[]): Promis
   return stdout;
 }
 
-function measure(name: SubjectName, keys: number): Figures {
+function measure(name: SubjectName, keys: number): Measurements {
   warmUp(name);
   const before = memoryBytes();
   const subject = createSubject(name, keys);

@@ -4,7 +4,7 @@
  */
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Client, credentials } from '@grpc/grpc-js';
-import { answered } from './answered.js';
+import { unaryCall } from './answered.js';
 
 interface Put {
   readonly key: string;
@@ -51,7 +51,9 @@ export class EtcdClient {
     decode: (bytes: Uint8Array) => A,
     request: Q,
   ): Promise<A> {
-    return answered((done) => this.#client.makeUnaryRequest(method, encode, decode, request, done));
+    return unaryCall((done) =>
+      this.#client.makeUnaryRequest(method, encode, decode, request, done),
+    );
   }
 }
 

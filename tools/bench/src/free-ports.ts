@@ -8,22 +8,22 @@ const portMin = 10_000;
 // Each Jest worker gets its own port range, because a port looks free before its node binds it and
 // while the node is down. The gaps between ranges are for the local cluster launcher, whose peer
 // ports are 1000 higher.
-const quotas = 4;
-const shareStep = 5_500;
-const shareSize = 4_400;
+const rangeCount = 4;
+const rangeStep = 5_500;
+const rangeSize = 4_400;
 const worker = Number(process.env['JEST_WORKER_ID'] ?? 0);
-const shareMin = portMin + (worker % quotas) * shareStep;
+const rangeMin = portMin + (worker % rangeCount) * rangeStep;
 
 /** Returns `count` distinct loopback ports that are currently unused. */
 export async function freePorts(count: number): Promise<number[]> {
   const held: { readonly port: number; readonly server: Server }[] = [];
   // Scan consecutive ports from a random start, which collides less often than random picks.
-  const start = Math.floor(Math.random() * shareSize);
+  const start = Math.floor(Math.random() * rangeSize);
   try {
     // Keep every port bound until all are found, so that concurrent calls get different ports.
     for (let step = 0; held.length < count; step += 1) {
-      if (step === shareSize) throw new Error(`could not find ${count} free ports`);
-      const port = shareMin + ((start + step) % shareSize);
+      if (step === rangeSize) throw new Error(`could not find ${count} free ports`);
+      const port = rangeMin + ((start + step) % rangeSize);
       const server = await tryListen(port);
       if (server !== undefined) held.push({ port, server });
     }

@@ -27,7 +27,7 @@ Grows a cluster from three nodes, and measures the busiest one at each size.
   --warm-up N      warm-up seconds per op and node, as the nodes share CPUs (default 8)
   --seconds N      duration per op and size; GC noise dominates shorter runs (default 20)`;
 
-const founders = 3;
+const initialNodes = 3;
 const valueBytes = 64;
 /** Memory limit per node. */
 const maxBytes = 16 * 2 ** 20;
@@ -93,7 +93,7 @@ async function run(args: readonly string[]): Promise<number> {
 
 /** Adds nodes, then waits until splits and rebalancing are done and leadership is stable. */
 async function growTo(cluster: ClusterProcess, size: number): Promise<void> {
-  if (size === founders) return;
+  if (size === initialNodes) return;
   await cluster.startJoiners(size - cluster.nodes.length);
   await balanced(cluster, size);
   const terms = async (): Promise<string> =>
@@ -188,7 +188,7 @@ function parseOptions(args: readonly string[]): Options | undefined {
     },
   });
   if (values.help) return undefined;
-  const sizes = wholeNumbers('nodes', values.nodes, founders, 12);
+  const sizes = wholeNumbers('nodes', values.nodes, initialNodes, 12);
   if (sizes.some((size, at) => size <= (sizes[at - 1] ?? 0))) {
     throw new UsageError('--nodes must be in ascending order');
   }

@@ -3,7 +3,7 @@
  * tests.
  */
 
-export { balanced, balanceMsMax, membersOnce } from './balance.js';
+export { balanced, balanceMsMax, waitForMembers } from './balance.js';
 export { CallerProcess } from './caller/caller-process.js';
 export { type CallerOp, callerOps } from './caller/messages.js';
 export {
@@ -18,8 +18,8 @@ export {
 export {
   ClusterProcess,
   type ClusterProcessOptions,
-  type FounderRoute,
-  type FounderRoutes,
+  type MemberRoute,
+  type MemberRoutes,
   type NodePlace,
 } from './cluster-process.js';
 export { freePorts } from './free-ports.js';

@@ -19,7 +19,7 @@ import { pause, SteadySets } from './steady-sets.js';
 const faultCallers = 64;
 /** Pause between sets in the almost idle mode, which has a single writer. */
 const idlePauseMs = 100;
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** Pause between faults, so that the adaptive election timeout returns to its baseline. */
 const restMs = 3_000;
 const callTimeoutMs = 10_000;
@@ -74,7 +74,7 @@ async function steady(cluster: ClusterProcess, sets: SteadySets, minutes: number
   const first = await highestTerm(cluster);
   let term = first;
   while (performance.now() - startMs < minutes * 60_000) {
-    await pause(lookMs);
+    await pause(pollMs);
     const next = await highestTerm(cluster);
     if (next <= term) continue;
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(0);
@@ -109,7 +109,7 @@ async function measureFault(
     sets.takeGapMs();
     const failedBefore = sets.failed;
     await begin(leader, fault);
-    await pause(lookMs);
+    await pause(pollMs);
     gaps.push(sets.takeGapMs());
     if (sets.failed > failedBefore) say(`${sets.failed - failedBefore} sets failed`);
     if (fault === 'stop') leader.resume();

@@ -2,7 +2,7 @@
 import { connect } from '@cashe/client';
 import { Consistency, type GetResponse, KVClient } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
-import { answered } from './answered.js';
+import { unaryCall } from './answered.js';
 import { EtcdClient } from './etcd-client.js';
 import type { ClientKind } from './load-messages.js';
 import { connectRedis } from './redis-client.js';
@@ -48,11 +48,11 @@ class GrpcLoadClient implements LoadClient {
   }
 
   set(key: string, value: Uint8Array): Promise<unknown> {
-    return answered((done) => this.#client.set({ key, value, keepTtl: false }, done));
+    return unaryCall((done) => this.#client.set({ key, value, keepTtl: false }, done));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
-    const { found, value } = await answered<GetResponse>((done) =>
+    const { found, value } = await unaryCall<GetResponse>((done) =>
       this.#client.get({ key, consistency: Consistency.UNSPECIFIED }, done),
     );
     return found ? value : undefined;

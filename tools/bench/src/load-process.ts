@@ -25,19 +25,19 @@ export class LoadProcess {
   }
 
   connect(endpoints: readonly string[], client: ClientKind = 'sdk'): Promise<void> {
-    return this.#ask({ kind: 'connect', client, endpoints });
+    return this.#request({ kind: 'connect', client, endpoints });
   }
 
   fill(valueBytes: number): Promise<void> {
-    return this.#ask({ kind: 'fill', valueBytes });
+    return this.#request({ kind: 'fill', valueBytes });
   }
 
   run(request: Omit<RunRequest, 'kind'>): Promise<LoadResult> {
-    return this.#ask({ kind: 'run', ...request }, request.seconds * 1_000);
+    return this.#request({ kind: 'run', ...request }, request.seconds * 1_000);
   }
 
   usage(): Promise<ProcessUsage> {
-    return this.#calls.ask({ kind: 'usage' }, callTimeoutMs);
+    return this.#calls.request({ kind: 'usage' }, callTimeoutMs);
   }
 
   /** Resolves when the process has exited. */
@@ -48,7 +48,7 @@ export class LoadProcess {
     await ended;
   }
 
-  #ask<T>(request: LoadRequest, extraMs = 0): Promise<T> {
-    return this.#calls.ask({ kind: 'load', request }, callTimeoutMs + extraMs);
+  #request<T>(request: LoadRequest, extraMs = 0): Promise<T> {
+    return this.#calls.request({ kind: 'load', request }, callTimeoutMs + extraMs);
   }
 }

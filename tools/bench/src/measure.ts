@@ -36,7 +36,7 @@ interface ProcessShare {
 interface Run extends LoadResult {
   readonly opsPerSecond: number;
   /** In order: the client, the leader, then the followers. */
-  readonly quotas: readonly ProcessShare[];
+  readonly shares: readonly ProcessShare[];
 }
 
 export interface CaseResult extends LoadCase {
@@ -68,7 +68,7 @@ export async function measureCase(
     measured.push(await measureRun(nodes, load, () => load.run({ ...request, seconds })));
   }
   const elections = (await termOf(cluster, leader)) - termBefore;
-  const delays = measured.map(({ quotas }) => quotas.map((share) => share.loopDelayMaxMs));
+  const delays = measured.map(({ shares }) => shares.map((share) => share.loopDelayMaxMs));
   const loopDelaysMaxMs = ['client', ...nodes].map((_, process) =>
     Math.max(...delays.map((ofRun) => ofRun[process] ?? 0)),
   );
@@ -84,7 +84,7 @@ async function measureRun(
   const before = await usages();
   const result = await run();
   const after = await usages();
-  const quotas = after.map(({ cpuMicros, loopDelayMaxMs, rssBytes }, index): ProcessShare => {
+  const shares = after.map(({ cpuMicros, loopDelayMaxMs, rssBytes }, index): ProcessShare => {
     const used = cpuMicros - (before[index]?.cpuMicros ?? 0);
     const node = nodes[index - 1];
     return {
@@ -95,7 +95,7 @@ async function measureRun(
       rssBytes,
     };
   });
-  return { ...result, opsPerSecond: result.ops / result.seconds, quotas };
+  return { ...result, opsPerSecond: result.ops / result.seconds, shares };
 }
 
 /** For an even count, returns the lower of the middle two. */

@@ -29,7 +29,7 @@ const nanosPerMs = 1_000_000;
 const descriptorDir = '/dev/fd';
 
 /** Responds to each `{ kind: 'usage', id }` message with `{ id, value: ProcessUsage }`. */
-function answerLauncher(send: (answer: unknown) => void): void {
+function serveUsageRequests(send: (response: unknown) => void): void {
   const delay = monitorEventLoopDelay({ resolution: resolutionMs });
   delay.enable();
   process.on('message', (request: { readonly kind?: string; readonly id?: number }) => {
@@ -59,4 +59,4 @@ function answerLauncher(send: (answer: unknown) => void): void {
 
 // Worker threads inherit `--import`, but only the main thread should respond.
 const send = process.send?.bind(process);
-if (isMainThread && send !== undefined) answerLauncher(send);
+if (isMainThread && send !== undefined) serveUsageRequests(send);

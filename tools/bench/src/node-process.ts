@@ -139,7 +139,7 @@ export class NodeProcess {
 
   /** Queries the probe in the node's process for its resource usage. */
   usage(): Promise<ProcessUsage> {
-    return this.#running().calls.ask<ProcessUsage>({ kind: 'usage' }, usageTimeoutMs);
+    return this.#running().calls.request<ProcessUsage>({ kind: 'usage' }, usageTimeoutMs);
   }
 
   /** The last few KiB of the node's log. */

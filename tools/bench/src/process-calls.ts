@@ -19,16 +19,16 @@ export class ProcessCalls {
   constructor(child: ChildProcess, name: string) {
     this.#child = child;
     this.#name = name;
-    child.on('message', (answer: { id?: number; value?: unknown; error?: string }) => {
-      const call = this.#take(answer.id ?? 0);
-      if (answer.error === undefined) call?.resolve(answer.value);
-      else call?.reject(new Error(`${name}: ${answer.error}`));
+    child.on('message', (response: { id?: number; value?: unknown; error?: string }) => {
+      const call = this.#take(response.id ?? 0);
+      if (response.error === undefined) call?.resolve(response.value);
+      else call?.reject(new Error(`${name}: ${response.error}`));
     });
     child.once('exit', () => this.#failAll('ended'));
     child.once('error', (error) => this.#failAll(error.message));
   }
 
-  ask<T>(request: object, timeoutMs: number): Promise<T> {
+  request<T>(request: object, timeoutMs: number): Promise<T> {
     this.#lastId += 1;
     const id = this.#lastId;
     return new Promise<T>((resolve, reject) => {

@@ -1,14 +1,14 @@
 /** Assigns a REST port to each initial member of a cluster. */
-import type { FounderRoute, FounderRoutes, NodePlace } from './cluster-process.js';
+import type { MemberRoute, MemberRoutes, NodePlace } from './cluster-process.js';
 
-export class RestAddresses implements FounderRoutes {
+export class RestAddresses implements MemberRoutes {
   readonly #byClient = new Map<string, string>();
 
-  portCount(founders: number): number {
-    return founders;
+  portCount(initialNodes: number): number {
+    return initialNodes;
   }
 
-  async plan(places: readonly NodePlace[], ports: readonly number[]): Promise<FounderRoute[]> {
+  async plan(places: readonly NodePlace[], ports: readonly number[]): Promise<MemberRoute[]> {
     return places.map(({ client }, index) => {
       const address = `127.0.0.1:${ports[index]}`;
       this.#byClient.set(client, address);

@@ -142,11 +142,11 @@ async function serveEtcd(stored: Map<string, Uint8Array>) {
     withHeader().uint32(18).string('3.4.23').uint32(32).uint64(0xffff_ffff_ffff_ffffn);
   const server = new Server();
   const answers = { 'KV/Put': put, 'KV/Range': range, 'Maintenance/Status': status };
-  for (const [method, answer] of Object.entries(answers)) {
+  for (const [method, response] of Object.entries(answers)) {
     server.register(
       `/etcdserverpb.${method}`,
       (call: { request: Buffer }, done: (error: null, value: Buffer) => void) =>
-        done(null, Buffer.from(answer(call.request).finish())),
+        done(null, Buffer.from(response(call.request).finish())),
       (value: Buffer) => value,
       (value: Buffer) => value,
       'unary',

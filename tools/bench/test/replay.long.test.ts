@@ -8,8 +8,8 @@ const value = new Uint8Array(1);
 
 /** An asynchronous in-memory LRU cache that records the peak number of concurrent calls. */
 class MemoryClient implements ReplayClient {
-  underWay = 0;
-  underWayMax = 0;
+  inFlight = 0;
+  inFlightMax = 0;
   sets = 0;
   readonly #entries: Map<string, Uint8Array> = new Map();
   readonly #capacity: number;
@@ -39,10 +39,10 @@ class MemoryClient implements ReplayClient {
   }
 
   async #turn(): Promise<void> {
-    this.underWay += 1;
-    this.underWayMax = Math.max(this.underWayMax, this.underWay);
+    this.inFlight += 1;
+    this.inFlightMax = Math.max(this.inFlightMax, this.inFlight);
     await new Promise((resolve) => setImmediate(resolve));
-    this.underWay -= 1;
+    this.inFlight -= 1;
   }
 }
 
@@ -56,7 +56,7 @@ describe('a replay', () => {
     const { requests, hits } = await replay(client, keys, { callers: 1, value });
     expect({ requests, hits }).toEqual({ requests: 3_000, hits: model.hits });
     expect(client.sets).toBe(3_000 - hits);
-    expect(client.underWayMax).toBe(1);
+    expect(client.inFlightMax).toBe(1);
   });
 
   it('with several callers makes each request once', async () => {
@@ -64,7 +64,7 @@ describe('a replay', () => {
     const { requests, hits } = await replay(client, keys, { callers: 7, value });
     expect(requests).toBe(3_000);
     expect(client.sets).toBe(requests - hits);
-    expect(client.underWayMax).toBe(7);
+    expect(client.inFlightMax).toBe(7);
   });
 
   it('reports every request before sending it', async () => {

@@ -85,7 +85,7 @@ describe('the bench', () => {
       p50Ms: 1,
       p99Ms: 2.5,
       maxMs: 30,
-      quotas: Array.from({ length: 4 }, () => ({ ...share, rssBytes: 1 })),
+      shares: Array.from({ length: 4 }, () => ({ ...share, rssBytes: 1 })),
     };
     const one = { op: 'set', valueBytes: 64, callers: 1_000, median, runs: [median] } as const;
     const row = tableRow({ ...one, loopDelaysMaxMs: [1, 2, 3, 4], elections: 0 });
@@ -103,17 +103,17 @@ describe('the load', () => {
 
   it('counts responses and measures their latency', async () => {
     let calls = 0;
-    let underWay = 0;
-    let underWayMax = 0;
+    let inFlight = 0;
+    let inFlightMax = 0;
     const result = await runLoad(options, async () => {
       calls += 1;
-      underWay += 1;
-      underWayMax = Math.max(underWayMax, underWay);
+      inFlight += 1;
+      inFlightMax = Math.max(inFlightMax, inFlight);
       await new Promise((resolve) => setImmediate(resolve));
-      underWay -= 1;
+      inFlight -= 1;
     });
     expect(result.ops).toBe(calls);
-    expect(underWayMax).toBe(3);
+    expect(inFlightMax).toBe(3);
     expect(result.seconds).toBeGreaterThanOrEqual(0.02);
     expect(result.p99Ms).toBeGreaterThanOrEqual(result.p50Ms);
     expect(result.maxMs).toBeGreaterThanOrEqual(result.p99Ms);

@@ -3,7 +3,7 @@
  */
 import { ClusterProcess, changeSettings, type NodeProcess } from '@cashe/bench';
 import type { Network } from './network.js';
-import { ProxiedFounders } from './proxied-founders.js';
+import { ProxiedMembers } from './proxied-founders.js';
 
 interface ChaosClusterOptions {
   /** Directory for node data and logs. It is kept after the run. */
@@ -45,7 +45,7 @@ export class ChaosCluster {
 
   /** Cleans up all processes and proxies if startup fails. */
   static async start({ dir, command }: ChaosClusterOptions): Promise<ChaosCluster> {
-    const routes = new ProxiedFounders();
+    const routes = new ProxiedMembers();
     try {
       const processes = await ClusterProcess.start({
         dir,

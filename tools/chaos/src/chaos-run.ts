@@ -1,7 +1,7 @@
 /** Runs the selected parts of a chaos run in sequence and combines their verdicts. */
 import { join } from 'node:path';
 import { runCluster } from './cluster-run.js';
-import type { Figures } from './figures.js';
+import type { ChaosResult } from './figures.js';
 import { runJoins } from './joins/joins-run.js';
 import { runMoves } from './moves/moves-run.js';
 import type { ChaosOptions } from './options.js';
@@ -9,7 +9,7 @@ import { describeRun } from './report.js';
 import { makeRunDir, removeNodeData, writeJson, writeText } from './run-files.js';
 import type { Verdict } from './verdict.js';
 
-export async function runChaos(options: ChaosOptions): Promise<Figures> {
+export async function runChaos(options: ChaosOptions): Promise<ChaosResult> {
   const { seed, parts, keys, say } = options;
   const dir = makeRunDir(options.parentDir, seed);
   const { totalMs, steadyMs } = options;
@@ -22,7 +22,7 @@ export async function runChaos(options: ChaosOptions): Promise<Figures> {
   const hasCluster = parts.includes('faults') || parts.includes('steady');
   const cluster = hasCluster ? await runCluster(options, dir) : undefined;
   const verdict = together([joins?.verdict, moves?.verdict, cluster?.verdict]);
-  const figures: Figures = { seed, dir, joins, moves, cluster, verdict };
+  const figures: ChaosResult = { seed, dir, joins, moves, cluster, verdict };
   writeText(dir, 'report.txt', describeRun(figures));
   if (verdict.kind !== 'survived') return figures;
   for (const one of [dir, joinsDir, movesDir]) removeNodeData(one);

@@ -4,7 +4,7 @@
 import { Availability } from './availability.js';
 import { ChaosCluster } from './chaos-cluster.js';
 import { calm, type FaultRun, runFaults } from './faults.js';
-import type { ClusterFigures, FaultFigures } from './figures.js';
+import type { ClusterResult, FaultResult } from './figures.js';
 import { readEverything } from './final-reads.js';
 import { GreedyProcess } from './greedy/greedy-process.js';
 import type { ChaosOptions } from './options.js';
@@ -12,7 +12,7 @@ import { Recorder } from './recorder.js';
 import { describeStep } from './report.js';
 import { writeHistory, writeJson } from './run-files.js';
 import { makeSchedule, type Step } from './schedule.js';
-import { type SteadyFigures, SteadyLoad, steadyErrors } from './steady/steady-load.js';
+import { SteadyLoad, type SteadyResult, steadyErrors } from './steady/steady-load.js';
 import { withTtlBounds } from './ttl-bounds.js';
 import { judge } from './verdict.js';
 import { Workload } from './workload.js';
@@ -28,7 +28,7 @@ interface Seen {
   readonly loadMs: number;
 }
 
-export async function runCluster(options: ChaosOptions, dir: string): Promise<ClusterFigures> {
+export async function runCluster(options: ChaosOptions, dir: string): Promise<ClusterResult> {
   const { parts, command } = options;
   const schedule = makeSchedule({ ...options, nodes, lastsMsMin });
   writeJson(dir, 'schedule.json', schedule);
@@ -95,7 +95,7 @@ async function steadily(
   cluster: ChaosCluster,
   dir: string,
   others: string[],
-): Promise<SteadyFigures | undefined> {
+): Promise<SteadyResult | undefined> {
   say(`steady load for ${Math.round(steadyMs / 1_000)} s`);
   try {
     const onHoldings = (holdings: object): void => writeJson(dir, 'holdings.json', holdings);
@@ -113,13 +113,13 @@ async function conclude(
   dir: string,
   seen: Seen | undefined,
   others: readonly string[],
-): Promise<Pick<ClusterFigures, 'faults' | 'verdict'>> {
+): Promise<Pick<ClusterResult, 'faults' | 'verdict'>> {
   if (seen === undefined) return { faults: undefined, verdict: judge([], others) };
   const { recorder, availability, faults, loadMs } = seen;
   const ops = withTtlBounds(recorder.history.ops, faults.restarts);
   await writeHistory(dir, ops);
   writeJson(dir, 'steps.json', faults.steps);
-  const figures: FaultFigures = {
+  const figures: FaultResult = {
     loadMs,
     ops: ops.length,
     keys: recorder.keys.size,
@@ -127,7 +127,7 @@ async function conclude(
     steps: faults.steps,
     longestMs: availability.longestMs,
   };
-  return { faults: figures, verdict: judge(ops, [...others, ...recorder.surprises]) };
+  return { faults: figures, verdict: judge(ops, [...others, ...recorder.anomalies]) };
 }
 
 function describeError(error: unknown): string {

@@ -60,7 +60,7 @@ export async function runFaults(options: FaultOptions): Promise<void> {
     const servedMs = performance.now();
     availability.enter(calm);
     if (isDeadTransfer(step)) run.problems.push(...stoppedWrites(step, availability));
-    if (mayRestartLeases(step)) run.restarts.push({ fromMs, toMs: servedMs });
+    if (mayRestartTtls(step)) run.restarts.push({ fromMs, toMs: servedMs });
     const done: StepDone = {
       name: nameOf(step),
       what,
@@ -93,10 +93,10 @@ async function perform({ cluster, onFault }: FaultOptions, step: Step): Promise<
     for (const { undo } of begun.reverse()) await undo();
     onFault(false);
   }
-  const told = begun.toReversed();
+  const reported = begun.toReversed();
   return {
-    what: told.map(({ text }) => text),
-    problems: told.flatMap(({ problem }) => problem ?? []),
+    what: reported.map(({ text }) => text),
+    problems: reported.flatMap(({ problem }) => problem ?? []),
     healedMs: performance.now(),
   };
 }
@@ -112,7 +112,7 @@ function stoppedWrites(step: Step, { longestMs }: Availability): string[] {
 }
 
 /** Whether a majority may have been down at once, which can restart TTLs. */
-function mayRestartLeases({ faults }: Step): boolean {
+function mayRestartTtls({ faults }: Step): boolean {
   const kills = faults.filter(({ kind }) => kind.startsWith('kill'));
   return kills.length > 0 && (faults.length > 1 || /All|Majority/.test(kills[0]?.kind ?? ''));
 }

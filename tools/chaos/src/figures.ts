@@ -1,30 +1,30 @@
 /** The measurements and verdict of a chaos run. */
 import type { StepDone } from './faults.js';
-import type { GreedyFigures } from './greedy/greedy-figures.js';
-import type { JoinsFigures } from './joins/joins-run.js';
-import type { MovesFigures } from './moves/moves-run.js';
+import type { GreedyStats } from './greedy/greedy-figures.js';
+import type { JoinsResult } from './joins/joins-run.js';
+import type { MovesResult } from './moves/moves-run.js';
 import type { Counts } from './recorder.js';
-import type { SteadyFigures } from './steady/steady-load.js';
+import type { SteadyResult } from './steady/steady-load.js';
 import type { Verdict } from './verdict.js';
 
-export interface Figures {
+export interface ChaosResult {
   readonly seed: number;
   readonly dir: string;
-  readonly joins: JoinsFigures | undefined;
-  readonly moves: MovesFigures | undefined;
-  readonly cluster: ClusterFigures | undefined;
+  readonly joins: JoinsResult | undefined;
+  readonly moves: MovesResult | undefined;
+  readonly cluster: ClusterResult | undefined;
   readonly verdict: Verdict;
 }
 
 /** Results of the `faults`, `steady` and `greedy` parts. */
-export interface ClusterFigures {
-  readonly faults: FaultFigures | undefined;
-  readonly steady: SteadyFigures | undefined;
-  readonly greedy: GreedyFigures | undefined;
+export interface ClusterResult {
+  readonly faults: FaultResult | undefined;
+  readonly steady: SteadyResult | undefined;
+  readonly greedy: GreedyStats | undefined;
   readonly verdict: Verdict;
 }
 
-export interface FaultFigures {
+export interface FaultResult {
   readonly loadMs: number;
   readonly ops: number;
   readonly keys: number;

@@ -229,9 +229,13 @@ export class Nemesis {
       (error: unknown) => String(error),
     );
     const tookMs = Math.round(performance.now() - startMs);
-    const told = `${text}; leadership to it: ${answer} (${tookMs} ms)`;
+    const reported = `${text}; leadership to it: ${answer} (${tookMs} ms)`;
     const isLate = tookMs > deadTransferMsMax;
-    return { text: told, problem: isLate ? `slow transfer response: ${told}` : undefined, undo };
+    return {
+      text: reported,
+      problem: isLate ? `slow transfer response: ${reported}` : undefined,
+      undo,
+    };
   }
 }
 

@@ -127,13 +127,13 @@ export function parseChaosCommand(args: readonly string[]): Command {
   const parts = values.parts.split(',').map(partOf);
   const command = values.command === undefined ? undefined : resolve(values.command);
   const { keys, minutes, 'steady-minutes': steadyMinutes } = values;
-  const stated = {
+  const overrides = {
     ...(keys !== undefined && { keys: wholeNumber('keys', keys, 1, keysMax) }),
     ...(minutes !== undefined && { totalMs: minutesOf('minutes', minutes) }),
     ...(steadyMinutes !== undefined && { steadyMs: minutesOf('steady-minutes', steadyMinutes) }),
   };
   const sizes = values.ci ? ciSizes : longSizes;
-  return { kind: 'run', run: { seed, parts, command, ...sizes, ...stated } };
+  return { kind: 'run', run: { seed, parts, command, ...sizes, ...overrides } };
 }
 
 function minutesOf(name: string, word: string): number {

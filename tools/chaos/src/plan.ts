@@ -7,7 +7,7 @@ import type { Call } from './recorder.js';
 /** Keys rotate this often, so that each key's history stays short enough to check. */
 const epochMs = 4_000;
 const plainKeys = 8;
-const leasedKeys = 4;
+const ttlKeys = 4;
 const ttlMsMin = 50;
 const ttlMsMax = 1_500;
 const manyMax = 5;
@@ -68,14 +68,14 @@ function kindOf(random: SeededRandom): Call['kind'] {
 function callOf({ client, random, values }: Planner, kind: Call['kind'], key: string): Call {
   if (kind !== 'set') return { client, kind, key };
   const value = values.next(client);
-  const isLeased = key.startsWith('leased') && random.chance(0.7);
-  if (!isLeased) return { client, kind, key, value };
+  const hasTtl = key.startsWith('leased') && random.chance(0.7);
+  if (!hasTtl) return { client, kind, key, value };
   return { client, kind, key, value, ttlMs: Math.round(random.between(ttlMsMin, ttlMsMax)) };
 }
 
 function anyKey(random: SeededRandom, epoch: number): string {
   if (random.chance(0.8)) return plainKey(random, epoch);
-  return `leased-${epoch}-${random.below(leasedKeys)}`;
+  return `leased-${epoch}-${random.below(ttlKeys)}`;
 }
 
 function plainKey(random: SeededRandom, epoch: number): string {

@@ -2,20 +2,20 @@
  * Routes all client and peer traffic of a cluster's initial members through fault-injecting
  * proxies.
  */
-import type { FounderRoute, FounderRoutes, NodePlace } from '@cashe/bench';
+import type { MemberRoute, MemberRoutes, NodePlace } from '@cashe/bench';
 import { Network } from './network.js';
 
-export class ProxiedFounders implements FounderRoutes {
+export class ProxiedMembers implements MemberRoutes {
   #network: Network | undefined;
 
-  portCount(founders: number): number {
-    return Network.portCount(founders);
+  portCount(initialNodes: number): number {
+    return Network.portCount(initialNodes);
   }
 
   async plan(
     places: readonly NodePlace[],
     ports: readonly number[],
-  ): Promise<readonly FounderRoute[]> {
+  ): Promise<readonly MemberRoute[]> {
     const nodes = places.map(({ client, raft }) => ({
       client: portOf(client),
       raft: portOf(raft),
@@ -42,7 +42,7 @@ function portOf(address: string): number {
   return Number(new URL(`http://${address}`).port);
 }
 
-function routeOf(network: Network, places: readonly NodePlace[], self: number): FounderRoute {
+function routeOf(network: Network, places: readonly NodePlace[], self: number): MemberRoute {
   const args = places.flatMap(({ id }, to) =>
     to === self ? [] : [`--peer-route=${id}=${network.address(self, to)}`],
   );

@@ -26,7 +26,7 @@ export interface Counts {
  * A TTL may appear this much shorter, because cluster time is rounded and stamped before execution.
  */
 const ttlRoundingMs = 5;
-const surprisesMax = 100;
+const anomaliesMax = 100;
 const finalOpsMax = 50_000;
 
 export class Recorder {
@@ -40,7 +40,7 @@ export class Recorder {
    * Anomalies that faults do not explain: unexpected error codes and calls that overran their
    * deadline.
    */
-  readonly surprises: string[] = [];
+  readonly anomalies: string[] = [];
   readonly keys: Set<string> = new Set();
   readonly #availability: Availability;
   readonly #isWrite: Map<number, boolean> = new Map();
@@ -84,7 +84,7 @@ export class Recorder {
     this.counts.codes.set(code, (this.counts.codes.get(code) ?? 0) + 1);
   }
 
-  surprise(what: string): void {
-    if (this.surprises.length < surprisesMax) this.surprises.push(what);
+  anomaly(what: string): void {
+    if (this.anomalies.length < anomaliesMax) this.anomalies.push(what);
   }
 }

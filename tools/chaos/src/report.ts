@@ -1,17 +1,17 @@
 /** Formats the report of a chaos run. */
 import { calm, type StepDone } from './faults.js';
-import type { ClusterFigures, FaultFigures, Figures } from './figures.js';
-import type { JoinsFigures } from './joins/joins-run.js';
-import type { MovesFigures } from './moves/moves-run.js';
+import type { ChaosResult, ClusterResult, FaultResult } from './figures.js';
+import type { JoinsResult } from './joins/joins-run.js';
+import type { MovesResult } from './moves/moves-run.js';
 import type { Counts } from './recorder.js';
-import type { SteadyFigures } from './steady/steady-load.js';
+import type { SteadyResult } from './steady/steady-load.js';
 
 export function describeStep({ name, what, fromMs, healedMs, servedMs }: StepDone): string {
   const at = (fromMs / 1_000).toFixed(1).padStart(6);
   return `${at} s  ${name}: ${what.join('; ')} (${healedMs - fromMs} + ${servedMs - healedMs} ms)`;
 }
 
-export function describeRun({ seed, dir, joins, moves, cluster, verdict }: Figures): string {
+export function describeRun({ seed, dir, joins, moves, cluster, verdict }: ChaosResult): string {
   const lines = [
     ...(joins === undefined ? [] : describeJoins(joins)),
     ...(moves === undefined ? [] : describeMoves(moves)),
@@ -23,7 +23,7 @@ export function describeRun({ seed, dir, joins, moves, cluster, verdict }: Figur
   return lines.join('\n');
 }
 
-function describeJoins({ keys, joinedMs, ops, longestMs }: JoinsFigures): string[] {
+function describeJoins({ keys, joinedMs, ops, longestMs }: JoinsResult): string[] {
   const gaps = [...longestMs].map(([name, ms]) => `${Math.round(ms)} ms during ${name}`);
   return [
     `two nodes joined ${keys} keys and voted after ${(joinedMs / 1_000).toFixed(1)} s; ${ops} ops`,
@@ -32,7 +32,7 @@ function describeJoins({ keys, joinedMs, ops, longestMs }: JoinsFigures): string
   ];
 }
 
-function describeMoves({ keys, ops, phases }: MovesFigures): string[] {
+function describeMoves({ keys, ops, phases }: MovesResult): string[] {
   const rows = phases.map(({ name, lastedMs, ops: answered, p99Ms, noWriteMs }) => {
     return [name, ...[lastedMs, answered, p99Ms, noWriteMs].map(cellText)];
   });
@@ -43,7 +43,7 @@ function describeMoves({ keys, ops, phases }: MovesFigures): string[] {
   ];
 }
 
-function describeCluster({ faults, steady, greedy }: ClusterFigures): string[] {
+function describeCluster({ faults, steady, greedy }: ClusterResult): string[] {
   const rejections = Object.entries(greedy?.rejections ?? {}).map(
     ([why, count]) => `${why} ${count}`,
   );
@@ -61,7 +61,7 @@ function describeCluster({ faults, steady, greedy }: ClusterFigures): string[] {
   ];
 }
 
-function describeFaults(figures: FaultFigures): string[] {
+function describeFaults(figures: FaultResult): string[] {
   const { loadMs, ops, keys, counts } = figures;
   const rate = Math.round((ops * 1_000) / loadMs);
   return [
@@ -76,8 +76,8 @@ function describeFaults(figures: FaultFigures): string[] {
   ];
 }
 
-function describeSteady(figures: SteadyFigures): string[] {
-  const { seconds, ops, joiningNodes, slowestMs, growth } = figures;
+function describeSteady(figures: SteadyResult): string[] {
+  const { seconds, ops, newClients, slowestMs, growth } = figures;
   const { elections, evictions, expiries } = figures;
   const rows = growth.map(({ node, resource, first, last, grew }) => [
     `${node} ${resource}`,
@@ -86,7 +86,7 @@ function describeSteady(figures: SteadyFigures): string[] {
     grew ? 'grew' : '',
   ]);
   return [
-    `steady load: ${ops} ops and ${joiningNodes} new clients in ${Math.round(seconds)} s, ` +
+    `steady load: ${ops} ops and ${newClients} new clients in ${Math.round(seconds)} s, ` +
       `slowest ${slowestMs} ms; ${elections} elections, ` +
       `${evictions} evictions, ${expiries} expiries`,
     ...inColumns([['median of a third', 'first', 'last', ''], ...rows]),
@@ -99,7 +99,7 @@ function outcomes(counts: Counts['reads']): string {
 }
 
 /** Steps with two faults are grouped in their own row, not under either fault. */
-function faultTable({ steps, longestMs }: FaultFigures): string[] {
+function faultTable({ steps, longestMs }: FaultResult): string[] {
   const names = [...new Set(steps.map(({ name }) => (name.includes('+') ? 'two at once' : name)))];
   const rows = names.sort().map((name) => {
     const isOfName = (one: string): boolean =>

@@ -29,7 +29,7 @@ export async function callSdk(cashe: Cashe, recorder: Recorder, plan: Plan): Pro
   }
   const tookMs = performance.now() - startMs - stalledMs;
   if (tookMs > sdkTimeoutMs + settleSlackMs) {
-    recorder.surprise(`a call settled after ${Math.round(tookMs)} ms (timeout ${sdkTimeoutMs} ms)`);
+    recorder.anomaly(`a call settled after ${Math.round(tookMs)} ms (timeout ${sdkTimeoutMs} ms)`);
   }
 }
 
@@ -99,7 +99,7 @@ function fail(recorder: Recorder, id: number, call: Call, error: unknown): void 
   recorder.settle(id, outcomeOf(call, error));
   recorder.failed(error.code);
   if (!expectedCodes.includes(error.code)) {
-    recorder.surprise(`${call.kind} ${call.key}: ${error.message}`);
+    recorder.anomaly(`${call.kind} ${call.key}: ${error.message}`);
   }
 }
 

@@ -7,8 +7,8 @@ export class StallMeter {
   #lastMs = performance.now();
   #stalledMs = 0;
 
-  constructor(lookMs = 100) {
-    this.#timer = setInterval(() => this.#look(lookMs), lookMs);
+  constructor(pollMs = 100) {
+    this.#timer = setInterval(() => this.#look(pollMs), pollMs);
   }
 
   /** Stops measuring and returns the total stall in ms. */

@@ -42,7 +42,7 @@ export class UnaryCaller {
       recorder.settle(id, outcomeOf(call, metadata));
       recorder.failed(status[code] ?? String(code));
       if (!expectedStatuses.includes(code)) {
-        recorder.surprise(`unary ${call.kind} ${call.key}: ${message}`);
+        recorder.anomaly(`unary ${call.kind} ${call.key}: ${message}`);
       }
       return false;
     }
@@ -57,19 +57,19 @@ export class UnaryCaller {
     switch (kind) {
       case 'set': {
         const request = { key, value: Buffer.from(value), ttlMs, keepTtl: false };
-        const { revision } = await this.#ask<{ revision: number }>((...rest) =>
+        const { revision } = await this.#request<{ revision: number }>((...rest) =>
           client.set(request, ...rest),
         );
         return { revision };
       }
       case 'delete': {
-        const { found, revision } = await this.#ask<{ found: boolean; revision: number }>(
+        const { found, revision } = await this.#request<{ found: boolean; revision: number }>(
           (...rest) => client.delete({ key }, ...rest),
         );
         return { found, revision: found ? revision : undefined };
       }
       case 'has':
-        return this.#ask<{ found: boolean }>((...rest) =>
+        return this.#request<{ found: boolean }>((...rest) =>
           client.has({ key, consistency: 0 }, ...rest),
         );
       case 'get':
@@ -78,7 +78,7 @@ export class UnaryCaller {
   }
 
   async #get(key: string): Promise<HistoryResult> {
-    const { found, value, revision, version } = await this.#ask<{
+    const { found, value, revision, version } = await this.#request<{
       readonly found: boolean;
       readonly value: Uint8Array;
       readonly revision: number;
@@ -87,7 +87,7 @@ export class UnaryCaller {
     return found ? { value: Buffer.from(value).toString(), revision, version } : {};
   }
 
-  #ask<T>(start: Start<T>): Promise<T> {
+  #request<T>(start: Start<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + this.#timeoutMs };
       start(new Metadata(), options, (error, answer) => {
@@ -100,8 +100,8 @@ export class UnaryCaller {
 
 /** Without a `cashe-outcome` trailer, a write's outcome is unknown. */
 function outcomeOf({ kind }: Call, metadata: Metadata | undefined): HistoryOutcome {
-  const told = metadata?.get('cashe-outcome')[0]?.toString();
+  const reported = metadata?.get('cashe-outcome')[0]?.toString();
   const isRead = kind === 'get' || kind === 'has';
-  if (told === 'not_committed' || isRead) return 'notCommitted';
-  return told === 'committed' ? 'ok' : 'unknown';
+  if (reported === 'not_committed' || isRead) return 'notCommitted';
+  return reported === 'committed' ? 'ok' : 'unknown';
 }

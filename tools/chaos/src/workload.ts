@@ -32,7 +32,7 @@ export class Workload {
   readonly #sdks: Cashe[] = [];
   readonly #unaries: UnaryCaller[] = [];
   readonly #probers: UnaryCaller[] = [];
-  #lanes: Promise<void>[] = [];
+  #workers: Promise<void>[] = [];
   #startMs = 0;
   #isStopping = false;
 
@@ -66,7 +66,7 @@ export class Workload {
     for (const [at, cashe] of this.#sdks.entries()) {
       for (let caller = 0; caller < callersPerSdkClient; caller += 1) {
         const planner = this.#planner(`s${at}-${caller}`, true);
-        this.#lanes.push(
+        this.#workers.push(
           this.#lane(planner.random.fork(), () =>
             callSdk(cashe, this.#recorder, nextPlan(planner, this.#elapsedMs())),
           ),
@@ -75,7 +75,7 @@ export class Workload {
     }
     for (const [at, unary] of this.#unaries.entries()) {
       const planner = this.#planner(`u${at}`, false);
-      this.#lanes.push(
+      this.#workers.push(
         this.#lane(planner.random.fork(), async () => {
           const plan = nextPlan(planner, this.#elapsedMs());
           if (plan.kind === 'one') await unary.call(this.#recorder, plan.call);
@@ -93,15 +93,15 @@ export class Workload {
   #startProbes(): void {
     for (const [at, prober] of this.#probers.entries()) {
       const planner = this.#planner(`p${at}`, false);
-      this.#lanes.push(this.#probe(planner, prober));
+      this.#workers.push(this.#probe(planner, prober));
     }
   }
 
   /** Resolves when all in-flight calls have settled. */
   async stop(): Promise<void> {
     this.#isStopping = true;
-    await Promise.all(this.#lanes);
-    this.#lanes = [];
+    await Promise.all(this.#workers);
+    this.#workers = [];
   }
 
   async close(): Promise<void> {
@@ -119,16 +119,16 @@ export class Workload {
   }
 
   async #probe(planner: Planner, prober: UnaryCaller): Promise<void> {
-    const underWay = new Set<Promise<unknown>>();
+    const inFlight = new Set<Promise<unknown>>();
     while (!this.#isStopping && this.#recorder.hasRoom) {
-      if (underWay.size < probesInFlightMax) {
+      if (inFlight.size < probesInFlightMax) {
         const read = prober.call(this.#recorder, probeOf(planner, this.#elapsedMs()));
-        const done = read.finally(() => underWay.delete(done));
-        underWay.add(done);
+        const done = read.finally(() => inFlight.delete(done));
+        inFlight.add(done);
       }
       await new Promise((resolve) => setTimeout(resolve, probeEveryMs * this.#pauses));
     }
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
   }
 
   async #lane(random: SeededRandom, call: () => Promise<void>): Promise<void> {
@@ -136,7 +136,7 @@ export class Workload {
       try {
         await call();
       } catch (error) {
-        this.#recorder.surprise(`a caller failed: ${(error as Error).stack}`);
+        this.#recorder.anomaly(`a caller failed: ${(error as Error).stack}`);
       }
       const thinkMs = random.between(0, thinkMsMax) * this.#pauses;
       await new Promise((resolve) => setTimeout(resolve, thinkMs));

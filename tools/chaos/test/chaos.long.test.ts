@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import { ciRun, describeRun, type Figures, faultKinds, runChaos } from '../src/index.js';
+import { type ChaosResult, ciRun, describeRun, faultKinds, runChaos } from '../src/index.js';
 
 const parentDir = mkdtempSync(join(tmpdir(), 'cashe-chaos-'));
-let figures: Figures | undefined;
+let figures: ChaosResult | undefined;
 
 // Keep the files of a failed run for debugging.
 afterAll(() => {

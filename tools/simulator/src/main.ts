@@ -50,9 +50,9 @@ async function replay({ plan, trace, minimiseRuns }: ReplayCommand): Promise<num
     say(report.line);
     return 0;
   }
-  tell(report);
+  printResult(report);
   if (trace) say(report.failure.stack);
-  if (minimiseRuns > 0) await tellSmallest(report, runHere, minimiseRuns);
+  if (minimiseRuns > 0) await printMinimized(report, runHere, minimiseRuns);
   return 1;
 }
 
@@ -67,21 +67,21 @@ async function searchSeeds(command: SearchCommand): Promise<number> {
   const runners = inThreads.length === 0 ? [runHere] : inThreads;
   const startMs = performance.now();
   const progress = new Progress(startMs);
-  let toldMs = startMs;
+  let printedMs = startMs;
   const onReport = (report: RunReport): void => {
     progress.add(report.stats);
-    if (report.failure !== undefined) tell(report);
+    if (report.failure !== undefined) printResult(report);
     else if (command.last !== undefined) say(report.line);
-    if (performance.now() - toldMs < PROGRESS_MS) return;
-    toldMs = performance.now();
-    say(progress.line(toldMs));
+    if (performance.now() - printedMs < PROGRESS_MS) return;
+    printedMs = performance.now();
+    say(progress.line(printedMs));
   };
   const nextSeed = seedsFor(command);
   const failed = await search({ runners, nextSeed, keepGoing, keyGroups, onReport });
   say(`${progress.line(performance.now())}; ${failed.length} failed`);
   const [first] = failed;
   const [runner = runHere] = runners;
-  if (first !== undefined && minimiseRuns > 0) await tellSmallest(first, runner, minimiseRuns);
+  if (first !== undefined && minimiseRuns > 0) await printMinimized(first, runner, minimiseRuns);
   await Promise.all(threads.map((thread) => thread.close()));
   return first === undefined ? 0 : 1;
 }
@@ -95,12 +95,12 @@ function seedsFor({ first, last, minutes }: SearchCommand): () => number | undef
   return () => (performance.now() < endMs ? next() : undefined);
 }
 
-function tell({ line, plan }: RunReport): void {
+function printResult({ line, plan }: RunReport): void {
   say(`${line}\n  commit ${commitOf(import.meta.dirname)}`);
   say(`  replay: npm run sim -- ${replayOptions(plan)} --trace`);
 }
 
-async function tellSmallest(found: RunReport, run: Runner, runsMax: number): Promise<void> {
+async function printMinimized(found: RunReport, run: Runner, runsMax: number): Promise<void> {
   say(`shrinking the failure in at most ${runsMax} runs`);
   const { report, runs } = await minimise(found, run, runsMax);
   const { size, stats } = report;

@@ -23,7 +23,7 @@ export class CallerProcess {
   static async connect(endpoints: readonly string[]): Promise<CallerProcess> {
     const caller = new CallerProcess();
     try {
-      await caller.#ask({ kind: 'connect', endpoints });
+      await caller.#request({ kind: 'connect', endpoints });
       return caller;
     } catch (error) {
       await caller.stop();
@@ -32,16 +32,16 @@ export class CallerProcess {
   }
 
   measure(calls: MeasuredCalls): Promise<LoadResult> {
-    return this.#ask({ kind: 'measure', ...calls }, calls.seconds * 1_000);
+    return this.#request({ kind: 'measure', ...calls }, calls.seconds * 1_000);
   }
 
   /** Starts a fixed-rate background load that runs until `endSteady`. */
   steady(calls: SteadyCalls): Promise<void> {
-    return this.#ask({ kind: 'steady', ...calls });
+    return this.#request({ kind: 'steady', ...calls });
   }
 
   endSteady(): Promise<SteadyResult> {
-    return this.#ask({ kind: 'endSteady' });
+    return this.#request({ kind: 'endSteady' });
   }
 
   /** Resolves when the process has exited. */
@@ -52,7 +52,7 @@ export class CallerProcess {
     await ended;
   }
 
-  #ask<T>(request: CallerRequest, extraMs = 0): Promise<T> {
-    return this.#calls.ask({ request }, callTimeoutMs + extraMs);
+  #request<T>(request: CallerRequest, extraMs = 0): Promise<T> {
+    return this.#calls.request({ request }, callTimeoutMs + extraMs);
   }
 }

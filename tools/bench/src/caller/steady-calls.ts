@@ -6,8 +6,8 @@ import type { CallerOp, SteadyCalls, SteadyResult } from './messages.js';
 
 const keyCount = 32;
 /** In-flight limit, reached only if the cluster cannot keep up with the rate. */
-const underWayMax = 4_096;
-const paceMs = 1;
+const inFlightMax = 4_096;
+const tickMs = 1;
 
 export class SteadyCaller {
   readonly #cashe: Cashe<'bytes'>;
@@ -16,7 +16,7 @@ export class SteadyCaller {
   readonly #perSecond: number;
   readonly #startMs: number = performance.now();
   readonly #timer: NodeJS.Timeout;
-  readonly #underWay: Set<Promise<void>> = new Set();
+  readonly #inFlight: Set<Promise<void>> = new Set();
   #begun = 0;
   readonly #latencies = new Latencies();
   #skipped = 0;
@@ -27,13 +27,13 @@ export class SteadyCaller {
     this.#ops = ops;
     this.#value = filled(valueBytes);
     this.#perSecond = perSecond;
-    this.#timer = setInterval(() => this.#beginDue(), paceMs);
+    this.#timer = setInterval(() => this.#beginDue(), tickMs);
   }
 
   /** Stops the load. Rejects if any call failed, because the measurement is then invalid. */
   async end(): Promise<SteadyResult> {
     clearInterval(this.#timer);
-    await Promise.all(this.#underWay);
+    await Promise.all(this.#inFlight);
     if (this.#failure !== undefined) throw this.#failure;
     const latencies = this.#latencies;
     return {
@@ -47,12 +47,12 @@ export class SteadyCaller {
   #beginDue(): void {
     const due = ((performance.now() - this.#startMs) * this.#perSecond) / 1_000;
     for (; this.#begun < due; this.#begun += 1) {
-      if (this.#underWay.size >= underWayMax) {
+      if (this.#inFlight.size >= inFlightMax) {
         this.#skipped += 1;
         continue;
       }
-      const call = this.#call(this.#begun).finally(() => this.#underWay.delete(call));
-      this.#underWay.add(call);
+      const call = this.#call(this.#begun).finally(() => this.#inFlight.delete(call));
+      this.#inFlight.add(call);
     }
   }
 

@@ -9,7 +9,7 @@ interface Frame {
   /** Request id, echoed in the response. */
   readonly number: number;
   /** Payload size of the response. */
-  readonly answerBytes: number;
+  readonly responseBytes: number;
 }
 
 const HEAD_BYTES = 9;
@@ -17,11 +17,11 @@ const WRITE = 1;
 const COPY = 2;
 
 export function frameOf(frame: Frame, bodyBytes: number): Buffer {
-  const { isWrite, isCopy, number, answerBytes } = frame;
+  const { isWrite, isCopy, number, responseBytes } = frame;
   const bytes = Buffer.alloc(HEAD_BYTES + bodyBytes, 120);
   bytes[0] = (isWrite ? WRITE : 0) | (isCopy ? COPY : 0);
   bytes.writeUInt32LE(number, 1);
-  bytes.writeUInt32LE(answerBytes, 5);
+  bytes.writeUInt32LE(responseBytes, 5);
   return bytes;
 }
 
@@ -30,7 +30,7 @@ export function readFrame(bytes: Buffer): Frame {
     isWrite: (bytes.readUInt8(0) & WRITE) !== 0,
     isCopy: (bytes.readUInt8(0) & COPY) !== 0,
     number: bytes.readUInt32LE(1),
-    answerBytes: bytes.readUInt32LE(5),
+    responseBytes: bytes.readUInt32LE(5),
   };
 }
 

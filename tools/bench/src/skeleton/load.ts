@@ -22,11 +22,11 @@ class SkeletonClient {
   readonly #streams: readonly ReturnType<typeof openStream>[];
   readonly #sent: (() => void)[] = [];
   readonly #calls: (() => void)[] = [];
-  #unanswered = 0;
+  #pendingResponses = 0;
 
   constructor(leaders: readonly string[]) {
     this.#streams = leaders.map(openStream);
-    for (const stream of this.#streams) stream.on('data', () => this.#answered());
+    for (const stream of this.#streams) stream.on('data', () => this.#onResponse());
   }
 
   call({ op, valueBytes }: SkeletonRun): Promise<void> {
@@ -36,9 +36,9 @@ class SkeletonClient {
     });
   }
 
-  #answered(): void {
-    this.#unanswered -= 1;
-    if (this.#unanswered === 0) for (const settle of this.#sent.splice(0)) settle();
+  #onResponse(): void {
+    this.#pendingResponses -= 1;
+    if (this.#pendingResponses === 0) for (const settle of this.#sent.splice(0)) settle();
   }
 
   #send(isWrite: boolean, valueBytes: number): void {
@@ -46,9 +46,9 @@ class SkeletonClient {
     const streams = this.#streams.slice(0, length);
     const count = Math.ceil(length / streams.length);
     this.#sent.push(...this.#calls.splice(0));
-    this.#unanswered += streams.length;
-    const answerBytes = isWrite ? 0 : count * valueBytes;
-    const head = { isWrite, isCopy: false, number: 0, answerBytes };
+    this.#pendingResponses += streams.length;
+    const responseBytes = isWrite ? 0 : count * valueBytes;
+    const head = { isWrite, isCopy: false, number: 0, responseBytes };
     const frame = frameOf(head, count * (opBytes + (isWrite ? valueBytes : 0)));
     for (const stream of streams) stream.write(frame);
   }

@@ -61,6 +61,6 @@ export class SkeletonLog {
     const done = this.#inFlight;
     this.#inFlight = [];
     if (this.#waiting.length > 0) this.#write();
-    for (const tell of done) tell();
+    for (const callback of done) callback();
   }
 }

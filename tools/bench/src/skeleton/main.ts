@@ -24,7 +24,7 @@ interface Side {
   usages(): Promise<ProcessUsage[]>;
 }
 
-interface Figures {
+interface Measurements {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
   /** CPU time per op, for each process. */
@@ -100,7 +100,7 @@ async function measure(sides: readonly Side[], options: SkeletonOptions): Promis
     for (const one of cases) for (const side of sides) await side.run(one);
   }
   for (const one of cases) {
-    const all: Figures[][] = sides.map(() => []);
+    const all: Measurements[][] = sides.map(() => []);
     for (let round = 0; round < rounds; round += 1) {
       for (const [i, side] of sides.entries()) all[i]?.push(await figures(side, one));
     }
@@ -112,12 +112,12 @@ async function measure(sides: readonly Side[], options: SkeletonOptions): Promis
   return rows;
 }
 
-function percentOf(ours: readonly Figures[], bare: readonly Figures[]): string {
+function percentOf(ours: readonly Measurements[], bare: readonly Measurements[]): string {
   const share = median(ours.map((own, i) => own.opsPerSecond / (bare[i]?.opsPerSecond ?? 0)));
   return `${(share * 100).toFixed(0)} %`;
 }
 
-async function figures(side: Side, one: SkeletonRun): Promise<Figures> {
+async function figures(side: Side, one: SkeletonRun): Promise<Measurements> {
   const before = await side.usages();
   const { ops, seconds, p50Ms } = await side.run(one);
   const after = await side.usages();
@@ -127,7 +127,7 @@ async function figures(side: Side, one: SkeletonRun): Promise<Figures> {
   return { opsPerSecond: ops / seconds, p50Ms, microsPerOp };
 }
 
-function cells(rounds: readonly Figures[]): string[] {
+function cells(rounds: readonly Measurements[]): string[] {
   const processes = rounds[0]?.microsPerOp ?? [];
   return [
     grouped(median(rounds.map(({ opsPerSecond }) => opsPerSecond))),

@@ -28,7 +28,7 @@ class SkeletonNode {
   #connect(): readonly ReturnType<typeof openStream>[] {
     return this.#peers.map((address) => {
       const stream = openStream(address);
-      stream.on('data', (answer: Buffer) => this.#open.get(readFrame(answer).number)?.());
+      stream.on('data', (response: Buffer) => this.#open.get(readFrame(response).number)?.());
       return stream;
     });
   }
@@ -44,9 +44,9 @@ class SkeletonNode {
 
   #follow(stream: Incoming, frame: Buffer): void {
     const head = readFrame(frame);
-    const answer = (): boolean => stream.write(frameOf(head, 0));
-    if (head.isWrite) this.#log.append(frame, answer);
-    else answer();
+    const response = (): boolean => stream.write(frameOf(head, 0));
+    if (head.isWrite) this.#log.append(frame, response);
+    else response();
   }
 
   #lead(stream: Incoming, frame: Buffer): void {
@@ -56,7 +56,7 @@ class SkeletonNode {
     let voices = 0;
     const count = (): void => {
       voices += 1;
-      if (voices === majority) stream.write(frameOf(head, head.answerBytes));
+      if (voices === majority) stream.write(frameOf(head, head.responseBytes));
       if (voices > this.#peers.length) this.#open.delete(number);
     };
     this.#open.set(number, count);

@@ -48,14 +48,14 @@ export class SkeletonProcess {
 
   run(run: SkeletonRun): Promise<LoadResult> {
     const load = this.#children[0] as Child;
-    return load.calls.ask({ run }, callTimeoutMs + run.seconds * 1_000);
+    return load.calls.request({ run }, callTimeoutMs + run.seconds * 1_000);
   }
 
   /** Resource usage of the load generator, the leader and the followers, in that order. */
   usages(): Promise<ProcessUsage[]> {
-    const ask = ({ calls }: Child): Promise<ProcessUsage> =>
-      calls.ask({ kind: 'usage' }, callTimeoutMs);
-    return Promise.all(this.#children.map(ask));
+    const request = ({ calls }: Child): Promise<ProcessUsage> =>
+      calls.request({ kind: 'usage' }, callTimeoutMs);
+    return Promise.all(this.#children.map(request));
   }
 
   async stop(): Promise<void> {

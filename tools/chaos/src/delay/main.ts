@@ -14,7 +14,7 @@ import {
   table,
 } from '@cashe/bench';
 import type { Network } from '../network.js';
-import { ProxiedFounders } from '../proxied-founders.js';
+import { ProxiedMembers } from '../proxied-founders.js';
 import { type DelayOptions, delayUsage, parseDelayOptions } from './options.js';
 import { roundTripMs } from './round-trip.js';
 
@@ -33,7 +33,7 @@ async function run(args: readonly string[]): Promise<number> {
     return 0;
   }
   say(machineText(describeMachine(tmpdir())));
-  const routes = new ProxiedFounders();
+  const routes = new ProxiedMembers();
   const cluster = await ClusterProcess.start({ routes });
   const { network } = routes;
   const endpoints = cluster.nodes.map((_, node) => network.address('clients', node));

@@ -4,14 +4,14 @@
  */
 import { type Cashe, type ConnectOptions, connect } from '@cashe/client';
 
-export interface CanaryFigures {
+export interface CanaryStats {
   readonly writes: number;
   readonly reads: number;
   readonly slowestMs: number;
   readonly problems: readonly string[];
 }
 
-const laneCount = 8;
+const workerCount = 8;
 const pauseMs = 25;
 const errorsMax = 20;
 /** Generous, because requests only have to succeed. The slowest latency is reported separately. */
@@ -20,13 +20,13 @@ const timeoutMs = 20_000;
 export class Canary {
   readonly #writer: Cashe<'string'>;
   readonly #reader: Cashe<'string'>;
-  readonly #written: number[] = new Array<number>(laneCount).fill(0);
+  readonly #written: number[] = new Array<number>(workerCount).fill(0);
   readonly #problems: string[] = [];
   #writes = 0;
   #reads = 0;
   #slowestMs = 0;
   #isStopping = false;
-  #lanes: Promise<unknown> = Promise.resolve();
+  #workers: Promise<unknown> = Promise.resolve();
 
   private constructor(writer: Cashe<'string'>, reader: Cashe<'string'>) {
     this.#writer = writer;
@@ -42,8 +42,8 @@ export class Canary {
   }
 
   run(): void {
-    const lanes = Array.from({ length: laneCount }, (_, lane) => this.#runLane(lane));
-    this.#lanes = Promise.all(lanes);
+    const workers = Array.from({ length: workerCount }, (_, lane) => this.#runLane(lane));
+    this.#workers = Promise.all(workers);
   }
 
   get writes(): number {
@@ -51,9 +51,9 @@ export class Canary {
   }
 
   /** Stops the workers and verifies every key's final value. */
-  async finish(): Promise<CanaryFigures> {
+  async finish(): Promise<CanaryStats> {
     this.#isStopping = true;
-    await this.#lanes;
+    await this.#workers;
     await Promise.all(this.#written.map((last, lane) => this.#mustRead(lane, last, last)));
     await Promise.all([this.#writer.close(), this.#reader.close()]);
     return {

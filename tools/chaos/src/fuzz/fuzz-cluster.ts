@@ -74,7 +74,7 @@ export class FuzzCluster {
       execArgs: () => ['--expose-gc'],
       ...(tls === undefined ? {} : { credentials: credentialsOf(tls.client) }),
       routes: {
-        portCount: (founders) => 2 * founders,
+        portCount: (initialNodes) => 2 * initialNodes,
         plan: (nodes, ports) => {
           places = nodes.map((_, index) => ({
             rest: `127.0.0.1:${ports[2 * index]}`,

@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterProcess } from '@cashe/bench';
-import { Canary, type CanaryFigures } from './canary.js';
+import { Canary, type CanaryStats } from './canary.js';
 import { FuzzCluster, type FuzzTls } from './fuzz-cluster.js';
 import { NodeCheck, type NodeMemory } from './node-check.js';
 import { type RuntimeDefect, tooManyDefects } from './runtime-defect.js';
@@ -23,7 +23,7 @@ interface FuzzOptions {
   readonly tls?: FuzzTls | undefined;
 }
 
-export interface FuzzFigures {
+export interface FuzzResult {
   readonly seed: number;
   readonly inputs: number;
   readonly seconds: number;
@@ -33,19 +33,19 @@ export interface FuzzFigures {
   readonly problems: readonly string[];
   /** Node crashes caused by a known Node.js bug. Those nodes were restarted. */
   readonly defects: readonly RuntimeDefect[];
-  readonly canary: CanaryFigures;
+  readonly canary: CanaryStats;
   readonly memory: readonly NodeMemory[];
 }
 
-const lanes = 64;
+const workers = 64;
 const warmUpInputs = 500;
 const equalMs = 30_000;
 
-export async function runFuzz(options: FuzzOptions): Promise<FuzzFigures> {
+export async function runFuzz(options: FuzzOptions): Promise<FuzzResult> {
   mkdirSync(options.parentDir, { recursive: true });
   const dir = mkdtempSync(join(options.parentDir, `${options.seed}-`));
   const cluster = await FuzzCluster.start(dir, options.tls);
-  let figures: FuzzFigures | undefined;
+  let figures: FuzzResult | undefined;
   try {
     figures = await fuzz(cluster, options);
     return figures;
@@ -57,12 +57,12 @@ export async function runFuzz(options: FuzzOptions): Promise<FuzzFigures> {
   }
 }
 
-async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzFigures> {
+async function fuzz(cluster: FuzzCluster, options: FuzzOptions): Promise<FuzzResult> {
   const { seed, from, inputs, say } = options;
   const { processes } = cluster;
   const canary = await Canary.connect({ tls: options.tls?.client }, processes.endpoints);
   canary.run();
-  const sender = new Sender({ seed, targets: await cluster.targets(), lanes });
+  const sender = new Sender({ seed, targets: await cluster.targets(), workers });
   const check = new NodeCheck(processes, (id) =>
     sender.recent
       .filter(({ target }) => target.endsWith(id))

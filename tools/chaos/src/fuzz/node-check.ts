@@ -48,11 +48,11 @@ export class NodeCheck {
   /** Records the baseline resource usage. Call after the warm-up. */
   async begin(): Promise<void> {
     // An unresponsive node is reported later, as a crash or by the final comparison.
-    const ask = async (): Promise<true | undefined> => {
+    const request = async (): Promise<true | undefined> => {
       this.#before = await this.#usages().catch(() => []);
       return this.#before.length > 0 || this.#deaths.length > 0 ? true : undefined;
     };
-    await waitUntil('the nodes to report their resource usage', settleMs, ask).catch(
+    await waitUntil('the nodes to report their resource usage', settleMs, request).catch(
       () => undefined,
     );
   }

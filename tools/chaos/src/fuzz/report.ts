@@ -1,9 +1,9 @@
-import type { FuzzFigures } from './fuzz-run.js';
+import type { FuzzResult } from './fuzz-run.js';
 
 const mib = 2 ** 20;
 
 /** Formats the run's statistics and findings, with a command to reproduce each finding. */
-export function describeFuzz(figures: FuzzFigures): string {
+export function describeFuzz(figures: FuzzResult): string {
   const { seed, inputs, seconds, ends, findings, problems, defects, canary, memory } = figures;
   const perSecond = Math.round(inputs / seconds);
   return [

@@ -15,7 +15,7 @@ interface SenderOptions {
   readonly seed: number;
   readonly targets: readonly Target[];
   /** Number of concurrent inputs. */
-  readonly lanes: number;
+  readonly workers: number;
 }
 
 const findingsMax = 50;
@@ -51,7 +51,7 @@ export class Sender {
         if (sent % 1_000 === 0) onThousand(sent);
       }
     };
-    await Promise.all(Array.from({ length: this.#options.lanes }, lane));
+    await Promise.all(Array.from({ length: this.#options.workers }, lane));
   }
 
   close(): void {

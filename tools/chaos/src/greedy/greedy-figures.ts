@@ -1,5 +1,5 @@
 /** The resources that the greedy client currently holds, and its rejection counts. */
-export interface GreedyFigures {
+export interface GreedyStats {
   /** Open Session streams. */
   readonly streams: number;
   /** Calls that were started and never finished. */

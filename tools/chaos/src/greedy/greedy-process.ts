@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { type ClusterProcess, setFirstAccess } from '@cashe/bench';
 import { Verb } from '@cashe/proto';
-import type { GreedyFigures } from './greedy-figures.js';
+import type { GreedyStats } from './greedy-figures.js';
 
 // This path resolves from both src/ (in tests) and dist/.
 const workerFile = fileURLToPath(new URL('../../dist/greedy/greedy-worker.js', import.meta.url));
@@ -16,13 +16,13 @@ const accessTimeoutMs = 10_000;
 
 export class GreedyProcess {
   readonly #child: ChildProcess;
-  #figures: GreedyFigures | undefined;
+  #figures: GreedyStats | undefined;
 
   private constructor(address: string, token: string, everyMs: number) {
     this.#child = spawn(process.execPath, [workerFile, token, address, String(everyMs)], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
-    this.#child.on('message', (figures: GreedyFigures) => {
+    this.#child.on('message', (figures: GreedyStats) => {
       this.#figures = figures;
     });
   }
@@ -52,7 +52,7 @@ export class GreedyProcess {
   }
 
   /** Undefined until the first report arrives. */
-  get figures(): GreedyFigures | undefined {
+  get figures(): GreedyStats | undefined {
     return this.#figures;
   }
 

@@ -5,7 +5,7 @@
  */
 import { KVClient, KVService, Op } from '@cashe/proto';
 import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import type { GreedyFigures } from './greedy-figures.js';
+import type { GreedyStats } from './greedy-figures.js';
 import { SessionStream } from './session-stream.js';
 
 /** These two targets exceed a node's total limits (docs/limits-and-errors.md). */
@@ -128,15 +128,15 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-function tell(): void {
-  const figures: GreedyFigures = { ...held, rejections };
+function report(): void {
+  const figures: GreedyStats = { ...held, rejections };
   process.send?.(figures);
 }
 
 setInterval(() => {
   for (let more = 0; more < streamsPerGrowth && held.streams < streamsMax; more += 1) holdStream();
   for (let more = 0; more < callsPerGrowth && held.calls < callsMax; more += 1) holdCall();
-  tell();
+  report();
 }, Number(everyMs));
 process.once('disconnect', () => process.exit());
 await takeSessions();

@@ -45,7 +45,7 @@ export class SessionStream {
   }
 
   openSession(): Promise<Reply> {
-    return this.#ask((transmission) => ({
+    return this.#request((transmission) => ({
       $case: 'open',
       value: { transmission, group: 0, remainingMs },
     }));
@@ -53,7 +53,7 @@ export class SessionStream {
 
   /** Never acknowledges earlier responses, so the cluster must keep all of them. */
   write(session: number, sequence: number, ops: Buffer): Promise<Reply> {
-    return this.#ask((transmission) => ({
+    return this.#request((transmission) => ({
       $case: 'write',
       value: {
         transmission,
@@ -68,7 +68,7 @@ export class SessionStream {
     }));
   }
 
-  #ask(request: (transmission: number) => Request): Promise<Reply> {
+  #request(request: (transmission: number) => Request): Promise<Reply> {
     this.#transmission += 1;
     const transmission = this.#transmission;
     return new Promise((resolve) => {

@@ -30,7 +30,7 @@ type JoinsOptions = Pick<
   readonly dir: string;
 };
 
-export interface JoinsFigures {
+export interface JoinsResult {
   readonly keys: number;
   readonly joinedMs: number;
   readonly ops: number;
@@ -40,8 +40,8 @@ export interface JoinsFigures {
 }
 
 const joiners = 2;
-const handOvers = 8;
-const handOverMs = 30_000;
+const transferCount = 8;
+const transferTimeoutMs = 30_000;
 /** Generous, because a joining node restores all data while competing for CPU. */
 const joinMsMax = 600_000;
 const serveMsMax = 120_000;
@@ -52,7 +52,7 @@ const opsMax = 300_000;
 const bytesPerKey = 512;
 const bytesMin = 256 * 2 ** 20;
 
-export async function runJoins(options: JoinsOptions): Promise<JoinsFigures> {
+export async function runJoins(options: JoinsOptions): Promise<JoinsResult> {
   const { keys, dir, command } = options;
   mkdirSync(dir, { recursive: true });
   const bytes = bytesMin + keys * bytesPerKey;
@@ -71,7 +71,7 @@ export async function runJoins(options: JoinsOptions): Promise<JoinsFigures> {
     filler = await connect({ endpoints: cluster.endpoints, timeoutMs: fillTimeoutMs });
     await fillKeys(filler, keys);
     options.say(`${keys} keys are set; ${joiners} nodes join`);
-    return await joinAndHandOver(options, { cluster, filler, watch, ends });
+    return await joinAndTransfer(options, { cluster, filler, watch, ends });
   } finally {
     isOver = true;
     await filler?.close();
@@ -87,10 +87,10 @@ interface FilledCluster {
   readonly ends: readonly string[];
 }
 
-async function joinAndHandOver(
+async function joinAndTransfer(
   options: JoinsOptions,
   { cluster, filler, watch, ends }: FilledCluster,
-): Promise<JoinsFigures> {
+): Promise<JoinsResult> {
   const { keys, noWriteMsMax, say } = options;
   const availability = new Availability('joins', performance.now());
   const recorder = new Recorder(availability, opsMax);
@@ -106,9 +106,9 @@ async function joinAndHandOver(
     say(`all vote after ${Math.round(joinedMs)} ms; transferring leadership to laggards`);
     availability.enter('leader transfers');
     // The new nodes are certain to lag. Querying their progress would give them time to catch up.
-    for (const { id } of cluster.nodes.slice(1)) say(await handOver(cluster, id));
-    for (let count = joiners; count < handOvers; count += 1) {
-      say(await handOver(cluster, await lagging(cluster)));
+    for (const { id } of cluster.nodes.slice(1)) say(await transferTo(cluster, id));
+    for (let count = joiners; count < transferCount; count += 1) {
+      say(await transferTo(cluster, await lagging(cluster)));
     }
     await cluster.waitUntilServing(serveMsMax);
     await workload.stop();
@@ -125,7 +125,7 @@ async function joinAndHandOver(
     if (ms > noWriteMsMax) problems.push(`no write for ${Math.round(ms)} ms during ${name}`);
   }
   const { ops } = recorder.history;
-  const verdict = judge(ops, [...problems, ...ends, ...recorder.surprises]);
+  const verdict = judge(ops, [...problems, ...ends, ...recorder.anomalies]);
   return { keys, joinedMs, ops: ops.length, longestMs: availability.longestMs, verdict };
 }
 
@@ -143,9 +143,13 @@ async function votersOf(cluster: ClusterProcess): Promise<number> {
 }
 
 /** Requests a leader transfer through node 0, which forwards it. A rejection is acceptable. */
-async function handOver(cluster: ClusterProcess, id: string): Promise<string> {
+async function transferTo(cluster: ClusterProcess, id: string): Promise<string> {
   const startMs = performance.now();
-  const answer = await transferLeadership(cluster.node(0).clientAddress, id, handOverMs).then(
+  const answer = await transferLeadership(
+    cluster.node(0).clientAddress,
+    id,
+    transferTimeoutMs,
+  ).then(
     () => 'done',
     (error: unknown) => String(error),
   );

@@ -30,14 +30,14 @@ type MovesOptions = Pick<
   readonly dir: string;
 };
 
-export interface MovesFigures {
+export interface MovesResult {
   readonly keys: number;
   readonly ops: number;
   readonly phases: readonly Phase[];
   readonly verdict: Verdict;
 }
 
-const founders = 3;
+const initialNodes = 3;
 const serveMsMax = 120_000;
 const fillTimeoutMs = 60_000;
 const opsMax = 600_000;
@@ -45,12 +45,12 @@ const opsMax = 600_000;
 const bytesPerKey = 512;
 const bytesMin = 256 * 2 ** 20;
 
-export async function runMoves(options: MovesOptions): Promise<MovesFigures> {
+export async function runMoves(options: MovesOptions): Promise<MovesResult> {
   const { keys, dir, command } = options;
   mkdirSync(dir, { recursive: true });
   const args = [`--max-bytes=${bytesMin + keys * bytesPerKey}`];
   const cluster = await ClusterProcess.start({
-    size: founders,
+    size: initialNodes,
     dir,
     logLevel: 'info',
     args,
@@ -82,7 +82,7 @@ class MovesRun {
     for (const node of cluster.nodes) this.#watch(node);
   }
 
-  async run(): Promise<MovesFigures> {
+  async run(): Promise<MovesResult> {
     const { keys } = this.#options;
     const cluster = this.#cluster;
     const filler = await connect({ endpoints: cluster.endpoints, timeoutMs: fillTimeoutMs });
@@ -103,7 +103,7 @@ class MovesRun {
     await workload.close();
     await filler.close();
     const { ops } = this.#recorder.history;
-    const verdict = judge(ops, [...this.#problems, ...this.#recorder.surprises]);
+    const verdict = judge(ops, [...this.#problems, ...this.#recorder.anomalies]);
     return { keys, ops: ops.length, phases: this.#phases(), verdict };
   }
 
@@ -114,19 +114,20 @@ class MovesRun {
     await pause(calmMs);
     this.#enter('growing');
     for (const node of await cluster.startJoiners(joiners)) this.#watch(node);
-    await balanced(cluster, founders + joiners);
-    this.#enter(`${founders + joiners} nodes`);
+    await balanced(cluster, initialNodes + joiners);
+    this.#enter(`${initialNodes + joiners} nodes`);
     await pause(calmMs);
     this.#enter('shrinking');
-    await this.#leave(cluster.nodes.slice(founders));
-    await balanced(cluster, founders);
+    await this.#leave(cluster.nodes.slice(initialNodes));
+    await balanced(cluster, initialNodes);
     // A node killed during rebalancing restarts with an outdated view of the placement.
     this.#enter('growing, with kills');
     const [again] = await cluster.startJoiners(1);
     if (again !== undefined) this.#watch(again);
-    const first = this.#random.below(founders);
-    for (const at of [first, (first + 1) % founders]) await this.#killAndStart(cluster.node(at));
-    await balanced(cluster, founders + 1);
+    const first = this.#random.below(initialNodes);
+    for (const at of [first, (first + 1) % initialNodes])
+      await this.#killAndStart(cluster.node(at));
+    await balanced(cluster, initialNodes + 1);
   }
 
   #enter(name: string): void {

@@ -30,22 +30,22 @@ export class Wire {
 
   hold(): void {
     this.#isHeld = true;
-    this.#tell();
+    this.#notify();
   }
 
   delay(ms: number): void {
     this.#delayMs = ms;
-    this.#tell();
+    this.#notify();
   }
 
   /** Clears the hold and the delay. Queued bytes are delivered immediately, in order. */
   restore(): void {
     this.#isHeld = false;
     this.#delayMs = 0;
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const user of [...this.#users]) user.onWireChange();
   }
 }

@@ -9,13 +9,13 @@ import {
   describeMachine,
   grouped,
   machineText,
-  membersOnce,
   moveReplica,
   parseCommand,
   pause,
   removeMember,
   runCommand,
   table,
+  waitForMembers,
   wholeNumber,
 } from '@cashe/bench';
 import { connect } from '@cashe/client';
@@ -32,7 +32,7 @@ five nodes, where replica counts are uneven, single replicas are also moved manu
   --writers N   concurrent writers, each with one request in flight (default 64)
   --dir DIR     an empty directory in which to keep data and logs`;
 
-const founders = 3;
+const initialNodes = 3;
 const calmMs = 10_000;
 const singleMoves = 3;
 const callTimeoutMs = 30_000;
@@ -96,20 +96,22 @@ async function resize(cluster: ClusterProcess, writers: Writers): Promise<string
     rows.push([name, grouped(seconds), grouped(felt.count / seconds), ...times, grouped(moved)]);
   };
   const splitIs = (isOn: boolean): Promise<unknown> =>
-    membersOnce(cluster, 'a split', ({ progress }) => (progress?.slotsToMove ?? 0) > 0 === isOn);
+    waitForMembers(cluster, 'a split', ({ progress }) => (progress?.slotsToMove ?? 0) > 0 === isOn);
   await phase('warming up', () => pause(calmMs));
   await phase('three nodes, one group', () => pause(calmMs));
-  await phase('three more start', () => cluster.startJoiners(founders).then(() => splitIs(true)));
+  await phase('three more start', () =>
+    cluster.startJoiners(initialNodes).then(() => splitIs(true)),
+  );
   await phase('the group is split', () => splitIs(false));
-  await phase('replicas move to them', () => balanced(cluster, 2 * founders));
+  await phase('replicas move to them', () => balanced(cluster, 2 * initialNodes));
   await phase('leaders move to them', () => pause(calmMs));
   await phase('six nodes', () => pause(calmMs));
-  for (const { exited, id } of cluster.nodes.slice(founders)) {
+  for (const { exited, id } of cluster.nodes.slice(initialNodes)) {
     const { clientAddress } = cluster.node(0);
     await phase(`${id} leaves`, () =>
       removeMember(clientAddress, id, balanceMsMax).then(() => exited),
     );
-    if (cluster.endpoints.length !== 2 * founders - 1) continue;
+    if (cluster.endpoints.length !== 2 * initialNodes - 1) continue;
     await phase('leaders move', () => pause(calmMs));
     await phase('five nodes', () => pause(calmMs));
     for (let moved = 0; moved < singleMoves; moved++) {

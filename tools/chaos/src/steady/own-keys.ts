@@ -8,7 +8,7 @@ const keyCount = 500;
 const valueBytesMax = 600;
 const ttlMsMin = 200;
 const ttlMsMax = 20_000;
-const quotas = { get: 0.5, delete: 0.05, leased: 0.15 } as const;
+const shares = { get: 0.5, delete: 0.05, leased: 0.15 } as const;
 
 export class OwnKeys {
   readonly #cashe: Cashe<'string'>;
@@ -31,16 +31,16 @@ export class OwnKeys {
     const which = this.#random.fraction();
     const before = this.#written[at];
     try {
-      if (which < quotas.get) return wrongRead(key, before, await this.#cashe.get(key));
+      if (which < shares.get) return wrongRead(key, before, await this.#cashe.get(key));
       this.#written[at] = undefined;
-      if (which < quotas.get + quotas.delete) {
+      if (which < shares.get + shares.delete) {
         await this.#cashe.delete(key);
         this.#written[at] = 0;
       } else {
         this.#writes += 1;
         const written = this.#writes;
-        const isLeased = which > 1 - quotas.leased;
-        await this.#cashe.set(key, this.#value(written), isLeased ? { ttlMs: this.#ttlMs() } : {});
+        const hasTtl = which > 1 - shares.leased;
+        await this.#cashe.set(key, this.#value(written), hasTtl ? { ttlMs: this.#ttlMs() } : {});
         this.#written[at] = written;
       }
       return undefined;

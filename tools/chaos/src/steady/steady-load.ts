@@ -11,10 +11,10 @@ import type { ChaosCluster } from '../chaos-cluster.js';
 import { OwnKeys } from './own-keys.js';
 import { ResourceCheck, type ResourceGrowth } from './resources.js';
 
-export interface SteadyFigures {
+export interface SteadyResult {
   readonly seconds: number;
   readonly ops: number;
-  readonly joiningNodes: number;
+  readonly newClients: number;
   readonly slowestMs: number;
   /** Elections during the load. None are expected. */
   readonly elections: number;
@@ -36,7 +36,7 @@ const callersPerClient = 16;
 const callEveryMs = 32;
 /** A caller that falls further behind than this skips the missed calls. */
 const behindMsMax = 2_000;
-const newcomerEveryMs = 2_000;
+const newClientEveryMs = 2_000;
 /** Infrequent, because each measurement forces a GC pause in every node. */
 const measureEveryMs = 10_000;
 const measurementsMin = 3;
@@ -49,7 +49,7 @@ export class SteadyLoad {
   readonly #cluster: ChaosCluster;
   readonly #problems: string[] = [];
   #ops = 0;
-  #joiningNodes = 0;
+  #newClients = 0;
   #slowestMs = 0;
   #isStopping = false;
 
@@ -57,7 +57,7 @@ export class SteadyLoad {
     this.#cluster = cluster;
   }
 
-  async run({ seed, steadyMs, onHoldings }: SteadyOptions): Promise<SteadyFigures> {
+  async run({ seed, steadyMs, onHoldings }: SteadyOptions): Promise<SteadyResult> {
     const startMs = performance.now();
     const before = await this.#group();
     const { endpoints, processes } = this.#cluster;
@@ -65,7 +65,7 @@ export class SteadyLoad {
       Array.from({ length: sdkClients }, () => connect({ endpoints, timeoutMs })),
     );
     const random = new SeededRandom(seed);
-    const lanes = clients.flatMap((cashe, client) =>
+    const workers = clients.flatMap((cashe, client) =>
       Array.from({ length: callersPerClient }, (_, caller) =>
         this.#callAgain(
           new OwnKeys(cashe, random.fork(), `steady-${client}-${caller}`),
@@ -73,7 +73,7 @@ export class SteadyLoad {
         ),
       ),
     );
-    lanes.push(this.#comeAndGo());
+    workers.push(this.#connectNewClients());
     const check = new ResourceCheck(processes);
     const measurements = Math.max(measurementsMin, Math.floor(steadyMs / measureEveryMs));
     try {
@@ -84,7 +84,7 @@ export class SteadyLoad {
     } finally {
       // Clean up even if measuring fails because a node has exited.
       this.#isStopping = true;
-      await Promise.all(lanes);
+      await Promise.all(workers);
       await Promise.all(clients.map((cashe) => cashe.close()));
       onHoldings(check.holdings);
     }
@@ -92,7 +92,7 @@ export class SteadyLoad {
     return {
       seconds: (performance.now() - startMs) / 1_000,
       ops: this.#ops,
-      joiningNodes: this.#joiningNodes,
+      newClients: this.#newClients,
       slowestMs: Math.round(this.#slowestMs),
       elections: after.term - before.term,
       evictions: after.evictions - before.evictions,
@@ -124,13 +124,13 @@ export class SteadyLoad {
   /**
    * Repeatedly connects a new client to each node in turn, to check that new clients are served.
    */
-  async #comeAndGo(): Promise<void> {
+  async #connectNewClients(): Promise<void> {
     const { endpoints } = this.#cluster;
     for (let count = 0; !this.#isStopping; count += 1) {
       const endpoint = endpoints[count % endpoints.length] ?? '';
       await this.#timed(() => visit(endpoint, count));
-      this.#joiningNodes += 1;
-      await pause(newcomerEveryMs);
+      this.#newClients += 1;
+      await pause(newClientEveryMs);
     }
   }
 
@@ -160,7 +160,7 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)));
 }
 
-export function steadyErrors({ problems, growth }: SteadyFigures): string[] {
+export function steadyErrors({ problems, growth }: SteadyResult): string[] {
   const grown = growth.filter(({ grew }) => grew);
   return [
     ...problems.map((text) => `steady load: ${text}`),

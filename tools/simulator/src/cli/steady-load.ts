@@ -4,7 +4,7 @@
  */
 import { hostConfig } from '@cashe/host';
 import type { Swarm } from '../run/swarm.js';
-import { UNPACED } from '../run/swarm-timing.js';
+import { INSTANT } from '../run/swarm-timing.js';
 
 const SEGMENT_BYTES = 512 * 1024;
 
@@ -25,7 +25,7 @@ export function steadyLoad(drawn: Swarm): Swarm {
     },
     diskMs: 0.1,
     syncMs: 0.5,
-    ...UNPACED,
+    ...INSTANT,
     faultGapMs: 1_500,
     settingsGapMs: 0,
     accessGapMs: 0,

@@ -120,9 +120,9 @@ export class RecordingCaller implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): void {
-    this.settle(index, writtenAs(revision, found, isApplied, told));
+    this.settle(index, writtenAs(revision, found, isApplied, payload));
   }
 
   onRead(index: number, { found, value, revision, version }: ReadResult): void {
@@ -148,9 +148,9 @@ export function writtenAs(
   revision: number,
   found: boolean,
   isApplied: boolean,
-  told: OpPayload | undefined,
+  payload: OpPayload | undefined,
 ): Settled {
-  const { value, revision: valueRevision = 0 } = told?.previous ?? {};
+  const { value, revision: valueRevision = 0 } = payload?.previous ?? {};
   const previous = value && { value: new TextDecoder().decode(value), revision: valueRevision };
   if (isApplied) return { outcome: 'committed', revision, found, previous };
   return { outcome: 'notCommitted', code: CONDITION_FAILED, revision, found, previous };

@@ -12,7 +12,7 @@ import type { SimClient } from './client.js';
 
 const KEY = `${TRANSACTION_PREFIX}count`;
 /** Gap between the counter's possible initial values, so that no value repeats within a run. */
-const ROOM = 1_000_000;
+const INITIAL_GAP = 1_000_000;
 
 /** Each shard's log index when the call started. A split may move the key to any shard. */
 type From = ReadonlyMap<Ledger, number>;
@@ -51,7 +51,7 @@ export class Counter {
   #call(): void {
     const { swarm, time } = this.#world;
     this.#calls += 1;
-    const initial = (this.#calls * 16 + this.#place) * ROOM;
+    const initial = (this.#calls * 16 + this.#place) * INITIAL_GAP;
     const by = 1 + this.#random.below(3);
     const max = this.#random.chance(0.2) ? this.#count : undefined;
     const step = { by, initial, max, renewTtl: this.#random.chance(0.3) };
@@ -60,8 +60,8 @@ export class Counter {
     const caller: Caller = {
       deadlineMs: time.nowMs + this.#random.between(swarm.deadlineMinMs, swarm.deadlineMaxMs),
       isStale: false,
-      onWritten: (_index, revision, _found, isApplied, told) => {
-        this.#check({ step, revision, isApplied, from }, told);
+      onWritten: (_index, revision, _found, isApplied, payload) => {
+        this.#check({ step, revision, isApplied, from }, payload);
         this.start();
       },
       onRead: () => this.#fail('got a read response to a write'),
@@ -77,8 +77,11 @@ export class Counter {
     return this.#world.groups.all.map(({ ledger }) => ledger);
   }
 
-  #check({ from, isApplied, revision, step }: Answered, told: OpPayload | undefined): void {
-    const count = told?.counted?.count;
+  #check(
+    { from, isApplied, revision, step }: IncrementResult,
+    payload: OpPayload | undefined,
+  ): void {
+    const count = payload?.counted?.count;
     if (count === undefined) {
       this.#fail('got a response without a counter value');
       return;
@@ -105,7 +108,7 @@ export class Counter {
   }
 }
 
-interface Answered {
+interface IncrementResult {
   readonly step: IncrementInput;
   readonly revision: number;
   readonly isApplied: boolean;

@@ -23,9 +23,9 @@ interface OperatorCall {
   readonly random: SeededRandom;
 }
 
-export function askAsOperator(
+export function sendAdminRequest(
   { world, through, call, waitMs, random }: OperatorCall,
-  done: (answer: AdminResponse) => void,
+  done: (response: AdminResponse) => void,
 ): void {
   const { calls } = through;
   if (!random.chance(world.swarm.leaving)) {
@@ -33,9 +33,9 @@ export function askAsOperator(
     return;
   }
   const caller = new AbortController();
-  const isAsked = through.alive();
+  const isAlive = through.alive();
   const leave = (): void => {
-    if (isAsked()) caller.abort();
+    if (isAlive()) caller.abort();
   };
   const leavesMs = random.between(0, random.pick([...SOON_MS, waitMs]));
   world.time.after(leavesMs, () => through.enter(leave));

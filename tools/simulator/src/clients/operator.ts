@@ -113,7 +113,7 @@ export class Operator {
     const isLowered = replicationFactor !== settings.replicationFactor;
     if (isLowered && voters.length > replicationFactor)
       return `${voters.length} voters are too many`;
-    return groups.isTold(ledger) ? undefined : 'settings or access policy are out of date';
+    return groups.isUpToDate(ledger) ? undefined : 'settings or access policy are out of date';
   }
 
   #step(leader: SimulatedNode, records: readonly NodeRecord[]): void {
@@ -131,7 +131,7 @@ export class Operator {
     }
     for (const node of nodes) {
       if (node.isUp) this.#endIfCutOff(node, records);
-      else if (!isGoneForGood(node, records)) this.#bringIn(node, leader, records);
+      else if (!isPermanentlyRemoved(node, records)) this.#bringIn(node, leader, records);
     }
   }
 
@@ -140,11 +140,11 @@ export class Operator {
     this.#asked.add(nodeId);
     const again = this.#world.time.after(2 * CALL_MS, () => this.#asked.delete(nodeId));
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
-    leader.calls?.admin(call, OPERATOR, CALL_MS, (answer) => {
-      this.#world.trace(() => `operator removes ${nodeId}: ${JSON.stringify(answer)}`);
+    leader.calls?.admin(call, OPERATOR, CALL_MS, (response) => {
+      this.#world.trace(() => `operator removes ${nodeId}: ${JSON.stringify(response)}`);
       this.#asked.delete(nodeId);
       again.cancel();
-      const isLast = answer.result === 'refused' && answer.code === Code.INVALID_ARGUMENT;
+      const isLast = response.result === 'refused' && response.code === Code.INVALID_ARGUMENT;
       if (isLast) this.#addSpare(leader);
     });
   }
@@ -252,7 +252,7 @@ function isEven({ replica }: SimulatedNode, records: readonly NodeRecord[]): boo
 }
 
 /** The node's data directory is retired and no member record refers to it. */
-function isGoneForGood(node: SimulatedNode, records: readonly NodeRecord[]): boolean {
+function isPermanentlyRemoved(node: SimulatedNode, records: readonly NodeRecord[]): boolean {
   const isKnown = records.some(({ nodeUid }) => nodeUid === node.nodeUid);
   return node.isRetired && !node.isRunning && !isKnown;
 }
@@ -260,5 +260,5 @@ function isGoneForGood(node: SimulatedNode, records: readonly NodeRecord[]): boo
 function isAstray(node: SimulatedNode, records: readonly NodeRecord[]): boolean {
   const isMember = records.some(({ replicaId }) => replicaId === node.replicaId);
   if (node.isUp) return !isMember;
-  return !isGoneForGood(node, records);
+  return !isPermanentlyRemoved(node, records);
 }

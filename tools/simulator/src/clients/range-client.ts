@@ -35,7 +35,7 @@ const WAIT_MS = 2_000;
 /** Small, so that even a few keys need several pages. */
 const KEYS_PER_PAGE = 2;
 
-const firstPortion = encodeClearRange({
+const firstPage = encodeClearRange({
   start: new Uint8Array(0),
   before: [],
   slots: [],
@@ -148,7 +148,7 @@ export class RangeClient implements RunClient {
 
   #clear(prefix: string, from: From, next: Uint8Array | undefined): void {
     if (next === undefined) for (const { ledger } of this.#groups) ledger.clearing(undefined);
-    this.#ask(opFor.clear(prefix, next ?? firstPortion), (value) => {
+    this.#ask(opFor.clear(prefix, next ?? firstPage), (value) => {
       const page = decodeClearPage(value);
       if (next === undefined) {
         for (const { ledger } of this.#groups) ledger.clearing(ledger.counts().revision);

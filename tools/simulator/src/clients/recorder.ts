@@ -57,7 +57,7 @@ export class Recorder {
       const replica = currentLeader(this.#world.nodes, group)?.replicaOf(group);
       ledger.called(record.value, replica?.store.appliedIndex ?? 0);
     }
-    if (spec.kind === 'set' && !spec.keepTtl) ledger.leases.called(record.value, time.nowMs);
+    if (spec.kind === 'set' && !spec.keepTtl) ledger.ttlCheck.called(record.value, time.nowMs);
     if (!spec.isStale) {
       const { client, key } = record;
       const kind = historyKind(record.kind);

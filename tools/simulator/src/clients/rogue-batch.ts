@@ -43,7 +43,7 @@ export class RogueBatch {
     this.#open += 1;
   }
 
-  answered({ code, outcome, firstRevision, exceptions }: WriteAnswer): void {
+  onResponse({ code, outcome, firstRevision, exceptions }: WriteAnswer): void {
     if (outcome === Outcome.NOT_COMMITTED) this.#open -= 1;
     if (this.#isSettled) return;
     if (code === Code.OK) {

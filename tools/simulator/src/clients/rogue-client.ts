@@ -167,10 +167,10 @@ export class RogueClient implements RunClient {
     if (response.kind === 'write') this.#onResponse(response);
   }
 
-  #onResponse(answer: WriteAnswer): void {
-    const batch = this.#sent.get(answer.transmission);
-    this.#sent.delete(answer.transmission);
-    batch?.answered(answer);
-    if (answer.code === Code.SESSION_UNKNOWN) this.#session = 0;
+  #onResponse(response: WriteAnswer): void {
+    const batch = this.#sent.get(response.transmission);
+    this.#sent.delete(response.transmission);
+    batch?.onResponse(response);
+    if (response.code === Code.SESSION_UNKNOWN) this.#session = 0;
   }
 }

@@ -55,7 +55,7 @@ class SessionLink implements Link {
 
   send(request: SessionRequest): void {
     const { random, swarm } = this.#world;
-    this.#fresh.asked(request);
+    this.#fresh.onRequest(request);
     this.#carry('server', () => this.#receive(request));
     // Sometimes break the link, but deliver this request late, possibly after the client gave up.
     if (request.kind !== 'hello' && random.chance(swarm.cutAfterSend)) this.#cutAfterSend(request);
@@ -65,15 +65,15 @@ class SessionLink implements Link {
     this.#carry('server', () => {
       const { calls } = this.#node ?? {};
       if (calls === undefined) return;
-      const tell = (): void => {
+      const publish = (): void => {
         const { leaders: known, ...picture } = calls.topology();
         const leaders = known.map(({ group, nodeId, term }) => {
           return { group, term, nodeId: nodeId === '' ? undefined : nodeId };
         });
         this.#carry('client', () => this.#handler.onTopology({ ...picture, leaders }));
       };
-      this.#unsubscribe ??= calls.onTopology(tell);
-      tell();
+      this.#unsubscribe ??= calls.onTopology(publish);
+      publish();
     });
   }
 
@@ -102,11 +102,11 @@ class SessionLink implements Link {
     const sink: SessionSink = {
       // The simulated link applies no backpressure.
       bufferedBytes: 0,
-      send: (response) => this.#answer(response),
+      send: (response) => this.#respond(response),
       end: (failure) => this.#endClient(failure),
       reset: (failure) => this.#endClient(failure),
     };
-    this.#stale.asked(request);
+    this.#stale.onRequest(request);
     this.#stream ??= new SessionStream({
       calls,
       origin: { principal: principalOf(this.#name), address: this.#name },
@@ -119,9 +119,9 @@ class SessionLink implements Link {
     this.#stream.receive(request);
   }
 
-  #answer(response: SessionResponse): void {
-    this.#stale.answered(response);
-    this.#fresh.answered(response);
+  #respond(response: SessionResponse): void {
+    this.#stale.onResponse(response);
+    this.#fresh.onResponse(response);
     this.#carry('client', () => this.#handler.onMessage(response));
   }
 

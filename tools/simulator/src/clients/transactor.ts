@@ -23,7 +23,7 @@ import type { SimClient } from './client.js';
 const KEYS = 4;
 const TAG = 'of-transactions';
 
-interface Asked {
+interface PendingRequest {
   readonly op: Op;
   readonly values: readonly string[];
 }
@@ -67,13 +67,13 @@ export class Transactor {
     const ledgers = groups.all.map(({ ledger }) => ledger);
     const from = new Map(ledgers.map((ledger) => [ledger, ledger.index]));
     for (const ledger of ledgers) {
-      for (const value of values) ledger.leases.called(value, time.nowMs);
+      for (const value of values) ledger.ttlCheck.called(value, time.nowMs);
     }
     const caller: Caller = {
       deadlineMs: time.nowMs + this.#random.between(swarm.deadlineMinMs, swarm.deadlineMaxMs),
       isStale: false,
-      onWritten: (_index, revision, _found, _isApplied, told) => {
-        if (!isInvalidation) this.#check(revision, told, from);
+      onWritten: (_index, revision, _found, _isApplied, payload) => {
+        if (!isInvalidation) this.#check(revision, payload, from);
         this.start();
       },
       onRead: () => this.#fail('got a read response to a write'),
@@ -85,7 +85,7 @@ export class Transactor {
     this.#client.core.submit(caller, op, 0);
   }
 
-  #transaction(): Asked {
+  #transaction(): PendingRequest {
     const keys = Array.from({ length: KEYS }, (_, at) => `${TRANSACTION_PREFIX}${at}`);
     const values: string[] = [];
     const conditions: KeyCondition[] = keys
@@ -111,13 +111,17 @@ export class Transactor {
   }
 
   /** `from` holds each shard's log index when the call started. */
-  #check(revision: number, told: OpPayload | undefined, from: ReadonlyMap<Ledger, number>): void {
+  #check(
+    revision: number,
+    payload: OpPayload | undefined,
+    from: ReadonlyMap<Ledger, number>,
+  ): void {
     const ledgers = this.#world.groups.all.map(({ ledger }) => ledger);
     const found = ledgers.flatMap((ledger) => {
       const done = ledger.transactionAt(revision);
       return done === undefined ? [] : [{ done, ledger }];
     });
-    const result = told?.result ?? new Uint8Array(0);
+    const result = payload?.result ?? new Uint8Array(0);
     const same = found.find(({ done }) => Buffer.compare(done.result, result) === 0);
     if (same !== undefined) {
       const [fromIndex, { index }] = [from.get(same.ledger) ?? 0, same.ledger];

@@ -107,20 +107,25 @@ export class UnaryClient implements RunClient {
     const { network, time } = this.#world;
     const node = this.#node();
     const caller = new RecordingCaller(this.#recorder, specs, waitMs, onDone);
-    const answers = new Responses(caller);
-    time.after(leavesAfterMs, () => answers.giveUp());
+    const responses = new Responses(caller);
+    time.after(leavesAfterMs, () => responses.giveUp());
     if (network.isCut(this.name, node.nodeId)) return;
     const alive = node.alive();
     time.after(network.latencyMs(), () => {
-      if (alive()) node.enter(() => alive() && this.#execute(node, caller, waitMs, answers));
+      if (alive()) node.enter(() => alive() && this.#execute(node, caller, waitMs, responses));
     });
   }
 
-  #execute(node: SimulatedNode, caller: RecordingCaller, waitMs: number, answers: Responses): void {
+  #execute(
+    node: SimulatedNode,
+    caller: RecordingCaller,
+    waitMs: number,
+    responses: Responses,
+  ): void {
     const { network, time } = this.#world;
     const back = (at: number, settled: Settled): void => {
       if (network.isCut(node.nodeId, this.name)) return;
-      time.after(network.latencyMs(), () => answers.take(at, settled));
+      time.after(network.latencyMs(), () => responses.take(at, settled));
     };
     const core = this.#fronts.coreOf(node);
     if (core === undefined) {
@@ -144,7 +149,7 @@ export class UnaryClient implements RunClient {
     };
     const calls = caller.records.map((record, at) => core.submit(serving, opOf(record), at));
     const alive = node.alive();
-    answers.onGivenUp = () => {
+    responses.onGivenUp = () => {
       time.after(network.latencyMs(), () => {
         node.enter(() => {
           if (alive()) for (const call of calls) core.abort(call, 'its caller left');

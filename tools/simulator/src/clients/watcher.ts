@@ -22,7 +22,7 @@ export class Watcher {
   readonly #checks: ReadonlyMap<number, WatchCheck>;
   /** Connection counter, used to ignore late messages from earlier connections. */
   #connection = 0;
-  #heardAtMs = 0;
+  #receivedAtMs = 0;
   #isOver = false;
 
   constructor(world: World, name: string) {
@@ -62,14 +62,14 @@ export class Watcher {
     this.#connection += 1;
     const connection = this.#connection;
     const node = this.#random.pick(nodes);
-    const isHeard = (): boolean => connection === this.#connection;
+    const isCurrent = (): boolean => connection === this.#connection;
     if (!node.isUp || network.isCut(this.#name, node.nodeId)) {
       this.#reconnect(connection);
       return;
     }
-    this.#heardAtMs = time.nowMs;
-    this.#lookForSilence(connection);
-    node.onceEnded(() => isHeard() && this.#reconnect(connection));
+    this.#receivedAtMs = time.nowMs;
+    this.#watchForSilence(connection);
+    node.onceEnded(() => isCurrent() && this.#reconnect(connection));
     node.enter(() => this.#watch(node, connection));
   }
 
@@ -79,12 +79,12 @@ export class Watcher {
     });
   }
 
-  #lookForSilence(connection: number): void {
+  #watchForSilence(connection: number): void {
     const { time } = this.#world;
     time.after(SILENCE_MS / 2, () => {
       if (connection !== this.#connection) return;
-      if (time.nowMs - this.#heardAtMs > SILENCE_MS) this.#connect();
-      else this.#lookForSilence(connection);
+      if (time.nowMs - this.#receivedAtMs > SILENCE_MS) this.#connect();
+      else this.#watchForSilence(connection);
     });
   }
 
@@ -119,7 +119,7 @@ export class Watcher {
       OPERATOR,
       {
         send: (part, taken) => {
-          toClient(() => this.#hear(part));
+          toClient(() => this.#onPart(part));
           if (connection === this.#connection) after(0, taken);
           else watch.stop();
         },
@@ -129,8 +129,8 @@ export class Watcher {
     watch.start();
   }
 
-  #hear(bytes: Uint8Array): void {
-    this.#heardAtMs = this.#world.time.nowMs;
+  #onPart(bytes: Uint8Array): void {
+    this.#receivedAtMs = this.#world.time.nowMs;
     const part = decodeWatchPart(bytes);
     const { changes, gap } = part;
     if (gap !== undefined)

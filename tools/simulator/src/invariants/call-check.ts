@@ -31,16 +31,16 @@ export function checkCall(record: CallRecord, ledger: Ledger): void {
     case 'getAndTouch':
       if (record.found) checkExecuted(record, ledger.otherOf(record.revision), ledger);
       else checkStates(record, ledger, (state) => state === undefined);
-      if (kind !== 'delete') ledger.leases.touched(record);
+      if (kind !== 'delete') ledger.ttlCheck.touched(record);
       break;
     case 'get':
       checkStates(record, ledger, (state) => isSeen(record, state));
-      checkLease(record, ledger);
+      checkTtl(record, ledger);
       break;
     case 'has':
     case 'ttl':
       checkStates(record, ledger, (state) => record.found === (state !== undefined));
-      checkLease(record, ledger);
+      checkTtl(record, ledger);
       break;
     default:
       kind satisfies never;
@@ -54,7 +54,7 @@ function checkCondition(record: CallRecord, ledger: Ledger): void {
   const { revision, ifAbsent = false, ifPresent = false, ifRevision = 0 } = record;
   const isOne = ifPresent ? revision > 0 : revision === ifRevision;
   const holds = ifAbsent ? revision === 0 : isOne;
-  if (holds) refute('the condition failed although the reported revision satisfies it', record);
+  if (holds) fail('the condition failed although the reported revision satisfies it', record);
   checkStates(record, ledger, (state) => (state?.revision ?? 0) === revision);
   const there = ledger.timeline.states(record.key, record.fromIndex, ledger.index);
   checkPrevious(
@@ -69,7 +69,7 @@ function checkPrevious(record: CallRecord, before: ReferenceRecord | undefined):
   const found = returnPrevious ? before : undefined;
   if (previous?.revision === found?.revision && previous?.value === found?.value) return;
   const expected = found === undefined ? 'nothing' : `${found.value} @${found.revision}`;
-  refute(`the previous value should have been ${expected}`, record);
+  fail(`the previous value should have been ${expected}`, record);
 }
 
 /** End-of-run check: no write reported as not committed may have taken effect. */
@@ -77,7 +77,7 @@ export function checkNotCommitted(records: readonly CallRecord[], groups: Groups
   for (const record of records) {
     if (record.kind !== 'set' || record.outcome !== 'notCommitted') continue;
     const executed = groups.ledgerOf(record.key).setOf(record.value);
-    if (executed !== undefined) refute(`the write took effect at ${executed.index}`, record);
+    if (executed !== undefined) fail(`the write took effect at ${executed.index}`, record);
   }
 }
 
@@ -91,17 +91,17 @@ function checkDenied(record: CallRecord, ledger: Ledger): void {
   const right = opRule(kind).does;
   const from = right === 'write' || isStale ? 0 : fromIndex;
   if (ledger.access.denied(from, principalOf(client), right, key)) return;
-  refute(`no access policy since index ${from} denies this call`, record);
+  fail(`no access policy since index ${from} denies this call`, record);
 }
 
 function checkExecuted(record: CallRecord, executed: Executed | undefined, ledger: Ledger): void {
-  if (executed === undefined) refute('the write never took effect', record);
+  if (executed === undefined) fail('the write never took effect', record);
   const { index, key, revision, before } = executed;
-  if (key !== record.key) refute(`the write took effect on ${key}`, record);
-  if (revision !== record.revision) refute(`the log has revision ${revision}`, record);
+  if (key !== record.key) fail(`the write took effect on ${key}`, record);
+  if (revision !== record.revision) fail(`the log has revision ${revision}`, record);
   checkPrevious(record, before);
   if (index > record.fromIndex && index <= ledger.index) return;
-  refute(`applied at index ${index}, outside (${record.fromIndex}, ${ledger.index}]`, record);
+  fail(`applied at index ${index}, outside (${record.fromIndex}, ${ledger.index}]`, record);
 }
 
 /**
@@ -119,7 +119,7 @@ function checkStates(
   if (isStale && !record.found) return;
   const states = ledger.timeline.states(key, from, ledger.index);
   const known = states.map((state) => (state === undefined ? 'none' : state.value)).join(', ');
-  refute(`the key's values in (${from}, ${ledger.index}]: ${known}`, record);
+  fail(`the key's values in (${from}, ${ledger.index}]: ${known}`, record);
 }
 
 function isSeen(record: CallRecord, state: ReferenceRecord | undefined): boolean {
@@ -128,13 +128,13 @@ function isSeen(record: CallRecord, state: ReferenceRecord | undefined): boolean
   return value === record.readValue && revision === record.revision && version === record.version;
 }
 
-function checkLease(record: CallRecord, ledger: Ledger): void {
+function checkTtl(record: CallRecord, ledger: Ledger): void {
   const { key, found, isStale, invokedMs } = record;
   if (!found || isStale) return;
   const state = ledger.at(key, ledger.index);
-  if (state !== undefined) ledger.leases.found(key, state, invokedMs, ledger.term);
+  if (state !== undefined) ledger.ttlCheck.found(key, state, invokedMs, ledger.term);
 }
 
-function refute(why: string, record: CallRecord): never {
+function fail(why: string, record: CallRecord): never {
   throw new SimulationFailure('safety', `${describe(record)}: ${why}`);
 }

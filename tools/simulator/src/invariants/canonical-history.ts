@@ -11,11 +11,11 @@ import { checkInvariants } from '@cashe/store';
 import { replicaName } from '../node/members.js';
 import type { Replica, SimulatedNode } from '../node/simulated-node.js';
 import { SimulationFailure } from '../run/failure.js';
-import { Promises } from './durable-state-check.js';
+import { DurableStateCheck } from './durable-state-check.js';
 import { leaderFault } from './leader-check.js';
 
 /** Full scans are rare because their cost is linear in each replica's in-memory log. */
-const LOOKS_PER_SCAN = 32;
+const CHECKS_PER_SCAN = 32;
 
 interface StateAt {
   readonly high: number;
@@ -35,10 +35,10 @@ export class CanonicalHistory {
   elections = 0;
   commitIndexMax = 0;
   /** The latest term whose election was triggered by a leader transfer. */
-  handedOverTerm = 0;
+  transferTerm = 0;
   #leaderTermMax = 0;
-  #looks = 0;
-  readonly #promises = new Promises();
+  #checks = 0;
+  readonly #durableState = new DurableStateCheck();
   readonly #leaders = new Map<number, number>();
   readonly #entries = new Map<string, number>();
   /** Term of the committed entry at an index. */
@@ -59,7 +59,7 @@ export class CanonicalHistory {
 
   /** Called for every message that a node sends in this group, before it enters the network. */
   sent(node: SimulatedNode, message: PeerMessage): void {
-    this.#promises.sent(message);
+    this.#durableState.sent(message);
     if (message.kind === 'appendEntriesRequest') {
       this.#leads(message.term, message.from);
       for (const { index, term, data } of message.entries) {
@@ -67,12 +67,12 @@ export class CanonicalHistory {
         const crc = crc32(data);
         const known = this.#entries.get(key);
         if (known === undefined) this.#entries.set(key, crc);
-        else if (known !== crc) refute(`${this.#name(node)} sent different data for entry ${key}`);
+        else if (known !== crc) fail(`${this.#name(node)} sent different data for entry ${key}`);
       }
     } else if (message.kind === 'heartbeatRequest') {
       this.#leads(message.term, message.from);
     } else if (message.kind === 'requestVoteRequest' && message.leadershipTransfer) {
-      this.handedOverTerm = Math.max(this.handedOverTerm, message.term);
+      this.transferTerm = Math.max(this.transferTerm, message.term);
     }
   }
 
@@ -81,8 +81,8 @@ export class CanonicalHistory {
     const replica = node.replicaOf(this.#group);
     const isRolledBack = this.#rolledBack.delete(node);
     if (replica === undefined) return;
-    if (isRolledBack) this.#promises.forget(replica.replicaId);
-    this.#promises.restored(replica.raft.status());
+    if (isRolledBack) this.#durableState.forget(replica.replicaId);
+    this.#durableState.restored(replica.raft.status());
   }
 
   /** Records that the node's disk was rolled back, so it may restart without acknowledged state. */
@@ -112,9 +112,9 @@ export class CanonicalHistory {
     }
     // A false rollback report would strip a healthy voter of its vote.
     if (status.lostIndex > 0 && !this.#everRolledBack.has(node)) {
-      refute(`${this.#name(node)} reports a rollback that did not happen`);
+      fail(`${this.#name(node)} reports a rollback that did not happen`);
     }
-    if (status.conflictIndex > 0) refute(`${this.#name(node)} reports diverged logs`);
+    if (status.conflictIndex > 0) fail(`${this.#name(node)} reports diverged logs`);
     this.#checkCommit(node, replica, seen.status, status);
     if (status.role === 'leader') this.#checkLeader(node, replica, seen.status, status);
     this.#compare(node, replica, seen);
@@ -123,9 +123,9 @@ export class CanonicalHistory {
   }
 
   /** Checks the Raft core's internal invariants on all running replicas. */
-  look(nodes: readonly SimulatedNode[]): void {
-    this.#looks += 1;
-    const scan = this.#looks % LOOKS_PER_SCAN === 0;
+  checkReplicas(nodes: readonly SimulatedNode[]): void {
+    this.#checks += 1;
+    const scan = this.#checks % CHECKS_PER_SCAN === 0;
     for (const node of nodes) {
       const replica = node.replicaOf(this.#group);
       if (replica === undefined) continue;
@@ -135,7 +135,7 @@ export class CanonicalHistory {
   }
 
   /** Checks the store's invariants on all replicas. Expensive: scans the whole state machine. */
-  lookInside(nodes: readonly SimulatedNode[]): void {
+  checkStores(nodes: readonly SimulatedNode[]): void {
     for (const node of nodes) {
       const replica = node.replicaOf(this.#group);
       if (replica === undefined) continue;
@@ -164,7 +164,7 @@ export class CanonicalHistory {
       const isOwn = raft.termAt(commitIndex) === currentTerm;
       // Raft paper, section 5.4.2: entries from earlier terms are committed only indirectly.
       if (led && before.currentTerm === currentTerm && !isOwn) {
-        refute(`${nodeId} leads term ${currentTerm} and commits ${commitIndex} of another term`);
+        fail(`${nodeId} leads term ${currentTerm} and commits ${commitIndex} of another term`);
       }
     }
     for (let index = commitIndex; index > before.commitIndex; index -= 1) {
@@ -173,7 +173,7 @@ export class CanonicalHistory {
       const known = this.#committed.get(index);
       if (known === undefined) this.#committed.set(index, term);
       else if (known !== term) {
-        refute(`${nodeId} commits ${index} of term ${term}, already committed with term ${known}`);
+        fail(`${nodeId} commits ${index} of term ${term}, already committed with term ${known}`);
       }
     }
     this.commitIndexMax = Math.max(this.commitIndexMax, commitIndex);
@@ -187,18 +187,18 @@ export class CanonicalHistory {
   ): void {
     const { currentTerm, replicaId, lastIndex, persistedIndex } = status;
     this.#leads(currentTerm, replicaId);
-    this.#promises.holds(replicaId, currentTerm, persistedIndex);
+    this.#durableState.holds(replicaId, currentTerm, persistedIndex);
     const led = before.role === 'leader' && before.currentTerm === currentTerm;
     if (led) {
       const fault = leaderFault(before, status);
-      if (fault !== undefined) refute(`${this.#name(node)} ${fault}`);
+      if (fault !== undefined) fail(`${this.#name(node)} ${fault}`);
     } else if (currentTerm >= this.#leaderTermMax) {
       const index = this.commitIndexMax;
       const term = raft instanceof Raft ? raft.termAt(index) : undefined;
       const committed = this.#committed.get(index);
       const isOther = term !== undefined && committed !== undefined && term !== committed;
       if (lastIndex < index || isOther) {
-        refute(
+        fail(
           `${this.#name(node)} leads term ${currentTerm} with a log up to ${lastIndex}, ` +
             `${index} of term ${term}; ${index} is committed with term ${committed}`,
         );
@@ -216,7 +216,7 @@ export class CanonicalHistory {
       if (known === undefined) {
         this.#states.set(index, { high: digest.high, low: digest.low, nodeId });
       } else if (known.high !== digest.high || known.low !== digest.low) {
-        refute(`${nodeId} and ${known.nodeId} differ after index ${index}`);
+        fail(`${nodeId} and ${known.nodeId} differ after index ${index}`);
       }
     }
     seen.comparedIndex = store.appliedIndex;
@@ -240,7 +240,7 @@ export class CanonicalHistory {
     const known = this.#leaders.get(term);
     if (known !== undefined && known !== replicaId) {
       const where = this.#group === 0 ? '' : ` of group ${this.#group}`;
-      refute(`replicas ${known} and ${replicaId} both lead term ${term}${where}`);
+      fail(`replicas ${known} and ${replicaId} both lead term ${term}${where}`);
     }
     if (known === undefined) {
       this.#leaders.set(term, replicaId);
@@ -250,6 +250,6 @@ export class CanonicalHistory {
   }
 }
 
-function refute(message: string): never {
+function fail(message: string): never {
   throw new SimulationFailure('safety', message);
 }

@@ -4,14 +4,14 @@
  */
 import { type LeaveSignal, NodeCalls } from '@cashe/host';
 
-/** Grace period after the deadline, in periodic checks (one per `LOOK_MS`) of a running node. */
-const LATE_LOOKS_MAX = 10;
+/** Grace period after the deadline, in periodic checks (one per `POLL_MS`) of a running node. */
+const LATE_CHECKS_MAX = 10;
 
 interface Wait {
   readonly what: string;
   /** Set to the cancellation time if the caller cancels. */
   deadlineMs: number;
-  lateLooks: number;
+  lateChecks: number;
 }
 
 type Ports = ConstructorParameters<typeof NodeCalls>[0];
@@ -35,8 +35,8 @@ export class CheckedCalls extends NodeCalls {
     const nowMs = this.#clock.nowMs();
     for (const wait of this.#waits) {
       if (wait.deadlineMs > nowMs) continue;
-      wait.lateLooks += 1;
-      if (wait.lateLooks > LATE_LOOKS_MAX) return wait.what;
+      wait.lateChecks += 1;
+      if (wait.lateChecks > LATE_CHECKS_MAX) return wait.what;
     }
     return undefined;
   }
@@ -49,38 +49,38 @@ export class CheckedCalls extends NodeCalls {
   override admin(...[call, origin, remainingMs, done, signal]: Admin): void {
     const what = `${call.kind} of ${origin.principal}`;
     const group = call.kind === 'transferLeadership' ? call.group : 0;
-    const answered = this.#leads(group) ? this.#wait(what, remainingMs, done, signal) : done;
-    super.admin(call, origin, remainingMs, answered, signal);
+    const onResponse = this.#leads(group) ? this.#wait(what, remainingMs, done, signal) : done;
+    super.admin(call, origin, remainingMs, onResponse, signal);
   }
 
-  override forwarded(...[call, from, answer]: Forwarded): void {
+  override forwarded(...[call, from, respond]: Forwarded): void {
     const isRead = call.kind === 'read';
     if (!isRead && call.kind !== 'admin') {
-      super.forwarded(call, from, answer);
+      super.forwarded(call, from, respond);
       return;
     }
     const remainingMs = isRead ? call.batch.remainingMs : call.remainingMs;
     const signal = isRead ? undefined : call.signal;
-    const answered = this.#wait(`a forwarded ${call.kind} call`, remainingMs, answer, signal);
-    super.forwarded(call, from, answered);
+    const onResponse = this.#wait(`a forwarded ${call.kind} call`, remainingMs, respond, signal);
+    super.forwarded(call, from, onResponse);
   }
 
   #wait<Reply>(
     what: string,
     remainingMs: number,
-    done: (answer: Reply) => void,
+    done: (response: Reply) => void,
     signal?: LeaveSignal,
-  ): (answer: Reply) => void {
-    const wait = { what, deadlineMs: this.#clock.nowMs() + remainingMs, lateLooks: 0 };
+  ): (response: Reply) => void {
+    const wait = { what, deadlineMs: this.#clock.nowMs() + remainingMs, lateChecks: 0 };
     this.#waits.add(wait);
     const left = (): void => {
       wait.deadlineMs = this.#clock.nowMs();
     };
     signal?.addEventListener('abort', left);
-    return (answer) => {
+    return (response) => {
       this.#waits.delete(wait);
       signal?.removeEventListener('abort', left);
-      done(answer);
+      done(response);
     };
   }
 }

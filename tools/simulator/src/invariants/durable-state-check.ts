@@ -7,7 +7,7 @@ import type { PeerMessage } from '@cashe/host';
 import type { RaftStatus, ReplicaId } from '@cashe/raft';
 import { SimulationFailure } from '../run/failure.js';
 
-interface Promised {
+interface DurableState {
   term: number;
   voteTerm: number;
   votedFor: ReplicaId;
@@ -15,16 +15,16 @@ interface Promised {
   ackIndex: number;
 }
 
-export class Promises {
+export class DurableStateCheck {
   /** Replica ids are never reused, so they are safe keys across restarts. */
-  readonly #replicas = new Map<ReplicaId, Promised>();
+  readonly #replicas = new Map<ReplicaId, DurableState>();
 
   sent(message: PeerMessage): void {
-    const promised = this.#of(message.from);
+    const durable = this.#of(message.from);
     switch (message.kind) {
       case 'requestVoteResponse':
         if (message.voteGranted && !message.preVote) {
-          this.#vote(promised, message.from, message.requestTerm, message.to);
+          this.#vote(durable, message.from, message.requestTerm, message.to);
         }
         break;
       case 'appendEntriesResponse':
@@ -35,7 +35,7 @@ export class Promises {
       case 'installSnapshotRequest':
       case 'timeoutNowRequest':
         // A leader has implicitly voted for itself.
-        this.#vote(promised, message.from, message.term, message.from);
+        this.#vote(durable, message.from, message.term, message.from);
         break;
       case 'heartbeatResponse':
       case 'installSnapshotResponse':
@@ -49,15 +49,15 @@ export class Promises {
         // leads.
         return;
     }
-    promised.term = Math.max(promised.term, message.term);
+    durable.term = Math.max(durable.term, message.term);
   }
 
   /** Records that the replica durably matches the log of the leader of `term` up to `index`. */
   holds(replicaId: ReplicaId, term: number, index: number): void {
-    const promised = this.#of(replicaId);
-    if (term < promised.ackTerm) return;
-    promised.ackIndex = term === promised.ackTerm ? Math.max(promised.ackIndex, index) : index;
-    promised.ackTerm = term;
+    const durable = this.#of(replicaId);
+    if (term < durable.ackTerm) return;
+    durable.ackIndex = term === durable.ackTerm ? Math.max(durable.ackIndex, index) : index;
+    durable.ackTerm = term;
   }
 
   forget(replicaId: ReplicaId): void {
@@ -68,37 +68,37 @@ export class Promises {
   restored({ replicaId, currentTerm, votedFor, lastIndex }: RaftStatus): void {
     const { term, voteTerm, votedFor: vote, ackTerm, ackIndex } = this.#of(replicaId);
     if (currentTerm < term) {
-      refute(`replica ${replicaId} sent term ${term} but restarted in term ${currentTerm}`);
+      fail(`replica ${replicaId} sent term ${term} but restarted in term ${currentTerm}`);
     }
     if (currentTerm === voteTerm && votedFor !== vote) {
-      refute(`replica ${replicaId} voted for ${vote} in term ${voteTerm} and forgot it`);
+      fail(`replica ${replicaId} voted for ${vote} in term ${voteTerm} and forgot it`);
     }
     if (currentTerm === ackTerm && lastIndex < ackIndex) {
-      refute(
+      fail(
         `replica ${replicaId} acknowledged ${ackIndex} in term ${ackTerm} but restarted with ` +
           `a log up to ${lastIndex}`,
       );
     }
   }
 
-  #vote(promised: Promised, voter: ReplicaId, term: number, candidate: ReplicaId): void {
-    if (promised.voteTerm === term && promised.votedFor !== candidate) {
-      refute(`replica ${voter} votes for ${promised.votedFor} and ${candidate} in term ${term}`);
+  #vote(durable: DurableState, voter: ReplicaId, term: number, candidate: ReplicaId): void {
+    if (durable.voteTerm === term && durable.votedFor !== candidate) {
+      fail(`replica ${voter} votes for ${durable.votedFor} and ${candidate} in term ${term}`);
     }
-    promised.voteTerm = term;
-    promised.votedFor = candidate;
+    durable.voteTerm = term;
+    durable.votedFor = candidate;
   }
 
-  #of(replicaId: ReplicaId): Promised {
-    let promised = this.#replicas.get(replicaId);
-    if (promised === undefined) {
-      promised = { term: 0, voteTerm: 0, votedFor: 0, ackTerm: 0, ackIndex: 0 };
-      this.#replicas.set(replicaId, promised);
+  #of(replicaId: ReplicaId): DurableState {
+    let durable = this.#replicas.get(replicaId);
+    if (durable === undefined) {
+      durable = { term: 0, voteTerm: 0, votedFor: 0, ackTerm: 0, ackIndex: 0 };
+      this.#replicas.set(replicaId, durable);
     }
-    return promised;
+    return durable;
   }
 }
 
-function refute(message: string): never {
+function fail(message: string): never {
   throw new SimulationFailure('safety', message);
 }

@@ -62,8 +62,8 @@ export class Groups {
       const next = { ...this.#genesis, group: this.#all.length };
       const shared = { history: this.#history, removals: this.#removals, sets: this.#sets };
       const ledger = new Ledger(next, shared);
-      ledger.leases.clockErrorMs = () => this.clockErrorMs();
-      ledger.leases.wallErrorMs = () => this.wallErrorMs();
+      ledger.ttlCheck.clockErrorMs = () => this.clockErrorMs();
+      ledger.ttlCheck.wallErrorMs = () => this.wallErrorMs();
       this.#all.push({ group: next.group, canon: new CanonicalHistory(next.group), ledger });
     }
     return this.#all[group] as WatchedGroup;
@@ -94,7 +94,7 @@ export class Groups {
   }
 
   /** Whether the group's settings and access policy match those of the meta group. */
-  isTold({ settingsRevision, access }: Ledger): boolean {
+  isUpToDate({ settingsRevision, access }: Ledger): boolean {
     const { ledger } = this.meta;
     return (
       settingsRevision === ledger.settingsRevision && access.revision === ledger.access.revision
@@ -119,11 +119,11 @@ export class Groups {
     this.#removals.checkDeleted();
   }
 
-  look(nodes: readonly SimulatedNode[]): void {
-    for (const { canon } of this.all) canon.look(nodes);
+  checkReplicas(nodes: readonly SimulatedNode[]): void {
+    for (const { canon } of this.all) canon.checkReplicas(nodes);
   }
 
-  lookInside(nodes: readonly SimulatedNode[]): void {
-    for (const { canon } of this.all) canon.lookInside(nodes);
+  checkStores(nodes: readonly SimulatedNode[]): void {
+    for (const { canon } of this.all) canon.checkStores(nodes);
   }
 }

@@ -47,7 +47,7 @@ export function missingEntries(nodes: readonly SimulatedNode[], group: number): 
   return progress.reduce((sum, { matchIndex }) => sum + lastIndex - matchIndex, 0);
 }
 
-export async function checkSteadiness(
+export async function checkLeaderStability(
   world: World,
   pass: (ms: number) => Promise<void>,
 ): Promise<void> {
@@ -68,7 +68,7 @@ export async function checkSteadiness(
       // The absent node is expected to lose the groups it leads.
       if (absent === leader) continue;
       // A leader transfer is legitimate: an earlier admin request or leader rebalancing caused it.
-      if (watched.canon.handedOverTerm > term) continue;
+      if (watched.canon.transferTerm > term) continue;
       const who = replicaName(leader.nodeId, watched.group);
       const text = `${who} was healthy but lost leadership of term ${term}: ${what}`;
       throw new SimulationFailure('liveness', text);

@@ -10,14 +10,14 @@ import type { SimulatedNode } from '../node/simulated-node.js';
 import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 /** Consecutive checks that may find a leader transfer in progress. An attempt ends after 320 ms. */
-const TRANSFER_LOOKS_MAX = 30;
+const TRANSFER_CHECKS_MAX = 30;
 /** Extra checks per tick of the adaptive election timeout, allowing for a clock at half speed. */
-const LOOKS_PER_TICK = 0.4;
+const CHECKS_PER_TICK = 0.4;
 /** Checks within which a new voter or leader must apply all previously committed entries. */
-const SERVE_LOOKS_MAX = 40;
-const MEMBERS_LOOKS = 10;
+const SERVE_CHECKS_MAX = 40;
+const MEMBERS_CHECKS = 10;
 const MEMBERS_MS = 1_000;
 
 /** A new voter or leader that must apply the log up to `index`. */
@@ -26,7 +26,7 @@ interface Duty {
   readonly node: SimulatedNode;
   readonly generation: number;
   readonly index: number;
-  looks: number;
+  checks: number;
 }
 
 /** Starts the periodic checks for every group. */
@@ -41,7 +41,7 @@ class ServiceCheck {
   readonly #terms: Map<SimulatedNode, number> = new Map();
   #voters: ReadonlySet<number> = new Set();
   #duties: Duty[] = [];
-  #looks = 0;
+  #checks = 0;
 
   constructor(world: World, group: number) {
     this.#world = world;
@@ -49,36 +49,36 @@ class ServiceCheck {
   }
 
   start(): void {
-    this.#world.time.after(LOOK_MS, () => {
-      this.#looks += 1;
-      for (const node of this.#world.nodes) if (!node.isPaused) this.#look(node);
-      this.#lookAtDuties();
+    this.#world.time.after(POLL_MS, () => {
+      this.#checks += 1;
+      for (const node of this.#world.nodes) if (!node.isPaused) this.#check(node);
+      this.#checkCatchUp();
       const leader = currentLeader(this.#world.nodes, this.#group);
       if (leader !== undefined) {
         this.#notePromotions(leader);
         const isMeta = this.#group === 0;
-        if (isMeta && this.#looks % MEMBERS_LOOKS === 0) this.#askForMembers(leader);
+        if (isMeta && this.#checks % MEMBERS_CHECKS === 0) this.#checkMemberList(leader);
       }
       this.start();
     });
   }
 
-  #look(node: SimulatedNode): void {
+  #check(node: SimulatedNode): void {
     const replica = node.replicaOf(this.#group);
-    if (this.#group === 0) this.#lookAtCalls(node);
-    this.#lookAtTransfer(node);
+    if (this.#group === 0) this.#checkCalls(node);
+    this.#checkTransfer(node);
     if (replica?.leads !== true || this.#terms.get(node) === replica.term) return;
     this.#terms.set(node, replica.term);
     this.#oblige(node, 'leads');
   }
 
-  #lookAtCalls({ nodeId, isBusy, calls }: SimulatedNode): void {
+  #checkCalls({ nodeId, isBusy, calls }: SimulatedNode): void {
     // A node in the middle of a slow step cannot respond.
     const overdue = isBusy ? undefined : calls?.overdue();
     if (overdue !== undefined) this.#fail(`${nodeId} missed the deadline of ${overdue}`);
   }
 
-  #lookAtTransfer(node: SimulatedNode): void {
+  #checkTransfer(node: SimulatedNode): void {
     const { nodeId, cluster } = node;
     const replica = node.replicaOf(this.#group);
     if (replica?.leads !== true) {
@@ -86,12 +86,12 @@ class ServiceCheck {
       return;
     }
     const { handingOver, patienceTicks } = replica.raft.status();
-    const looks = handingOver ? (this.#transferring.get(node) ?? 0) + 1 : 0;
-    this.#transferring.set(node, looks);
-    const looksMax = TRANSFER_LOOKS_MAX + LOOKS_PER_TICK * patienceTicks;
-    if (looks <= looksMax || cluster?.host.stalled !== false) return;
+    const checks = handingOver ? (this.#transferring.get(node) ?? 0) + 1 : 0;
+    this.#transferring.set(node, checks);
+    const checksMax = TRANSFER_CHECKS_MAX + CHECKS_PER_TICK * patienceTicks;
+    if (checks <= checksMax || cluster?.host.stalled !== false) return;
     const who = replicaName(nodeId, this.#group);
-    this.#fail(`${who} blocked writes for ${looks * LOOK_MS} ms during a leader transfer`);
+    this.#fail(`${who} blocked writes for ${checks * POLL_MS} ms during a leader transfer`);
   }
 
   #notePromotions(leader: SimulatedNode): void {
@@ -109,10 +109,10 @@ class ServiceCheck {
   #oblige(node: SimulatedNode, what: string): void {
     const { generation } = node;
     const index = this.#world.groups.at(this.#group)?.canon.commitIndexMax ?? 0;
-    this.#duties.push({ what, node, generation, index, looks: 0 });
+    this.#duties.push({ what, node, generation, index, checks: 0 });
   }
 
-  #lookAtDuties(): void {
+  #checkCatchUp(): void {
     if (this.#duties.length === 0) return;
     this.#duties = this.#duties.filter((duty) => {
       const { node, generation, index, what } = duty;
@@ -122,22 +122,22 @@ class ServiceCheck {
       const { appliedIndex } = replica.store;
       if (appliedIndex >= index) return false;
       const isBehind = appliedIndex < Math.min(index, commitIndex);
-      if (isBehind && !node.isPaused) duty.looks += 1;
-      if (duty.looks > SERVE_LOOKS_MAX) {
+      if (isBehind && !node.isPaused) duty.checks += 1;
+      if (duty.checks > SERVE_CHECKS_MAX) {
         const lag = `applied ${appliedIndex} of ${index}`;
         const who = replicaName(node.nodeId, this.#group);
-        this.#fail(`${who} ${what} for ${duty.looks * LOOK_MS} ms but has only ${lag}`);
+        this.#fail(`${who} ${what} for ${duty.checks * POLL_MS} ms but has only ${lag}`);
       }
       return true;
     });
   }
 
-  #askForMembers(leader: SimulatedNode): void {
-    leader.calls?.admin({ kind: 'listMembers' }, OPERATOR, MEMBERS_MS, (answer) => {
+  #checkMemberList(leader: SimulatedNode): void {
+    leader.calls?.admin({ kind: 'listMembers' }, OPERATOR, MEMBERS_MS, (response) => {
       const { replica, nodeId } = leader;
-      if (answer.result !== 'members' || replica?.leads !== true) return;
+      if (response.result !== 'members' || replica?.leads !== true) return;
       const committed = votersOf(replica.raft.status().configurationCommitted);
-      for (const member of answer.members) {
+      for (const member of response.members) {
         if (member.role !== 'voter' || committed.has(member.replicaId)) continue;
         this.#fail(`${nodeId} shows ${member.nodeId} as a voter before that is committed`);
       }

@@ -19,7 +19,7 @@ import type { World } from '../run/world.js';
 
 const limits = deriveLimits(VALUE_BYTES_MAX_DEFAULT);
 
-interface Asked {
+interface PendingRequest {
   readonly group: number;
   readonly ops: readonly (Op | undefined)[];
 }
@@ -28,31 +28,31 @@ export class StaleCheck {
   readonly #world: World;
   readonly #node: SimulatedNode | undefined;
   /** The ops of pending stale reads, by transmission number. */
-  readonly #asked: Map<number, Asked> = new Map();
+  readonly #pending: Map<number, PendingRequest> = new Map();
 
   constructor(world: World, node: SimulatedNode | undefined) {
     this.#world = world;
     this.#node = node;
   }
 
-  asked(request: SessionRequest): void {
+  onRequest(request: SessionRequest): void {
     if (request.kind !== 'read' || request.consistency !== Consistency.STALE) return;
     const decoded = decodeOps(request.ops, { kind: 'read', limits });
     // A node without an up-to-date replica forwards the read to the leader.
     const isHere = this.#node?.replicaOf(request.group)?.ageMs() !== undefined;
     if (decoded.kind !== 'ops' || !isHere) return;
-    this.#asked.set(request.transmission, { group: request.group, ops: decoded.ops });
+    this.#pending.set(request.transmission, { group: request.group, ops: decoded.ops });
   }
 
-  answered(response: SessionResponse): void {
+  onResponse(response: SessionResponse): void {
     if (response.kind !== 'read') return;
-    const asked = this.#asked.get(response.transmission);
-    this.#asked.delete(response.transmission);
-    if (asked === undefined) return;
-    const store = this.#node?.replicaOf(asked.group)?.store;
+    const pending = this.#pending.get(response.transmission);
+    this.#pending.delete(response.transmission);
+    if (pending === undefined) return;
+    const store = this.#node?.replicaOf(pending.group)?.store;
     if (store === undefined) return;
     for (const [at, result] of response.results.entries()) {
-      const op = asked.ops[at];
+      const op = pending.ops[at];
       if (op !== undefined && isAnswered(result)) this.#check(op, result, store.appliedIndex);
     }
   }
@@ -65,7 +65,7 @@ export class StaleCheck {
     const isSame = kind !== 'get' || (revision === state?.revision && version === state.version);
     if (found ? state !== undefined && isSame : state === undefined) return;
     if (!found && state !== undefined && state.expireAtMs !== 0) {
-      if (index === ledger.index) ledger.leases.hidden(key, time.nowMs);
+      if (index === ledger.index) ledger.ttlCheck.hidden(key, time.nowMs);
       return;
     }
     const told = `${kind} ${key} @${revision} ${found ? 'found' : 'none'}`;

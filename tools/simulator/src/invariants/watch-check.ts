@@ -32,7 +32,7 @@ export class WatchCheck {
       this.#pending = [];
       this.#revision = position.revision;
     } else if (isBefore(position, this.#position)) {
-      this.#refute(`went back from ${textOf(this.#position)} to ${textOf(position)}`);
+      this.#fail(`went back from ${textOf(this.#position)} to ${textOf(position)}`);
     }
     for (const change of changes) this.#takeChange(change);
     this.#position = position;
@@ -43,7 +43,7 @@ export class WatchCheck {
     const last = this.#pending.at(-1) ?? this.#position;
     const isNew = last === undefined || !isBefore(change, last);
     const isTwice = this.#pending.some((one) => !isBefore(one, change) && !isBefore(change, one));
-    if (!isNew || isTwice) this.#refute(`received ${textOf(change)} out of order`);
+    if (!isNew || isTwice) this.#fail(`received ${textOf(change)} out of order`);
     this.#pending.push(change);
   }
 
@@ -55,13 +55,13 @@ export class WatchCheck {
     const [is, should] = [told.sort(), [...done].sort()];
     const at = should.findIndex((word, index) => word !== is[index]);
     if (at >= 0 || is.length !== should.length) {
-      this.#refute(`received ${is[at] ?? is.at(-1)} where the log has ${should[at]}`);
+      this.#fail(`received ${is[at] ?? is.at(-1)} where the log has ${should[at]}`);
     }
     this.#pending = this.#pending.filter(({ revision }) => revision >= to);
     this.#revision = to;
   }
 
-  #refute(what: string): never {
+  #fail(what: string): never {
     throw new SimulationFailure('safety', `${this.#name} ${what}`);
   }
 }

@@ -33,7 +33,7 @@ async function run(command: MutantsCommand): Promise<number> {
     for (let next = left.shift(); next !== undefined; next = left.shift()) {
       const trial = await trials.run(next);
       done.push(trial);
-      tell(trial);
+      printResult(trial);
       // Write after each trial, so that an interrupted run keeps its results.
       if (writes)
         writeFileSync(DOCUMENT, withTrials(readFileSync(DOCUMENT, 'utf8'), mutants, [trial]));
@@ -57,7 +57,7 @@ async function run(command: MutantsCommand): Promise<number> {
   return unseen.length === 0 ? 0 : 1;
 }
 
-function tell({ mutant, seeds, test }: Trial): void {
+function printResult({ mutant, seeds, test }: Trial): void {
   const ends: string[] = [];
   const seconds = `${Math.ceil((seeds?.cpuMs ?? 0) / 1000)} s`;
   if (seeds?.kind === 'died') ends.push(`seed ${seeds.seed}, ${seconds}: ${seeds.says}`);

@@ -4,7 +4,7 @@
  * a member at the moment a learner is promoted to voter.
  */
 
-import { askAsOperator } from '../clients/operator-call.js';
+import { sendAdminRequest } from '../clients/operator-call.js';
 import { SeededRandom } from '../environment/random.js';
 import { currentLeader, replicaIdIn, replicaName } from '../node/members.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -13,9 +13,9 @@ import type { World } from '../run/world.js';
 
 const JOINERS_MAX = 4;
 const AWAY_MS_MAX = 4_000;
-/** Polling interval while waiting for a promotion. Polling stops after `LOOKS_MAX` attempts. */
-const LOOK_MS = 5;
-const LOOKS_MAX = 2_000;
+/** Polling interval while waiting for a promotion. Polling stops after `POLLS_MAX` attempts. */
+const POLL_MS = 5;
+const POLLS_MAX = 2_000;
 /**
  * Request deadlines for transfers. A failed transfer must return early even with a long deadline.
  */
@@ -41,16 +41,16 @@ export class LeaderTransferNemesis {
 
   constructor(world: World) {
     this.#world = world;
-    this.#generators = new SeededRandom(world.swarm.handoverSeed);
+    this.#generators = new SeededRandom(world.swarm.transferSeed);
   }
 
   start(): void {
-    const { handoverFaults, handoverGapMs } = this.#world.swarm;
-    if (handoverFaults.length === 0) return;
-    this.#world.time.after(this.#generators.between(0, 2 * handoverGapMs), () => {
+    const { transferFaults, transferGapMs } = this.#world.swarm;
+    if (transferFaults.length === 0) return;
+    this.#world.time.after(this.#generators.between(0, 2 * transferGapMs), () => {
       if (this.#isOver) return;
       const random = this.#generators.fork();
-      const kind = random.pick(handoverFaults);
+      const kind = random.pick(transferFaults);
       const number = this.#world.nextFault();
       const { group } = this.#world.groups.pick(random);
       const leader = currentLeader(this.#world.nodes, group);
@@ -66,8 +66,8 @@ export class LeaderTransferNemesis {
   }
 
   /** Whether a leader transfer is still in flight. */
-  isUnderWay(): boolean {
-    if ([...this.#open].some((isAsked) => isAsked())) return true;
+  isInFlight(): boolean {
+    if ([...this.#open].some((isAlive) => isAlive())) return true;
     return this.#world.nodes.some(({ cluster }) => {
       const replicas = [...(cluster?.host.replicas.values() ?? [])];
       return replicas.some(({ leads, raft }) => leads && raft.status().transferTarget !== 0);
@@ -109,12 +109,12 @@ export class LeaderTransferNemesis {
 
   #transfer({ group, leader, random }: Moment, { nodeId }: SimulatedNode): void {
     const call = { kind: 'transferLeadership', group, nodeId } as const;
-    const isAsked = leader.alive();
-    this.#open.add(isAsked);
+    const isAlive = leader.alive();
+    this.#open.add(isAlive);
     const waitMs = random.pick(DEADLINES_MS);
-    askAsOperator({ world: this.#world, through: leader, call, waitMs, random }, (answer) => {
-      this.#open.delete(isAsked);
-      this.#world.trace(() => `transfer to ${nodeId}: ${JSON.stringify(answer)}`);
+    sendAdminRequest({ world: this.#world, through: leader, call, waitMs, random }, (response) => {
+      this.#open.delete(isAlive);
+      this.#world.trace(() => `transfer to ${nodeId}: ${JSON.stringify(response)}`);
     });
   }
 
@@ -146,7 +146,7 @@ export class LeaderTransferNemesis {
       node.joinThrough = leader.clientAddress;
       node.start();
     }
-    this.#oncePromoted(group, joiners, LOOKS_MAX, (current, promoted) => {
+    this.#oncePromoted(group, joiners, POLLS_MAX, (current, promoted) => {
       this.#world.trace(() => `${kind}: ${promoted.nodeId} votes, ${current.nodeId} leads`);
       if (kind === 'stopAtPromotion') {
         current.crash(() => true);
@@ -162,26 +162,26 @@ export class LeaderTransferNemesis {
   #oncePromoted(
     group: number,
     joiners: readonly SimulatedNode[],
-    looks: number,
+    checks: number,
     strike: (leader: SimulatedNode, promoted: SimulatedNode) => void,
   ): void {
-    if (looks === 0) return;
-    this.#after(LOOK_MS, () => {
+    if (checks === 0) return;
+    this.#after(POLL_MS, () => {
       const leader = currentLeader(this.#world.nodes, group);
       const status = leader?.replicaOf(group)?.raft.status();
       const { voters = [], votersOutgoing = [] } = status?.configurationCommitted ?? {};
       const decide = votersOutgoing.length > 0 ? votersOutgoing : voters;
       const promoted = joiners.find((node) => decide.includes(replicaIdIn(node, group)));
       if (leader !== undefined && promoted !== undefined) strike(leader, promoted);
-      else this.#oncePromoted(group, joiners, looks - 1, strike);
+      else this.#oncePromoted(group, joiners, checks - 1, strike);
     });
   }
 
   #leave(through: SimulatedNode, { nodeId }: SimulatedNode, random: SeededRandom): void {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
     const world = this.#world;
-    askAsOperator({ world, through, call, waitMs: LEAVE_MS, random }, (answer) => {
-      world.trace(() => `remove ${nodeId}: ${JSON.stringify(answer)}`);
+    sendAdminRequest({ world, through, call, waitMs: LEAVE_MS, random }, (response) => {
+      world.trace(() => `remove ${nodeId}: ${JSON.stringify(response)}`);
     });
   }
 

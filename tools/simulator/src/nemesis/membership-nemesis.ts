@@ -3,7 +3,7 @@
  * lose their disk, rejoin, or are removed while leading, down or partitioned.
  */
 
-import { askAsOperator } from '../clients/operator-call.js';
+import { sendAdminRequest } from '../clients/operator-call.js';
 import type { SeededRandom } from '../environment/random.js';
 import { currentLeader, nodeOf, recordsAt, replicaIdIn } from '../node/members.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -26,7 +26,7 @@ export class MembershipNemesis {
   #random: SeededRandom;
   #joiners = 0;
   /** Time of the last removal request. */
-  #askedAtMs = Number.NEGATIVE_INFINITY;
+  #removalAtMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
 
   constructor(world: World) {
@@ -131,8 +131,8 @@ export class MembershipNemesis {
     const { cordoned, nodeId } = this.#random.pick(records);
     const call = { kind: cordoned ? 'uncordonMember' : 'cordonMember', nodeId } as const;
     const [world, random] = [this.#world, this.#random];
-    askAsOperator({ world, through, call, waitMs: CALL_MS_MAX, random }, (answer) => {
-      world.trace(() => `${call.kind} ${nodeId}: ${JSON.stringify(answer)}`);
+    sendAdminRequest({ world, through, call, waitMs: CALL_MS_MAX, random }, (response) => {
+      world.trace(() => `${call.kind} ${nodeId}: ${JSON.stringify(response)}`);
     });
   }
 
@@ -151,11 +151,11 @@ export class MembershipNemesis {
 
   #ask({ nodeId }: SimulatedNode, through: SimulatedNode, onRemoved?: () => void): void {
     const call = { kind: 'removeMember', nodeId, replace: true } as const;
-    this.#askedAtMs = this.#world.time.nowMs;
+    this.#removalAtMs = this.#world.time.nowMs;
     const [world, random] = [this.#world, this.#random];
-    askAsOperator({ world, through, call, waitMs: CALL_MS_MAX, random }, (answer) => {
-      world.trace(() => `remove ${nodeId}: ${JSON.stringify(answer)}`);
-      if (answer.result === 'removed' && !this.#isOver) onRemoved?.();
+    sendAdminRequest({ world, through, call, waitMs: CALL_MS_MAX, random }, (response) => {
+      world.trace(() => `remove ${nodeId}: ${JSON.stringify(response)}`);
+      if (response.result === 'removed' && !this.#isOver) onRemoved?.();
     });
   }
 
@@ -192,7 +192,7 @@ export class MembershipNemesis {
     const through = leader === node ? undefined : leader;
     this.#world.trace(() => `${node.nodeId} loses its disk`);
     node.wipe();
-    if (this.#isLastFounder(node, leader)) node.joinThrough = leader.clientAddress;
+    if (this.#isLastInitialMember(node, leader)) node.joinThrough = leader.clientAddress;
     if (this.#random.chance(0.5)) this.#letAnotherLeave(node);
     if (this.#random.chance(0.5)) node.start();
     this.#later(AWAY_MS_MAX, () => {
@@ -223,7 +223,7 @@ export class MembershipNemesis {
    * Whether no other initial member knows the cluster. Empty initial members would then bootstrap a
    * second cluster.
    */
-  #isLastFounder({ nodeId }: SimulatedNode, leader: SimulatedNode): boolean {
+  #isLastInitialMember({ nodeId }: SimulatedNode, leader: SimulatedNode): boolean {
     const { founders, nodes } = this.#world;
     const known = recordsAt(leader).filter((record) => nodeOf(record, nodes) !== undefined);
     const others = new Set(known.map((record) => record.nodeId).filter((id) => id !== nodeId));
@@ -236,7 +236,7 @@ export class MembershipNemesis {
    */
   #canLose(): boolean {
     const { nodes, time } = this.#world;
-    if (time.nowMs < this.#askedAtMs + CALL_MS_MAX) return false;
+    if (time.nowMs < this.#removalAtMs + CALL_MS_MAX) return false;
     for (const node of nodes) {
       if (node.replica === undefined) continue;
       for (const { raft } of node.cluster?.host.replicas.values() ?? []) {

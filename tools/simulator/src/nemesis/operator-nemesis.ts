@@ -12,7 +12,7 @@ import {
 } from '@cashe/codec';
 import type { AdminCall, AdminResponse } from '@cashe/host';
 import { recordBytes } from '@cashe/store';
-import { askAsOperator } from '../clients/operator-call.js';
+import { sendAdminRequest } from '../clients/operator-call.js';
 import { UNARY } from '../clients/principals.js';
 import type { SeededRandom } from '../environment/random.js';
 import { SimulationFailure } from '../run/failure.js';
@@ -68,9 +68,9 @@ export class OperatorNemesis {
     const text = JSON.stringify(call);
     this.#world.trace(() => `fault ${number}: ${nodeId} gets admin request ${text}`);
     const world = this.#world;
-    askAsOperator({ world, through, call, waitMs: CALL_MS, random }, (answer) => {
-      world.trace(() => `operator, ${number}: ${JSON.stringify(answer)}`);
-      this.#checkTold(answer);
+    sendAdminRequest({ world, through, call, waitMs: CALL_MS, random }, (response) => {
+      world.trace(() => `operator, ${number}: ${JSON.stringify(response)}`);
+      this.#checkPropagated(response);
     });
   }
 
@@ -86,14 +86,14 @@ export class OperatorNemesis {
    * Checks that a change has reached every group when its response arrives. A group newly created
    * by a split is exempt until it gets slots.
    */
-  #checkTold(answer: AdminResponse): void {
+  #checkPropagated(response: AdminResponse): void {
     for (const { group, ledger } of this.#world.groups.all) {
       const [told, known] =
-        answer.result === 'accessSet'
-          ? [answer.revision, ledger.access.revision]
-          : [answer.result === 'settings' ? answer.revision : 0, ledger.settingsRevision];
+        response.result === 'accessSet'
+          ? [response.revision, ledger.access.revision]
+          : [response.result === 'settings' ? response.revision : 0, ledger.settingsRevision];
       if (known >= told || !(group === 0 || ledger.hasSlots)) continue;
-      const text = `${answer.result} at revision ${told}: group ${group} is at ${known}`;
+      const text = `${response.result} at revision ${told}: group ${group} is at ${known}`;
       this.#world.fail(new SimulationFailure('safety', text));
     }
   }

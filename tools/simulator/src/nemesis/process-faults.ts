@@ -1,5 +1,5 @@
 /** Process faults: crashes, power loss, pauses, stalls and leader transfers. */
-import { askAsOperator } from '../clients/operator-call.js';
+import { sendAdminRequest } from '../clients/operator-call.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { crash, type Fault, type FaultContext, shuffled } from './context.js';
 import type { ProcessFaultKind } from './kinds.js';
@@ -45,8 +45,8 @@ function stall(context: FaultContext): boolean {
 function transfer({ world, group, leader, any, random }: FaultContext): boolean {
   const call = { kind: 'transferLeadership', group, nodeId: any.nodeId } as const;
   const asked = { world, through: leader, call, waitMs: TRANSFER_MS_MAX, random };
-  askAsOperator(asked, (answer) => {
-    world.trace(() => `transfer to ${any.nodeId}: ${JSON.stringify(answer)}`);
+  sendAdminRequest(asked, (response) => {
+    world.trace(() => `transfer to ${any.nodeId}: ${JSON.stringify(response)}`);
   });
   return leader.calls !== undefined;
 }

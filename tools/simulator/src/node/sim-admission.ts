@@ -15,7 +15,7 @@ const FINAL: ReadonlySet<Code> = new Set([
   Code.PERMISSION_DENIED,
 ]);
 
-type Serve<Reply> = (target: SimulatedNode, answer: (answer: Reply | Error) => void) => void;
+type Serve<Reply> = (target: SimulatedNode, respond: (response: Reply | Error) => void) => void;
 
 export function simAdmissionPorts(
   world: World,
@@ -39,10 +39,10 @@ export function simAdmissionPorts(
     },
     queryInitialMember: (address, request, timeoutMs) => {
       const target = world.nodes.find(({ raftAddress }) => raftAddress === address);
-      return ask(target, timeoutMs, (founder, answer) => {
+      return ask(target, timeoutMs, (founder, respond) => {
         const handler = founder.founders;
-        if (handler === undefined) answer(new Error('the node is not ready yet'));
-        else answer(handler.onFound(request));
+        if (handler === undefined) respond(new Error('the node is not ready yet'));
+        else respond(handler.onFound(request));
       });
     },
     dial: (address) => memberClient(world.nodes, address, ask),
@@ -65,14 +65,14 @@ function memberClient(
   };
   return {
     nodeUid: () =>
-      ask<string>(target, CALL_MS, (member, answer) => answer(member.nodeUid)).catch(refused),
+      ask<string>(target, CALL_MS, (member, respond) => respond(member.nodeUid)).catch(refused),
     addMember: (call) =>
-      ask<Awaited<ReturnType<MemberClient['addMember']>>>(target, CALL_MS, (member, answer) => {
+      ask<Awaited<ReturnType<MemberClient['addMember']>>>(target, CALL_MS, (member, respond) => {
         const { calls } = member;
-        if (calls === undefined) answer(new MemberRefusal('the node has no cluster', false));
+        if (calls === undefined) respond(new MemberRefusal('the node has no cluster', false));
         else
           calls.admin(call, { principal: `node/${call.nodeId}`, address: '' }, CALL_MS, (result) =>
-            answer(admittedOf(result)),
+            respond(admittedOf(result)),
           );
       }).catch(refused),
     close: () => undefined,
@@ -80,14 +80,17 @@ function memberClient(
 }
 
 function admittedOf(
-  answer: AdminResponse,
+  response: AdminResponse,
 ): Awaited<ReturnType<MemberClient['addMember']>> | MemberRefusal {
-  if (answer.result === 'refused') {
-    return new MemberRefusal(answer.message, FINAL.has(answer.code));
+  if (response.result === 'refused') {
+    return new MemberRefusal(response.message, FINAL.has(response.code));
   }
-  if (answer.result !== 'added') return new MemberRefusal(`unexpected ${answer.result}`, false);
-  const { replicaId, genesisRecord } = answer;
-  const members = answer.members.map((member) => ({ ...member, formatVersionMax: FORMAT_VERSION }));
+  if (response.result !== 'added') return new MemberRefusal(`unexpected ${response.result}`, false);
+  const { replicaId, genesisRecord } = response;
+  const members = response.members.map((member) => ({
+    ...member,
+    formatVersionMax: FORMAT_VERSION,
+  }));
   return { replicaId, genesisRecord, members };
 }
 
@@ -106,19 +109,19 @@ function asked<Reply>(
 ): Promise<Reply> {
   return new Promise((resolve, reject) => {
     let isSettled = false;
-    const settle = (answer: Reply | Error): void => {
+    const settle = (response: Reply | Error): void => {
       node.enter(() => {
         if (isSettled || !alive()) return;
         isSettled = true;
-        if (answer instanceof Error) reject(answer);
-        else resolve(answer);
+        if (response instanceof Error) reject(response);
+        else resolve(response);
       });
     };
     world.time.after(timeoutMs, () => settle(new Error('timed out')));
     const lost = (): void => undefined;
-    const reply = (answer: Reply | Error): void => {
-      if (target === undefined) settle(answer);
-      else world.network.send(target.nodeId, node.nodeId, () => settle(answer), lost);
+    const reply = (response: Reply | Error): void => {
+      if (target === undefined) settle(response);
+      else world.network.send(target.nodeId, node.nodeId, () => settle(response), lost);
     };
     if (target === undefined) {
       reply(new Error('unknown host name'));
@@ -137,8 +140,8 @@ function asked<Reply>(
         }
         target.enter(() => {
           const stillThere = target.alive();
-          serve(target, (answer) => {
-            if (stillThere()) reply(answer);
+          serve(target, (response) => {
+            if (stillThere()) reply(response);
           });
         });
       },

@@ -39,9 +39,9 @@ import { LOOP_MS, NodeLoop } from '../environment/node-loop.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { Timer } from '../environment/virtual-time.js';
 import { CheckedCalls } from '../invariants/checked-calls.js';
-import { CLOCK_DRIFT_MAX } from '../reference/lease-check.js';
+import { CLOCK_DRIFT_MAX } from '../reference/ttl-check.js';
 import { SimulationFailure } from '../run/failure.js';
-import { applyMsOf, type Pace } from '../run/swarm-timing.js';
+import { applyMsOf, type Delays } from '../run/swarm-timing.js';
 import type { World } from '../run/world.js';
 import { simAdmissionPorts } from './sim-admission.js';
 import { openSimStorage } from './sim-storage.js';
@@ -128,7 +128,7 @@ export class SimNode implements SimulatedNode {
     const startMs = this.random.between(0, MONOTONIC_START_MS_MAX);
     this.clock.restart(startMs, 1 + this.random.between(-CLOCK_DRIFT_MAX, CLOCK_DRIFT_MAX));
     this.#disk.faults = this.diskFaults;
-    this.#disk.racingReads = this.world.swarm.pace.racingReads;
+    this.#disk.racingReads = this.world.swarm.delays.racingReads;
     this.#disk.schedule = (sync, run) => {
       const { diskMs, syncMs } = this.world.swarm;
       const ms = sync ? syncMs * this.random.between(0.5, 1.5) + this.slowSyncMs : diskMs;
@@ -165,10 +165,10 @@ export class SimNode implements SimulatedNode {
 
   async #open(alive: () => boolean): Promise<Process> {
     const { clock } = this.#loop;
-    const pace = (): Pace => this.world.pace;
+    const delays = (): Delays => this.world.delays;
     const scheduler = this.#scheduler(alive);
     const random = (bytes: number): Uint8Array => this.random.bytes(bytes);
-    const opened = await openSimStorage(this.#disk.root, { pace, clock, scheduler, random });
+    const opened = await openSimStorage(this.#disk.root, { delays, clock, scheduler, random });
     const { segmentBytes, blockBytesMax, walBytesMax } = this.world.swarm;
     const storage = new Storage(opened, { segmentBytes, blockBytesMax, walBytesMax });
     return { alive, clock, scheduler, storage };
@@ -214,10 +214,10 @@ export class SimNode implements SimulatedNode {
       random: () => this.random.fraction(),
       fatal: (error) => this.#fatal(error),
       onRemoved: () => this.#leave(cluster, storage, admission),
-      onApplied: (...applied) => this.#tellApplied(...applied),
+      onApplied: (...applied) => this.#onApplied(...applied),
     });
     if (!alive()) return;
-    this.#refuteDamage(cluster);
+    this.#checkNotCorrupt(cluster);
     const { nodeId, nodeUid, clientAddress, raftAddress } = this;
     const addresses = { clientAddress, raftAddress };
     const versions = { formatVersionMax: FORMAT_VERSION, roomBytes: 0, zone: '' };
@@ -251,7 +251,7 @@ export class SimNode implements SimulatedNode {
     this.isBooting = true;
     this.cluster = undefined;
     this.calls = undefined;
-    this.#tellEnd();
+    this.#notifyEnded();
     cluster.host.commit.whenIdle(() => {
       storage.bury({ ...identity, members: cluster.members() }).then(
         () => {
@@ -301,7 +301,7 @@ export class SimNode implements SimulatedNode {
     this.generation += 1;
     this.diskFaults.processEnded();
     this.#disk = this.#disk.crash(survives);
-    this.#tellEnd();
+    this.#notifyEnded();
   }
 
   wipe(): void {
@@ -343,7 +343,7 @@ export class SimNode implements SimulatedNode {
   }
 
   /** Fails the run if the node started despite a corrupt WAL or snapshot. */
-  #refuteDamage(cluster: Cluster): void {
+  #checkNotCorrupt(cluster: Cluster): void {
     if (this.damagedBy === undefined) return;
     const replicas = [...cluster.host.replicas.values()];
     const isRead = replicas.some(({ snapshotIndex }) => snapshotIndex > 0);
@@ -357,7 +357,7 @@ export class SimNode implements SimulatedNode {
     this.world.fail(new SimulationFailure('safety', text));
   }
 
-  #tellEnd(): void {
+  #notifyEnded(): void {
     const ended = this.#onEnd;
     this.#onEnd = [];
     for (const run of ended) run();
@@ -396,10 +396,10 @@ export class SimNode implements SimulatedNode {
     this.crash(() => true);
   }
 
-  #tellApplied(...[group, entry, result, store]: Parameters<ApplyObserver>): void {
-    const { groups, time, pace } = this.world;
+  #onApplied(...[group, entry, result, store]: Parameters<ApplyObserver>): void {
+    const { groups, time, delays } = this.world;
     // Log replay during startup is not charged to the loop, which is idle once the node is up.
-    if (!this.isBooting) this.#loop.work(applyMsOf(pace, this.index, entry.data.length));
+    if (!this.isBooting) this.#loop.work(applyMsOf(delays, this.index, entry.data.length));
     try {
       groups.watch(group).ledger.applied(this.nodeId, entry, { result, store }, time.nowMs);
     } catch (error) {

@@ -8,10 +8,10 @@ import {
   openSnapshotStore,
   openWal,
 } from '@cashe/server/simulation';
-import type { Pace } from '../run/swarm-timing.js';
+import type { Delays } from '../run/swarm-timing.js';
 
 interface StorageEnvironment {
-  readonly pace: () => Pace;
+  readonly delays: () => Delays;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: (bytes: number) => Uint8Array;
@@ -25,7 +25,7 @@ export async function openSimStorage(
 ): Promise<OpenedStorage> {
   const { random } = environment;
   const data = await openDataDirectory(parent, random);
-  const snapshots = paced(await openSnapshotStore(parent, random), environment);
+  const snapshots = withSlowReads(await openSnapshotStore(parent, random), environment);
   let log: Awaited<ReturnType<OpenLog>> | undefined;
   return {
     data,
@@ -43,15 +43,18 @@ export async function openSimStorage(
 }
 
 /** Wraps the snapshot store with small chunks and slow reads, so that a restore takes seconds. */
-function paced(store: SnapshotStore, { pace, scheduler }: StorageEnvironment): SnapshotStore {
-  const { chunkMs, chunkBytes } = pace();
+function withSlowReads(
+  store: SnapshotStore,
+  { delays, scheduler }: StorageEnvironment,
+): SnapshotStore {
+  const { chunkMs, chunkBytes } = delays();
   if (chunkMs === 0) return store;
   const slowed = (reader: SnapshotReader): SnapshotReader => ({
     meta: reader.meta,
     group: reader.group,
     bytes: reader.bytes,
     read: (done) =>
-      reader.read((error, chunk) => scheduler.after(pace().chunkMs, () => done(error, chunk))),
+      reader.read((error, chunk) => scheduler.after(delays().chunkMs, () => done(error, chunk))),
     close: (done) => reader.close(done),
   });
   return {

@@ -87,7 +87,7 @@ export class SimTransport implements Transport {
   }
 
   #receive(group: number, message: PeerMessage, target: SimulatedNode): void {
-    const asked = group === 0 ? this.#asAsked(message, target) : message;
+    const asked = group === 0 ? this.#withRequestedId(message, target) : message;
     target.cluster?.host.receive(group, asked);
     this.#notice('delivered', { group, message }, target);
   }
@@ -124,7 +124,7 @@ export class SimTransport implements Transport {
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
-    done: (answer: ForwardedResponse | undefined) => void,
+    done: (response: ForwardedResponse | undefined) => void,
   ): void {
     const peer = this.#peers.get(to);
     const target = peer && this.#nodeAt(peer);
@@ -133,12 +133,12 @@ export class SimTransport implements Transport {
     const signal = call.kind === 'admin' ? call.signal : undefined;
     let isAnswered = false;
     let leave = (): void => undefined;
-    const settle = (answer: ForwardedResponse | undefined): void => {
+    const settle = (response: ForwardedResponse | undefined): void => {
       this.#node.enter(() => {
         if (isAnswered || !this.#alive()) return;
         isAnswered = true;
         signal?.removeEventListener('abort', leave);
-        done(answer);
+        done(response);
       });
     };
     if (target === undefined) {
@@ -154,10 +154,10 @@ export class SimTransport implements Transport {
       target.enter(() => {
         stillThere = target.alive();
         if (target.clusterId !== this.#clusterId) return;
-        target.calls?.forwarded(sent, this.#node, (answer) => {
+        target.calls?.forwarded(sent, this.#node, (response) => {
           if (!stillThere()) return;
           hasReplied = true;
-          const back = (): void => settle(answer);
+          const back = (): void => settle(response);
           world.network.send(target.nodeId, nodeId, back, lost, 'forwards');
         });
       });
@@ -193,7 +193,7 @@ export class SimTransport implements Transport {
    * If the sender has rejoined under a new replica id, rewrites a `goneNotice` to use the old id,
    * which is the one that the receiver addressed.
    */
-  #asAsked(message: PeerMessage, target: SimulatedNode): PeerMessage {
+  #withRequestedId(message: PeerMessage, target: SimulatedNode): PeerMessage {
     if (message.kind !== 'goneNotice') return message;
     const { raftAddress } = this.#node;
     const asked = target.cluster?.members().find((node) => node.raftAddress === raftAddress);

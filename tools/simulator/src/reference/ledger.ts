@@ -10,7 +10,6 @@ import type { AppliedEntry, BatchResponse, StateMachine } from '@cashe/store';
 import type { History } from '../checker/history.js';
 import { replicaName } from '../node/members.js';
 import { SimulationFailure } from '../run/failure.js';
-import { LeaseCheck } from './lease-check.js';
 import type { ReferenceAccess } from './reference-access.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 import {
@@ -21,6 +20,7 @@ import {
 } from './reference-store.js';
 import type { Removals } from './removals.js';
 import { Timeline } from './timeline.js';
+import { TtlCheck } from './ttl-check.js';
 
 /** A write that took effect. */
 export interface Executed {
@@ -68,7 +68,7 @@ export class Ledger {
   /** Term of the entry at `index`. */
   term = 0;
   readonly timeline: Timeline = new Timeline();
-  readonly leases: LeaseCheck = new LeaseCheck();
+  readonly ttlCheck: TtlCheck = new TtlCheck();
   /** All changes that watchers must receive. */
   readonly changes: Effect[] = [];
   readonly #history: History;
@@ -103,7 +103,7 @@ export class Ledger {
         const other = this.#tags.get(tag);
         const { session, sequence } = envelope;
         const which = `batch ${sequence} of session ${session}`;
-        if (other !== undefined) refute(`${which} executed at ${other} and at ${this.index}`);
+        if (other !== undefined) fail(`${which} executed at ${other} and at ${this.index}`);
         this.#tags.set(tag, this.index);
         this.#principal = envelope.principal;
       },
@@ -130,7 +130,7 @@ export class Ledger {
     checkResponses(where, expected.answers, result.answers);
     const { command } = expected;
     if (command !== undefined && command !== result.command?.code) {
-      refute(`${where}: the command returned ${result.command?.code}, expected ${command}`);
+      fail(`${where}: the command returned ${result.command?.code}, expected ${command}`);
     }
     checkCounts(where, expected.counts, store);
     checkDesiredState(where, expected, store);
@@ -178,7 +178,7 @@ export class Ledger {
   /** Records that these sets were reported as not committed, and checks that none took effect. */
   neverSet(values: readonly string[]): void {
     for (const value of values) {
-      if (this.#sets.has(value)) refute(`${value} was set but reported as not committed`);
+      if (this.#sets.has(value)) fail(`${value} was set but reported as not committed`);
       this.#never.add(value);
     }
   }
@@ -199,7 +199,7 @@ export class Ledger {
   #advance(nodeId: string, entry: Entry, nowMs: number): void {
     if (entry.index !== this.index + 1) {
       const who = replicaName(nodeId, this.group);
-      refute(`${who} applied entry ${entry.index}, but no replica has applied ${this.index + 1}`);
+      fail(`${who} applied entry ${entry.index}, but no replica has applied ${this.index + 1}`);
     }
     this.index = entry.index;
     this.term = entry.term;
@@ -216,14 +216,14 @@ export class Ledger {
     if (from === undefined) return;
     const principal = this.#principal;
     if (this.access.allowed(from, principal, 'write', key)) return;
-    refute(`${principal} set ${key} to ${value} at ${this.index}: denied since ${from}`);
+    fail(`${principal} set ${key} to ${value} at ${this.index}: denied since ${from}`);
   }
 
   #onEffect(effect: Effect): void {
     const { kind, key, revision, record, before } = effect;
     this.timeline.add(this.index, effect);
     if (kind !== 'touch' && kind !== 'restart') this.changes.push(effect);
-    this.leases.onEffect(effect, this.term, this.#nowMs);
+    this.ttlCheck.onEffect(effect, this.term, this.#nowMs);
     switch (kind) {
       case 'set':
         if (record !== undefined) this.#onSet(effect, record.value);
@@ -262,14 +262,14 @@ export class Ledger {
 
   #checkCleared(key: string, before: ReferenceRecord | undefined): void {
     if (before === undefined || before.revision <= this.#clearedMax) return;
-    refute(`${key}=${before.value} @${before.revision} was removed by a clear that began earlier`);
+    fail(`${key}=${before.value} @${before.revision} was removed by a clear that began earlier`);
   }
 
   #onSet({ key, revision, before }: Effect, value: string): void {
-    if (this.#never.has(value)) refute(`${value} is set but was reported as not committed`);
+    if (this.#never.has(value)) fail(`${value} is set but was reported as not committed`);
     const other = this.#sets.get(value);
-    if (other !== undefined) refute(`${value} was set at ${other.index} and ${this.index}`);
-    if (!this.#reference.slots.has(key)) refute(`${key} is set in the wrong group, ${this.group}`);
+    if (other !== undefined) fail(`${value} was set at ${other.index} and ${this.index}`);
+    if (!this.#reference.slots.has(key)) fail(`${key} is set in the wrong group, ${this.group}`);
     this.#sets.set(value, { index: this.index, key, revision, before });
     this.#checkAllowed(key, value);
   }
@@ -307,7 +307,7 @@ function checkResponses(
       });
     if (!same) {
       const [should, is] = [JSON.stringify(one), JSON.stringify(other)];
-      refute(`${where}: batch ${at} returned ${is}, expected ${should}`);
+      fail(`${where}: batch ${at} returned ${is}, expected ${should}`);
     }
   }
 }
@@ -323,28 +323,26 @@ function checkCounts(where: string, expected: ReferenceCounts, store: StateMachi
   const stats = store.stats();
   for (const name of COUNTED) {
     if (stats[name] === expected[name]) continue;
-    refute(`${where}: ${name} is ${stats[name]}, expected ${expected[name]}`);
+    fail(`${where}: ${name} is ${stats[name]}, expected ${expected[name]}`);
   }
 }
 
 function checkDesiredState(where: string, expected: ReferenceResult, store: StateMachine): void {
   const revision = store.accessRevision();
   if (revision !== expected.accessRevision) {
-    refute(`${where}: access revision ${revision}, expected ${expected.accessRevision}`);
+    fail(`${where}: access revision ${revision}, expected ${expected.accessRevision}`);
   }
   const settingsRevision = store.settingsRevision();
   if (settingsRevision !== expected.settingsRevision) {
-    refute(
-      `${where}: settings revision ${settingsRevision}, expected ${expected.settingsRevision}`,
-    );
+    fail(`${where}: settings revision ${settingsRevision}, expected ${expected.settingsRevision}`);
   }
   const settings = store.settings();
   for (const [name, value] of Object.entries(expected.settings)) {
     const found = settings[name as keyof Settings];
-    if (found !== value) refute(`${where}: ${name} is ${found}, expected ${value}`);
+    if (found !== value) fail(`${where}: ${name} is ${found}, expected ${value}`);
   }
 }
 
-function refute(message: string): never {
+function fail(message: string): never {
   throw new SimulationFailure('safety', message);
 }

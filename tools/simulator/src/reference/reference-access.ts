@@ -16,11 +16,11 @@ interface InForce {
 export class ReferenceAccess {
   readonly #policies: InForce[];
   /** True outside the meta group, where propagated policies may be skipped, repeated or late. */
-  readonly #isTold: boolean;
+  readonly #isShard: boolean;
 
   constructor(policy: AccessPolicy, group: number) {
     this.#policies = [{ index: 0, revision: 1, policy }];
-    this.#isTold = group !== 0;
+    this.#isShard = group !== 0;
   }
 
   get revision(): number {
@@ -29,9 +29,9 @@ export class ReferenceAccess {
 
   set({ policy, expectedRevision }: SetAccess, index: number): Code {
     const isLate = expectedRevision < this.revision;
-    if (this.#isTold ? isLate : expectedRevision !== this.revision) {
+    if (this.#isShard ? isLate : expectedRevision !== this.revision) {
       const isRepeated = expectedRevision + 1 === this.revision && this.#isLatest(policy);
-      return this.#isTold || isRepeated ? Code.OK : Code.ABORTED;
+      return this.#isShard || isRepeated ? Code.OK : Code.ABORTED;
     }
     this.#policies.push({ index, revision: expectedRevision + 1, policy });
     return Code.OK;

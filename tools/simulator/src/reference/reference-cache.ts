@@ -90,7 +90,7 @@ export class ReferenceCache {
   #tagBytes = 0;
   readonly #locks: Set<ReferenceRecord> = new Set();
   /** True while a transaction's ops are being applied. */
-  #isOne = false;
+  #isAtomic = false;
   readonly #onEffect: (effect: Effect) => void;
 
   constructor(settings: Settings, onEffect: (effect: Effect) => void) {
@@ -231,13 +231,13 @@ export class ReferenceCache {
    * Applies the ops atomically under one revision. Returns false and does nothing if they don't
    * fit.
    */
-  asOne(ops: readonly Op[], done: (op: Op) => void): boolean {
+  atomically(ops: readonly Op[], done: (op: Op) => void): boolean {
     if (!this.#hasRoomFor(ops)) return false;
     for (const { key, kind } of ops) if (kind === 'get') this.use(key);
     this.revision += 1;
-    this.#isOne = true;
+    this.#isAtomic = true;
     for (const op of ops) done(op);
-    this.#isOne = false;
+    this.#isAtomic = false;
     this.#evict();
     return true;
   }
@@ -334,7 +334,7 @@ export class ReferenceCache {
     return {
       value: decoder.decode(value),
       dataBytes: encoder.encode(key).length + value.length,
-      revision: this.revision + (this.#isOne ? 0 : 1),
+      revision: this.revision + (this.#isAtomic ? 0 : 1),
       version: (old?.version ?? 0) + 1,
       ttlMs: ownTtlMs > 0 ? ownTtlMs : (kept?.ttlMs ?? 0),
       expireAtMs: ownTtlMs > 0 ? this.nowMs + ownTtlMs : (kept?.expireAtMs ?? 0),
@@ -347,10 +347,10 @@ export class ReferenceCache {
     const { key } = op;
     const old = this.recordOf(key);
     const record = this.#written(op);
-    if (!this.#isOne && !this.#admits(this.#records.get(key), record)) {
+    if (!this.#isAtomic && !this.#admits(this.#records.get(key), record)) {
       return Code.RESOURCE_EXHAUSTED;
     }
-    if (!this.#isOne) this.revision += 1;
+    if (!this.#isAtomic) this.revision += 1;
     if (old === undefined && this.#records.has(key)) this.#letGo(key);
     if (old !== undefined) this.#count(old, -1);
     this.#records.delete(key);
@@ -379,7 +379,7 @@ export class ReferenceCache {
 
   #delete({ clearing, key }: Op): Code {
     if (this.recordOf(key) === undefined) return Code.NOT_FOUND;
-    if (!this.#isOne) this.revision += 1;
+    if (!this.#isAtomic) this.revision += 1;
     this.#remove(clearing ? 'clear' : 'delete', key);
     return Code.OK;
   }
@@ -466,7 +466,7 @@ export class ReferenceCache {
   }
 
   #evict(): void {
-    if (this.#isOne || this.settings.eviction !== 'lru') return;
+    if (this.#isAtomic || this.settings.eviction !== 'lru') return;
     while (this.#isAbove(this.#entriesLimit, this.#bytesLimit)) this.#evictOne();
   }
 

@@ -33,7 +33,7 @@ export class SlotsBetween {
 
   has(group: number, slot: number): void {
     const other = this.#owners.get(slot) ?? group;
-    if (other !== group) refute(`groups ${other} and ${group} both have slot ${slot}`);
+    if (other !== group) fail(`groups ${other} and ${group} both have slot ${slot}`);
     this.#owners.set(slot, group);
   }
 
@@ -45,7 +45,7 @@ export class SlotsBetween {
   open(into: number, { attempt, group }: Move): Records {
     const records = this.#given.get(`${group}>${into}/${attempt}`);
     if (records !== undefined) return records;
-    return refute(`group ${into} opens slots that group ${group} has not released`);
+    return fail(`group ${into} opens slots that group ${group} has not released`);
   }
 }
 
@@ -56,7 +56,7 @@ export class ReferenceSlots {
   #taking: (Move & { portions: number }) | undefined;
   #giving: Move | undefined;
   #hasStrays = false;
-  isAsFounded = true;
+  hasInitialSlots = true;
   /** Number of slots for which the group has a memory budget. */
   room: number;
 
@@ -65,7 +65,7 @@ export class ReferenceSlots {
     this.#between = between;
     this.#map = initialSlots(groupCount);
     this.room = this.#count();
-    if (group >= groupCount) this.isAsFounded = false;
+    if (group >= groupCount) this.hasInitialSlots = false;
     for (const [slot, owner] of this.#map.entries()) if (owner === group) between.has(group, slot);
   }
 
@@ -91,7 +91,7 @@ export class ReferenceSlots {
   /** `records` are the group's current keys. */
   apply(command: MoveSlots, index: number, records: Records): Code {
     if (!this.#move(command, index, records)) return Code.ABORTED;
-    this.isAsFounded = false;
+    this.hasInitialSlots = false;
     return Code.OK;
   }
 
@@ -147,7 +147,7 @@ export class ReferenceSlots {
       const isSame = was?.revision === record.revision && was.version === record.version;
       if (was?.value === record.value && isSame) continue;
       const text = `${key} arrives as ${record.value} @${record.revision}`;
-      refute(`${text}, and was ${was?.value ?? 'none'} @${was?.revision ?? 0} at the source`);
+      fail(`${text}, and was ${was?.value ?? 'none'} @${was?.revision ?? 0} at the source`);
     }
   }
 
@@ -181,6 +181,6 @@ function isIn({ end, first }: Pick<Move, 'first' | 'end'>, key: string): boolean
   return slot >= first && slot < end;
 }
 
-function refute(message: string): never {
+function fail(message: string): never {
   throw new SimulationFailure('safety', message);
 }

@@ -151,7 +151,8 @@ export class ReferenceStore {
 
   #shareOf(settings: Settings): Settings {
     const { groupCount } = this.#genesis;
-    if (this.slots.isAsFounded && settings.slotsPerNode === 0) return shareOf(settings, groupCount);
+    if (this.slots.hasInitialSlots && settings.slotsPerNode === 0)
+      return shareOf(settings, groupCount);
     const founded = Math.max(1, groupCount - 1);
     const perNode =
       settings.slotsPerNode || Math.ceil((1024 * (settings.groupsPerNode || founded)) / founded);
@@ -208,7 +209,7 @@ export class ReferenceStore {
   }
 
   #executeOp(op: DecodedOp): Code {
-    const isElsewhere = !this.slots.isAsFounded && !this.slots.has(op.key);
+    const isElsewhere = !this.slots.hasInitialSlots && !this.slots.has(op.key);
     return isElsewhere ? Code.WRONG_GROUP : this.#cache.execute(op);
   }
 
@@ -233,13 +234,13 @@ export class ReferenceStore {
     let firstRevision = 0;
     const exceptions: OpException[] = [];
     for (const [index, op] of ops.entries()) {
-      if (op?.kind === 'invalidateTag' && !this.slots.isAsFounded) {
+      if (op?.kind === 'invalidateTag' && !this.slots.hasInitialSlots) {
         const code = this.#cache.execute(op);
         exceptions.push({ index, code, message: '', revision: 0, result: this.slots.told() });
         if (firstRevision === 0) firstRevision = this.#cache.revision;
         continue;
       }
-      if (op?.kind === 'transaction' && (this.slots.isAsFounded || this.slots.has(op.key))) {
+      if (op?.kind === 'transaction' && (this.slots.hasInitialSlots || this.slots.has(op.key))) {
         const result = transact(this.#cache, decodeTransaction(op));
         const { revision } = this.#cache;
         const code = result === undefined ? Code.RESOURCE_EXHAUSTED : Code.OK;

@@ -6,7 +6,7 @@ export function transact(cache: ReferenceCache, asked: Transaction): Uint8Array 
   const { conditions, elseOps, ops } = asked;
   const succeeded = conditions.every(({ key, revision }) => cache.revisionOf(key) === revision);
   const results: StepResult[] = [];
-  const isDone = cache.asOne(succeeded ? ops : elseOps, (op) => {
+  const isDone = cache.atomically(succeeded ? ops : elseOps, (op) => {
     if (op.kind === 'get') results.push(seen(cache.recordOf(op.key), cache.nowMs));
     else results.push({ ...nothing, found: cache.execute(op) === Code.OK });
   });

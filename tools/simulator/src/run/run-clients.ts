@@ -64,7 +64,7 @@ export class RunClients {
   }
 
   /** Returns a function that reports whether all watchers have reached the current revisions. */
-  haveHeardAll(): () => boolean {
+  watchersCaughtUp(): () => boolean {
     const revisions = new Map(
       this.#world.groups.withKeys.map(({ group, ledger }) => [group, ledger.counts().revision]),
     );
@@ -86,7 +86,7 @@ export class RunClients {
   ): { isDone(): boolean; refused(): CallRecord | undefined } {
     const { groups } = this.#world;
     const probed = groups.withKeys.map(({ group }) => group);
-    const answered: Probed[] = [];
+    const results: Probed[] = [];
     const probeFrom = (index: number): void => {
       const node = nodes[index];
       if (node === undefined) return;
@@ -99,7 +99,7 @@ export class RunClients {
       const call = (kind: CallSpec['kind'], then: () => void): void => {
         const specs = keys.map((key) => ({ kind, key, ...plain }));
         probe.call(specs, waitMs, (records) => {
-          for (const record of records) answered.push({ node, replicaId, record });
+          for (const record of records) results.push({ node, replicaId, record });
           then();
         });
       };
@@ -107,8 +107,8 @@ export class RunClients {
     };
     probeFrom(0);
     return {
-      isDone: () => answered.length === 2 * nodes.length * probed.length,
-      refused: () => answered.find(wasRejected)?.record,
+      isDone: () => results.length === 2 * nodes.length * probed.length,
+      refused: () => results.find(wasRejected)?.record,
     };
   }
 }

@@ -15,7 +15,7 @@ import { VirtualTime } from '../environment/virtual-time.js';
 import { checkNotCommitted } from '../invariants/call-check.js';
 import { Groups } from '../invariants/groups.js';
 import {
-  checkSteadiness,
+  checkLeaderStability,
   haveAcknowledged,
   missingEntries,
 } from '../invariants/leader-stability.js';
@@ -33,7 +33,7 @@ import { namesOf, RunClients } from './run-clients.js';
 import { plannedSwarm, type RunPlan } from './run-plan.js';
 import type { RunStats } from './run-stats.js';
 import { type Swarm, swarmOf } from './swarm.js';
-import { type Pace, UNPACED } from './swarm-timing.js';
+import { type Delays, INSTANT } from './swarm-timing.js';
 import { settingsOf } from './swarm-workload.js';
 import type { World } from './world.js';
 
@@ -42,7 +42,7 @@ import type { World } from './world.js';
  */
 const LEADER_WITHIN_MS = 5_000;
 /** Extra time if the cluster has not bootstrapped yet: the timeout of a lost bootstrap request. */
-const FOUNDERS_ASK_MS = 5_000;
+const BOOTSTRAP_REQUEST_MS = 5_000;
 /**
  * Deadline of the probes sent through each node. A follower can take this long to catch up with the
  * smallest pipeline (two appends of 1 KiB).
@@ -54,16 +54,16 @@ const CAUGHT_UP_ENTRIES_MIN = 500;
 /** Time limit for membership to converge: lost members removed, joins and removals completed. */
 const MEMBERS_WITHIN_MS = 30_000;
 /** A leader transfer makes a single attempt, however long the request's deadline is. */
-const HAND_OVERS_WITHIN_MS = 5_000;
+const TRANSFERS_WITHIN_MS = 5_000;
 /** Longer than the silence after which a watcher switches to another node. */
 const WATCHERS_WITHIN_MS = 20_000;
 /** Every call settles by its deadline, which is shorter than this. */
 const SETTLE_WITHIN_MS = 15_000;
 /** A key that exceeds this limit is inconclusive, but the ledger has already checked its calls. */
 const SEARCH_LIMITS = { ...linearizabilityLimits, configsMax: 20_000 };
-/** Events between checks of all replicas. `LOOK_INSIDE_EVENTS` is the same for full store scans. */
-const LOOK_EVENTS = 64;
-const LOOK_INSIDE_EVENTS = 20_000;
+/** Events between checks of all replicas. `STORE_CHECK_EVENTS` is the same for full store scans. */
+const CHECK_EVENTS = 64;
+const STORE_CHECK_EVENTS = 20_000;
 
 export type Tracer = (atMs: number, line: string) => void;
 
@@ -76,7 +76,7 @@ export class Simulation implements World {
   readonly time: VirtualTime = new VirtualTime();
   readonly random: SeededRandom;
   readonly swarm: Swarm;
-  pace: Pace;
+  delays: Delays;
   readonly network: Network;
   readonly traps: Traps = new Traps();
   readonly history: History = new History();
@@ -89,7 +89,7 @@ export class Simulation implements World {
   readonly #nemesis: Nemesis;
   readonly #membership: MembershipNemesis;
   readonly #operators: OperatorNemesis;
-  readonly #handovers: LeaderTransferNemesis;
+  readonly #transfers: LeaderTransferNemesis;
   readonly groups: Groups;
   #clients: RunClients | undefined;
   #undecided = 0;
@@ -102,7 +102,7 @@ export class Simulation implements World {
     this.random = new SeededRandom(plan.seed);
     this.#skipFaults = plan.skipFaults;
     this.swarm = plannedSwarm(swarmOf(this.random.fork()), plan);
-    this.pace = this.swarm.pace;
+    this.delays = this.swarm.delays;
     this.network = new Network(this.time, this.random.fork(), this.swarm.network);
     const { nodeCount } = this.swarm;
     for (let index = 0; index < nodeCount; index += 1) this.addNode();
@@ -126,7 +126,7 @@ export class Simulation implements World {
     this.#nemesis = new Nemesis(this, namesOf(this));
     this.#membership = new MembershipNemesis(this);
     this.#operators = new OperatorNemesis(this);
-    this.#handovers = new LeaderTransferNemesis(this);
+    this.#transfers = new LeaderTransferNemesis(this);
     this.trace(() => `swarm ${JSON.stringify(this.swarm)}`);
   }
 
@@ -139,32 +139,33 @@ export class Simulation implements World {
     nemesis.start();
     this.#membership.start();
     this.#operators.start();
-    this.#handovers.start();
+    this.#transfers.start();
     if (this.swarm.isServiceChecked) watchService(this);
     await this.pass(this.swarm.safetyMs);
     this.trace(() => 'everything is healed');
     this.#membership.stop();
     this.#operators.stop();
-    this.#handovers.stop();
+    this.#transfers.stop();
     nemesis.heal();
-    this.pace = UNPACED.pace;
+    this.delays = INSTANT.delays;
     const operator = new Operator(this);
     operator.start();
     clients.stop();
-    const leaderMs = LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : FOUNDERS_ASK_MS);
+    const leaderMs =
+      LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : BOOTSTRAP_REQUEST_MS);
     await this.until(() => this.#hasLeaders(), leaderMs, 'a leader');
     await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'responses to all calls');
     await this.#untilInOrder(operator);
-    const haveEnded = (): boolean => !this.#handovers.isUnderWay();
-    await this.until(haveEnded, HAND_OVERS_WITHIN_MS, 'the end of all transfers');
+    const haveEnded = (): boolean => !this.#transfers.isInFlight();
+    await this.until(haveEnded, TRANSFERS_WITHIN_MS, 'the end of all transfers');
     const haveWritten = (): boolean => {
       return this.groups.all.every(({ group }) => haveAcknowledged(this.nodes, group));
     };
     const what = 'the acknowledgements of all voters';
     await this.#whileCloser(haveWritten, CONVERGENCE_WITHIN_MS, () => what);
-    await checkSteadiness(this, (ms) => this.pass(ms));
+    await checkLeaderStability(this, (ms) => this.pass(ms));
     await this.#probe(clients);
-    await this.until(clients.haveHeardAll(), WATCHERS_WITHIN_MS, 'watchers catching up');
+    await this.until(clients.watchersCaughtUp(), WATCHERS_WITHIN_MS, 'watchers catching up');
     clients.stopWatching();
     await this.verify(clients.records);
     return { stats: this.stats(), digest: this.#digest() };
@@ -202,8 +203,8 @@ export class Simulation implements World {
   /** Final checks: all replicas must converge and the whole client history must be valid. */
   async verify(records: readonly CallRecord[]): Promise<void> {
     await this.until(() => this.#hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
-    this.groups.look(this.nodes);
-    this.groups.lookInside(this.nodes);
+    this.groups.checkReplicas(this.nodes);
+    this.groups.checkStores(this.nodes);
     this.groups.checkDeleted();
     checkNotCommitted(records, this.groups);
     this.#checkHistory();
@@ -223,7 +224,7 @@ export class Simulation implements World {
         ...this.#nemesis.counts,
         ...this.#membership.counts,
         ...this.#operators.counts,
-        ...this.#handovers.counts,
+        ...this.#transfers.counts,
       ]),
       undecided: this.#undecided,
     };
@@ -279,8 +280,8 @@ export class Simulation implements World {
       }
       if (this.#stepped !== undefined) this.groups.stepped(this.#stepped);
       this.#stepped = undefined;
-      if (this.time.events % LOOK_EVENTS === 0) this.groups.look(this.nodes);
-      if (this.time.events % LOOK_INSIDE_EVENTS === 0) this.groups.lookInside(this.nodes);
+      if (this.time.events % CHECK_EVENTS === 0) this.groups.checkReplicas(this.nodes);
+      if (this.time.events % STORE_CHECK_EVENTS === 0) this.groups.checkStores(this.nodes);
       if (this.#failure !== undefined) throw this.#failure;
     }
   }

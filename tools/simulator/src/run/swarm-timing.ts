@@ -5,7 +5,7 @@
 import type { HostConfig } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
 
-export interface Pace {
+export interface Delays {
   /** Time to apply a 1 KiB entry, per node. Empty if applying takes no time. */
   readonly applyMs: readonly number[];
   /** Time to read one snapshot chunk of `chunkBytes`. */
@@ -27,19 +27,19 @@ const LEADER_TRANSFER_FAULTS = [
 
 export type LeaderTransferFault = (typeof LEADER_TRANSFER_FAULTS)[number];
 
-export interface PacedSwarm {
-  readonly pace: Pace;
+export interface TimingSwarm {
+  readonly delays: Delays;
   /** Empty if the run injects no leader transfer faults. */
-  readonly handoverFaults: readonly LeaderTransferFault[];
-  readonly handoverGapMs: number;
-  readonly handoverSeed: number;
+  readonly transferFaults: readonly LeaderTransferFault[];
+  readonly transferGapMs: number;
+  readonly transferSeed: number;
   /** Fraction of calls that are cancelled long before their deadline. */
   readonly leaving: number;
   /** Whether liveness is also checked while faults are active (see service-check.ts). */
   readonly isServiceChecked: boolean;
 }
 
-const NO_PACE: Pace = {
+const NO_DELAYS: Delays = {
   applyMs: [],
   chunkMs: 0,
   chunkBytes: Number.POSITIVE_INFINITY,
@@ -62,29 +62,29 @@ const JOINED_SLOWER = 10;
 const LAG_BYTES = 180_000;
 
 /** No processing delays and no leader transfer faults. */
-export const UNPACED: PacedSwarm = {
-  pace: NO_PACE,
-  handoverFaults: [],
-  handoverGapMs: 0,
-  handoverSeed: 0,
+export const INSTANT: TimingSwarm = {
+  delays: NO_DELAYS,
+  transferFaults: [],
+  transferGapMs: 0,
+  transferSeed: 0,
   leaving: 0,
   isServiceChecked: false,
 };
 
-export function pacedOf(
+export function timingOf(
   random: SeededRandom,
   founders: number,
 ): {
-  readonly swarm: PacedSwarm;
+  readonly swarm: TimingSwarm;
   readonly host: Partial<HostConfig>;
 } {
-  const { pace, host } = paceOf(random, founders);
+  const { delays, host } = delaysOf(random, founders);
   const acts = random.chance(0.5);
   const swarm = {
-    pace,
-    handoverFaults: LEADER_TRANSFER_FAULTS.filter(() => random.chance(0.4) && acts),
-    handoverGapMs: random.pick([500, 2_000]),
-    handoverSeed: random.below(2 ** 32),
+    delays,
+    transferFaults: LEADER_TRANSFER_FAULTS.filter(() => random.chance(0.4) && acts),
+    transferGapMs: random.pick([500, 2_000]),
+    transferSeed: random.below(2 ** 32),
     leaving: random.pick([0, 0, 0.1, 0.5]),
     isServiceChecked: true,
   };
@@ -95,15 +95,15 @@ export function pacedOf(
  * Applying takes time in a third of all runs. Fast nodes keep up with the clients, while slow ones
  * fall seconds behind when they receive a long log, as joining nodes do.
  */
-function paceOf(
+function delaysOf(
   random: SeededRandom,
   founders: number,
 ): {
-  readonly pace: Pace;
+  readonly delays: Delays;
   readonly host: Partial<HostConfig>;
 } {
   const racingReads = random.pick([0, 0.1, 0.5]);
-  if (!random.chance(1 / 3)) return { pace: { ...NO_PACE, racingReads }, host: {} };
+  if (!random.chance(1 / 3)) return { delays: { ...NO_DELAYS, racingReads }, host: {} };
   const entryMs = random.pick([0.5, 2, 5]);
   const slowest = random.pick([1, 4]);
   const joined = random.pick([1, JOINED_SLOWER]);
@@ -117,11 +117,11 @@ function paceOf(
     appliedOpsPerStepMax: Math.ceil((random.pick(TURN_MS) / slowestMs) * ENTRY_WORK),
     applyLagBytesMax: Math.ceil(LAG_BYTES / slowestMs),
   };
-  return { pace: { applyMs, chunkMs, chunkBytes, racingReads }, host };
+  return { delays: { applyMs, chunkMs, chunkBytes, racingReads }, host };
 }
 
 /** Time that the node needs to apply an entry of this size. */
-export function applyMsOf({ applyMs }: Pace, node: number, bytes: number): number {
+export function applyMsOf({ applyMs }: Delays, node: number, bytes: number): number {
   if (applyMs.length === 0) return 0;
   return (applyMs[node % applyMs.length] ?? 0) * (0.1 + bytes / 1024);
 }

@@ -5,7 +5,7 @@
 import { type HostConfig, hostConfig } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
 import { type FaultKind, faultKinds } from '../nemesis/kinds.js';
-import { type PacedSwarm, pacedOf } from './swarm-timing.js';
+import { type TimingSwarm, timingOf } from './swarm-timing.js';
 import { type WorkloadSwarm, workloadOf } from './swarm-workload.js';
 
 export type MembershipFault =
@@ -52,7 +52,7 @@ export interface NetworkConditions {
   readonly delayMaxMs: number;
 }
 
-export interface Swarm extends WorkloadSwarm, PacedSwarm {
+export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly nodeCount: number;
   /** Number of shards. With more than one, the meta group is a separate, additional group. */
   readonly keyGroups: number;
@@ -125,7 +125,7 @@ export function swarmOf(random: SeededRandom): Swarm {
     accessGapMs: random.pick([0, 0, 200, 1_000]),
   };
   // Generated last, so that the values above stay the same for existing seeds.
-  const { swarm, host } = pacedOf(random, drawn.nodeCount);
+  const { swarm, host } = timingOf(random, drawn.nodeCount);
   const hosted = { ...drawn, ...swarm, hostConfig: { ...drawn.hostConfig, ...host } };
   const timed = readsOf(random, drawn);
   const keyGroups = random.pick(KEY_GROUPS);

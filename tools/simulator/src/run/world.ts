@@ -10,7 +10,7 @@ import type { Traps } from '../nemesis/traps.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import type { SimulationFailure } from './failure.js';
 import type { Swarm } from './swarm.js';
-import type { Pace } from './swarm-timing.js';
+import type { Delays } from './swarm-timing.js';
 
 export interface World {
   readonly time: VirtualTime;
@@ -18,7 +18,7 @@ export interface World {
   readonly network: Network;
   readonly swarm: Swarm;
   /** The current processing delays. They drop to zero when the faults are healed. */
-  readonly pace: Pace;
+  readonly delays: Delays;
   readonly nodes: readonly SimulatedNode[];
   readonly groups: Groups;
   readonly traps: Traps;

@@ -11,7 +11,7 @@ import { Network } from '../../src/environment/network.js';
 import { NodeClock } from '../../src/environment/node-clock.js';
 import { SeededRandom } from '../../src/environment/random.js';
 import { VirtualTime } from '../../src/environment/virtual-time.js';
-import { Promises } from '../../src/invariants/durable-state-check.js';
+import { DurableStateCheck } from '../../src/invariants/durable-state-check.js';
 
 function pass(time: VirtualTime, ms: number): void {
   let isOver = false;
@@ -138,7 +138,7 @@ describe('the durable state check', () => {
     ({ replicaId: 1, currentTerm, votedFor, lastIndex: 0 }) as RaftStatus;
 
   it('requires the term and vote to survive a crash', () => {
-    const promises = new Promises();
+    const promises = new DurableStateCheck();
     promises.sent(vote(2));
     expect(() => promises.restored(status(5, 2))).not.toThrow();
     expect(() => promises.restored(status(6, 0))).not.toThrow();
@@ -148,7 +148,7 @@ describe('the durable state check', () => {
   });
 
   it('requires acknowledged entries until a new leader may truncate them', () => {
-    const promises = new Promises();
+    const promises = new DurableStateCheck();
     promises.holds(1, 5, 10);
     expect(() => promises.restored({ ...status(5, 0), lastIndex: 9 })).toThrow(/acknowledged 10/);
     expect(() => promises.restored({ ...status(6, 0), lastIndex: 9 })).not.toThrow();

@@ -4,23 +4,23 @@
 // faulty node rotates, and the event offset varies between test runs.
 import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import { FoundingRun, foundingSeeds } from '../support/founding.js';
+import { BootstrapRun, bootstrapSeeds } from '../support/bootstrap.js';
 
 const FOUNDERS = [0, 1, 2];
 /** Not a multiple of the node count, so that every node gets faults. */
 const STRIDE = 16;
-const [seed = 0, otherSeed = 0] = foundingSeeds(2);
+const [seed = 0, otherSeed = 0] = bootstrapSeeds(2);
 
 /** Number of events until three empty nodes have bootstrapped a cluster with a leader. */
-async function eventsOfFounding(of: number): Promise<number> {
-  const run = new FoundingRun(of);
-  await run.untilFounded();
+async function eventsOfBootstrap(of: number): Promise<number> {
+  const run = new BootstrapRun(of);
+  await run.untilBootstrapped();
   return run.simulation.time.events;
 }
 
 /** The bootstrap events after which only the first node has the genesis record. */
 async function eventsOfRecordAlone(of: number): Promise<number[]> {
-  const run = new FoundingRun(of);
+  const run = new BootstrapRun(of);
   const alone: number[] = [];
   const [first, ...others] = run.nodes;
   await run.until(() => {
@@ -32,13 +32,13 @@ async function eventsOfRecordAlone(of: number): Promise<number[]> {
 
 async function afterEvents(
   of: number,
-  fault: (run: FoundingRun, founder: number) => Promise<void>,
+  fault: (run: BootstrapRun, founder: number) => Promise<void>,
 ): Promise<void> {
-  const events = await eventsOfFounding(of);
+  const events = await eventsOfBootstrap(of);
   expect(events).toBeGreaterThan(100);
   for (let event = randomInt(1, STRIDE + 1); event <= events; event += STRIDE) {
     const founder = event % FOUNDERS.length;
-    const run = new FoundingRun(of);
+    const run = new BootstrapRun(of);
     await run.untilEvent(event);
     await fault(run, founder);
     const where = `event ${event}, founder ${founder}`;
@@ -54,7 +54,7 @@ describe('bootstrap', () => {
     await afterEvents(of, async (run, founder) => {
       run.node(founder).crash(() => survives);
       run.node(founder).start();
-      await run.untilFounded();
+      await run.untilBootstrapped();
       expect(run.clusterIds()).toHaveLength(1);
     });
   });
@@ -64,7 +64,7 @@ describe('bootstrap', () => {
       run.node(founder).crash(() => false);
       await run.pass(700);
       run.node(founder).start();
-      await run.untilFounded();
+      await run.untilBootstrapped();
       expect(run.clusterIds()).toHaveLength(1);
     });
   });
@@ -80,8 +80,8 @@ describe('bootstrap', () => {
   it('forms no second cluster from a wiped node and one surviving member', async () => {
     for (const down of FOUNDERS) {
       const wiped = (down + 1) % 3;
-      const run = new FoundingRun(seed);
-      await run.untilFounded();
+      const run = new BootstrapRun(seed);
+      await run.untilBootstrapped();
       const before = run.clusterIds();
       run.node(down).crash(() => true);
       run.node(wiped).wipe();
@@ -92,7 +92,7 @@ describe('bootstrap', () => {
       expect(left.replica?.raft.status()).toMatchObject({ leaderId: 0 });
       expect(run.clusterIds()).toEqual(before);
       run.node(down).start();
-      await run.untilFounded([run.node(down), left]);
+      await run.untilBootstrapped([run.node(down), left]);
       await run.pass(5_000);
       expect(run.node(wiped).isUp).toBe(false);
       expect(run.led).toEqual(new Set(before));
@@ -103,14 +103,14 @@ describe('bootstrap', () => {
     const alone = await eventsOfRecordAlone(seed);
     expect(alone.length).toBeGreaterThan(0);
     for (let at = randomInt(STRIDE) % alone.length; at < alone.length; at += STRIDE) {
-      const run = new FoundingRun(seed);
+      const run = new BootstrapRun(seed);
       await run.untilEvent(alone[at] ?? 0);
       const [clusterId] = run.clusterIds();
       const first = run.node(0);
       first.crash(() => false);
       await run.pass(2_000);
       first.start();
-      await run.untilFounded();
+      await run.untilBootstrapped();
       expect(run.clusterIds()).toEqual([clusterId]);
     }
   });

@@ -3,27 +3,27 @@ import { randomInt } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { currentLeader, recordsAt } from '../../src/node/members.js';
 import type { SimNode } from '../../src/node/sim-node.js';
-import { FoundingRun, foundingSeeds } from '../support/founding.js';
+import { BootstrapRun, bootstrapSeeds } from '../support/bootstrap.js';
 
-const [seed = 0] = foundingSeeds(1);
+const [seed = 0] = bootstrapSeeds(1);
 
 /** Crash points tried during one voter swap. They differ between test runs. */
 const CRASHES = 15;
 
-async function founded(): Promise<FoundingRun> {
-  const run = new FoundingRun(seed);
-  await run.untilFounded();
+async function founded(): Promise<BootstrapRun> {
+  const run = new BootstrapRun(seed);
+  await run.untilBootstrapped();
   await run.pass(500);
   return run;
 }
 
-function followers(run: FoundingRun): [SimNode, SimNode] {
+function followers(run: BootstrapRun): [SimNode, SimNode] {
   const [one, other] = run.nodes.filter((node) => node !== run.leader());
   if (one === undefined || other === undefined) throw new Error('two followers are missing');
   return [one, other];
 }
 
-function members(run: FoundingRun): string[] {
+function members(run: BootstrapRun): string[] {
   return recordsAt(run.leader()).map(({ nodeId }) => nodeId);
 }
 
@@ -136,7 +136,7 @@ describe('a swap of voters', () => {
 });
 
 /** Removes the node with a request to itself, then rejoins it as a new replica. */
-async function rejoin(run: FoundingRun, node: SimNode, through: SimNode): Promise<void> {
+async function rejoin(run: BootstrapRun, node: SimNode, through: SimNode): Promise<void> {
   run.remove(node.nodeId, node);
   await run.until(() => node.isRetired && !node.isRunning, `the end of ${node.nodeId}`);
   // The node record is deleted last. Until then its id cannot be reused.

@@ -11,10 +11,10 @@ import { Scenario } from '../support/scenario.js';
 // Simulating a whole cluster takes seconds on a busy machine.
 
 /** The first node is fast. Joining nodes need seconds to apply the log. */
-const pace = { applyMs: [0, 75, 75], chunkMs: 0, chunkBytes: 4096, racingReads: 0 };
+const delays = { applyMs: [0, 75, 75], chunkMs: 0, chunkBytes: 4096, racingReads: 0 };
 const growing: Partial<Swarm> = {
   nodeCount: 1,
-  pace,
+  delays,
   hostConfig: hostConfig({ entryOpsMax: 1, appliedOpsPerStepMax: 32, applyLagBytesMax: 8 * 1024 }),
 };
 const ENTRIES = 400;

@@ -25,10 +25,10 @@ import { createStore, type StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { History } from '../../src/checker/history.js';
-import { LeaseCheck } from '../../src/reference/lease-check.js';
 import { Ledger } from '../../src/reference/ledger.js';
 import { SlotsBetween } from '../../src/reference/reference-slots.js';
 import { Removals } from '../../src/reference/removals.js';
+import { TtlCheck } from '../../src/reference/ttl-check.js';
 
 const settings: Settings = {
   ...initialSettings,
@@ -315,11 +315,11 @@ describe('TTLs', () => {
   const began = { kind: 'set', key: 'k', revision: 1, record } as const;
   const ended = { kind: 'expire', key: 'k', revision: 2, record: undefined } as const;
 
-  function leased(): LeaseCheck {
-    const leases = new LeaseCheck();
-    leases.called('v', 1_000);
-    leases.onEffect(began, 1, 1_010);
-    return leases;
+  function leased(): TtlCheck {
+    const ttlCheck = new TtlCheck();
+    ttlCheck.called('v', 1_000);
+    ttlCheck.onEffect(began, 1, 1_010);
+    return ttlCheck;
   }
 
   it('may expire only after their full length since the call', () => {
@@ -335,18 +335,18 @@ describe('TTLs', () => {
   });
 
   it('restart with a touch and count from its call once it has returned', () => {
-    const leases = leased();
-    leases.onEffect({ ...began, kind: 'touch', revision: 2 }, 1, 1_060);
-    leases.touched({ key: 'k', revision: 2, invokedMs: 1_050 });
-    leases.touched({ key: 'k', revision: 1, invokedMs: 2_000 });
-    expect(() => leases.found('k', record, 1_160, 1)).not.toThrow();
-    expect(() => leases.hidden('k', 1_140)).toThrow('expired at 1140 ms');
-    expect(() => leases.hidden('k', 1_150)).not.toThrow();
+    const ttlCheck = leased();
+    ttlCheck.onEffect({ ...began, kind: 'touch', revision: 2 }, 1, 1_060);
+    ttlCheck.touched({ key: 'k', revision: 2, invokedMs: 1_050 });
+    ttlCheck.touched({ key: 'k', revision: 1, invokedMs: 2_000 });
+    expect(() => ttlCheck.found('k', record, 1_160, 1)).not.toThrow();
+    expect(() => ttlCheck.hidden('k', 1_140)).toThrow('expired at 1140 ms');
+    expect(() => ttlCheck.hidden('k', 1_150)).not.toThrow();
   });
 
   it('restart with a set and end with a set that has no TTL', () => {
-    const leases = leased();
-    leases.onEffect({ ...began, record: { ...record, value: 'w', ttlMs: 0 } }, 1, 1_020);
-    expect(() => leases.onEffect(ended, 1, 1_030)).not.toThrow();
+    const ttlCheck = leased();
+    ttlCheck.onEffect({ ...began, record: { ...record, value: 'w', ttlMs: 0 } }, 1, 1_020);
+    expect(() => ttlCheck.onEffect(ended, 1, 1_030)).not.toThrow();
   });
 });

@@ -7,7 +7,7 @@
 import { SimulationFailure } from '../run/failure.js';
 import type { Effect, ReferenceRecord } from './reference-cache.js';
 
-interface Lease {
+interface TrackedTtl {
   readonly ttlMs: number;
   /** The TTL started between `calledMs` and `appliedMs`. */
   readonly calledMs: number;
@@ -37,10 +37,10 @@ export const CLOCK_DRIFT_MAX = 0.001;
 /** Slack for proposing and committing the clock entry that expires a key. */
 const SERVE_MS = 1;
 
-export class LeaseCheck {
+export class TtlCheck {
   /** Maps the value of each TTL-starting set to the time of its call. */
   readonly #calls: Map<string, number> = new Map();
-  readonly #leases: Map<string, Lease> = new Map();
+  readonly #ttls: Map<string, TrackedTtl> = new Map();
   expiries = 0;
   /** Total drift that faults have injected into all node clocks, on top of their natural drift. */
   clockErrorMs: () => number = () => 0;
@@ -53,13 +53,13 @@ export class LeaseCheck {
 
   /** Records when a touch was called. Only its response, with the revision, identifies its TTL. */
   touched({ key, revision, invokedMs }: Touched): void {
-    const lease = this.#leases.get(key);
-    if (lease?.revision === revision) this.#leases.set(key, { ...lease, calledMs: invokedMs });
+    const lease = this.#ttls.get(key);
+    if (lease?.revision === revision) this.#ttls.set(key, { ...lease, calledMs: invokedMs });
   }
 
   onEffect(effect: Effect, term: number, nowMs: number): void {
     const { kind, key, record } = effect;
-    const lease = this.#leases.get(key);
+    const lease = this.#ttls.get(key);
     switch (kind) {
       case 'set':
         // A keepTtl set has no entry in `#calls`, because an earlier call started the TTL.
@@ -69,14 +69,14 @@ export class LeaseCheck {
         this.#begin(effect, Number.NEGATIVE_INFINITY, term, nowMs);
         break;
       case 'restart':
-        if (lease !== undefined) this.#leases.set(key, { ...lease, appliedMs: nowMs, term });
+        if (lease !== undefined) this.#ttls.set(key, { ...lease, appliedMs: nowMs, term });
         break;
       case 'delete':
       case 'evict':
       case 'clear':
       case 'invalidate':
       case 'expire':
-        this.#leases.delete(key);
+        this.#ttls.delete(key);
         if (kind === 'expire' && lease !== undefined) this.#checkNotEarly(key, lease, nowMs);
         break;
       default:
@@ -91,20 +91,20 @@ export class LeaseCheck {
     appliedMs: number,
   ): void {
     const ttlMs = record?.ttlMs ?? 0;
-    const before = this.#leases.get(key);
+    const before = this.#ttls.get(key);
     // A keepTtl set keeps the TTL, but the key is no longer a lock.
-    if (before !== undefined) this.#leases.set(key, { ...before, isLock: false });
-    if (ttlMs === 0) this.#leases.delete(key);
+    if (before !== undefined) this.#ttls.set(key, { ...before, isLock: false });
+    if (ttlMs === 0) this.#ttls.delete(key);
     else if (calledMs !== undefined) {
       const errorMs = this.clockErrorMs();
       const isLock = record?.lockHolder !== undefined;
-      this.#leases.set(key, { ttlMs, calledMs, appliedMs, term, errorMs, revision, isLock });
+      this.#ttls.set(key, { ttlMs, calledMs, appliedMs, term, errorMs, revision, isLock });
     }
   }
 
   /** A node reported the key as expired before the log did. Checks that this was not early. */
   hidden(key: string, nowMs: number): void {
-    const lease = this.#leases.get(key);
+    const lease = this.#ttls.get(key);
     if (lease !== undefined) this.#checkNotEarly(key, lease, nowMs);
   }
 
@@ -113,26 +113,26 @@ export class LeaseCheck {
    * the log's current term.
    */
   found(key: string, record: ReferenceRecord, calledMs: number, term: number): void {
-    const lease = this.#leases.get(key);
+    const lease = this.#ttls.get(key);
     if (lease === undefined || lease.term !== term || record.ttlMs !== lease.ttlMs) return;
     const errorMs = this.clockErrorMs() - lease.errorMs;
     const slackMs = ROUNDING_MS + SERVE_MS + errorMs;
     const goneMs = lease.appliedMs + lease.ttlMs * (1 + CLOCK_DRIFT_MAX) + slackMs;
     if (calledMs <= goneMs) return;
-    refute(`${key} was found by a call at ${calledMs} ms; its TTL had ended by ${goneMs} ms`);
+    fail(`${key} was found by a call at ${calledMs} ms; its TTL had ended by ${goneMs} ms`);
   }
 
-  #checkNotEarly(key: string, { ttlMs, calledMs, isLock }: Lease, nowMs: number): void {
+  #checkNotEarly(key: string, { ttlMs, calledMs, isLock }: TrackedTtl, nowMs: number): void {
     this.expiries += 1;
     // Use the total clock error: a follower's estimate may be ahead of a leader that drifted
     // earlier.
     const slackMs = ROUNDING_MS + this.clockErrorMs() + (isLock ? 0 : this.wallErrorMs());
     const earliestMs = calledMs + ttlMs * (1 - CLOCK_DRIFT_MAX) - slackMs;
     if (nowMs >= earliestMs) return;
-    refute(`${key} expired at ${nowMs} ms; its TTL of ${ttlMs} ms began after ${calledMs} ms`);
+    fail(`${key} expired at ${nowMs} ms; its TTL of ${ttlMs} ms began after ${calledMs} ms`);
   }
 }
 
-function refute(message: string): never {
+function fail(message: string): never {
   throw new SimulationFailure('safety', message);
 }

@@ -12,7 +12,7 @@ import { swarmOf } from '../../src/run/swarm.js';
 
 const WITHIN_MS = 10_000;
 
-export class FoundingRun {
+export class BootstrapRun {
   readonly simulation: Simulation;
   readonly nodes: readonly SimNode[];
   /** Ids of all clusters that ever had a leader. */
@@ -41,7 +41,7 @@ export class FoundingRun {
   }
 
   /** Runs until these nodes (default: all) are members of one cluster that has a leader. */
-  async untilFounded(nodes: readonly SimNode[] = this.nodes): Promise<void> {
+  async untilBootstrapped(nodes: readonly SimNode[] = this.nodes): Promise<void> {
     await this.#until(() => {
       const leaders = nodes.map(({ replica }) => replica?.leaderId ?? 0);
       return leaders.every((leader) => leader !== 0 && leader === leaders[0]);
@@ -90,7 +90,7 @@ export class FoundingRun {
 }
 
 /** Seeds that generate three initial members and a lossless network. */
-export function foundingSeeds(count: number): number[] {
+export function bootstrapSeeds(count: number): number[] {
   const seeds: number[] = [];
   for (let seed = 1; seeds.length < count; seed += 1) {
     const { nodeCount, network } = swarmOf(new SeededRandom(seed).fork());
