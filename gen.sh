@@ -81,7 +81,7 @@ check_proto() {
   buf lint
   buf breaking proto --against proto/baseline.binpb
   generate_proto "$scratch/check"
-  for part in proto/src/gen proto/src/descriptor.ts proto/src/index.ts client/src/admin/gen; do
+  for part in proto/src/gen proto/src/gen-log proto/src/descriptor.ts proto/src/index.ts client/src/admin/gen; do
     diff -rq "$scratch/check/packages/$part" "packages/$part" >&2 ||
       fail "packages/$part is not what proto/ generates; run ./gen.sh proto"
   done

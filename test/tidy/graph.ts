@@ -38,7 +38,7 @@ function describeEdge(edge: Edge): string {
 const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   ['raft', /^(?!)/],
   ['codec', /^protobufjs\/minimal(\.js)?$/],
-  ['store', /^@cashe\/codec$/],
+  ['store', /^@cashe\/(codec|proto\/log)$/],
   ['host', /^@cashe\/(codec|raft|store)$/],
   ['client', /^(?!@cashe\/(?!codec$)|@grpc\/)/],
   ['server', /^(?!@cashe\/(?!proto$|codec$|raft$|store$|host$|client(\/core)?$))/],

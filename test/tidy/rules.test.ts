@@ -179,6 +179,7 @@ describe('forbiddenImports', () => {
     ['codec/src/a.ts', 'protobufjs'],
     ['store/src/a.ts', '@cashe/raft'],
     ['store/src/a.ts', 'node:crypto'],
+    ['store/src/a.ts', '@cashe/proto'],
     ['client/src/a.ts', '@cashe/store'],
     ['client/src/a.ts', '@cashe/proto'],
     ['client/src/a.ts', '@grpc/grpc-js'],

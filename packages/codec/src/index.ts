@@ -26,7 +26,6 @@ export {
   accessPolicyBytes,
   validateAccessPolicy,
 } from './access/access-rules.js';
-export { decodeAccessPolicy, encodeAccessPolicy } from './access/access-wire.js';
 export {
   askedError,
   type ChangeableSetting,
@@ -98,17 +97,12 @@ export {
   VALUE_BYTES_MAX_MIN,
 } from './limits.js';
 export {
-  decodeEntry,
-  encodeEntry,
-  entryBytesMax,
-  envelopeBytesMax,
   FORMAT_VERSION,
   formatOfGroups,
   formatOfNodes,
   formatVersionOf,
-  recencyHintBytesMax,
   SLOTS_FORMAT,
-} from './log/entry.js';
+} from './log/format.js';
 export {
   decodeMovedKeys,
   type KeyPlace,
@@ -116,7 +110,7 @@ export {
   type MovedKeys,
   MovedKeysWriter,
 } from './log/moved-keys.js';
-export { codeName } from './names.js';
+export { codeName, codeOf } from './names.js';
 export {
   type ClearPage,
   type ClearRange,

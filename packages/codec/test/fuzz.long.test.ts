@@ -1,7 +1,6 @@
 // No input may make a decoder hang, read out of bounds or throw anything but a CodecError.
 import {
   CodecError,
-  decodeEntry,
   decodeForwardRequest,
   decodeForwardResponse,
   decodeOps,
@@ -9,11 +8,11 @@ import {
   decodeSessionRequest,
   decodeSessionResponse,
   deriveLimits,
-  encodeEntry,
   encodeSessionRequest,
   encodeSessionResponse,
   VALUE_BYTES_MAX_MIN,
 } from '@cashe/codec';
+import { decodeEntry, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { damage, entryPayload, sessionRequest, sessionResponse } from './support/arbitraries.js';

@@ -5,8 +5,6 @@ import {
   CodecError,
   deriveLimits,
   encodedOpBytes,
-  encodeEntry,
-  entryBytesMax,
   FORMAT_VERSION,
   INTEGER_MAX,
   KEY_BYTES_MAX,
@@ -17,6 +15,7 @@ import {
   VALUE_BYTES_MAX_LIMIT,
   VALUE_BYTES_MAX_MIN,
 } from '@cashe/codec';
+import { encodeEntry, entryBytesMax } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 
 const KIB = 1024;

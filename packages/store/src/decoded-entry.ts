@@ -1,4 +1,5 @@
-import { decodeEntry, decodeOpsForApply } from '@cashe/codec';
+import { decodeOpsForApply } from '@cashe/codec';
+import { decodeEntry } from './log/entry.js';
 import type { DecodedEntry } from './types.js';
 
 /** Fully decodes an entry, including its ops. Throws a CodecError if it is malformed. */

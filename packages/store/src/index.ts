@@ -16,6 +16,14 @@ export {
   RESTORE_PER_STEP_MAX,
   SESSIONS_EVICTED_PER_STEP_MAX,
 } from './limits.js';
+export { encodeAccessPolicy } from './log/access-policy.js';
+export {
+  decodeEntry,
+  encodeEntry,
+  entryBytesMax,
+  envelopeBytesMax,
+  recencyHintBytesMax,
+} from './log/entry.js';
 export { RecencyHints } from './recency-hints.js';
 export { LEGACY_ENTRY_BYTES, recordBytes, TTL_BYTES } from './record-bytes.js';
 export { mostWithPrevious } from './sessions/response-bytes.js';

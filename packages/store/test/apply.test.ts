@@ -3,12 +3,12 @@ import {
   DecodedOp,
   decodeOps,
   deriveLimits,
-  encodeEntry,
   keySpanOf,
   openPolicy,
   opFor,
   validateSettings,
 } from '@cashe/codec';
+import { encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants, createStore, decodeForApply, StateMachineError } from '../src/index.js';
 import {

@@ -7,7 +7,6 @@ import {
   CodecError,
   changeableSettings,
   type EntryCommand,
-  encodeEntry,
   encodeTransaction,
   keySpanOf,
   ofClear,
@@ -19,6 +18,7 @@ import {
   stepError,
   tagged,
 } from '@cashe/codec';
+import { encodeEntry } from '@cashe/store';
 import { describe, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { damage } from '../../codec/test/support/arbitraries.js';

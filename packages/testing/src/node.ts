@@ -8,7 +8,6 @@ import {
   deriveLimits,
   type EntryCommand,
   type EntryHeader,
-  encodeEntry,
   formatVersionOf,
   initialSettings,
   Outcome,
@@ -25,7 +24,13 @@ import {
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
-import { type AppliedEntry, createStore, RecencyHints, type StateMachine } from '@cashe/store';
+import {
+  type AppliedEntry,
+  createStore,
+  encodeEntry,
+  RecencyHints,
+  type StateMachine,
+} from '@cashe/store';
 import type { TestClock } from './clock.js';
 import { TestWatches } from './watches.js';
 

@@ -6,13 +6,12 @@ import {
   type DecodedOp,
   decodeOps,
   deriveLimits,
-  encodeEntry,
   initialSettings,
   OpsEncoder,
   openPolicy,
   opFor,
 } from '@cashe/codec';
-import { createStore, decodeForApply, type StateMachine } from '@cashe/store';
+import { createStore, decodeForApply, encodeEntry, type StateMachine } from '@cashe/store';
 import { LRUCache } from 'lru-cache';
 
 export const subjectNames = ['cashe', 'lru-cache'] as const;

@@ -96,6 +96,13 @@ export class WireWriter {
     this.#pos += value.length;
   }
 
+  /** Appends fields that are already encoded. */
+  raw(fields: Uint8Array): void {
+    this.#reserve(fields.length);
+    this.#bytes.set(fields, this.#pos);
+    this.#pos += fields.length;
+  }
+
   /** `repeated uint32` or `repeated uint64` in packed form. */
   packed(field: number, values: readonly number[]): void {
     if (values.length === 0) return;

@@ -9,14 +9,13 @@ import {
   type AccessPolicy,
   type AccessVerb,
   accessPolicyBytes,
-  decodeEntry,
   deriveLimits,
-  encodeEntry,
   FORMAT_VERSION,
   openPolicy,
   VALUE_BYTES_MAX_MIN,
   validateAccessPolicy,
 } from '@cashe/codec';
+import { decodeEntry, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { policies } from '../support/access.js';

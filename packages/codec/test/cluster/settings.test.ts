@@ -1,12 +1,11 @@
 // Checks that the settings table stays compatible with data written by earlier releases. The golden
 // bytes come from a release that predates the table.
 import { Buffer } from 'node:buffer';
+import { decodeEntry, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import {
   askedError,
   changeableSettings,
-  decodeEntry,
-  encodeEntry,
   FORMAT_VERSION,
   formatVersionOf,
   initialSettings,

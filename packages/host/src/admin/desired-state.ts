@@ -11,7 +11,6 @@ import {
   changedSettings,
   changesWithin,
   type EntryCommand,
-  encodeAccessPolicy,
   FORMAT_VERSION,
   type Origin,
   permissionsOf,
@@ -20,6 +19,7 @@ import {
   validateAccessPolicy,
   validateSettings,
 } from '@cashe/codec';
+import { encodeAccessPolicy } from '@cashe/store';
 import type { AdminCall, AdminResponse, Clock, GroupState, LeaveSignal, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';

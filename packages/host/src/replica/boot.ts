@@ -2,7 +2,7 @@
  * Recovers a replica from disk at startup: restores the state machine from its snapshot, then reads
  * the following log in bounded chunks and applies the entries known to be committed.
  */
-import { decodeEntry, ownedBytes } from '@cashe/codec';
+import { ownedBytes } from '@cashe/codec';
 import type {
   Configuration,
   ConfigurationCodec,
@@ -11,7 +11,7 @@ import type {
   RestoredState,
   SnapshotMeta,
 } from '@cashe/raft';
-import type { AppliedEntry, StateMachine } from '@cashe/store';
+import { type AppliedEntry, decodeEntry, type StateMachine } from '@cashe/store';
 import type { Scheduler } from '../ports.js';
 import { restoreSnapshot } from '../snapshot/restore.js';
 import type { GroupLog, SnapshotStore, Wal } from '../storage-ports.js';

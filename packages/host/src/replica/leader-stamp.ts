@@ -3,9 +3,9 @@
  * hints and a periodic state digest. Also decides when to propose an empty entry just to advance
  * cluster time.
  */
-import { type KeySpan, recencyHintBytesMax } from '@cashe/codec';
+import type { KeySpan } from '@cashe/codec';
 import type { LogIndex } from '@cashe/raft';
-import { RecencyHints } from '@cashe/store';
+import { RecencyHints, recencyHintBytesMax } from '@cashe/store';
 import type { EntryStamp } from '../requests/writes.js';
 import type { LogStamp } from './log-stamp.js';
 import type { ReplicaContext, ReplicaView } from './replica-context.js';

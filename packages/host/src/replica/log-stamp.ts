@@ -2,8 +2,9 @@
  * Tracks the cluster time of the last normal entry in a replica's log, and when it was written. The
  * entry is decoded lazily, because the time is needed only when the replica becomes leader.
  */
-import { decodeEntry } from '@cashe/codec';
+
 import type { Entry, Term } from '@cashe/raft';
+import { decodeEntry } from '@cashe/store';
 
 export class LogStamp {
   /** The last appended entry carries no time: a leader's no-op, or a configuration. */

@@ -8,7 +8,6 @@ import {
   type DerivedLimits,
   type EntryCommand,
   type EntryPayload,
-  encodeEntry,
   formatVersionOf,
   type KeySpan,
   type OpException,
@@ -20,7 +19,12 @@ import {
   type WriteBatch,
 } from '@cashe/codec';
 import type { LogIndex, Term } from '@cashe/raft';
-import type { AppliedEntry, BatchResponse, DecodedEntry } from '@cashe/store';
+import {
+  type AppliedEntry,
+  type BatchResponse,
+  type DecodedEntry,
+  encodeEntry,
+} from '@cashe/store';
 import type { HostConfig } from '../loop/host-config.js';
 import { Deadlines } from './deadlines.js';
 

@@ -2,7 +2,6 @@
 // estimates with what the real state machine caches for ops that do not simply succeed.
 import {
   DecodedOp,
-  encodeEntry,
   encodeTransaction,
   FORMAT_VERSION,
   initialSettings,
@@ -13,7 +12,7 @@ import {
   provided,
   returningPrevious,
 } from '@cashe/codec';
-import { createStore, type StateMachine } from '@cashe/store';
+import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { answerBytesMax } from '../../src/access/session-quotas.js';
 

@@ -4,13 +4,12 @@
 import {
   Code,
   type EntryCommand,
-  encodeEntry,
   FORMAT_VERSION,
   formatVersionOf,
   initialSettings,
   openPolicy,
 } from '@cashe/codec';
-import { createStore, type NodeRecord, type StateMachine } from '@cashe/store';
+import { createStore, encodeEntry, type NodeRecord, type StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { fakeLogger } from '../../../server/test/support/fake-logger.js';
 import { originOf } from '../../../server/test/support/origins.js';

@@ -3,13 +3,13 @@
 // cannot read. After the upgrade the op works.
 import {
   Code,
-  decodeEntry,
   encodeTransaction,
   FORMAT_VERSION,
   type Op,
   opFor,
   type WriteAnswer,
 } from '@cashe/codec';
+import { decodeEntry } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { AdminResponse } from '../../src/ports.js';

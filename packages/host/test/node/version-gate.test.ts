@@ -1,7 +1,7 @@
 // An op that a member's older release could not apply is rejected individually, naming that member.
 // Once all members support it, the entry records the format version that it needs.
-import { Code, DecodedOp, decodeEntry, deriveLimits, opFor } from '@cashe/codec';
-import type { NodeRecord } from '@cashe/store';
+import { Code, DecodedOp, deriveLimits, opFor } from '@cashe/codec';
+import { decodeEntry, type NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { hostConfig } from '../../src/loop/host-config.js';

@@ -3,7 +3,6 @@
 // allocations, and then sums the distinct buffers that they reference.
 import {
   type EntryPayload,
-  encodeEntry,
   FORMAT_VERSION,
   initialSettings,
   keySpanOf,
@@ -11,7 +10,7 @@ import {
 } from '@cashe/codec';
 import { ENTRY_OVERHEAD_BYTES, type Entry } from '@cashe/raft';
 import { configurationCodec, decodeFrame, encodeFrame } from '@cashe/server/simulation';
-import { createStore } from '@cashe/store';
+import { createStore, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
 import {

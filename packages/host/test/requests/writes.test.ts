@@ -1,14 +1,7 @@
 // Packing write batches into log entries, and the outcomes reported to their callers.
 
-import {
-  Code,
-  DecodedOp,
-  decodeEntry,
-  deriveLimits,
-  Outcome,
-  type WriteAnswer,
-} from '@cashe/codec';
-import type { AppliedEntry, BatchResponse } from '@cashe/store';
+import { Code, DecodedOp, deriveLimits, Outcome, type WriteAnswer } from '@cashe/codec';
+import { type AppliedEntry, type BatchResponse, decodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { hostConfig } from '../../src/loop/host-config.js';

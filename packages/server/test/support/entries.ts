@@ -1,4 +1,5 @@
-import { type EntryPayload, encodeEntry, OpsEncoder, opFor } from '@cashe/codec';
+import { type EntryPayload, OpsEncoder, opFor } from '@cashe/codec';
+import { encodeEntry } from '@cashe/store';
 
 /** The data of a normal entry that sets `key` to a value of this size. */
 export function settingEntry(valueBytes: number): Uint8Array {

@@ -12,6 +12,9 @@
  * cordons 10, tags and splits 11, 64-bit counters 14 and locks 15. The header's counts show whether
  * it is complete, and the restored state must match the header's digest. Any change here requires a
  * new FORMAT_VERSION. See docs/internals.md#on-disk-formats.
+ *
+ * Nodes and the access policy use generated code. Records and sessions are hand-written for speed,
+ * and the other messages because they are private to this package and have no .proto definition.
  */
 import {
   type AccessPolicy,
@@ -19,7 +22,6 @@ import {
   CodecError,
   createReader,
   type createWriter,
-  encodeAccessPolicy,
   isUtf8,
   keyBytesOf,
   type OpException,
@@ -27,10 +29,13 @@ import {
   telling,
   writeException,
 } from '@cashe/codec';
+import { NodeRecord as NodeMessage } from '@cashe/proto/log';
 import type { Engine } from '../engine/engine.js';
 import { Counter, NONE } from '../engine/records.js';
 import type { InvalidTag } from '../engine/tags.js';
 import type { RestoredRecord } from '../engine/written.js';
+import { encodeAccessPolicy } from '../log/access-policy.js';
+import { decodeCanonical } from '../log/canonical.js';
 import { type CachedBatch, Session } from '../sessions/session.js';
 import type { BatchResponse, NodeRecord, PlacedReplica } from '../types.js';
 import type { SnapshotMessage } from './message-buffer.js';
@@ -71,17 +76,15 @@ export function writeAccess(writer: Writer, policy: AccessPolicy): void {
 }
 
 export function writeNode(writer: Writer, node: NodeRecord): void {
-  writer.begin(SnapshotField.node, 128);
-  writer.string(1, node.nodeId);
-  writer.string(2, node.nodeUid);
-  writer.string(3, node.clientAddress);
-  writer.string(4, node.raftAddress);
-  writer.uint(5, node.replicaId);
-  writer.uint(6, node.formatVersionMax);
-  writer.bool(7, node.leaving);
-  writer.string(8, node.zone);
-  writer.bool(9, node.cordoned);
-  writer.end();
+  writer.bytesAlways(SnapshotField.node, encodeNode(node));
+}
+
+export function readNode(body: Uint8Array): NodeRecord {
+  return decodeCanonical('snapshot node', body, (bytes) => NodeMessage.decode(bytes), encodeNode);
+}
+
+function encodeNode(node: NodeRecord): Uint8Array {
+  return NodeMessage.encode(node).finish();
 }
 
 export function writeBanned(writer: Writer, nodeId: string): void {
@@ -120,27 +123,6 @@ export function readBanned(body: Uint8Array): string {
     else throw unknownField('barred id', tag);
   }
   return nodeId;
-}
-
-export function readNode(body: Uint8Array): NodeRecord {
-  const reader = createReader(body);
-  let [nodeId, nodeUid, clientAddress, raftAddress, zone] = ['', '', '', '', ''];
-  let [replicaId, formatVersionMax] = [0, 0];
-  let [leaving, cordoned] = [false, false];
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === 0x0a) nodeId = reader.string();
-    else if (tag === 0x12) nodeUid = reader.string();
-    else if (tag === 0x1a) clientAddress = reader.string();
-    else if (tag === 0x22) raftAddress = reader.string();
-    else if (tag === 0x28) replicaId = reader.uint();
-    else if (tag === 0x30) formatVersionMax = reader.uint32();
-    else if (tag === 0x38) leaving = reader.bool();
-    else if (tag === 0x42) zone = reader.string();
-    else if (tag === 0x48) cordoned = reader.bool();
-    else throw unknownField('node', tag);
-  }
-  const addresses = { clientAddress, raftAddress };
-  return { nodeId, nodeUid, ...addresses, replicaId, formatVersionMax, leaving, cordoned, zone };
 }
 
 export function writeInvalidTag(writer: Writer, tag: InvalidTag): void {

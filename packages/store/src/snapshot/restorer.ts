@@ -1,7 +1,8 @@
-import { CodecError, decodeAccessPolicy, formatOfGroups } from '@cashe/codec';
+import { CodecError, formatOfGroups } from '@cashe/codec';
 import type { RestoredRecord } from '../engine/written.js';
 import { StateMachineError } from '../error.js';
 import { RESTORE_BYTES_PER_STEP_MAX, RESTORE_PER_STEP_MAX } from '../limits.js';
+import { decodeAccessPolicy } from '../log/access-policy.js';
 import { Store } from '../store.js';
 import type { Restorer, StateMachine } from '../types.js';
 import {

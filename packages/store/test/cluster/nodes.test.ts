@@ -1,5 +1,6 @@
 /** Group 0's membership table. */
-import { Code, type EntryCommand, encodeEntry, openPolicy } from '@cashe/codec';
+import { Code, type EntryCommand, openPolicy } from '@cashe/codec';
+import { encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { BANNED_MAX, createStore, NODES_MAX } from '../../src/index.js';
 import { Driver, defaultSettings, payloadOf, restore, scanAll, sealed } from '../support/driver.js';

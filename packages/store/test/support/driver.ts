@@ -5,7 +5,6 @@ import {
   type EntryCommand,
   type EntryHeader,
   type EntryPayload,
-  encodeEntry,
   formatVersionOf,
   initialSettings,
   type Op,
@@ -16,6 +15,7 @@ import {
   type Settings,
   type Verdict,
 } from '@cashe/codec';
+import { encodeEntry } from '@cashe/store';
 import {
   type AppliedEntry,
   type BatchResponse,

@@ -10,7 +10,6 @@ import {
   changedSettings,
   countFrom,
   type DecodedOp,
-  decodeEntry,
   decodeMovedKeys,
   decodeOpsForApply,
   decodeStep,
@@ -23,7 +22,7 @@ import {
   type Previous,
   type Settings,
 } from '@cashe/codec';
-import type { BatchResponse } from '@cashe/store';
+import { type BatchResponse, decodeEntry } from '@cashe/store';
 import { ReferenceAccess } from './reference-access.js';
 import { type Effect, ReferenceCache, type ReferenceRecord } from './reference-cache.js';
 import { ReferenceSessions } from './reference-sessions.js';

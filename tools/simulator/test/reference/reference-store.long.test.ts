@@ -4,7 +4,6 @@ import {
   asLock,
   type BatchEnvelope,
   type EntryCommand,
-  encodeEntry,
   encodeTransaction,
   FORMAT_VERSION,
   groupOfKey,
@@ -21,7 +20,7 @@ import {
   type SettingsChanges,
   tagged,
 } from '@cashe/codec';
-import { createStore, type StateMachine } from '@cashe/store';
+import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { History } from '../../src/checker/history.js';

@@ -1,14 +1,13 @@
 import {
   deriveLimits,
   encodedOpBytes,
-  envelopeBytesMax,
   keySpanOf,
   opFor,
   RECENCY_HINTS_MAX,
-  recencyHintBytesMax,
   VALUE_BYTES_MAX_DEFAULT,
 } from '@cashe/codec';
 import { blockBytes } from '@cashe/server/simulation';
+import { envelopeBytesMax, recencyHintBytesMax } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { steadyLoad } from '../../src/cli/steady-load.js';
 import { SeededRandom } from '../../src/environment/random.js';

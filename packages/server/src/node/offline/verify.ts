@@ -2,7 +2,7 @@
  * `cashe verify`: checks a data directory by reading it with the same code as startup, and reports
  * the results. It writes nothing and takes no lock.
  */
-import { decodeEntry } from '@cashe/codec';
+
 import {
   bootReplica,
   type EntriesDone,
@@ -11,7 +11,7 @@ import {
   type SnapshotReader,
 } from '@cashe/host';
 import type { Entry, LogIndex, SnapshotMeta, Term } from '@cashe/raft';
-import { type AppliedEntry, createStore, type StateMachine } from '@cashe/store';
+import { type AppliedEntry, createStore, decodeEntry, type StateMachine } from '@cashe/store';
 import { errorText } from '../../net/errors.js';
 import { realScheduler } from '../../real-time.js';
 import { configurationCodec } from '../../rpc/configuration-codec.js';

@@ -3,9 +3,9 @@
  * data, and with indexes, terms and ids that no lost replica can have used. Runs the real WAL and
  * snapshots on an in-memory disk that can crash before any step.
  */
-import { type EntryCommand, encodeEntry, FORMAT_VERSION, openPolicy } from '@cashe/codec';
+import { type EntryCommand, FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import type { Configuration, Entry } from '@cashe/raft';
-import { beginHistory, checkInvariants } from '@cashe/store';
+import { beginHistory, checkInvariants, encodeEntry } from '@cashe/store';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import {
   genesisTerms,

@@ -2,13 +2,10 @@ import {
   Code,
   CodecError,
   changeableSettings,
-  decodeEntry,
   ENTRY_OPS_MAX,
   type EntryCommand,
   type EntryHeader,
   type EntryPayload,
-  encodeEntry,
-  entryBytesMax,
   FORMAT_VERSION,
   keySpanOf,
   keyText,
@@ -22,12 +19,19 @@ import {
   SettingsChanges,
   type SlotStep,
 } from '@cashe/proto';
+import { decodeEntry, encodeEntry, entryBytesMax } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
-import { damage, entryPayload } from '../support/arbitraries.js';
-import { asCase, generatedPolicy } from '../support/generated.js';
+import { damage, entryPayload } from '../../../codec/test/support/arbitraries.js';
+import { asCase, generatedPolicy } from '../../../codec/test/support/generated.js';
+import {
+  bytesField,
+  bytesOf,
+  hex,
+  numberField,
+  textField,
+} from '../../../codec/test/support/raw.js';
 import { holds } from '../support/holds.js';
-import { bytesField, bytesOf, hex, numberField, textField } from '../support/raw.js';
 
 function generated({ header, batches }: EntryPayload): Generated {
   return Generated.fromPartial({

@@ -1,82 +1,34 @@
 /**
  * Codec of a normal Raft log entry: the leader's header followed by each batch's unmodified bytes.
+ * It is hand-written because every write passes through it; commands use generated code.
+ *
  * Decoding is strict, because every replica and every later replay must read exactly what the
  * leader wrote. An unknown field means a newer format, which this release must not apply. See
  * docs/internals.md#format-versions.
  */
-
-import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
-import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
-import { CodecError } from '../errors.js';
-import { ENTRY_OPS_MAX, RECENCY_HINTS_MAX } from '../limits.js';
-import type { KeySpan } from '../ops/key-span.js';
-import { opsFormat } from '../ops/ops.js';
-import type { BatchEnvelope, EntryCommand, EntryHeader, EntryPayload } from '../types.js';
-import { ownedBytes } from '../wire/memory.js';
-import { utf8Bytes } from '../wire/utf8.js';
-import { seenOnce, WireReader } from '../wire/wire-reader.js';
-import { WireWriter } from '../wire/wire-writer.js';
-import { readCommand, readEnvelope, readStateDigest } from './entry-reader.js';
-import { commandBytesMax, writeCommand, writeEnvelope, writeStateDigest } from './entry-writer.js';
-
-/** The fields of a node record that affect replica placement. */
-interface Place {
-  readonly cordoned: boolean;
-  readonly zone: string;
-}
-
-/**
- * The format that added zones, cordons and the placement of shard replicas on a subset of nodes.
- */
-const PLACES_FORMAT = 10;
-
-/** The format that added group splits and slot migration. */
-export const SLOTS_FORMAT = 11;
-
-/** The newest format this release writes and applies, in entries and in snapshots. */
-export const FORMAT_VERSION: number = Math.max(
-  PLACES_FORMAT,
-  SLOTS_FORMAT,
-  formatOfSettings(settingNames),
-  opsFormat,
-);
-
-/** Several groups need the placement format: older releases put every group on every node. */
-export function formatOfGroups(groupCount: number): number {
-  return groupCount === 1 ? 1 : PLACES_FORMAT;
-}
-
-/** Returns the oldest format that can represent these nodes' zones and cordons. */
-export function formatOfNodes(nodes: readonly Place[]): number {
-  return nodes.some(({ cordoned, zone }) => cordoned || zone !== '') ? PLACES_FORMAT : 1;
-}
-
-/**
- * Returns the oldest format that supports the command. Entries use the oldest possible format, so
- * that nodes on an older release keep applying the log until a new feature is used. `formatOf` does
- * the same for ops.
- */
-export function formatVersionOf(command: EntryCommand | undefined): number {
-  if (command?.kind === 'barNode') return 2;
-  if (command?.kind === 'addNode') return formatOfNodes([{ ...command, cordoned: false }]);
-  if (command?.kind === 'updateNode') {
-    const { cordoned, zone } = command;
-    return cordoned === undefined && zone === undefined ? 1 : PLACES_FORMAT;
-  }
-  if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
-  if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
-  if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
-  if (command?.kind !== 'changeSettings') return 1;
-  const { changes } = command;
-  return formatOfSettings(changeableSettings.filter((name) => changes[name] !== undefined));
-}
-
-const splitCommands: ReadonlySet<EntryCommand['kind']> = new Set([
-  'splitGroup',
-  'endSplit',
-  'moveSlots',
-  'moveKeys',
-]);
+import {
+  type BatchEnvelope,
+  CodecError,
+  codeOf,
+  createReader,
+  createWriter,
+  ENTRY_OPS_MAX,
+  type EntryCommand,
+  type EntryHeader,
+  type EntryPayload,
+  FORMAT_VERSION,
+  formatVersionOf,
+  type KeySpan,
+  ownedBytes,
+  RECENCY_HINTS_MAX,
+  type StateDigest,
+  seenOnce,
+  utf8Bytes,
+  type Verdict,
+  type WireReader,
+  type WireWriter,
+} from '@cashe/codec';
+import { encodeCommand, readCommand } from './commands.js';
 
 /** Upper bound on an entry's fixed overhead: framing, the header's scalar fields and the digest. */
 const BASE_BYTES_MAX = 96;
@@ -95,13 +47,10 @@ export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
   return STRING_FRAMING_BYTES_MAX + keyEnd - keyStart;
 }
 
-/**
- * Returns an upper bound on the encoded size. The leader uses it to decide when an entry is full.
- */
-export function entryBytesMax(payload: EntryPayload): number {
+/** Returns an upper bound on the encoded size, excluding any command. */
+function bytesWithoutCommand(payload: EntryPayload): number {
   const { header, batches } = payload;
   let bytes = BASE_BYTES_MAX;
-  if (header.command !== undefined) bytes += commandBytesMax(header.command);
   for (const { principal, verdicts } of header.envelopes) {
     bytes += envelopeBytesMax(principal, verdicts.length);
   }
@@ -110,11 +59,18 @@ export function entryBytesMax(payload: EntryPayload): number {
   return bytes;
 }
 
+/** Returns an upper bound on the encoded size. */
+export function entryBytesMax(payload: EntryPayload): number {
+  const { command } = payload.header;
+  return bytesWithoutCommand(payload) + (command === undefined ? 0 : encodeCommand(command).length);
+}
+
 /** Copies each batch once. A small entry gets its own buffer, since the log retains it for long. */
 export function encodeEntry(payload: EntryPayload): Uint8Array {
   checkEntry(payload);
-  const writer = new WireWriter(entryBytesMax(payload));
   const { header } = payload;
+  const command = header.command && encodeCommand(header.command);
+  const writer = createWriter(bytesWithoutCommand(payload) + (command?.length ?? 0));
   writer.begin(1, header.envelopes.length > 1 || header.recencyHints.length > 0 ? 128 : 0);
   writer.uint(1, header.formatVersion);
   writer.uint(2, header.clusterTimeMs);
@@ -122,7 +78,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
   for (const envelope of header.envelopes) writeEnvelope(writer, 4, envelope);
   for (const key of header.recencyHints) writer.keyAlways(5, key);
   if (header.digest !== undefined) writeStateDigest(writer, 6, header.digest);
-  if (header.command !== undefined) writeCommand(writer, header.command);
+  if (command !== undefined) writer.raw(command);
   writer.end();
   for (const batch of payload.batches) writer.bytesAlways(2, batch);
   return ownedBytes(writer.finish());
@@ -130,7 +86,7 @@ export function encodeEntry(payload: EntryPayload): Uint8Array {
 
 /** Batches and hints are views into `data`. Throws a CodecError if the entry is malformed. */
 export function decodeEntry(data: Uint8Array): EntryPayload {
-  const reader = new WireReader(data);
+  const reader = createReader(data);
   const batches: Uint8Array[] = [];
   let header: EntryHeader | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -202,4 +158,92 @@ function checkEntry({ header, batches }: EntryPayload): void {
 
 function check(holds: boolean, rule: string): void {
   if (!holds) throw new CodecError(`invalid log entry: expected ${rule}`);
+}
+
+function writeEnvelope(writer: WireWriter, field: number, envelope: BatchEnvelope): void {
+  writer.begin(field);
+  writer.uint(1, envelope.session);
+  writer.uint(2, envelope.sequence);
+  writer.uint(3, envelope.firstOutstanding);
+  writer.uint(4, envelope.crc);
+  writer.string(5, envelope.principal);
+  writer.uint(6, envelope.opCount);
+  for (const { index, code } of envelope.verdicts) {
+    writer.begin(7);
+    writer.uint(1, index);
+    writer.uint(2, code);
+    writer.end();
+  }
+  writer.end();
+}
+
+function writeStateDigest(writer: WireWriter, field: number, digest: StateDigest): void {
+  writer.begin(field);
+  writer.uint(1, digest.index);
+  writer.fixed32(2, digest.high);
+  writer.fixed32(3, digest.low);
+  writer.end();
+}
+
+function readEnvelope(reader: WireReader): BatchEnvelope {
+  const verdicts: Verdict[] = [];
+  let session = 0;
+  let sequence = 0;
+  let firstOutstanding = 0;
+  let crc = 0;
+  let principal = '';
+  let opCount = 0;
+  let seen = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    if (tag !== 0x3a) seen = seenOnce(seen, tag);
+    if (tag === 0x08) session = reader.uint();
+    else if (tag === 0x10) sequence = reader.uint();
+    else if (tag === 0x18) firstOutstanding = reader.uint();
+    else if (tag === 0x20) crc = reader.uint32();
+    else if (tag === 0x2a) principal = reader.string();
+    else if (tag === 0x30) opCount = reader.uint32();
+    else if (tag === 0x3a) verdicts.push(readVerdict(reader));
+    else throw unknownField('BatchEnvelope', tag);
+  }
+  reader.leave(outer);
+  return { session, sequence, firstOutstanding, crc, principal, opCount, verdicts };
+}
+
+function readVerdict(reader: WireReader): Verdict {
+  let index = 0;
+  let number = 0;
+  let seen = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    seen = seenOnce(seen, tag);
+    if (tag === 0x08) index = reader.uint32();
+    else if (tag === 0x10) number = reader.uint32();
+    else throw unknownField('Verdict', tag);
+  }
+  reader.leave(outer);
+  const code = codeOf(number);
+  if (code === undefined) throw new CodecError(`Verdict: code ${number} is unknown`);
+  return { index, code };
+}
+
+function readStateDigest(reader: WireReader): StateDigest {
+  let index = 0;
+  let high = 0;
+  let low = 0;
+  let seen = 0;
+  const outer = reader.enter();
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    seen = seenOnce(seen, tag);
+    if (tag === 0x08) index = reader.uint();
+    else if (tag === 0x15) high = reader.fixed32();
+    else if (tag === 0x1d) low = reader.fixed32();
+    else throw unknownField('StateDigest', tag);
+  }
+  reader.leave(outer);
+  return { index, high, low };
+}
+
+function unknownField(message: string, tag: number): CodecError {
+  return new CodecError(`${message}: tag ${tag} is unknown`);
 }

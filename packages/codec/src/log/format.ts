@@ -1,0 +1,67 @@
+/**
+ * Log format versions: the oldest format that supports each command and cluster feature. See
+ * docs/internals.md#format-versions.
+ */
+import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
+import { AUTO_SPLIT_FORMAT } from '../cluster/split-holds.js';
+import { opsFormat } from '../ops/ops.js';
+import type { EntryCommand } from '../types.js';
+
+/** The fields of a node record that affect replica placement. */
+interface Place {
+  readonly cordoned: boolean;
+  readonly zone: string;
+}
+
+/**
+ * The format that added zones, cordons and the placement of shard replicas on a subset of nodes.
+ */
+const PLACES_FORMAT = 10;
+
+/** The format that added group splits and slot migration. */
+export const SLOTS_FORMAT = 11;
+
+/** The newest format this release writes and applies, in entries and in snapshots. */
+export const FORMAT_VERSION: number = Math.max(
+  PLACES_FORMAT,
+  SLOTS_FORMAT,
+  formatOfSettings(settingNames),
+  opsFormat,
+);
+
+/** Several groups need the placement format: older releases put every group on every node. */
+export function formatOfGroups(groupCount: number): number {
+  return groupCount === 1 ? 1 : PLACES_FORMAT;
+}
+
+/** Returns the oldest format that can represent these nodes' zones and cordons. */
+export function formatOfNodes(nodes: readonly Place[]): number {
+  return nodes.some(({ cordoned, zone }) => cordoned || zone !== '') ? PLACES_FORMAT : 1;
+}
+
+/**
+ * Returns the oldest format that supports the command. Entries use the oldest possible format, so
+ * that nodes on an older release keep applying the log until a new feature is used. `formatOf` does
+ * the same for ops.
+ */
+export function formatVersionOf(command: EntryCommand | undefined): number {
+  if (command?.kind === 'barNode') return 2;
+  if (command?.kind === 'addNode') return formatOfNodes([{ ...command, cordoned: false }]);
+  if (command?.kind === 'updateNode') {
+    const { cordoned, zone } = command;
+    return cordoned === undefined && zone === undefined ? 1 : PLACES_FORMAT;
+  }
+  if (command?.kind === 'placeReplica' || command?.kind === 'dropReplica') return PLACES_FORMAT;
+  if (command?.kind === 'splitGroup' && command.isAutomatic) return AUTO_SPLIT_FORMAT;
+  if (command !== undefined && splitCommands.has(command.kind)) return SLOTS_FORMAT;
+  if (command?.kind !== 'changeSettings') return 1;
+  const { changes } = command;
+  return formatOfSettings(changeableSettings.filter((name) => changes[name] !== undefined));
+}
+
+const splitCommands: ReadonlySet<EntryCommand['kind']> = new Set([
+  'splitGroup',
+  'endSplit',
+  'moveSlots',
+  'moveKeys',
+]);
