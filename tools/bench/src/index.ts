@@ -3,9 +3,9 @@
  * tests.
  */
 
-export { balanced, balanceMsMax, waitForMembers } from './balance.js';
 export { CallerProcess } from './caller/caller-process.js';
 export { type CallerOp, callerOps } from './caller/messages.js';
+export { balanced, balanceMsMax, waitForMembers } from './cluster/balance.js';
 export {
   changeSettings,
   listMembers,
@@ -14,25 +14,31 @@ export {
   removeMember,
   setFirstAccess,
   transferLeadership,
-} from './cluster-calls.js';
+} from './cluster/cluster-calls.js';
 export {
   ClusterProcess,
   type ClusterProcessOptions,
   type MemberRoute,
   type MemberRoutes,
   type NodePlace,
-} from './cluster-process.js';
-export { freePorts } from './free-ports.js';
-export { Latencies } from './latencies.js';
-export type { LoadResult } from './load.js';
-export { LruModel } from './lru-model.js';
-export { describeMachine, machineText } from './machine.js';
-export { medianRun } from './measure.js';
-export type { ProcessUsage } from './node-probe.js';
-export type { NodeExit, NodeProcess } from './node-process.js';
-export { parseCommand, runCommand, UsageError, wholeNumber, wholeNumbers } from './options.js';
-export { type ReplayClient, replay } from './replay.js';
-export { pause } from './steady-sets.js';
-export { grouped, table } from './table.js';
-export { waitUntil } from './wait-until.js';
-export { zipfKeys } from './zipf.js';
+} from './cluster/cluster-process.js';
+export { freePorts } from './cluster/free-ports.js';
+export type { ProcessUsage } from './cluster/node-probe.js';
+export type { NodeExit, NodeProcess } from './cluster/node-process.js';
+export { waitUntil } from './cluster/wait-until.js';
+export {
+  parseCommand,
+  runCommand,
+  UsageError,
+  wholeNumber,
+  wholeNumbers,
+} from './common/command-line.js';
+export { Latencies } from './common/latencies.js';
+export { describeMachine, machineText } from './common/machine.js';
+export { grouped, table } from './common/table.js';
+export { pause } from './leadership/steady-sets.js';
+export type { LoadResult } from './load/load.js';
+export { medianRun } from './throughput/measure.js';
+export { LruModel } from './trace/lru-model.js';
+export { type ReplayClient, replay } from './trace/replay.js';
+export { zipfKeys } from './trace/zipf.js';

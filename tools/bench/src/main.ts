@@ -4,23 +4,23 @@
 import { mkdtempSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { transferLeadership } from './cluster/cluster-calls.js';
+import { ClusterProcess } from './cluster/cluster-process.js';
+import { RestAddresses } from './cluster/rest-addresses.js';
+import { waitUntil } from './cluster/wait-until.js';
+import { runCommand } from './common/command-line.js';
+import { describeMachine, machineText } from './common/machine.js';
+import { runComparison } from './compare/comparison.js';
+import { compareUsage, isComparison, parseCompareOptions } from './compare/options.js';
+import { LoadProcess } from './load/load-process.js';
+import { type CaseResult, type Measurable, measureCase } from './throughput/measure.js';
 import {
   type BenchOptions,
   benchUsage,
   type ProfileTarget,
   parseBenchOptions,
-} from './bench-options.js';
-import { tableHead, tableRow } from './bench-report.js';
-import { transferLeadership } from './cluster-calls.js';
-import { ClusterProcess } from './cluster-process.js';
-import { runComparison } from './compare/comparison.js';
-import { compareUsage, isComparison, parseCompareOptions } from './compare/options.js';
-import { LoadProcess } from './load-process.js';
-import { describeMachine, machineText } from './machine.js';
-import { type CaseResult, type Measurable, measureCase } from './measure.js';
-import { runCommand } from './options.js';
-import { RestAddresses } from './rest-addresses.js';
-import { waitUntil } from './wait-until.js';
+} from './throughput/options.js';
+import { tableHead, tableRow } from './throughput/report.js';
 
 /**
  * When profiling, this node is made the leader, since profiler flags are set before the election.

@@ -3,12 +3,12 @@
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { describe, expect, it } from '@jest/globals';
+import { EtcdClient } from '../src/clients/etcd-client.js';
 import { ForeignProcess } from '../src/compare/foreign-process.js';
 import { isComparison, parseCompareOptions } from '../src/compare/options.js';
 import { inkColor, plotOf, subjectStyles } from '../src/compare/plot.js';
 import { ratiosOf, spreadOf } from '../src/compare/ratios.js';
 import { reportOf } from '../src/compare/report.js';
-import { EtcdClient } from '../src/etcd-client.js';
 
 const results = [
   { op: 'set', callers: 1, rates: { sdk: [500, 300, 400], redis: [1_000, 1_000, 500] } },

@@ -3,10 +3,10 @@
 
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { ClusterProcess } from '../src/cluster-process.js';
-import { LruModel } from '../src/lru-model.js';
-import { replay } from '../src/replay.js';
-import { zipfKeys } from '../src/zipf.js';
+import { ClusterProcess } from '../src/cluster/cluster-process.js';
+import { LruModel } from '../src/trace/lru-model.js';
+import { replay } from '../src/trace/replay.js';
+import { zipfKeys } from '../src/trace/zipf.js';
 import { first } from './support/keys.js';
 
 /** Requests before the leader is killed, and again after. */

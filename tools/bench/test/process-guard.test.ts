@@ -14,7 +14,7 @@ const run = `
 `;
 
 it('a paused process is killed when its parent dies', async () => {
-  const built = join(__dirname, '../dist/process-guard.js');
+  const built = join(__dirname, '../dist/cluster/process-guard.js');
   const child = spawn(process.execPath, ['--input-type=module', '-e', run, built], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

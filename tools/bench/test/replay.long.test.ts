@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { LruModel } from '../src/lru-model.js';
-import { type ReplayClient, replay } from '../src/replay.js';
-import { zipfKeys } from '../src/zipf.js';
+import { LruModel } from '../src/trace/lru-model.js';
+import { type ReplayClient, replay } from '../src/trace/replay.js';
+import { zipfKeys } from '../src/trace/zipf.js';
 import { first } from './support/keys.js';
 
 const value = new Uint8Array(1);

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import { parseBenchOptions } from '../src/bench-options.js';
-import { tableHead, tableRow } from '../src/bench-report.js';
-import { parseLeadershipOptions } from '../src/leadership-options.js';
-import { runLoad } from '../src/load.js';
-import { medianRun } from '../src/measure.js';
-import { Progress } from '../src/progress.js';
-import { traceReport } from '../src/trace-report.js';
+import { parseLeadershipOptions } from '../src/leadership/options.js';
+import { runLoad } from '../src/load/load.js';
+import { medianRun } from '../src/throughput/measure.js';
+import { parseBenchOptions } from '../src/throughput/options.js';
+import { tableHead, tableRow } from '../src/throughput/report.js';
+import { Progress } from '../src/trace/progress.js';
+import { traceReport } from '../src/trace/report.js';
 
 describe('the report of a replay', () => {
   const model = { requests: 20_000, hits: 5_136, evictions: 14_764 };

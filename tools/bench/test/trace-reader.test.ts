@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { limited } from '../src/replay.js';
-import { readTrace } from '../src/trace-reader.js';
+import { readTrace } from '../src/trace/reader.js';
+import { limited } from '../src/trace/replay.js';
 
 let dir = '';
 beforeAll(() => {

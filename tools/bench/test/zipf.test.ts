@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { zipfKeys } from '../src/zipf.js';
+import { zipfKeys } from '../src/trace/zipf.js';
 import { first } from './support/keys.js';
 
 const options = { seed: 7, keys: 1_000, exponent: 1 };

@@ -2,11 +2,11 @@
  * `npm run chaos`: injects faults into a cluster of real processes and checks the client history.
  */
 import { runCommand } from '@cashe/bench';
-import { runChaos } from './chaos-run.js';
-import { chaosUsage, parseChaosCommand } from './options.js';
-import { describeRun } from './report.js';
-import { readHistory } from './run-files.js';
-import { judge } from './verdict.js';
+import { judge } from './check/verdict.js';
+import { runChaos } from './run/chaos-run.js';
+import { chaosUsage, parseChaosCommand } from './run/options.js';
+import { describeRun } from './run/report.js';
+import { readHistory } from './run/run-files.js';
 
 const parentDir = './data/chaos';
 /** The shell convention: 128 + SIGINT. */

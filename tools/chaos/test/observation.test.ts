@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { History } from '@cashe/simulator';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { Availability } from '../src/availability.js';
-import { parseChaosCommand } from '../src/options.js';
-import { readHistory, writeHistory } from '../src/run-files.js';
-import { ttlSlackMs, withTtlBounds } from '../src/ttl-bounds.js';
-import { judge } from '../src/verdict.js';
+import { Availability } from '../src/check/availability.js';
+import { ttlSlackMs, withTtlBounds } from '../src/check/ttl-bounds.js';
+import { judge } from '../src/check/verdict.js';
+import { parseChaosCommand } from '../src/run/options.js';
+import { readHistory, writeHistory } from '../src/run/run-files.js';
 
 function staleRead(): History {
   const history = new History();

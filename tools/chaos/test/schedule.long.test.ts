@@ -1,7 +1,7 @@
 // Property tests: a fault schedule is determined by its seed and contains every fault kind.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { faultKinds, makeSchedule, nameOf, type ScheduleOptions } from '../src/schedule.js';
+import { faultKinds, makeSchedule, nameOf, type ScheduleOptions } from '../src/faults/schedule.js';
 
 const options = (seed: number, totalMs = 120_000): ScheduleOptions => ({
   seed,

@@ -1,7 +1,7 @@
 // Tests on real sockets that the proxy is transparent by default and that each fault works.
 import { freePorts, waitUntil } from '@cashe/bench';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { Network } from '../src/network.js';
+import { Network } from '../src/proxy/network.js';
 import { pipeBytesMax } from '../src/proxy/pipe.js';
 import { TcpProxy } from '../src/proxy/tcp-proxy.js';
 import { Wire } from '../src/proxy/wire.js';

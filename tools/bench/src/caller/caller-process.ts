@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { LoadResult } from '../load.js';
-import { ProcessCalls } from '../process-calls.js';
+import { ProcessCalls } from '../cluster/process-calls.js';
+import type { LoadResult } from '../load/load.js';
 import type { CallerRequest, MeasuredCalls, SteadyCalls, SteadyResult } from './messages.js';
 
 const workerFile = fileURLToPath(new URL('../../dist/caller/caller-worker.js', import.meta.url));

@@ -3,8 +3,8 @@
  * load.
  */
 import { type Cashe, connect } from '@cashe/client';
-import { filled } from '../filled.js';
-import { type LoadResult, runLoad } from '../load.js';
+import { filled } from '../load/filled.js';
+import { type LoadResult, runLoad } from '../load/load.js';
 import type { CallerRequest, MeasuredCalls, SteadyResult } from './messages.js';
 import { SteadyCaller } from './steady-calls.js';
 

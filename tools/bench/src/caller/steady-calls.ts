@@ -1,7 +1,7 @@
 /** An open-loop load generator: starts requests at a fixed rate, like many independent users. */
 import type { Cashe } from '@cashe/client';
-import { filled } from '../filled.js';
-import { Latencies } from '../latencies.js';
+import { Latencies } from '../common/latencies.js';
+import { filled } from '../load/filled.js';
 import type { CallerOp, SteadyCalls, SteadyResult } from './messages.js';
 
 const keyCount = 32;

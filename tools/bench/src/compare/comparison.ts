@@ -3,10 +3,10 @@
  */
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { ClusterProcess } from '../cluster-process.js';
-import type { LoadResult } from '../load.js';
-import { LoadProcess } from '../load-process.js';
-import { describeMachine, machineText } from '../machine.js';
+import { ClusterProcess } from '../cluster/cluster-process.js';
+import { describeMachine, machineText } from '../common/machine.js';
+import type { LoadResult } from '../load/load.js';
+import { LoadProcess } from '../load/load-process.js';
 import type { CompareOptions } from './options.js';
 import { plotOf } from './plot.js';
 import { type CompareCase, type Measured, reportOf } from './report.js';

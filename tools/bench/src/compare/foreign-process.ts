@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
-import { guardProcess } from '../process-guard.js';
+import { guardProcess } from '../cluster/process-guard.js';
 
 export interface ForeignProgram {
   readonly command: string;

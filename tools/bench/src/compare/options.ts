@@ -1,5 +1,11 @@
 /** Command-line options of `npm run bench -- --compare`. */
-import { oneOf, parseCommand, UsageError, wholeNumber, wholeNumbers } from '../options.js';
+import {
+  oneOf,
+  parseCommand,
+  UsageError,
+  wholeNumber,
+  wholeNumbers,
+} from '../common/command-line.js';
 import { type Rival, rivals } from './subjects.js';
 
 const compareOps = ['set', 'get'] as const;

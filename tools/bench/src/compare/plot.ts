@@ -2,7 +2,7 @@
  * Plots comparison results as SVG. The background is transparent and the colours work on both light
  * and dark pages, because an embedded image cannot detect the page's theme.
  */
-import { grouped } from '../table.js';
+import { grouped } from '../common/table.js';
 import { type Spread, spreadOf } from './ratios.js';
 import type { Measured } from './report.js';
 import { type Subject, subjectTitles } from './subjects.js';

@@ -1,5 +1,5 @@
 /** Formats comparison results as a text table. */
-import { grouped, table } from '../table.js';
+import { grouped, table } from '../common/table.js';
 import type { CompareOp } from './options.js';
 import { ratiosOf, spreadOf } from './ratios.js';
 import { pairsOf, type Rival, type Subject, subjectsOf, subjectTitles } from './subjects.js';

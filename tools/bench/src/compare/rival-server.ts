@@ -2,10 +2,10 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { EtcdClient } from '../etcd-client.js';
-import { freePorts } from '../free-ports.js';
-import { connectRedis } from '../redis-client.js';
-import { waitUntil } from '../wait-until.js';
+import { EtcdClient } from '../clients/etcd-client.js';
+import { connectRedis } from '../clients/redis-client.js';
+import { freePorts } from '../cluster/free-ports.js';
+import { waitUntil } from '../cluster/wait-until.js';
 import { ForeignProcess, type ForeignProgram } from './foreign-process.js';
 import type { Rival } from './subjects.js';
 

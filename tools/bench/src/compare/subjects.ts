@@ -1,5 +1,5 @@
 /** The clients that a comparison measures, and which Cashe client is paired with which server. */
-import type { ClientKind } from '../load-messages.js';
+import type { ClientKind } from '../load/load-messages.js';
 
 export const rivals = ['redis', 'etcd'] as const;
 export type Rival = (typeof rivals)[number];

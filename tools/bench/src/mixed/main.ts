@@ -4,11 +4,11 @@
 import { loadavg, tmpdir } from 'node:os';
 import { CallerProcess } from '../caller/caller-process.js';
 import { type CallerOp, callerOps } from '../caller/messages.js';
-import { ClusterProcess } from '../cluster-process.js';
-import type { LoadResult } from '../load.js';
-import { describeMachine, machineText } from '../machine.js';
-import { runCommand } from '../options.js';
-import { grouped, table } from '../table.js';
+import { ClusterProcess } from '../cluster/cluster-process.js';
+import { runCommand } from '../common/command-line.js';
+import { describeMachine, machineText } from '../common/machine.js';
+import { grouped, table } from '../common/table.js';
+import type { LoadResult } from '../load/load.js';
 import { type MixedOptions, mixedUsage, parseMixedOptions } from './options.js';
 
 const smallBytes = 64;

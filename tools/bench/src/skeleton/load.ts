@@ -2,9 +2,9 @@
  * The skeleton's load generator: `load.js LEADER...`. It sends the minimum number of messages: all
  * calls from one event loop iteration go in a single message per leader.
  */
-import { runLoad } from '../load.js';
+import { runLoad } from '../load/load.js';
 // Imported here, not with --import: the probe would listen first and drop early load requests.
-import '../node-probe.js';
+import '../cluster/node-probe.js';
 import { frameOf, openStream } from './frames.js';
 
 /** A request from the launcher. The response is a `LoadResult`. */

@@ -3,13 +3,13 @@
  * and fsyncs, to show how much overhead is left to optimize.
  */
 import { loadavg, tmpdir } from 'node:os';
-import { ClusterProcess } from '../cluster-process.js';
-import type { LoadResult } from '../load.js';
-import { LoadProcess } from '../load-process.js';
-import { describeMachine, machineText } from '../machine.js';
-import type { ProcessUsage } from '../node-probe.js';
-import { runCommand } from '../options.js';
-import { grouped, table } from '../table.js';
+import { ClusterProcess } from '../cluster/cluster-process.js';
+import type { ProcessUsage } from '../cluster/node-probe.js';
+import { runCommand } from '../common/command-line.js';
+import { describeMachine, machineText } from '../common/machine.js';
+import { grouped, table } from '../common/table.js';
+import type { LoadResult } from '../load/load.js';
+import { LoadProcess } from '../load/load-process.js';
 import type { SkeletonRun } from './load.js';
 import { parseSkeletonOptions, type SkeletonOptions, skeletonUsage } from './options.js';
 import { SkeletonProcess } from './skeleton-process.js';

@@ -1,5 +1,5 @@
 /** Command-line options of `npm run bench -- skeleton`. */
-import { parseCommand, wholeNumber, wholeNumbers } from '../options.js';
+import { parseCommand, wholeNumber, wholeNumbers } from '../common/command-line.js';
 
 export interface SkeletonOptions {
   readonly callers: readonly number[];

@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { runtimeForNode } from '@cashe/server/runtime';
-import { freePorts } from '../free-ports.js';
-import type { LoadResult } from '../load.js';
-import type { ProcessUsage } from '../node-probe.js';
-import { ProcessCalls } from '../process-calls.js';
+import { freePorts } from '../cluster/free-ports.js';
+import type { ProcessUsage } from '../cluster/node-probe.js';
+import { ProcessCalls } from '../cluster/process-calls.js';
+import type { LoadResult } from '../load/load.js';
 import type { SkeletonRun } from './load.js';
 
-const probe = new URL('../../dist/node-probe.js', import.meta.url).href;
+const probe = new URL('../../dist/cluster/node-probe.js', import.meta.url).href;
 const nodeFile = fileURLToPath(new URL('../../dist/skeleton/node.js', import.meta.url));
 const loadFile = fileURLToPath(new URL('../../dist/skeleton/load.js', import.meta.url));
 const callTimeoutMs = 60_000;

@@ -13,8 +13,8 @@ import {
   runCommand,
   table,
 } from '@cashe/bench';
-import type { Network } from '../network.js';
-import { ProxiedMembers } from '../proxied-founders.js';
+import type { Network } from '../proxy/network.js';
+import { ProxiedMembers } from '../proxy/proxied-members.js';
 import { type DelayOptions, delayUsage, parseDelayOptions } from './options.js';
 import { roundTripMs } from './round-trip.js';
 

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { type ClusterProcess, setFirstAccess } from '@cashe/bench';
 import { Verb } from '@cashe/proto';
-import type { GreedyStats } from './greedy-figures.js';
+import type { GreedyStats } from './greedy-stats.js';
 
 // This path resolves from both src/ (in tests) and dist/.
 const workerFile = fileURLToPath(new URL('../../dist/greedy/greedy-worker.js', import.meta.url));

@@ -5,7 +5,7 @@
  */
 import { KVClient, KVService, Op } from '@cashe/proto';
 import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import type { GreedyStats } from './greedy-figures.js';
+import type { GreedyStats } from './greedy-stats.js';
 import { SessionStream } from './session-stream.js';
 
 /** These two targets exceed a node's total limits (docs/limits-and-errors.md). */

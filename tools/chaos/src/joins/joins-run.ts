@@ -14,12 +14,12 @@ import {
 } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { MemberRole } from '@cashe/proto';
-import { Availability } from '../availability.js';
-import { readEverything } from '../final-reads.js';
-import type { ChaosOptions } from '../options.js';
-import { Recorder } from '../recorder.js';
-import { judge, type Verdict } from '../verdict.js';
-import { Workload } from '../workload.js';
+import { Availability } from '../check/availability.js';
+import { readEverything } from '../check/final-reads.js';
+import { Recorder } from '../check/recorder.js';
+import { judge, type Verdict } from '../check/verdict.js';
+import type { ChaosOptions } from '../run/options.js';
+import { Workload } from '../workload/workload.js';
 import { countDamaged, fillKeys } from './filled-keys.js';
 
 type JoinsOptions = Pick<

@@ -13,13 +13,13 @@ import {
 } from '@cashe/bench';
 import { connect } from '@cashe/client';
 import { SeededRandom } from '@cashe/simulator';
-import { Availability } from '../availability.js';
-import { readEverything } from '../final-reads.js';
+import { Availability } from '../check/availability.js';
+import { readEverything } from '../check/final-reads.js';
+import { Recorder } from '../check/recorder.js';
+import { judge, type Verdict } from '../check/verdict.js';
 import { countDamaged, fillKeys } from '../joins/filled-keys.js';
-import type { ChaosOptions } from '../options.js';
-import { Recorder } from '../recorder.js';
-import { judge, type Verdict } from '../verdict.js';
-import { Workload } from '../workload.js';
+import type { ChaosOptions } from '../run/options.js';
+import { Workload } from '../workload/workload.js';
 import { type Phase, percentile } from './phases.js';
 
 type MovesOptions = Pick<

@@ -7,7 +7,7 @@ import { nodeStatus, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import type { GroupStatus } from '@cashe/proto';
 import { SeededRandom } from '@cashe/simulator';
-import type { ChaosCluster } from '../chaos-cluster.js';
+import type { ChaosCluster } from '../faults/chaos-cluster.js';
 import { OwnKeys } from './own-keys.js';
 import { ResourceCheck, type ResourceGrowth } from './resources.js';
 

@@ -1,0 +1,108 @@
+/**
+ * A minimal etcd gRPC client with hand-written encoders. It uses the same protobuf library as
+ * Cashe's generated client, so that client overhead is comparable.
+ */
+import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { Client, credentials } from '@grpc/grpc-js';
+import { unaryCall } from './unary-call.js';
+
+interface Put {
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
+interface EtcdStatus {
+  readonly memberId: string;
+  /** The leader's member id, or '0' if there is none. */
+  readonly leaderId: string;
+}
+
+type Field = (reader: BinaryReader) => void;
+
+export class EtcdClient {
+  readonly #client: Client;
+
+  constructor(endpoint: string) {
+    const options = { 'grpc.enable_http_proxy': 0 };
+    this.#client = new Client(endpoint, credentials.createInsecure(), options);
+  }
+
+  set(key: string, value: Uint8Array): Promise<unknown> {
+    return this.#call('/etcdserverpb.KV/Put', encodePut, () => undefined, { key, value });
+  }
+
+  /** A linearizable read, which is etcd's default. */
+  get(key: string): Promise<Uint8Array | undefined> {
+    return this.#call('/etcdserverpb.KV/Range', encodeKey, decodeRange, key);
+  }
+
+  status(): Promise<EtcdStatus> {
+    const encodeNothing = (): Buffer => Buffer.alloc(0);
+    return this.#call('/etcdserverpb.Maintenance/Status', encodeNothing, decodeStatus, undefined);
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+
+  #call<Q, A>(
+    method: string,
+    encode: (request: Q) => Buffer,
+    decode: (bytes: Uint8Array) => A,
+    request: Q,
+  ): Promise<A> {
+    return unaryCall((done) =>
+      this.#client.makeUnaryRequest(method, encode, decode, request, done),
+    );
+  }
+}
+
+function encodePut({ key, value }: Put): Buffer {
+  const writer = new BinaryWriter().uint32(10).string(key).uint32(18).bytes(value);
+  return Buffer.from(writer.finish());
+}
+
+function encodeKey(key: string): Buffer {
+  return Buffer.from(new BinaryWriter().uint32(10).string(key).finish());
+}
+
+/** The value of the first key in a RangeResponse. */
+function decodeRange(bytes: Uint8Array): Uint8Array | undefined {
+  let value: Uint8Array | undefined;
+  const keyValue: Field = (reader) => {
+    value = new Uint8Array();
+    readFields(reader.bytes(), new Map([[5, (inner) => (value = inner.bytes())]]));
+  };
+  readFields(bytes, new Map([[2, keyValue]]));
+  return value;
+}
+
+function decodeStatus(bytes: Uint8Array): EtcdStatus {
+  let memberId = '0';
+  let leaderId = '0';
+  const header: Field = (reader) => {
+    readFields(reader.bytes(), new Map([[2, (inner) => (memberId = String(inner.uint64()))]]));
+  };
+  const leader: Field = (reader) => {
+    leaderId = String(reader.uint64());
+  };
+  readFields(
+    bytes,
+    new Map([
+      [1, header],
+      [4, leader],
+    ]),
+  );
+  return { memberId, leaderId };
+}
+
+/** Calls the matching reader for each field and skips the others. */
+function readFields(bytes: Uint8Array, fields: ReadonlyMap<number, Field>): void {
+  const reader = new BinaryReader(bytes);
+  while (reader.pos < reader.len) {
+    const [field, wireType] = reader.tag();
+    const read = fields.get(field);
+    if (read === undefined) reader.skip(wireType);
+    else read(reader);
+  }
+}

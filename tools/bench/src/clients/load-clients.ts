@@ -1,0 +1,64 @@
+/** Adapts each benchmarked client to a common interface with string keys and byte values. */
+import { connect } from '@cashe/client';
+import { Consistency, type GetResponse, KVClient } from '@cashe/proto';
+import { credentials } from '@grpc/grpc-js';
+import type { ClientKind } from '../load/load-messages.js';
+import { EtcdClient } from './etcd-client.js';
+import { connectRedis } from './redis-client.js';
+import { RestClient } from './rest-client.js';
+import { unaryCall } from './unary-call.js';
+
+export interface LoadClient {
+  set(key: string, value: Uint8Array): Promise<unknown>;
+  /** Resolves to undefined on a miss. */
+  get(key: string): Promise<Uint8Array | undefined>;
+  close(): Promise<void> | void;
+}
+
+const callTimeoutMs = 30_000;
+
+/** Only the SDK uses all endpoints. The other clients use the first. */
+export async function openClient(
+  kind: ClientKind,
+  endpoints: readonly string[],
+): Promise<LoadClient> {
+  const [endpoint] = endpoints;
+  if (endpoint === undefined) throw new RangeError('a client needs an endpoint');
+  switch (kind) {
+    case 'sdk':
+      return connect({ endpoints, values: 'bytes', timeoutMs: callTimeoutMs });
+    case 'grpc':
+      return new GrpcLoadClient(endpoint);
+    case 'rest':
+      return new RestClient(endpoint);
+    case 'redis':
+      return connectRedis(endpoint);
+    case 'etcd':
+      return new EtcdClient(endpoint);
+  }
+}
+
+/** Makes one unary call per op with the generated gRPC client. */
+class GrpcLoadClient implements LoadClient {
+  readonly #client: KVClient;
+
+  constructor(endpoint: string) {
+    const options = { 'grpc.enable_http_proxy': 0 };
+    this.#client = new KVClient(endpoint, credentials.createInsecure(), options);
+  }
+
+  set(key: string, value: Uint8Array): Promise<unknown> {
+    return unaryCall((done) => this.#client.set({ key, value, keepTtl: false }, done));
+  }
+
+  async get(key: string): Promise<Uint8Array | undefined> {
+    const { found, value } = await unaryCall<GetResponse>((done) =>
+      this.#client.get({ key, consistency: Consistency.UNSPECIFIED }, done),
+    );
+    return found ? value : undefined;
+  }
+
+  close(): void {
+    this.#client.close();
+  }
+}

@@ -1,0 +1,179 @@
+/** Controls one real server process: start, kill, pause and restart. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { runtimeForNode } from '@cashe/server/runtime';
+import type { ProcessUsage } from './node-probe.js';
+import { ProcessCalls } from './process-calls.js';
+import { guardProcess } from './process-guard.js';
+
+interface NodeProcessOptions {
+  readonly id: string;
+  /** HOST:PORT. */
+  readonly clientAddress: string;
+  readonly raftAddress: string;
+  readonly dataDir: string;
+  /** Receives the node's stdout and stderr. */
+  readonly logFile: string;
+  /** Arguments of the `cashe` command. */
+  readonly args: readonly string[];
+  /** Arguments for Node.js itself. */
+  readonly execArgs: readonly string[];
+  /** Path to the `cashe` command. Defaults to the one in this repository. */
+  readonly command: string | undefined;
+}
+
+export interface NodeExit {
+  readonly exitCode: number | null;
+  readonly signal: NodeJS.Signals | null;
+}
+
+interface Run {
+  readonly child: ChildProcess;
+  readonly calls: ProcessCalls;
+  readonly exited: Promise<NodeExit>;
+}
+
+// These paths resolve from both src/ (in tests) and dist/.
+const ownCommand = fileURLToPath(
+  new URL('../../../../packages/cli/bin/cashe.mjs', import.meta.url),
+);
+const probeUrl = new URL('../../dist/cluster/node-probe.js', import.meta.url).href;
+/** Generous, because the process may first run a full GC on a busy machine. */
+const usageTimeoutMs = 60_000;
+const logTailBytes = 4_096;
+
+export class NodeProcess {
+  readonly #options: NodeProcessOptions;
+  #run: Run | undefined;
+  #endPauseGuard: (() => void) | undefined;
+
+  /** Created by `ClusterProcess`. Nothing is spawned until `start`. */
+  constructor(options: NodeProcessOptions) {
+    this.#options = options;
+  }
+
+  get id(): string {
+    return this.#options.id;
+  }
+
+  get clientAddress(): string {
+    return this.#options.clientAddress;
+  }
+
+  get raftAddress(): string {
+    return this.#options.raftAddress;
+  }
+
+  get dataDir(): string {
+    return this.#options.dataDir;
+  }
+
+  get isRunning(): boolean {
+    return this.#run !== undefined;
+  }
+
+  get isPaused(): boolean {
+    return this.#endPauseGuard !== undefined;
+  }
+
+  /** Undefined while the node is not running. */
+  get pid(): number | undefined {
+    return this.#run?.child.pid;
+  }
+
+  /** Resolves when the current process exits. */
+  get exited(): Promise<NodeExit> {
+    return this.#running().exited;
+  }
+
+  /** Spawns the process. Use `ClusterProcess.waitUntilServing` to wait for readiness. */
+  start(): void {
+    if (this.#run !== undefined) throw new Error(`${this.id} is already running`);
+    const { logFile, execArgs, args, command = ownCommand } = this.#options;
+    const log = openSync(logFile, 'a');
+    const { env, execArgv } = runtimeForNode(execArgs);
+    // The node exits when the IPC channel closes, so it cannot outlive this process.
+    const child = spawn(process.execPath, [...execArgv, '--import', probeUrl, command, ...args], {
+      env,
+      stdio: ['ignore', log, log, 'ipc'],
+    });
+    closeSync(log);
+    this.#run = { child, calls: new ProcessCalls(child, this.id), exited: this.#watch(child) };
+  }
+
+  /**
+   * Sends the signal and resolves when the process has exited. Does nothing if it is not running.
+   */
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<NodeExit | undefined> {
+    const run = this.#run;
+    if (run === undefined) return undefined;
+    run.child.kill(signal);
+    return run.exited;
+  }
+
+  /** Sends SIGTERM, then SIGKILL if the process has not exited within `withinMs`. */
+  async stop(withinMs: number): Promise<void> {
+    if (this.#run === undefined) return;
+    if (this.isPaused) this.resume();
+    const timer = setTimeout(() => this.#run?.child.kill('SIGKILL'), withinMs);
+    await this.kill('SIGTERM');
+    clearTimeout(timer);
+  }
+
+  /** Suspends the process with SIGSTOP. Its sockets stay open. */
+  pause(): void {
+    const { child } = this.#running();
+    if (!this.isPaused && child.pid !== undefined) this.#endPauseGuard = guardProcess(child.pid);
+    child.kill('SIGSTOP');
+  }
+
+  resume(): void {
+    this.#running().child.kill('SIGCONT');
+    this.#noLongerPaused();
+  }
+
+  /** Kills the process if it is running, then starts it with the same arguments and data. */
+  async restart(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    await this.kill(signal);
+    this.start();
+  }
+
+  /** Queries the probe in the node's process for its resource usage. */
+  usage(): Promise<ProcessUsage> {
+    return this.#running().calls.request<ProcessUsage>({ kind: 'usage' }, usageTimeoutMs);
+  }
+
+  /** The last few KiB of the node's log. */
+  logTail(): string {
+    return readFileSync(this.#options.logFile, 'utf8').slice(-logTailBytes);
+  }
+
+  #noLongerPaused(): void {
+    this.#endPauseGuard?.();
+    this.#endPauseGuard = undefined;
+  }
+
+  #running(): Run {
+    if (this.#run === undefined) throw new Error(`${this.id} is not running`);
+    return this.#run;
+  }
+
+  #watch(child: ChildProcess): Promise<NodeExit> {
+    // A paused or stuck node would not notice the closed IPC channel, so kill it on exit.
+    const killWithMe = (): void => {
+      child.kill('SIGKILL');
+    };
+    process.once('exit', killWithMe);
+    return new Promise((resolve) => {
+      const finish = (exitCode: number | null, signal: NodeJS.Signals | null): void => {
+        process.removeListener('exit', killWithMe);
+        this.#run = undefined;
+        this.#noLongerPaused();
+        resolve({ exitCode, signal });
+      };
+      child.once('exit', finish);
+      child.once('error', () => finish(null, null));
+    });
+  }
+}

@@ -1,0 +1,54 @@
+/** Starts and controls the load generator process (see load-worker.ts). */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import type { ProcessUsage } from '../cluster/node-probe.js';
+import { ProcessCalls } from '../cluster/process-calls.js';
+import type { LoadResult } from './load.js';
+import type { ClientKind, LoadRequest } from './load-messages.js';
+
+type RunRequest = Extract<LoadRequest, { kind: 'run' }>;
+
+const workerFile = fileURLToPath(new URL('../../dist/load/load-worker.js', import.meta.url));
+const callTimeoutMs = 60_000;
+
+export class LoadProcess {
+  readonly #child: ChildProcess;
+  readonly #calls: ProcessCalls;
+
+  /** `execArgs` are Node.js arguments for the child. */
+  constructor(execArgs: readonly string[]) {
+    this.#child = spawn(process.execPath, [...execArgs, workerFile], {
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    });
+    this.#calls = new ProcessCalls(this.#child, 'load process');
+  }
+
+  connect(endpoints: readonly string[], client: ClientKind = 'sdk'): Promise<void> {
+    return this.#request({ kind: 'connect', client, endpoints });
+  }
+
+  fill(valueBytes: number): Promise<void> {
+    return this.#request({ kind: 'fill', valueBytes });
+  }
+
+  run(request: Omit<RunRequest, 'kind'>): Promise<LoadResult> {
+    return this.#request({ kind: 'run', ...request }, request.seconds * 1_000);
+  }
+
+  usage(): Promise<ProcessUsage> {
+    return this.#calls.request({ kind: 'usage' }, callTimeoutMs);
+  }
+
+  /** Resolves when the process has exited. */
+  async stop(): Promise<void> {
+    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
+    const ended = once(this.#child, 'exit');
+    this.#child.disconnect();
+    await ended;
+  }
+
+  #request<T>(request: LoadRequest, extraMs = 0): Promise<T> {
+    return this.#calls.request({ kind: 'load', request }, callTimeoutMs + extraMs);
+  }
+}

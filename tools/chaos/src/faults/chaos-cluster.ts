@@ -1,0 +1,128 @@
+/**
+ * A cluster of real server processes behind fault-injecting proxies. Records unexpected node exits.
+ */
+import { ClusterProcess, changeSettings, type NodeProcess } from '@cashe/bench';
+import type { Network } from '../proxy/network.js';
+import { ProxiedMembers } from '../proxy/proxied-members.js';
+
+interface ChaosClusterOptions {
+  /** Directory for node data and logs. It is kept after the run. */
+  readonly dir: string;
+  /** Path to another build's `cashe` command, to test that build. */
+  readonly command: string | undefined;
+}
+
+const mib = 2 ** 20;
+/**
+ * Maximum keys: enough that the checked history never evicts, but soon reached under steady load.
+ */
+const capacity = 20_000;
+/** Small sizes, so that snapshots and log compaction happen many times per run. */
+const raft = {
+  segment_bytes: 32 * mib,
+  snapshot_bytes: 8 * mib,
+  proposal_bytes_max: 4 * mib,
+  tail_bytes_max: 16 * mib,
+};
+/**
+ * Small enough for a client that never acknowledges responses to exhaust. Part of every snapshot.
+ */
+const sessionBytesMax = 8 * mib;
+const settingsTimeoutMs = 10_000;
+
+export class ChaosCluster {
+  readonly processes: ClusterProcess;
+  readonly network: Network;
+  /** Unexpected node exits, for example after a failed invariant, digest mismatch or disk error. */
+  readonly deaths: string[] = [];
+  readonly #killed: Set<NodeProcess> = new Set();
+
+  private constructor(processes: ClusterProcess, network: Network) {
+    this.processes = processes;
+    this.network = network;
+    for (const node of processes.nodes) this.#watch(node);
+  }
+
+  /** Cleans up all processes and proxies if startup fails. */
+  static async start({ dir, command }: ChaosClusterOptions): Promise<ChaosCluster> {
+    const routes = new ProxiedMembers();
+    try {
+      const processes = await ClusterProcess.start({
+        dir,
+        command,
+        logLevel: 'info',
+        args: [`--capacity=${capacity}`],
+        config: { raft },
+        // Allows a forced GC before measuring, so that uncollected garbage does not look like a
+        // leak.
+        execArgs: () => ['--expose-gc'],
+        routes,
+      });
+      const cluster = new ChaosCluster(processes, routes.network);
+      const { clientAddress } = await processes.leader();
+      await changeSettings(clientAddress, { sessionBytesMax }, settingsTimeoutMs);
+      return cluster;
+    } catch (error) {
+      await routes.close();
+      throw error;
+    }
+  }
+
+  get size(): number {
+    return this.processes.nodes.length;
+  }
+
+  /** The proxy addresses that clients connect to. */
+  get endpoints(): string[] {
+    return this.processes.nodes.map((_, node) => this.network.address('clients', node));
+  }
+
+  /** The leader's index, or `otherwise` if no leader appears within the timeout. */
+  async leader(otherwise: number, timeoutMs: number): Promise<number> {
+    try {
+      return this.processes.nodes.indexOf(await this.processes.leader(timeoutMs));
+    } catch {
+      return otherwise; // Another fault is active, so any node will do.
+    }
+  }
+
+  async kill(node: number): Promise<void> {
+    const found = this.processes.node(node);
+    this.#killed.add(found);
+    await found.kill();
+    await this.network.setDown(node, true);
+  }
+
+  async start(node: number): Promise<void> {
+    const found = this.processes.node(node);
+    if (found.isRunning) return;
+    this.#killed.delete(found);
+    await this.network.setDown(node, false);
+    found.start();
+    this.#watch(found);
+  }
+
+  /** Does nothing if the node is not running. */
+  pause(node: number): void {
+    const found = this.processes.node(node);
+    if (found.isRunning && !found.isPaused) found.pause();
+  }
+
+  resume(node: number): void {
+    const found = this.processes.node(node);
+    if (found.isRunning && found.isPaused) found.resume();
+  }
+
+  async stop(): Promise<void> {
+    for (const node of this.processes.nodes) this.#killed.add(node);
+    await this.processes.stop('kill');
+    await this.network.close();
+  }
+
+  #watch(node: NodeProcess): void {
+    void node.exited.then(({ exitCode, signal }) => {
+      if (this.#killed.has(node)) return;
+      this.deaths.push(`${node.id} exited unexpectedly (${signal ?? exitCode})\n${node.logTail()}`);
+    });
+  }
+}
