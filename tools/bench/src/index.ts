@@ -29,6 +29,7 @@ export { waitUntil } from './cluster/wait-until.js';
 export {
   parseCommand,
   runCommand,
+  runSubcommand,
   UsageError,
   wholeNumber,
   wholeNumbers,

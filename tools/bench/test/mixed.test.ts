@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseMixedOptions } from '../src/mixed/options.js';
 
-describe('npm run mixed', () => {
+describe('npm run bench -- mixed', () => {
   it('parses sizes, rate and durations, and rejects invalid values', () => {
     const given = ['--value-bytes=1024,2048', '--kib-per-second=100', '--callers=1'];
     expect(parseMixedOptions([...given, '--seconds=2', '--rounds=5'])).toEqual({

@@ -124,7 +124,7 @@ describe('the load', () => {
   });
 });
 
-describe('npm run leadership', () => {
+describe('npm run bench -- leadership', () => {
   it('accepts --faults or --minutes, but not both', () => {
     const faults = {
       kind: 'faults',

@@ -1,43 +1,8 @@
-/**
- * `npm run chaos`: injects faults into a cluster of real processes and checks the client history.
- */
-import { runCommand } from '@cashe/bench';
-import { judge } from './check/verdict.js';
-import { runChaos } from './run/chaos-run.js';
-import { chaosUsage, parseChaosCommand } from './run/options.js';
-import { describeRun } from './run/report.js';
-import { readHistory } from './run/run-files.js';
+/** Entry point of `npm run chaos`. Loads only the code of the selected subcommand. */
+import { runSubcommand } from '@cashe/bench';
 
-const parentDir = './data/chaos';
-/** The shell convention: 128 + SIGINT. */
-const interruptedCode = 130;
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
-async function run(args: readonly string[]): Promise<number> {
-  const command = parseChaosCommand(args);
-  switch (command.kind) {
-    case 'help':
-      say(chaosUsage);
-      return 0;
-    case 'check': {
-      const { kind, violations } = judge(await readHistory(command.dir), []);
-      for (const text of violations) say(text);
-      say(kind);
-      return kind === 'survived' ? 0 : 1;
-    }
-    case 'run': {
-      // Exit normally on a signal, so that the exit handler kills the nodes.
-      for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-        process.once(signal, () => process.exit(interruptedCode));
-      }
-      const figures = await runChaos({ ...command.run, parentDir, say });
-      say(`\n${describeRun(figures)}`);
-      return figures.verdict.kind === 'survived' ? 0 : 1;
-    }
-  }
-}
-
-await runCommand('chaos', chaosUsage, () => run(process.argv.slice(2)));
+await runSubcommand(process.argv.slice(2), () => import('./run/main.js'), {
+  fuzz: () => import('./fuzz/main.js'),
+  delay: () => import('./delay/main.js'),
+  resize: () => import('./resize/main.js'),
+});

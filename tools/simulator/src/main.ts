@@ -111,8 +111,13 @@ async function printMinimized(found: RunReport, run: Runner, runsMax: number): P
   say(`  replay: npm run sim -- ${replayOptions(report.plan)} --trace`);
 }
 
+async function dispatch(args: readonly string[]): Promise<number> {
+  if (args[0] !== 'mutants') return main(parseCommand(args));
+  return (await import('./mutants/main.js')).main(args.slice(1));
+}
+
 try {
-  process.exitCode = await main(parseCommand(process.argv.slice(2)));
+  process.exitCode = await dispatch(process.argv.slice(2));
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
   console.error(`sim: ${error.message} (see --help)`);

@@ -34,6 +34,19 @@ export function oneOf<T extends string>(name: string, word: string, allowed: rea
   throw new UsageError(`--${name} takes ${allowed.join(', ')}; not ${word}`);
 }
 
+type CommandLoader = () => Promise<{ main(args: readonly string[]): Promise<void> }>;
+
+/** Runs the subcommand that the first argument names, or else `fallback` with all arguments. */
+export async function runSubcommand(
+  args: readonly string[],
+  fallback: CommandLoader,
+  subcommands: Readonly<Record<string, CommandLoader>>,
+): Promise<void> {
+  const load = Object.entries(subcommands).find(([name]) => name === args[0])?.[1];
+  const { main } = await (load ?? fallback)();
+  await main(load === undefined ? args : args.slice(1));
+}
+
 /** Runs a command and uses its result as the exit code. Usage errors exit with 2, others with 1. */
 export async function runCommand(
   name: string,

@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { runtimeForNode } from '@cashe/server/runtime';
 import { parseCommand, runCommand, wholeNumber } from '../common/command-line.js';
@@ -22,6 +22,7 @@ Compares sets and gets on the state machine alone with lru-cache (10-byte keys, 
   --rounds N    runs per cache, of which the median is shown (default 3)
   --pauses      measure the longest event loop stalls instead, under load and while restoring`;
 
+const benchFile = join(import.meta.dirname, '..', 'main.js');
 const BATCH = 1_000;
 const SMALL_CAPACITY = 10_000;
 const CALLS = 1_000_000;
@@ -87,7 +88,7 @@ async function compare(keys: number, rounds: number): Promise<void> {
 async function apart(name: SubjectName, keys: number, ...more: string[]): Promise<string> {
   const usual = { execArgv: ['--max-old-space-size=8192'], env: process.env };
   const { env, execArgv } = name === 'cashe' ? runtimeForNode() : usual;
-  const args = [fileURLToPath(import.meta.url), `--subject=${name}`, `--keys=${keys}`, ...more];
+  const args = [benchFile, 'engine', `--subject=${name}`, `--keys=${keys}`, ...more];
   const { stdout } = await promisify(execFile)(
     process.execPath,
     [...execArgv, '--expose-gc', ...args],
@@ -169,4 +170,6 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
-await runCommand('engine', usage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('engine', usage, () => run(args));
+}

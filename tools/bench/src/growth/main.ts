@@ -207,4 +207,6 @@ function parseOptions(args: readonly string[]): Options | undefined {
   };
 }
 
-await runCommand('growth', usage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('growth', usage, () => run(args));
+}

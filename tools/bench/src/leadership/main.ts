@@ -128,4 +128,6 @@ async function begin(leader: NodeProcess, fault: FaultKind): Promise<void> {
   else await leader.kill(signals[fault]);
 }
 
-await runCommand('leadership', leadershipUsage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('leadership', leadershipUsage, () => run(args));
+}

@@ -116,4 +116,6 @@ function median(runs: Runs, figure: 'p50Ms' | 'p99Ms' | 'ops'): number {
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
 }
 
-await runCommand('mixed', mixedUsage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('mixed', mixedUsage, () => run(args));
+}

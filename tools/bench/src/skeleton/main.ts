@@ -141,4 +141,6 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? 0;
 }
 
-await runCommand('skeleton', skeletonUsage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('skeleton', skeletonUsage, () => run(args));
+}

@@ -17,6 +17,7 @@ export interface BenchOptions {
 }
 
 export const benchUsage = `usage: npm run bench -- [options]
+       npm run bench -- SUBCOMMAND [options]
 
 Measures a cluster of three server processes on this machine, on loopback, with the log synced to
 disk before every response. The load generator runs in a separate process.
@@ -32,6 +33,14 @@ disk before every response. The load generator runs in a separate process.
   --data-dir DIR      disk to measure; default the system's temporary directory
   --profile WHO       client, leader or followers: writes their CPU profiles
   --json              print all measurements as JSON
+
+Subcommands (each has its own --help):
+  engine      the store alone, compared with lru-cache
+  skeleton    Cashe's overhead over bare networking and fsync
+  trace       hit ratio on an access trace, compared with an exact LRU cache
+  mixed       how large values affect the latency of small ones
+  growth      scaling as nodes are added
+  leadership  failover time and spurious elections
 
 To compare Cashe with other servers, see: npm run bench -- --compare=redis --help`;
 

@@ -115,4 +115,6 @@ async function evictionsOf(cluster: ClusterProcess): Promise<number> {
   return groups.reduce((sum, { evictions }) => sum + evictions, 0);
 }
 
-await runCommand('trace', usage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('trace', usage, () => run(args));
+}

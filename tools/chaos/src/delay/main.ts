@@ -98,4 +98,6 @@ function rowOf(op: CallerOp, callers: number, near: Run, far: Run, tripMs: numbe
   ];
 }
 
-await runCommand('delay', delayUsage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('delay', delayUsage, () => run(args));
+}

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-const main = fileURLToPath(new URL('../../dist/fuzz/main.js', import.meta.url));
+const main = fileURLToPath(new URL('../../dist/main.js', import.meta.url));
 const attemptsMax = 3;
 
 interface FuzzRun {
@@ -25,7 +25,7 @@ export async function fuzz(directory: string, args: readonly string[]): Promise<
 
 function run(cwd: string, args: readonly string[]): Promise<FuzzRun> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [main, ...args], { cwd }, (error, stdout, stderr) => {
+    execFile(process.execPath, [main, 'fuzz', ...args], { cwd }, (error, stdout, stderr) => {
       resolve({ output: `${stdout}${stderr}`, signal: error?.signal ?? null });
     });
   });

@@ -31,4 +31,6 @@ async function run(args: readonly string[]): Promise<number> {
   return figures.findings.length + figures.problems.length === 0 ? 0 : 1;
 }
 
-await runCommand('fuzz', fuzzUsage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('fuzz', fuzzUsage, () => run(args));
+}

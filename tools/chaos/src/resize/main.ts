@@ -158,4 +158,6 @@ function outOfServiceMs({ dir, nodes }: ClusterProcess): number[] {
   return [...logs.matchAll(/"outOfServiceMs":(\d+)/g)].map(([, ms]) => Number(ms));
 }
 
-await runCommand('resize', usage, () => run(process.argv.slice(2)));
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('resize', usage, () => run(args));
+}

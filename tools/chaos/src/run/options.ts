@@ -47,6 +47,7 @@ type Command =
   | { readonly kind: 'run'; readonly run: RunOptions };
 
 export const chaosUsage = `usage: npm run chaos -- [options]
+       npm run chaos -- SUBCOMMAND [options]
 
 Runs server processes under load and faults. The parts are:
   joins    two nodes join a cluster with a lot of data; leadership moves to the most lagging node
@@ -64,7 +65,12 @@ Checks the client history and exits with 1 on any violation. Files go to ./data/
   --ci                short: each fault once, 20,000 keys, fewer calls, 6 s of steady load;
                       other options override these values
   --command FILE      test another build, given the path of its cashe.mjs
-  --check DIR         check the history of an earlier run again`;
+  --check DIR         check the history of an earlier run again
+
+Subcommands (each has its own --help):
+  fuzz    send malformed input to every port of a local cluster
+  delay   measure the cost of network latency
+  resize  measure write latency while a cluster grows and shrinks`;
 
 const seedMax = 2 ** 31 - 1;
 const minutesMax = 24 * 60;

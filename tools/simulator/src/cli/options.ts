@@ -8,6 +8,7 @@ export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 
        sim --minutes M [--from N] [--jobs J] [--keep-going]   run new seeds for M minutes
        sim --speed                                      measure simulator speed
        sim --size                                       measure large-cluster overhead
+       sim mutants [--help]                             check that deliberate bugs are detected
    --groups N   use N shards instead of the number the seed chooses
        --minimise-runs R   runs spent shrinking a failure (default 80; 0 disables)`;
 

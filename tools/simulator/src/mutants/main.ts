@@ -5,7 +5,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { UsageError } from '../cli/options.js';
 import type { Mutant } from './mutant.js';
 import { type MutantsCommand, parseMutantsCommand, usage } from './options.js';
 import { mutants } from './registry.js';
@@ -17,7 +16,7 @@ const DOCUMENT = join(ROOT, 'docs', 'testing.md');
 
 const say = (line: string): void => console.log(line);
 
-async function main(args: readonly string[]): Promise<number> {
+export async function main(args: readonly string[]): Promise<number> {
   const command = parseMutantsCommand(args, mutants);
   if (command.kind === 'help') say(usage);
   if (command.kind === 'list') for (const mutant of mutants) say(titleOf(mutant));
@@ -69,12 +68,4 @@ function printResult({ mutant, seeds, test }: Trial): void {
 
 function titleOf({ name, breaks, standsFor }: Mutant): string {
   return `${name.padEnd(28)} ${breaks} (${standsFor})`;
-}
-
-try {
-  process.exitCode = await main(process.argv.slice(2));
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error;
-  console.error(`mutants: ${error.message} (see --help)`);
-  process.exitCode = 2;
 }

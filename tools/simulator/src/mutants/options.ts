@@ -3,9 +3,9 @@ import { parseArgs } from 'node:util';
 import { UsageError } from '../cli/options.js';
 import type { Mutant } from './mutant.js';
 
-export const usage = `usage: mutants [NAME...] [--tests] [--minutes M] [--jobs J]
-               [--from N] [--write]
-       mutants --list
+export const usage = `usage: sim mutants [NAME...] [--tests] [--minutes M] [--jobs J]
+                   [--from N] [--write]
+       sim mutants --list
   Applies each named mutant (default: all) to a copy of the code, then runs seeds until one fails
   only with the mutant. If no seed does, runs the test that the mutant names.
   --tests       run only the mutants' tests, no seeds

@@ -1,0 +1,45 @@
+/**
+ * `npm run chaos`: injects faults into a cluster of real processes and checks the client history.
+ */
+import { runCommand } from '@cashe/bench';
+import { judge } from '../check/verdict.js';
+import { runChaos } from './chaos-run.js';
+import { chaosUsage, parseChaosCommand } from './options.js';
+import { describeRun } from './report.js';
+import { readHistory } from './run-files.js';
+
+const parentDir = './data/chaos';
+/** The shell convention: 128 + SIGINT. */
+const interruptedCode = 130;
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+async function run(args: readonly string[]): Promise<number> {
+  const command = parseChaosCommand(args);
+  switch (command.kind) {
+    case 'help':
+      say(chaosUsage);
+      return 0;
+    case 'check': {
+      const { kind, violations } = judge(await readHistory(command.dir), []);
+      for (const text of violations) say(text);
+      say(kind);
+      return kind === 'survived' ? 0 : 1;
+    }
+    case 'run': {
+      // Exit normally on a signal, so that the exit handler kills the nodes.
+      for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+        process.once(signal, () => process.exit(interruptedCode));
+      }
+      const figures = await runChaos({ ...command.run, parentDir, say });
+      say(`\n${describeRun(figures)}`);
+      return figures.verdict.kind === 'survived' ? 0 : 1;
+    }
+  }
+}
+
+export function main(args: readonly string[]): Promise<void> {
+  return runCommand('chaos', chaosUsage, () => run(args));
+}
