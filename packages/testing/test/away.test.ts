@@ -82,7 +82,8 @@ describe('a cluster that is known to be away', () => {
   });
 
   it('is not waited for, but by one call now and then', async () => {
-    const refused = /^UNAVAILABLE: nobody answered in \d+ ms .*the test has stopped the cluster/;
+    const refused =
+      /^UNAVAILABLE: no node has responded for \d+ ms .*the test has stopped the cluster/;
     expect(await after(0, cashe.get('k'))).toMatch(refused);
     // Those that waited have failed by then, and nobody tries.
     await cluster.advance(3_400);

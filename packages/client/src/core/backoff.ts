@@ -1,6 +1,6 @@
 import type { Clock, Random, Scheduler, TimerHandle } from './ports.js';
 
-/** Exponential delays with jitter: each is between half and all of its step. */
+/** Exponential backoff with jitter. Each delay is 50 to 100 % of the current step. */
 export class Backoff {
   readonly #minMs: number;
   readonly #maxMs: number;
@@ -29,7 +29,7 @@ interface PausePorts {
   readonly random: Random;
 }
 
-/** Keeps a lane from sending again for a while after a refusal; at most one timer. */
+/** Pauses a lane's retries after a rejection, with exponential backoff. */
 export class ResendPause {
   readonly #scheduler: Scheduler;
   readonly #backoff: Backoff;
@@ -51,7 +51,10 @@ export class ResendPause {
     return this.#timer !== undefined;
   }
 
-  /** The last refusal, for calls that end without one of their own; empty once it is over. */
+  /**
+   * The latest rejection, used in the errors of calls that time out behind it. Empty after
+   * recovery.
+   */
   get reason(): string {
     return this.#reason;
   }
@@ -65,7 +68,7 @@ export class ResendPause {
     });
   }
 
-  /** Something was answered well: the next refusal starts with the shortest pause. */
+  /** Resets the backoff after a successful response. */
   succeeded(): void {
     this.#reason = '';
     this.#backoff.reset();

@@ -11,37 +11,40 @@ import type { CallQueue } from './call-queue.js';
 import type { CallTrace, OpCall } from './op-call.js';
 
 /**
- * `live` callers wait · `executed` answered · `abandoned` its callers were told that the outcome is
- * unknown; it may still be sent to fill its number · `dead` its callers were told that it is not
- * committed: it must never be sent again.
+ * The state of a write batch:
+ * - `live`: callers are waiting for it.
+ * - `executed`: it succeeded.
+ * - `abandoned`: its callers got an unknown outcome. It may still be sent, to fill its sequence
+ *   number.
+ * - `dead`: its callers got "not committed", so it must never be sent again.
  */
 type WriteBatchState = 'live' | 'executed' | 'abandoned' | 'dead';
 
-/** A batch of writes: same bytes in every transmission (R15). */
+/** A batch of writes. Every transmission has the same bytes, so the server can deduplicate it. */
 export class NumberedBatch {
   readonly calls: readonly OpCall[];
   readonly ops: Uint8Array;
-  /** Trace context of the first traced call; it travels beside the ops. */
+  /** Trace context of the first traced call. It is sent alongside the ops. */
   readonly traceparent: string | undefined;
   /** The latest deadline of its callers. */
   readonly deadlineMs: number;
-  /** No caller that waits has an earlier deadline. */
+  /** A lower bound on the deadlines of the callers that are still waiting. */
   earliestMs: number;
-  /** 0 until it is numbered; its place in its session. */
+  /** Sequence number in the session; 0 until one is assigned. */
   sequence = 0;
   state: WriteBatchState = 'live';
   needsSend = true;
-  /** Transmissions without an answer on links that live. */
+  /** Transmissions that await a response on an open link. */
   pending = 0;
-  /** Transmissions that may execute or have executed, without an answer that says so. */
+  /** Transmissions with an unknown outcome. */
   lost = 0;
-  /** Number of its latest transmission. */
+  /** Id of the latest transmission. */
   transmission = 0;
-  /** Term of the leader known when it was last sent. */
+  /** The leader's term, as known at the latest transmission. */
   sentTerm = 0;
-  /** Answers that were not final: the first few are followed by a resend at once. */
+  /** Retryable rejections so far. The first few are retried without a pause. */
   rejections = 0;
-  /** What was answered last, for the error message. */
+  /** The latest rejection, for error messages. */
   refusal = '';
 
   constructor(calls: readonly OpCall[], ops: Uint8Array) {
@@ -52,13 +55,16 @@ export class NumberedBatch {
     this.earliestMs = earliestDeadline(calls);
   }
 
-  /** Only then may it be reported as not committed (R15). Also true before the first one. */
+  /**
+   * A batch may be reported as not committed only if this is true. It is true before the first
+   * send.
+   */
   get isEveryTransmissionRejected(): boolean {
     return this.pending === 0 && this.lost === 0;
   }
 }
 
-/** A batch of reads; may be sent again at any time. */
+/** A batch of reads. It is always safe to resend. */
 export class ReadBatchCalls {
   readonly calls: readonly OpCall[];
   readonly ops: Uint8Array;
@@ -66,10 +72,10 @@ export class ReadBatchCalls {
   readonly consistency: Consistency;
   readonly deadlineMs: number;
   earliestMs: number;
-  /** Session and number of the last write called before these reads; see WriteLane. */
+  /** Session and sequence number of the last write submitted before these reads. */
   readonly session: number;
   readonly sequence: number;
-  /** Session that the latest transmission named; 0: none. */
+  /** The session named in the latest transmission, or 0. */
   sentAfterSession = 0;
   needsSend = true;
   transmission = 0;
@@ -94,13 +100,13 @@ export class ReadBatchCalls {
   }
 }
 
-/** A batch belongs to one trace: that of its first traced call; the others hear of it. */
+/** A batch joins the trace of its first traced call. The other calls' spans link to that trace. */
 function traceOf(calls: readonly OpCall[]): string | undefined {
   let first: CallTrace | undefined;
   let last: CallTrace | undefined;
   for (const { caller } of calls) {
     const { trace } = caller;
-    // The ops of a *Many call are one call.
+    // All ops of a getMany, setMany or deleteMany share one trace.
     if (trace === undefined || trace === last) continue;
     last = trace;
     if (first === undefined) first = trace;
@@ -124,7 +130,7 @@ export function earliestDeadline(calls: readonly OpCall[]): number {
   return earliest;
 }
 
-/** Position of the first call in them that is not settled. */
+/** Returns the position of the oldest unsettled call in the batches. */
 export function oldestIn(batches: Iterable<{ readonly calls: readonly OpCall[] }>): number {
   let oldest = Infinity;
   for (const { calls } of batches) {
@@ -134,7 +140,7 @@ export function oldestIn(batches: Iterable<{ readonly calls: readonly OpCall[] }
   return oldest;
 }
 
-/** Builds batches out of queued calls; one per core, its buffer is used over and over. */
+/** Builds batches from queued calls. Each core has one, which reuses its encoding buffer. */
 export class Batcher {
   readonly #ledger: CallLedger;
   #encoder: OpsEncoder | undefined;
@@ -145,8 +151,8 @@ export class Batcher {
   }
 
   /**
-   * Takes calls from the queue while they fit into one batch and were called before `position`.
-   * `tag`: ends the bytes of a write batch (R14). Undefined when nothing was taken.
+   * Takes calls from the queue, up to `position`, while they fit into one batch. `makeTag` supplies
+   * the nonce that ends a write batch. Returns undefined if it took no call.
    */
   seal(
     queue: CallQueue,
@@ -166,7 +172,7 @@ export class Batcher {
       }
       weight += opWeight(call.op);
       if (calls.length > 0 && weight > limits.batchOpsMax) break;
-      // The estimate is never below the encoded size; 8: the tag.
+      // `call.bytes` is an upper bound of the encoded size, and the nonce takes 8 bytes.
       if (calls.length > 0 && encoder.byteLength + call.bytes + 8 > bytesMax) break;
       if (!encoder.add(call.op)) break;
       calls.push(call);

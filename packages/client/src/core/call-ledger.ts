@@ -3,12 +3,11 @@ import { CasheError, type Failure } from './error.js';
 import type { OpCall } from './op-call.js';
 
 /**
- * Settles calls and counts those that are not settled (R35).
- * Invariant: a call is settled exactly once, and waitingOps and waitingBytes are the sums over the
- * calls with isWaiting that are not settled.
+ * Settles each call exactly once, and counts the unsettled calls for backpressure. `waitingOps` and
+ * `waitingBytes` are sums over the unsettled calls that are not in a batch yet.
  */
 export class CallLedger {
-  /** Calls not settled. */
+  /** Number of unsettled calls. */
   openOps = 0;
   waitingOps = 0;
   waitingBytes = 0;
@@ -24,13 +23,13 @@ export class CallLedger {
     this.waitingBytes += call.bytes;
   }
 
-  /** The call is in a batch now. */
+  /** Records that the call has been put into a batch. */
   sealed(call: OpCall): void {
     call.isWaiting = false;
     this.#release(call);
   }
 
-  /** The call waits again. */
+  /** Records that the call is back in a queue. */
   unsealed(call: OpCall): void {
     call.isWaiting = true;
     this.waitingOps += 1;

@@ -3,13 +3,13 @@ import type { OpCall } from './op-call.js';
 const compactAt = 1024;
 
 /**
- * Calls that wait to be sealed into a batch, in call order. Settled ones may still be in it until
- * the next sweep. Bounded by waitingOpsMax over all queues of a core.
+ * Calls waiting to be batched, in submission order. Settled calls may remain until the next sweep.
+ * `waitingOpsMax` limits the total over all queues of a core.
  */
 export class CallQueue {
   #calls: OpCall[] = [];
   #head = 0;
-  /** No call in the queue has an earlier deadline. */
+  /** A lower bound on the deadlines in the queue. */
   #earliestMs = Infinity;
 
   get isEmpty(): boolean {
@@ -20,7 +20,7 @@ export class CallQueue {
     return this.#calls.length - this.#head;
   }
 
-  /** Settled ones may be among them. */
+  /** May include settled calls. */
   get all(): readonly OpCall[] {
     return this.#calls.slice(this.#head);
   }
@@ -30,7 +30,7 @@ export class CallQueue {
     if (call.caller.deadlineMs < this.#earliestMs) this.#earliestMs = call.caller.deadlineMs;
   }
 
-  /** The first call that is not settled. */
+  /** Returns the first unsettled call. */
   peek(): OpCall | undefined {
     for (;;) {
       const call = this.#calls[this.#head];
@@ -51,7 +51,7 @@ export class CallQueue {
     }
   }
 
-  /** Puts calls that were sealed before back in front of all others. */
+  /** Puts calls from a batch back at the front of the queue. */
   unshift(calls: readonly OpCall[]): void {
     const rest = this.#calls.slice(this.#head);
     this.#calls = [];
@@ -60,13 +60,13 @@ export class CallQueue {
     for (const call of rest) this.push(call);
   }
 
-  /** Puts each where it was called; what is there is in call order. */
+  /** Merges calls into the queue in submission order. */
   insert(calls: readonly OpCall[]): void {
     const all = [...this.takeAll(), ...calls].sort((a, b) => a.position - b.position);
     for (const call of all) this.push(call);
   }
 
-  /** Gives every call to `expire` whose deadline is over, and forgets the settled ones. */
+  /** Passes each call whose deadline has passed to `expire`, and drops settled calls. */
   sweep(nowMs: number, hasAborted: boolean, expire: (call: OpCall) => void): void {
     if (nowMs < this.#earliestMs && !hasAborted) return;
     const calls = this.#calls.slice(this.#head);
@@ -79,7 +79,6 @@ export class CallQueue {
     }
   }
 
-  /** Empties the queue. */
   takeAll(): OpCall[] {
     const calls = this.#calls.slice(this.#head);
     this.#calls = [];

@@ -5,7 +5,7 @@ interface CapacityWaiter {
   run(hasRoom: boolean): void;
 }
 
-/** Those who wait until there is room for more ops (R35). */
+/** Backpressure: callbacks that wait until the core can accept more ops. */
 export class CapacityWaiters {
   readonly #scheduler: Scheduler;
   #waiting: CapacityWaiter[] = [];
@@ -22,7 +22,7 @@ export class CapacityWaiters {
     this.#waiting.push({ deadlineMs, run });
   }
 
-  /** There is room. */
+  /** Wakes all waiters, because capacity is available. */
   release(): void {
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -1,12 +1,12 @@
 import type { CasheErrorCode, Failure } from './error.js';
 import type { Clock, LinkFailure } from './ports.js';
 
-/** After a call had no answer, before the next one tries. */
+/** While the breaker is open, the pause between a timed-out call and the next probe. */
 const PAUSE_MS = 500;
-/** Of the time between two looks: more was a pause of this process, and says nothing of others. */
+/** Caps the time counted between two sweeps. A longer gap means that this process was paused. */
 const LOOK_MS_MAX = 100;
 
-/** Failures that a node has answered with; others come from this client, or from nobody. */
+/** Error codes that prove that a node responded. */
 const RESPONSES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'INVALID_ARGUMENT',
   'PERMISSION_DENIED',
@@ -14,30 +14,33 @@ const RESPONSES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
 ]);
 
 /**
- * Whether a group is known not to answer: then new calls need not wait for it, but for one now and
- * then. What counts is time in which calls waited and none had an answer. Calls that wait already
- * are sent again and again, so they find out; only when there is none another one tries.
+ * Fails calls fast while a group is unresponsive. The breaker opens once calls have waited for
+ * `breakAfterMs` without any response. Calls already in flight keep retrying and so detect
+ * recovery. If there are none, one new call at a time is let through as a probe.
  */
 export class CircuitBreaker {
   readonly #breakAfterMs: number;
   #waiting = 0;
   #silentMs = 0;
   #lookedMs = 0;
-  /** When a call last ended without an answer, but for those that were refused here. */
+  /** When a call last failed without a response. Calls that the breaker rejected do not count. */
   #failedMs = 0;
 
   constructor(breakAfterMs: number) {
     this.#breakAfterMs = breakAfterMs;
   }
 
-  /** Takes a call, which is settled in any case; why it need not wait, when that is so. */
+  /**
+   * Registers a call, which must later be reported as answered or failed. Returns a failure if the
+   * breaker is open.
+   */
   take(clock: Clock, lastFailure: LinkFailure | undefined): Failure | undefined {
     const isTried = this.#waiting > 0 || clock.nowMs() < this.#failedMs + PAUSE_MS;
     this.#waiting += 1;
     if (this.#silentMs < this.#breakAfterMs || !isTried) return undefined;
     const reason = lastFailure === undefined ? '' : ` (${lastFailure.message})`;
     const waitedMs = Math.round(this.#silentMs);
-    const message = `nobody answered in ${waitedMs} ms in which calls waited${reason}`;
+    const message = `no node has responded for ${waitedMs} ms${reason}`;
     return { code: 'UNAVAILABLE', message, outcome: 'notCommitted' };
   }
 
@@ -61,7 +64,9 @@ export class CircuitBreaker {
   }
 }
 
-/** One circuit for each group: one that is away takes no calls of the others. */
+/**
+ * One circuit breaker per group, so that an unavailable shard does not fail calls to the others.
+ */
 export class CircuitBreakers {
   readonly #breakAfterMs: number;
   readonly #circuits: CircuitBreaker[] = [];
@@ -70,7 +75,7 @@ export class CircuitBreakers {
     this.#breakAfterMs = breakAfterMs;
   }
 
-  /** False: calls always wait. */
+  /** False if circuit breaking is disabled. */
   get mayBreak(): boolean {
     return this.#breakAfterMs !== Number.POSITIVE_INFINITY;
   }

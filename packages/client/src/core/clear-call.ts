@@ -21,26 +21,25 @@ import { InvalidationCall } from './invalidation-call.js';
 import type { Caller, CallTrace, OpCall } from './op-call.js';
 import { type Groups, ScanCall } from './scan-call.js';
 
-/** What a group names, and the first revision that it spares. */
+/** The keys that a group listed, and the lowest revision that the clear must keep. */
 interface Named extends ScanPage {
   readonly revision: number;
 }
 
-/** Keys that one portion removes, over all groups, about. */
+/** Approximate number of keys that one step of a clear removes, over all groups. */
 const portionKeys = 4096;
 const groupKeysMin = 64;
 
-/** Begins a call for keys that have something in common, of which every group has some. */
+/** Starts a call that fans out to all groups: a scan, count, clear or tag invalidation. */
 export function askGroups(call: OpCall, ledger: CallLedger, groups: Groups): void {
   const Reading = opRule(call.op.kind).isRemoval ? ClearCall : ScanCall;
   new (call.isWrite ? InvalidationCall : Reading)(call, ledger, groups).ask();
 }
 
 /**
- * One portion of clearing a prefix (R52): every group names keys that are there, and each of them
- * is removed if it still has that value. Whoever leaves ends it behind this portion. A slot that
- * went to another group since the first portion has higher revisions there (R41), so what was
- * written before is told by those of the group that had it.
+ * One step of clearing a prefix. Every group lists a page of its keys, and each key is deleted if
+ * its revision is unchanged. A slot that has migrated since the clear started has higher revisions
+ * in its new group, so its keys are compared with the starting revision of its original group.
  */
 class ClearCall implements Caller {
   readonly deadlineMs: number;
@@ -49,11 +48,11 @@ class ClearCall implements Caller {
   readonly #call: OpCall;
   readonly #ledger: CallLedger;
   readonly #groups: Groups;
-  /** Of the portion before; none: this is the first one. */
+  /** The state carried over from the previous step; empty in the first step. */
   readonly #range: ClearRange;
-  /** By group; undefined: no answer yet. */
+  /** By group; undefined until the group responds. */
   readonly #pages = new Map<number, Named | undefined>();
-  /** Answers that are still to come. */
+  /** Number of responses still outstanding. */
   #awaited = 0;
   #removed = 0;
   #next: Uint8Array | undefined;
@@ -67,16 +66,16 @@ class ClearCall implements Caller {
     this.#ledger = ledger;
     this.#groups = groups;
     this.#range = decodeClearRange(call.op.value);
-    // It waits in no lane itself: what it asks the groups does.
+    // The call itself is never queued; only its per-group ops are.
     ledger.sealed(call);
   }
 
-  /** Until a node answers, only the first group is known. */
+  /** Before the first hello, only group 0 is known. */
   ask(): void {
     const { before, limit: stated, start } = this.#range;
     const groups = this.#groups.routes()?.withKeys ?? [0];
     const limit = stated || Math.max(groupKeysMin, Math.floor(portionKeys / groups.length));
-    // What is spared is seen here, where it is known who had the keys.
+    // Request all keys and filter them here, where the original owner of each slot is known.
     const spared = before.length === 0 ? [] : [Number.MAX_SAFE_INTEGER];
     const value = encodeClearRange({ start, before: spared, slots: [], limit });
     this.#pages.clear();
@@ -85,7 +84,7 @@ class ClearCall implements Caller {
   }
 
   onRead(group: number, { revision, value }: ReadResult): void {
-    // A copy: what was received is there for this call only.
+    // Copy the value, because the received buffer is only valid during this call.
     this.#pages.set(group, { revision, ...decodeScanPage(new Uint8Array(value)) });
     this.#settleOne(() => this.#remove());
   }
@@ -99,7 +98,7 @@ class ClearCall implements Caller {
       return;
     }
     const { before, slots } = this.#range.before.length > 0 ? this.#range : begun(pages, owners);
-    // Where a group has come further it has nothing left there that is to go.
+    // Resume at the lowest cursor. Groups that got further have nothing left to remove in between.
     const [start] = pages.flatMap(({ cursor }) => cursor ?? []).sort(compareBytes);
     this.#next = start && encodeClearRange({ start, before, slots, limit: this.#range.limit });
     const had = slots.length === 0 ? routes.founded : unpackSlots(slots);
@@ -118,7 +117,7 @@ class ClearCall implements Caller {
     this.#settleOne(() => this.#settle());
   }
 
-  /** Some of the keys may be gone already. */
+  /** Some keys may already have been deleted, in which case the outcome is unknown. */
   onFailed(_index: number, { code, message, outcome }: CasheError): void {
     const known = this.#hasRemovals ? 'unknown' : outcome;
     this.#ledger.failed(this.#call, { code, message, outcome: known });
@@ -140,7 +139,7 @@ class ClearCall implements Caller {
   }
 }
 
-/** Where the first portion begins: later ones spare what is written behind that. */
+/** Captures each group's revision at the start of the clear. Later writes are kept. */
 function begun(
   pages: readonly (Named & { readonly group: number })[],
   slots: readonly number[],

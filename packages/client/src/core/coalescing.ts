@@ -1,23 +1,21 @@
 /**
- * Keeps the calls of a busy client together where there are several groups. One group answers all
- * callers at once, and so they call again at once. Several answer one after the other, and what
- * follows each answer goes to all of them: batches crumble until each has an op or two, and costs a
- * message, an entry and a sync all the same. So new calls wait a moment for the answers that are
- * still to come (docs/performance.md, "What groups of keys cost"), and longer where they would only
- * wait in the queues of busy nodes instead.
+ * Coalesces the calls of a busy client on a sharded cluster. Shards respond at different times, and
+ * the calls that follow each response spread over all shards. Batches would therefore shrink to one
+ * or two ops, each still costing a message, a log entry and an fsync. So new calls wait briefly for
+ * the outstanding responses, and longer if they would only queue on busy nodes anyway.
  */
 import type { CallLedger } from './call-ledger.js';
 import type { Ports, TimerHandle } from './ports.js';
 
-/** With fewer calls under way nobody is short of processor time, and none waits. */
+/** With fewer unsettled calls than this, CPU is not the bottleneck and calls are never delayed. */
 const BUSY_OPS_MIN = 32;
 /** A batch of this size gains nothing by growing. */
 const ENOUGH_BYTES = 32 * 1024;
-/** However busy nodes are, calls wait at most so many times `gatherMs`. */
+/** Calls are delayed by at most this multiple of `gatherMs`. */
 const STRETCH_MAX = 10;
-/** And longer than once only while each has so many times the wait until its deadline. */
+/** The delay is extended only while every deadline is this multiple of the queueing time away. */
 const TIME_TO_SPARE = 10;
-/** Of each answer in the mean. */
+/** Weight of the newest sample in the moving average of the queueing time. */
 const NEWEST_WEIGHT = 1 / 8;
 
 export class Coalescer {
@@ -26,10 +24,10 @@ export class Coalescer {
   readonly #onOver: () => void;
   #timer: TimerHandle | undefined;
   #isOver = false;
-  /** Unanswered when the last calls left: a group that is slow or away is waited for once only. */
+  /** Ops that were still in flight at the last flush. A slow group thus delays calls only once. */
   #lateOps = 0;
   #queuedMs = 0;
-  /** Of the calls since the last ones left. */
+  /** The earliest deadline of the calls submitted since the last flush. */
   #earliestMs = Infinity;
 
   constructor(ports: Pick<Ports, 'clock' | 'scheduler'>, gatherMs: number, onOver: () => void) {
@@ -42,18 +40,18 @@ export class Coalescer {
     if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs;
   }
 
-  /** Another node leads: what goes there again has waited long enough. */
+  /** Resets the queueing estimate after a leader change, so that resent calls are not delayed. */
   forgetQueues(): void {
     this.#queuedMs = 0;
   }
 
-  /** An answer took so much longer than it has to. */
+  /** Records how long a response spent queueing. */
   answered(queuedMs: number): void {
     const boundedMs = Math.min(queuedMs, STRETCH_MAX * this.#gatherMs);
     this.#queuedMs += NEWEST_WEIGHT * (boundedMs - this.#queuedMs);
   }
 
-  /** Whether nothing leaves yet. To be asked again after each answer, and at `onOver`. */
+  /** Whether to delay the flush. Call it again after each response, and on `onOver`. */
   holds({ openOps, waitingBytes, waitingOps }: CallLedger, groups: number): boolean {
     if (groups <= 1 || this.#gatherMs === 0) return false;
     const sentOps = openOps - waitingOps;
@@ -67,7 +65,7 @@ export class Coalescer {
     return false;
   }
 
-  /** For `gatherMs`, after which calls have waited for `waitedMs`. */
+  /** Waits another `gatherMs`, which brings the total delay to `waitedMs`. */
   #wait(waitedMs: number): void {
     const { clock, scheduler } = this.#ports;
     this.#timer = scheduler.schedule(this.#gatherMs, () => {

@@ -30,39 +30,39 @@ import type { ClientStatus, ClusterTopology, StatusEvent } from './status.js';
 import { Sweeper } from './sweeper.js';
 
 /**
- * The client without I/O: takes ops, keeps links to the nodes, numbers, sends and re-sends batches,
- * and settles every op by its deadline.
+ * The I/O-free core of the SDK. It accepts ops, manages links to the nodes, batches, sends and
+ * retries the ops, and settles each one by its deadline.
  */
 export interface Core {
   /**
-   * Takes one op. Its caller hears about it exactly once, now only when the op is refused.
-   * `index` is handed back to the caller.
+   * Submits one op. The caller is notified exactly once, with `index`. This happens synchronously
+   * only if the op is rejected.
    */
   submit(caller: Caller, op: Op, index: number): OpCall;
-  /** The caller no longer waits. A numbered write may still take effect (R15). */
+  /** Stops waiting for a call. A write that is already in a batch may still take effect. */
   abort(call: OpCall, reason: string): void;
-  /** Whether to submit another op of so many bytes now, or to wait with onceRoom. */
+  /** Whether an op of this size can be submitted now. If not, wait with `onceRoom`. */
   hasRoom(bytes: number): boolean;
-  /** Calls `run` once: when there is room again, or without room at the deadline. */
+  /** Calls `run` once: with true when there is capacity again, or with false at the deadline. */
   onceRoom(deadlineMs: number, run: (hasRoom: boolean) => void): void;
   /**
    * Calls `run` once a node is connected: immediately if one is, never after close. Returns a
    * function that cancels the wait.
    */
   onceReady(run: () => void): () => void;
-  /** The listener is called after the step that caused the event. Returns what removes it. */
+  /** Listeners are called asynchronously. Returns a function that removes the listener. */
   onStatus(listener: (event: StatusEvent) => void): () => void;
   status(): ClientStatus;
   /**
-   * Why no node takes this client's credentials: calls fail with it at once, until a node does.
-   * undefined while one does or may.
+   * The authentication failure, if every reachable node rejects this client's credentials. Calls
+   * then fail immediately, until some node accepts them.
    */
   refusal(): LinkFailure | undefined;
-  /** The last reason why a node could not be reached. */
+  /** The most recent connection failure. */
   lastFailure(): LinkFailure | undefined;
   /**
-   * Takes no more ops, gives the rest and the sessions closeTimeoutMs, then fails what is left as
-   * CLOSED, ends all links and calls `done`.
+   * Stops accepting ops and waits up to `closeTimeoutMs` for open calls and sessions. Then it fails
+   * the remaining calls with CLOSED, closes all links and calls `done`.
    */
   close(done: () => void): void;
 }
@@ -83,9 +83,9 @@ class ClientCore implements Core {
   readonly #context: LaneContext;
   readonly #lanes: Lanes;
   #woken: GroupLane[] = [];
-  /** Lanes that found no room on their link. */
+  /** Lanes that are waiting for capacity on their link. */
   #blocked: GroupLane[] = [];
-  /** Until a hello says more: the defaults (R20). */
+  /** The default limits apply until a node sends its own. */
   #limits: Limits = { ...deriveLimits(VALUE_BYTES_MAX_DEFAULT), sessionWindow: 1 };
   #batchBytesMax = 0;
   #lastPosition = 0;
@@ -244,7 +244,7 @@ class ClientCore implements Core {
     });
   }
 
-  /** Why an op is not taken. */
+  /** Returns the reason to reject an op at submission, if there is one. */
   #refuse(call: OpCall): Failure | undefined {
     const outcome = 'notCommitted' as const;
     if (this.#state !== 'open') return { code: 'CLOSED', message: 'the client is closed', outcome };
@@ -255,7 +255,7 @@ class ClientCore implements Core {
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
     if (waitingOps > waitingOpsMax || waitingBytes > waitingBytesMax) {
-      const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes wait to be sent`;
+      const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes are queued`;
       return { code: 'RESOURCE_EXHAUSTED', message, outcome };
     }
     if (!this.#circuits.mayBreak) return undefined;
@@ -308,12 +308,12 @@ class ClientCore implements Core {
     this.#isFlushScheduled = true;
     const { scheduler } = this.#ports;
     const flush = (): void => this.#reentrancyGuard.run(() => this.#flush());
-    // With several groups answers come from several nodes, and what follows from all goes together.
+    // With several groups, defer the flush so that it covers the responses from all nodes.
     if (scheduler.soon !== undefined && this.#lanes.all.length === 1) scheduler.soon(flush);
     else scheduler.defer(flush);
   }
 
-  /** The end of a turn: every lane with something to do sends what it may. */
+  /** Runs at the end of an event loop iteration, and lets every woken lane send. */
   #flush(): void {
     this.#isFlushScheduled = false;
     if (this.#state === 'closed') return;
@@ -322,7 +322,7 @@ class ClientCore implements Core {
     this.#releaseMoved(nowMs);
     const lanes = this.#woken;
     this.#woken = [];
-    // The first lane may use up a link's room, so each turn another one is first.
+    // Rotate the starting lane, because the first one may use up a link's capacity.
     const start = this.#lastTransmission % Math.max(1, lanes.length);
     for (let step = 0; step < lanes.length; step++) {
       const lane = lanes[(start + step) % lanes.length];
@@ -333,7 +333,7 @@ class ClientCore implements Core {
     this.#maybeFinishClose();
   }
 
-  /** Calls whose slot went to another group go there once it is their turn (R41). */
+  /** Requeues calls whose slot has migrated, as soon as that preserves their order. */
   #releaseMoved(nowMs: number): void {
     const pauseMs = this.#lanes.release(nowMs);
     if (pauseMs !== undefined) this.#ports.scheduler.schedule(pauseMs, () => this.#scheduleFlush());
@@ -372,7 +372,7 @@ class ClientCore implements Core {
     this.#wakeAll();
   }
 
-  /** Nothing that waits can be sent until somebody changes the credentials or the policy. */
+  /** Fails all waiting calls if no node accepts this client's credentials. */
   #failRejected(): void {
     const refusal = this.#links.refusal();
     if (refusal === undefined) return;
@@ -396,7 +396,7 @@ class ClientCore implements Core {
     this.#emit({ kind: 'topology', topology });
   }
 
-  /** A listener's exception is its own: it must not disturb a step of the core. */
+  /** Deferred, so that a listener that throws cannot interrupt the core. */
   #emit(event: StatusEvent): void {
     for (const listener of this.#listeners) this.#ports.scheduler.defer(() => listener(event));
   }
@@ -405,7 +405,7 @@ class ClientCore implements Core {
     if (!this.#roomWaiters.isEmpty && this.hasRoom(0)) this.#roomWaiters.release();
   }
 
-  /** R31: deadlines and silence are found by looking, so that no op needs a timer. */
+  /** Checks deadlines and silent links periodically, so that no op needs its own timer. */
   #sweep(): void {
     const nowMs = this.#ports.clock.nowMs();
     for (const node of this.#links.all) node.takeDue(nowMs);
@@ -421,7 +421,7 @@ class ClientCore implements Core {
 
   #expireUnrouted(call: OpCall): void {
     const reason = this.#lastFailure;
-    const message = `no node answered before the deadline${reason ? ` (${reason.message})` : ''}`;
+    const message = `no node responded before the deadline${reason ? ` (${reason.message})` : ''}`;
     const code = reason?.code === 'CLUSTER_MISMATCH' ? reason.code : 'DEADLINE_EXCEEDED';
     this.#ledger.failed(call, { code, message, outcome: 'notCommitted' });
   }
@@ -435,7 +435,7 @@ class ClientCore implements Core {
   #finishClose(): void {
     for (const node of this.#links.all) node.takeDue(Infinity);
     if (this.#state === 'closed') return;
-    this.#lanes.failAll('CLOSED', 'the client was closed before an answer came');
+    this.#lanes.failAll('CLOSED', 'the client was closed before a response arrived');
     this.#state = 'closed';
     const { scheduler } = this.#ports;
     if (this.#closeTimer !== undefined) scheduler.cancel(this.#closeTimer);

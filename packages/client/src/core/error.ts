@@ -1,6 +1,6 @@
 import { printable, redactSecrets } from '@cashe/codec';
 
-/** What went wrong. */
+/** The kind of failure that a CasheError reports. */
 export type CasheErrorCode =
   | 'UNAVAILABLE'
   | 'DEADLINE_EXCEEDED'
@@ -17,8 +17,8 @@ export type CasheErrorCode =
   | 'UNAUTHENTICATED';
 
 /**
- * What became of a write (R29). `notCommitted`: it did not take effect and never will, repeating it
- * is safe. `unknown`: it may have taken effect or may still do so. A failed read is `notCommitted`.
+ * Whether a write took effect. `notCommitted`: it did not and never will, so it is safe to retry.
+ * `unknown`: it may have taken effect, or may still do so. A failed read is `notCommitted`.
  */
 export type CasheOutcome = 'committed' | 'notCommitted' | 'unknown';
 
@@ -29,7 +29,7 @@ export interface CasheErrorDetails {
   readonly errors?: readonly (CasheError | undefined)[] | undefined;
 }
 
-/** Of one op. */
+/** The failure of one op. */
 export interface Failure {
   readonly code: CasheErrorCode;
   readonly message: string;
@@ -40,12 +40,11 @@ export interface Failure {
 export class CasheError extends Error {
   readonly code: CasheErrorCode;
   readonly outcome: CasheOutcome;
-  /** The key of a call for one key. */
+  /** The key, for a single-key call. */
   readonly key: string | undefined;
   /**
-   * Of a call for many keys: in the order of the keys, why each failed; undefined where it did not.
-   * `code` is then that of the first failure, and `outcome` that of the failed keys: unknown when
-   * it is unknown for one of them.
+   * For a multi-key call, each key's error in key order, or undefined where the key succeeded.
+   * `code` is then that of the first failure. `outcome` is `unknown` if it is unknown for any key.
    */
   readonly errors: readonly (CasheError | undefined)[] | undefined;
 
@@ -53,7 +52,7 @@ export class CasheError extends Error {
     // Messages quote keys, values and text from nodes, and they end up in logs and terminals.
     const safe = printable(redactSecrets(message));
     super(
-      // What a node answered may begin with the same code.
+      // A message from a node may already start with the code.
       safe.startsWith(`${code}: `) ? safe : `${code}: ${safe}`,
       details.cause === undefined ? undefined : { cause: details.cause },
     );

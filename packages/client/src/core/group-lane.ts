@@ -5,12 +5,12 @@ import type { OpCall } from './op-call.js';
 import { ReadLane } from './read-lane.js';
 import { WriteLane } from './write-lane.js';
 
-/** Everything this client asks of one group. */
+/** The client's queues for one group: writes, linearizable reads and stale reads. */
 export class GroupLane {
   readonly group: number;
-  /** True while it is on the list of lanes to pump. */
+  /** True while the lane is scheduled for the next flush. */
   isWoken = false;
-  /** True while it is on the list of lanes that wait for room. */
+  /** True while the lane is waiting for capacity on its link. */
   isBlocked = false;
   readonly #writes: WriteLane;
   readonly #reads: ReadLane;
@@ -29,7 +29,7 @@ export class GroupLane {
     else this.#reads.push(call);
   }
 
-  /** Calls that went to another group before; they keep their place among all. */
+  /** Adds calls that another group redirected, keeping submission order. */
   insert(calls: readonly OpCall[]): void {
     this.#writes.insert(calls.filter(({ isWrite }) => isWrite));
     const reads = calls.filter(({ isWrite }) => !isWrite);
@@ -37,12 +37,12 @@ export class GroupLane {
     this.#staleReads.insert(reads.filter(({ caller }) => caller.isStale));
   }
 
-  /** Position of the first call that is not settled; Infinity: there is none. */
+  /** Position of the oldest unsettled call, or Infinity. */
   oldest(): number {
     return Math.min(this.#writes.oldest(), this.#reads.oldest());
   }
 
-  /** By slot: the position of the last call that is not settled. */
+  /** The position of the newest unsettled call in each slot. */
   lastOfSlots(): ReadonlyMap<number, number> {
     const last = new Map<number, number>();
     for (const call of [...this.#writes.calls, ...this.#reads.calls]) {
@@ -53,7 +53,7 @@ export class GroupLane {
     return last;
   }
 
-  /** Writes first: a read called after a write in the same turn must see it. */
+  /** Sends writes first, because a read must see the writes submitted before it. */
   pump(nowMs: number): void {
     this.#writes.pump(nowMs);
     this.#reads.pump(nowMs);

@@ -5,8 +5,8 @@ import type { Caller, CallTrace, OpCall } from './op-call.js';
 import type { Groups } from './scan-call.js';
 
 /**
- * A write that every group has to do, since each has a part of the keys that it is about. Where
- * slots went to others meanwhile, all do it again until each slot had a group that did (R41).
+ * A tag invalidation, which is sent to every group. If slots migrate meanwhile, it is repeated
+ * until the responses cover every slot.
  */
 export class InvalidationCall implements Caller {
   readonly deadlineMs: number;
@@ -15,7 +15,7 @@ export class InvalidationCall implements Caller {
   readonly #call: OpCall;
   readonly #ledger: CallLedger;
   readonly #groups: Groups;
-  /** By group that did it: whose the slots are, as that knows. */
+  /** The slot map that each group returned with its response. */
   readonly #done = new Map<number, readonly number[]>();
   #awaited = 0;
   #revision = 0;
@@ -29,11 +29,11 @@ export class InvalidationCall implements Caller {
     this.#call = call;
     this.#ledger = ledger;
     this.#groups = groups;
-    // It waits in no lane itself: what it asks the groups does.
+    // The call itself is never queued; only its per-group ops are.
     ledger.sealed(call);
   }
 
-  /** Until a node answers, only the first group is known. */
+  /** Before the first hello, only group 0 is known. */
   ask(): void {
     const groups = this.#groups.routes()?.withKeys ?? [0];
     this.#done.clear();
@@ -60,7 +60,7 @@ export class InvalidationCall implements Caller {
   }
 
   onRead(): void {
-    throw new Error('an invalidation was answered as a read');
+    throw new Error('an invalidation got a read response');
   }
 
   #settled(): void {
@@ -73,7 +73,7 @@ export class InvalidationCall implements Caller {
       this.#ledger.written(this.#call, this.#revision, true);
     } else {
       const { code, message } = this.#failure;
-      // What one group did is not taken back because another did not.
+      // An invalidation that succeeded in some groups is not rolled back.
       const outcome: CasheOutcome = this.#isDoneSomewhere ? 'unknown' : this.#failure.outcome;
       this.#ledger.failed(this.#call, { code, message, outcome });
     }

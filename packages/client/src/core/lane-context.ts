@@ -6,7 +6,7 @@ import type { OpCall } from './op-call.js';
 import type { CoreOptions } from './options.js';
 import type { Clock, Random, Scheduler } from './ports.js';
 
-/** What the lanes of all groups share. */
+/** The state and services that the lanes of all groups share. */
 export interface LaneContext {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -14,28 +14,28 @@ export interface LaneContext {
   readonly options: CoreOptions;
   readonly ledger: CallLedger;
   readonly batcher: Batcher;
-  /** From the latest hello. */
+  /** The limits from the latest hello. */
   limits(): Limits;
-  /** Bytes of one batch that every ready node takes. */
+  /** The largest batch, in bytes, that every connected node accepts. */
   batchBytesMax(): number;
-  /** Where the group's batches go; undefined while no node is ready. */
+  /** The link for the group's batches; undefined while no node is connected. */
   route(group: number): NodeLink | undefined;
-  /** Where STALE reads go. */
+  /** The link for stale reads. */
   routeStale(): NodeLink | undefined;
   termOf(group: number): number;
   nextTransmission(): number;
-  /** The lane has something to send: it is pumped at the end of this turn. */
+  /** Schedules the group's lane for the next flush. */
   wake(group: number): void;
-  /** The first group answered that the second one has the call's slot (R41). */
+  /** Reports that group `from` redirected the call, because group `to` owns its slot. */
   moved(call: OpCall, from: number, to: number): void;
-  /** The lane found no room on its link: it is woken when there is some. */
+  /** Reports that the lane's link is full. The lane is woken when it has capacity again. */
   blocked(group: number): void;
 }
 
-/** Resends that follow an answer at once before pauses are made between them. */
+/** Number of retries that are sent without a pause. */
 export const immediateResendsMax = 3;
 
-/** remaining_ms of a batch: what is left, at least 1, within uint32. */
+/** A batch's `remaining_ms`: the time until the deadline, clamped to 1..2^32 - 1. */
 export function remainingMs(deadlineMs: number, nowMs: number): number {
   return Math.max(1, Math.min(0xffff_ffff, Math.ceil(deadlineMs - nowMs)));
 }

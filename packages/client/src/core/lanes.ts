@@ -7,10 +7,10 @@ import { MovedCalls } from './moved-calls.js';
 import type { OpCall } from './op-call.js';
 import { SlotRoutes } from './slot-routes.js';
 
-/** The lanes of all groups, and which calls go to which. */
+/** Holds one lane per group, and routes each call to its lane. */
 export class Lanes {
   readonly #context: LaneContext;
-  /** By group; empty before the first hello. A later one is made when the first call needs it. */
+  /** Indexed by group. Empty before the first hello; lanes of new groups are created on demand. */
   readonly #lanes: GroupLane[] = [];
   /** undefined before the first hello. */
   #routes: SlotRoutes | undefined;
@@ -43,7 +43,7 @@ export class Lanes {
     for (const call of this.#unrouted.takeAll()) if (!call.isSettled) this.push(call);
   }
 
-  /** As far as known. */
+  /** The group that the call belongs to, according to the current slot map. */
   groupFor({ index, isForAll, op }: OpCall): number {
     return isForAll ? index : (this.#routes?.groupOf(op.key) ?? 0);
   }
@@ -59,7 +59,7 @@ export class Lanes {
     this.#context.wake(lane.group);
   }
 
-  /** The group has not the call's slot, and says who has it: it goes there as a new one (R41). */
+  /** Handles a redirect: the call is queued again for the group that now owns its slot. */
   moved(call: OpCall, from: number, to: number): void {
     if (call.isSettled) return;
     this.#context.ledger.unsealed(call);
@@ -67,7 +67,7 @@ export class Lanes {
     this.#moved.refused(call, from, this.#context.clock.nowMs());
   }
 
-  /** Before lanes are pumped; returns how long to wait for the next ones at the most. */
+  /** Requeues redirected calls before a flush. Returns the delay until more are due, if any. */
   release(nowMs: number): number | undefined {
     if (this.#moved.isEmpty) return undefined;
     const byLane = new Map<GroupLane, OpCall[]>();

@@ -3,31 +3,30 @@ import { CallQueue } from './call-queue.js';
 import type { OpCall } from './op-call.js';
 
 interface Hold {
-  /** The group that refused. */
+  /** The group that redirected the calls. */
   readonly from: number;
-  /** Not before: the slot may be between two groups, and nobody's for a moment. */
+  /** Earliest retry time. A migrating slot briefly has no owner. */
   readonly atMs: number;
   readonly calls: CallQueue;
-  /** The last call of the slot that went to that group; undefined until somebody looked. */
+  /** Position of the slot's last call that was sent to `from`; computed lazily. */
   last: number | undefined;
 }
 
-/** What a group was asked and has not answered, or is yet to be asked. */
+/** The unsettled calls of one group's lane. */
 interface AskedGroup {
-  /** Position of the first such call; Infinity: there is none. */
+  /** Position of the oldest one, or Infinity. */
   oldest(): number;
-  /** By slot: position of the last one. */
+  /** The position of the newest one in each slot. */
   lastOfSlots(): ReadonlyMap<number, number>;
 }
 
-/** Calls of one slot that were refused so often are sent again after a pause. */
+/** A call that has been redirected more often than this is retried only after a pause. */
 const IMMEDIATE_MOVES_MAX = 1;
 const PAUSE_MS = 5;
 
 /**
- * Calls for slots that went to another group (R41). What was called for such a slot before it was
- * known, and still comes back from the first group, has to be ahead of what is called now: so all
- * of them wait until nothing of the slot is left there.
+ * Preserves the order of calls whose slot has migrated. Earlier calls for the slot may still be
+ * redirected by the old group, so all calls for the slot are held until none remains there.
  */
 export class MovedCalls {
   /** By slot. */
@@ -37,7 +36,7 @@ export class MovedCalls {
     return this.#holds.size === 0;
   }
 
-  /** Takes a call that others of its slot are to be ahead of. */
+  /** Holds the call if earlier calls for its slot are being held. Returns whether it did. */
   joins(call: OpCall): boolean {
     const hold = this.#holds.get(slotOfKey(call.op.key));
     hold?.calls.push(call);
@@ -53,7 +52,7 @@ export class MovedCalls {
     this.#holds.set(slot, hold);
   }
 
-  /** Calls that may go on, in call order. */
+  /** Removes and returns the calls that can be retried, in submission order. */
   take(nowMs: number, asked: (group: number) => AskedGroup): OpCall[] {
     const calls: OpCall[] = [];
     this.#lookForLast(asked);
@@ -65,7 +64,7 @@ export class MovedCalls {
     return calls.sort((a, b) => a.position - b.position);
   }
 
-  /** Once for each hold, since there may be many calls: later ones of its slot join it. */
+  /** Computes `last` once per hold. It cannot change, because newer calls join the hold. */
   #lookForLast(asked: (group: number) => AskedGroup): void {
     const lastOf = new Map<number, ReadonlyMap<number, number>>();
     for (const [slot, hold] of this.#holds) {
@@ -77,7 +76,7 @@ export class MovedCalls {
     }
   }
 
-  /** What is to be waited for, if nothing else happens; undefined: nothing. */
+  /** Time until the next pause ends, or undefined if there is no pause. */
   pauseMs(nowMs: number): number | undefined {
     const left = [...this.#holds.values()].map(({ atMs }) => atMs - nowMs);
     const pauses = left.filter((ms) => ms > 0);

@@ -9,9 +9,9 @@ import type { Transmission } from './transmission.js';
 const PROTOCOL_VERSION = 1;
 const rejectionsMin = 2;
 /**
- * Behind an answer to so many calls the event loop has a pass before the next one. What their
- * callers ask next is then on its way meanwhile: else thousands of them move as one, and client,
- * network and nodes take turns instead of working side by side.
+ * Yield to the event loop after a response that settles at least this many calls. The follow-up
+ * requests are then sent while later responses are processed, so that client and server work in
+ * parallel instead of taking turns.
  */
 const MANY_CALLS = 256;
 
@@ -30,42 +30,49 @@ export interface NodeLinkContext {
   readonly ports: Ports;
   readonly options: CoreOptions;
   readonly reentrancyGuard: ReentrancyGuard;
-  /** The cluster pinned to; empty before the first hello. */
+  /** The cluster that the client is pinned to; empty before the first hello. */
   clusterId(): string;
-  /** undefined: welcome. `standBy`: the node has a link already. */
+  /**
+   * Returns undefined to accept the node, or `standBy` if it is already connected at another
+   * address.
+   */
   onHello(node: NodeLink, hello: ServerHello): LinkFailure | 'standBy' | undefined;
   onReady(node: NodeLink): void;
   onDown(node: NodeLink, failure: LinkFailure): void;
   onPush(response: SessionResponse): void;
-  /** The node answered that it cannot serve this now, and may not be able to for long. */
+  /** The node responded with UNAVAILABLE or NOT_LEADER, so another node may be a better choice. */
   onUnable(node: NodeLink, transmission: Transmission): void;
-  /** It served a batch, which took so much longer than it has to. */
+  /** The node served a batch, which spent about `queuedMs` in queues. */
   onServed(queuedMs: number): void;
   onTopology(topology: Topology): void;
-  /** Something was answered or the stream drained: there may be room to send. */
+  /** A response arrived or the stream drained, so there may be capacity to send. */
   onRoom(): void;
 }
 
-/** One node's address and the stream to it: connects, reconnects, counts what is in flight. */
+/**
+ * The Session stream to one address. It reconnects with backoff and tracks the requests in flight.
+ */
 export class NodeLink {
   readonly address: string;
-  /** Configured, not learned: never forgotten. */
+  /** True for a configured endpoint, which is never dropped, unlike a discovered one. */
   readonly isSeed: boolean;
-  /** Identity of the node once known: a stand-by waits for the link that has the same. */
+  /**
+   * The node's identity, once known. It pairs a standby link with the active link to the same node.
+   */
   nodeUid = '';
   /** Why the last attempt failed. */
   failure: LinkFailure | undefined;
-  /** Attempts in a row that were refused as UNAUTHENTICATED. */
+  /** Consecutive connection attempts that were rejected as UNAUTHENTICATED. */
   #rejections = 0;
   readonly #context: NodeLinkContext;
   readonly #backoff: Backoff;
   readonly #inFlight = new Map<number, Transmission>();
   readonly #queueTimes = new QueueTimes();
   #inFlightBytes = 0;
-  /** What came behind a large answer and waits for the next pass; undefined: nothing has to. */
+  /** Responses held until the next event loop iteration, after a large one; otherwise undefined. */
   #held: Arrived[] | undefined;
   #state: State = { kind: 'idle' };
-  /** Handlers of earlier attempts are ignored. */
+  /** Numbers the connection attempts, so that events from earlier ones can be ignored. */
   #attempt = 0;
   #receivedMs = 0;
   #isSilent = false;
@@ -89,8 +96,8 @@ export class NodeLink {
   }
 
   /**
-   * The node does not take this client's credentials. Asked twice: a node learns of a new token a
-   * heartbeat after the one that took it.
+   * Whether the node rejects this client's credentials. It takes two rejections, because a follower
+   * learns of a new token up to one heartbeat after the leader.
    */
   get isRejected(): boolean {
     return this.#rejections >= rejectionsMin;
@@ -112,7 +119,7 @@ export class NodeLink {
     });
     const state: State = { kind: 'connecting', link: undefined, timer };
     this.#state = state;
-    // The turnstile makes what the link reports from inside this call wait for its end.
+    // If the link calls its handler synchronously, the reentrancy guard defers the call.
     const link = ports.connector.connect(this.address, this.#handler(attempt));
     state.link = link;
     link.send({
@@ -123,26 +130,26 @@ export class NodeLink {
     });
   }
 
-  /** Ends the link for good, or until connect is called again. */
+  /** Closes the link without reconnecting. */
   stop(): void {
     this.#leave();
     this.#state = { kind: 'idle' };
     this.#loseAll();
   }
 
-  /** Whether the server's grant and the stream's buffer allow another message of this size. */
+  /** Whether the server's window and the stream's buffer allow another message of this size. */
   hasRoom(bytes: number): boolean {
     if (this.#state.kind !== 'ready' || !this.#state.link.writable) return false;
     const { batchesMax, bytesMax } = this.#state.hello;
     return this.#inFlight.size < batchesMax && this.#inFlightBytes + bytes <= bytesMax;
   }
 
-  /** Bytes of ops the server's grant leaves. */
+  /** Bytes of ops that still fit in the server's window. */
   get roomBytes(): number {
     return this.#state.kind === 'ready' ? this.#state.hello.bytesMax - this.#inFlightBytes : 0;
   }
 
-  /** Only after hasRoom. */
+  /** Requires that `hasRoom` returned true. */
   send(request: SessionRequest, transmission: Transmission): void {
     if (this.#state.kind !== 'ready') throw new Error('a link that is not ready cannot send');
     this.#inFlight.set(transmission.id, transmission);
@@ -154,14 +161,16 @@ export class NodeLink {
     if (this.#state.kind === 'ready') this.#state.link.watchTopology();
   }
 
-  /** Nobody is told at `nowMs` that no answer came, while one waits for the next pass. */
+  /**
+   * Processes held responses early, so that no call times out although its response has arrived.
+   */
   takeDue(nowMs: number): void {
     if (this.#held === undefined) return;
     const sent = [...this.#inFlight.values()];
     if (sent.some(({ batch }) => batch !== undefined && batch.earliestMs <= nowMs)) this.#takeAll();
   }
 
-  /** Looks for silence; `hasAlternative`: another node could serve. */
+  /** Detects a silent link. `hasAlternative` says whether another node could take its requests. */
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;
     const oldest = this.#inFlight.values().next().value;
@@ -235,9 +244,9 @@ export class NodeLink {
 
   #onResponse(answer: Exclude<SessionResponse, { kind: 'hello' | 'leader' }>, atMs: number): void {
     const transmission = this.#inFlight.get(answer.transmission);
-    // The server answers each transmission once; this one was not sent on this stream.
+    // The server responds exactly once to each transmission sent on this stream.
     if (transmission === undefined) {
-      this.#violate(`an answer to transmission ${answer.transmission}, which is not in flight`);
+      this.#violate(`a response to unknown transmission ${answer.transmission}`);
       return;
     }
     this.#inFlight.delete(transmission.id);
@@ -250,7 +259,7 @@ export class NodeLink {
     if (queuedMs !== undefined) this.#context.onServed(queuedMs);
     transmission.owner.onResponse(transmission, answer);
     this.#context.onRoom();
-    // Last, so that what the answer has set going comes before the next one.
+    // Do this last, so that work triggered by this response runs before the next response.
     if (isServed && batch.calls.length >= MANY_CALLS && this.kind === 'ready') this.#hold();
   }
 
@@ -260,7 +269,7 @@ export class NodeLink {
     this.#context.ports.scheduler.defer(() => this.#enter(attempt, () => this.#release()));
   }
 
-  /** Up to the next large answer. */
+  /** Processes held responses up to and including the next large one. */
   #release(): void {
     const attempt = this.#attempt;
     const held = this.#held ?? [];
@@ -273,7 +282,7 @@ export class NodeLink {
     while (this.#held !== undefined) this.#release();
   }
 
-  /** What has arrived is not lost with the stream. */
+  /** Processes the held responses before failing the link. */
   #onClosed(failure: LinkFailure): void {
     const attempt = this.#attempt;
     this.#takeAll();
@@ -297,7 +306,7 @@ export class NodeLink {
     this.#context.onDown(this, failure);
   }
 
-  /** Ends the present state; every state but idle holds a link or a timer. */
+  /** Releases the link and timer of the current state. */
   #leave(): void {
     const state = this.#state;
     this.#attempt += 1;

@@ -4,7 +4,7 @@ import { NodeLink, type NodeLinkContext } from './node-link.js';
 import type { LinkFailure, Topology } from './ports.js';
 import type { LeaderTable } from './routing.js';
 
-/** What the set of links tells the core. */
+/** Events that the links report to the core. */
 interface NodeLinksEvents {
   onReady(node: NodeLink, hello: ServerHello): void;
   onDown(node: NodeLink, failure: LinkFailure): void;
@@ -18,7 +18,7 @@ type LinkBase = Pick<
   onPush(push: GroupLeader): void;
 };
 
-/** The links to all known nodes, one per node, at most linksMax. */
+/** The links to all known nodes: one per node, and at most `linksMax`. */
 export class NodeLinks {
   readonly #byAddress = new Map<string, NodeLink>();
   /** In the order in which they became ready. */
@@ -32,7 +32,7 @@ export class NodeLinks {
   #topologyIndex = 0;
   #topologySource: NodeLink | undefined;
   #isStopped = false;
-  /** Which ready node serves what any node may serve; the next one once it cannot. */
+  /** Selects the node used when no leader is connected. It advances when that node cannot serve. */
   #forwarder = 0;
   #staleReader: number;
 
@@ -40,7 +40,7 @@ export class NodeLinks {
     this.#leaders = leaders;
     this.#events = events;
     this.#linksMax = base.options.linksMax;
-    // Clients spread their stale reads over the nodes.
+    // Start at a random node, so that clients spread their stale reads.
     this.#staleReader = Math.floor(base.ports.random.fraction() * this.#linksMax);
     this.#clusterId = base.options.clusterId ?? '';
     this.#context = {
@@ -77,7 +77,7 @@ export class NodeLinks {
     return this.#clusterId;
   }
 
-  /** Why no node takes this client's credentials; undefined while one does or may. */
+  /** The authentication failure, if every reachable node rejects this client's credentials. */
   refusal(): LinkFailure | undefined {
     if (this.#ready.length > 0) return undefined;
     let refusal: LinkFailure | undefined;
@@ -100,7 +100,7 @@ export class NodeLinks {
     for (const node of links) node.stop();
   }
 
-  /** The leader's link; while there is none that answers, any node: it forwards (R30). */
+  /** Returns the leader's link if it is healthy. Otherwise returns any node, which will forward. */
   route(group: number): NodeLink | undefined {
     const leader = this.#leaders.leaderOf(group);
     if (leader !== undefined) {
@@ -111,12 +111,12 @@ export class NodeLinks {
     return this.#any(this.#forwarder);
   }
 
-  /** A node for stale reads: the same one as long as it answers them. */
+  /** Returns the node for stale reads, which stays the same as long as it serves them. */
   routeStale(): NodeLink | undefined {
     return this.#any(this.#staleReader);
   }
 
-  /** A ready link, the same one for the same number as long as the set stays, not a silent one. */
+  /** Picks a connected link by number, preferring one that is not silent. */
   #any(number: number): NodeLink | undefined {
     const { length } = this.#ready;
     for (let step = 0; step < length; step++) {
@@ -126,7 +126,7 @@ export class NodeLinks {
     return this.#ready[0];
   }
 
-  /** A leader may live at an address not known yet. */
+  /** Connects to the leader if it is at a new address. */
   learnLeader(leader: GroupLeader): void {
     const isConnected = this.#ready.some((node) => node.hello?.nodeId === leader.nodeId);
     if (!isConnected) this.#add(leader.clientAddress, false);
@@ -146,7 +146,7 @@ export class NodeLinks {
     node.connect();
   }
 
-  /** R25, R33: one cluster, one number of groups, one link per node. */
+  /** Accepts a node only if it is in the pinned cluster and is not connected already. */
   #onHello(node: NodeLink, hello: ServerHello): LinkFailure | 'standBy' | undefined {
     if (this.#clusterId !== '' && hello.clusterId !== this.#clusterId) {
       const message =
@@ -154,7 +154,7 @@ export class NodeLinks {
         `this client to ${this.#clusterId}`;
       return { code: 'CLUSTER_MISMATCH', message };
     }
-    // With which the cluster was founded: splits do not change it.
+    // This is the group count at bootstrap, which splits do not change.
     if (this.#groupCount !== 0 && hello.groupCount !== this.#groupCount) {
       const message = `${node.address} has ${hello.groupCount} groups, not ${this.#groupCount}`;
       return { code: 'CLUSTER_MISMATCH', message };
@@ -186,7 +186,7 @@ export class NodeLinks {
     node?.watchTopology();
   }
 
-  /** Another address of the same node may still be reachable. */
+  /** Reconnects the standby links to a node, because its other addresses may still be reachable. */
   #wakeStandBys(nodeUid: string): void {
     if (this.#isStopped) return;
     for (const node of this.all) {
@@ -196,7 +196,7 @@ export class NodeLinks {
 
   #onTopology(topology: Topology): void {
     if (topology.clusterId !== this.#clusterId || topology.members.length === 0) return;
-    // Told by one node after the other: the next may have yet to hear what the last one knew.
+    // After a switch to another node, its topology may be older than the one already seen.
     if (topology.appliedIndex < this.#topologyIndex) return;
     this.#topologyIndex = topology.appliedIndex;
     const addresses = new Set(topology.members.map(({ clientAddress }) => clientAddress));
@@ -218,7 +218,7 @@ export class NodeLinks {
     this.#ready = this.#ready.filter((other) => other !== node);
     if (this.#topologySource === node) this.#watchTopology(this.#ready[0]);
     node.stop();
-    // The seed that named this node may name another one now.
+    // A seed address that led to this node may lead to another one now.
     this.#wakeStandBys(node.nodeUid);
   }
 }

@@ -6,25 +6,26 @@ import type { CasheError } from './error.js';
 export interface CallTrace {
   /** W3C Trace Context of the call's span. */
   readonly traceparent: string;
-  /** The call travels in a batch that belongs to the trace of another call. */
+  /** Called when the call is sent in a batch that belongs to another call's trace. */
   joined(traceparent: string): void;
 }
 
 /**
- * Who waits for one or more ops. Each op it submits is settled by exactly one call of one of the
- * three methods, with the index it was submitted with. They must not throw; they may submit again.
+ * Receives the results of one or more ops. Each op is settled by exactly one call of one of the
+ * three methods, with the index that it was submitted with. The methods may submit more ops, but
+ * must not throw.
  */
 export interface Caller {
-  /** Monotonic ms; the op is settled by then (within one sweep). */
+  /** On the monotonic clock. Ops are settled at most one sweep interval after it. */
   readonly deadlineMs: number;
-  /** Reads only: be served by the node that is reached, from what it has applied. */
+  /** Lets the connected node serve reads from its own, possibly stale, state. */
   readonly isStale: boolean;
-  /** undefined: nobody traces this call. */
+  /** Undefined if the call is not traced. */
   readonly trace?: CallTrace | undefined;
   /**
-   * `found` is false for a delete of an absent key; the revision is then 0. Without `isApplied` the
-   * condition of the op did not hold: the revision is that of the value there. `told` is what the
-   * op answers with beside that; its bytes are as those of a `ReadResult`.
+   * `found` is false, and the revision 0, for a delete of an absent key. If `isApplied` is false,
+   * the op's condition failed and the revision is that of the current value. The last argument is
+   * the op's result payload, whose bytes are only valid during this call.
    */
   onWritten(
     index: number,
@@ -34,31 +35,31 @@ export interface Caller {
     told: OpPayload | undefined,
   ): void;
   /**
-   * `result.value` is a view on the received message: copy what is kept. `ageMs` is how old the
-   * answering replica's state may be; only stale reads are answered with anything but 0.
+   * `result.value` is a view of the received message, so copy it to keep it. `ageMs` is how stale
+   * the replica's state may be; it is 0 for linearizable reads.
    */
   onRead(index: number, result: ReadResult, ageMs: number): void;
   onFailed(index: number, error: CasheError): void;
 }
 
-/** One submitted op until it is settled. */
+/** A submitted op and its progress. */
 export class OpCall {
   readonly caller: Caller;
   readonly op: Op;
   readonly index: number;
   /** Upper bound of its encoded size. */
   readonly bytes: number;
-  /** Place among the calls of its core: reads wait for the writes called before them (R13). */
+  /** Submission order within the core. A read waits for the writes submitted before it. */
   readonly position: number;
   readonly isWrite: boolean;
-  /** Whether every group has a part in it: then it is submitted to each, by its index. */
+  /** Whether the op fans out to every group. For each per-group op, `index` is the group. */
   readonly isForAll: boolean;
   isSettled = false;
-  /** True until it is sealed into a batch: nobody outside has seen it. */
+  /** True until the op is put into a batch. Until then it certainly has no effect. */
   isWaiting = true;
-  /** Hears what became of it. */
+  /** The circuit breaker to notify of the result. */
   circuit: CircuitBreaker | undefined = undefined;
-  /** Groups that had its slot no more when they were asked. */
+  /** Number of times that the op has been redirected to another group. */
   moves = 0;
 
   constructor(caller: Caller, op: Op, index: number, position: number) {
@@ -69,7 +70,7 @@ export class OpCall {
     const { does, isForAll, isRange } = opRule(op.kind);
     this.isWrite = does === 'write';
     this.isForAll = isForAll === true || isRange === true;
-    // 3: UTF-8 bytes per UTF-16 unit at most; 32: tags, lengths and TTL.
+    // A UTF-16 unit takes at most 3 bytes in UTF-8. 32 bytes cover field tags, lengths and the TTL.
     this.bytes = op.value.length + op.key.length * 3 + 32;
   }
 }

@@ -1,41 +1,41 @@
-/** Bounds and times of a core (R35: every queue has a bound and a behaviour there). */
+/** The limits and timeouts of a core. */
 export interface CoreOptions {
-  /** Where to start, host:port; more nodes are learned from the cluster. At least one. */
+  /** Seed addresses as host:port, at least one. Other nodes are discovered from the cluster. */
   readonly endpoints: readonly string[];
-  /** Refuse nodes of other clusters; undefined: the first node reached decides (R25). */
+  /** Nodes of other clusters are rejected. If undefined, the first node reached decides. */
   readonly clusterId: string | undefined;
   /** Free text for the server's log, at most 64 bytes. */
   readonly clientName: string;
-  /** Ops not yet in a batch; beyond it a call fails as RESOURCE_EXHAUSTED. */
+  /** Maximum ops waiting to be batched. Further calls fail with RESOURCE_EXHAUSTED. */
   readonly waitingOpsMax: number;
-  /** Bytes of ops not yet in a batch; beyond it a call fails as RESOURCE_EXHAUSTED. */
+  /** Maximum bytes of ops waiting to be batched. Further calls fail with RESOURCE_EXHAUSTED. */
   readonly waitingBytesMax: number;
   /**
-   * Nodes connected to at once; further nodes are reached through these. 1: only the endpoint
-   * given, as inside a node, whose own calls go to itself.
+   * Maximum nodes connected at once; others are reached by forwarding. A node's own proxy sessions
+   * use 1.
    */
   readonly linksMax: number;
   /**
-   * Longest wait of a busy client's calls for more of them, with several groups; up to ten times as
-   * long while answers wait that long in the nodes' queues. 0: none.
+   * How long a busy client delays calls to coalesce them on a sharded cluster. The delay grows up
+   * to tenfold while responses queue that long on the nodes. 0 disables coalescing.
    */
   readonly gatherMs: number;
-  /** How often deadlines and silent links are looked for. */
+  /** Interval between checks for expired deadlines and silent links. */
   readonly sweepMs: number;
-  /** A link with an unanswered transmission and silent for this long is avoided. */
+  /** A link is avoided after this long without a message while a request is in flight. */
   readonly silenceMs: number;
-  /** A link silent for this long with something unanswered is replaced. */
+  /** A link is reconnected after this long without a message while a request is in flight. */
   readonly silenceMaxMs: number;
-  /** A link without the server's hello after this time is given up. */
+  /** Time limit for receiving the server's hello. */
   readonly connectTimeoutMs: number;
   readonly reconnectMinMs: number;
   readonly reconnectMaxMs: number;
-  /** Pause before a refused batch is sent again, unless a leader is announced first. */
+  /** Backoff before a rejected batch is resent. A new leader ends it early. */
   readonly resendMinMs: number;
   readonly resendMaxMs: number;
-  /** Time close() gives to what is outstanding and to closing the sessions. */
+  /** How long `close` waits for open calls and for sessions to close. */
   readonly closeTimeoutMs: number;
-  /** Waiting without an answer after which further calls are refused at once; Infinity: never. */
+  /** The circuit breaker opens after this long without a response. Infinity disables it. */
   readonly breakAfterMs: number;
 }
 
@@ -58,13 +58,16 @@ export const coreDefaults: Omit<CoreOptions, 'endpoints'> = {
   breakAfterMs: Number.POSITIVE_INFINITY,
 };
 
-/** What `connect` is told of a cluster that is away. */
+/** The `connect` options that control behaviour during an outage. */
 interface Patience {
   readonly failOpen?: boolean | undefined;
   readonly breakAfterMs?: number | undefined;
 }
 
-/** Programs that can do without the cluster need not wait for it. */
+/**
+ * With `failOpen`, the circuit breaker is on by default, since the program can work without the
+ * cache.
+ */
 export function breakAfterMsOf({ breakAfterMs, failOpen }: Patience): number {
   return breakAfterMs ?? (failOpen ? 1_000 : coreDefaults.breakAfterMs);
 }

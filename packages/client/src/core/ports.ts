@@ -1,6 +1,6 @@
 /**
- * What the core needs from outside. The SDK gives it Node's clock and gRPC streams, the server an
- * in-process link to its own node, the simulator doubles of all of them.
+ * The core's interfaces to the outside. The SDK implements them with Node's clock and gRPC streams,
+ * the server with an in-process link to its own node, and the simulator with fakes.
  */
 import type { SessionRequest, SessionResponse, WatchPart, WatchQuery } from '@cashe/codec';
 import type { CasheErrorCode } from './error.js';
@@ -14,18 +14,18 @@ export interface Clock {
 export type TimerHandle = object;
 
 export interface Scheduler {
-  /** Runs `run` at the end of this event-loop turn, after everything that is ready now. */
+  /** Runs `run` at the end of this event loop iteration, after pending I/O has been handled. */
   defer(run: () => void): void;
-  /** As `defer`, or earlier: once the callback that runs now is over. */
+  /** Like `defer`, but may run `run` as soon as the current callback returns. */
   soon?(run: () => void): void;
   schedule(delayMs: number, run: () => void): TimerHandle;
   cancel(timer: TimerHandle): void;
 }
 
 export interface Random {
-  /** 8 random bytes: the tag of one write batch. The caller keeps them. */
+  /** Returns 8 random bytes, the nonce of one write batch. The caller may keep them. */
   bytes8(): Uint8Array;
-  /** A number in [0, 1): jitter. */
+  /** Returns a number in [0, 1), for jitter. */
   fraction(): number;
 }
 
@@ -37,9 +37,9 @@ export interface LinkFailure {
 
 export interface Topology extends Omit<ClusterTopology, 'slots'> {
   readonly clusterId: string;
-  /** Of group 0, by the node that tells: the higher, the newer. */
+  /** The reporting node's applied index in group 0. A higher index is a newer topology. */
   readonly appliedIndex: number;
-  /** Packed, as in a hello. */
+  /** The slot map, packed as in ServerHello. */
   readonly slots: readonly number[];
 }
 
@@ -47,15 +47,15 @@ export interface Topology extends Omit<ClusterTopology, 'slots'> {
 export interface Link {
   /** False while the stream's buffer is full; `onDrain` follows. */
   readonly writable: boolean;
-  /** Ignored once the link ended. `ops` bytes are not copied and must stay as they are. */
+  /** Does nothing once the link has ended. The `ops` bytes are not copied and must not change. */
   send(request: SessionRequest): void;
-  /** Asks for `onTopology` calls; a link that knows no topology ignores it. */
+  /** Subscribes to `onTopology`. A link without topology information ignores this. */
   watchTopology(): void;
-  /** Ends the link; its handler hears nothing more. */
+  /** Ends the link. Its handler is not called again. */
   close(): void;
 }
 
-/** May be called at any time, also from inside `Connector.connect` and `Link.send`. */
+/** The methods may be called at any time, also from inside `Connector.connect` and `Link.send`. */
 export interface LinkHandler {
   onMessage(response: SessionResponse): void;
   onDrain(): void;
@@ -68,14 +68,14 @@ export interface Connector {
   connect(endpoint: string, handler: LinkHandler): Link;
 }
 
-/** Opens streams of changes (R23). */
+/** Opens watch streams. */
 export interface WatchConnector {
-  /** `address` is asked for when a connection has to be made. */
+  /** `address` is called whenever a new connection is needed. */
   open(address: () => string, query: WatchQuery, handler: WatchHandler): WatchStream;
 }
 
 export interface WatchHandler {
-  /** Keys and values are views of what was received. */
+  /** Keys and values are views of the received message. */
   onPart(part: WatchPart): void;
   /** Not called after `close`. */
   onEnded(failure: LinkFailure): void;

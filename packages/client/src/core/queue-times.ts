@@ -1,18 +1,21 @@
 import { Consistency } from '@cashe/codec';
 import { type NumberedBatch, ReadBatchCalls } from './batch.js';
 
-/** The quickest answer counts as slower by 1 ms every 10 s: ways and disks change. */
+/** The fastest response time is raised by 1 ms every 10 s, because networks and disks change. */
 const FORGOTTEN_PER_MS = 1 / 10_000;
 
 /**
- * Tells what one node's answers waited in queues from what they took for their way: the quickest
- * of a kind has not waited. A node that is merely far away has none that did.
+ * Estimates how long a node's responses spend in queues, as the excess over the fastest recent
+ * response of the same kind. Network distance therefore does not count as queueing.
  */
 export class QueueTimes {
   readonly #quickestMs = { write: Infinity, read: Infinity, stale: Infinity };
   #lastMs = 0;
 
-  /** undefined: it cannot be told, since it had more to wait for or to do than others. */
+  /**
+   * Returns undefined for a batch that is not comparable: a fan-out, or a read that waits for
+   * writes.
+   */
   queuedMs(
     batch: NumberedBatch | ReadBatchCalls,
     sentMs: number,

@@ -10,16 +10,16 @@ import { decideRead, describeResponse, errorCodeOf } from './retry.js';
 import type { BatchResponse, Transmission, TransmissionOwner } from './transmission.js';
 import type { WriteLane } from './write-lane.js';
 
-/** The reads of one group with one consistency; sent again until answered or too late (R13). */
+/** The reads of one group at one consistency level. They are retried until their deadline. */
 export class ReadLane implements TransmissionOwner {
   readonly #context: LaneContext;
   readonly #group: number;
   readonly #consistency: Consistency;
-  /** undefined: STALE reads wait for no writes. */
+  /** The writes that reads must wait for; undefined for stale reads. */
   readonly #writes: WriteLane | undefined;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
-  /** Sent and not answered; bounded by the grants of the links. */
+  /** Batches that await a response. The links' windows limit their number. */
   readonly #outstanding = new Set<ReadBatchCalls>();
 
   constructor(context: LaneContext, group: number, writes: WriteLane | undefined) {
@@ -45,12 +45,14 @@ export class ReadLane implements TransmissionOwner {
     return Math.min(this.#queue.peek()?.position ?? Infinity, oldestIn(this.#outstanding));
   }
 
-  /** Every call that is not answered, and settled ones. */
+  /** All queued and outstanding calls, possibly including settled ones. */
   get calls(): readonly OpCall[] {
     return [...[...this.#outstanding].flatMap(({ calls }) => calls), ...this.#queue.all];
   }
 
-  /** After the writes of the same lane, so that these see what was called before them. */
+  /**
+   * Must run after the group's writes are pumped, so that reads can name the writes before them.
+   */
   pump(nowMs: number): void {
     if (this.#pause.isActive) return;
     const isStale = this.#consistency === Consistency.STALE;
@@ -133,7 +135,7 @@ export class ReadLane implements TransmissionOwner {
     if (batch instanceof ReadBatchCalls && batch.transmission === id) batch.needsSend = true;
   }
 
-  /** Nodes announced a new leader (R31): what an older one did not answer goes there at once. */
+  /** Resends the batches that were sent in an earlier term to the new leader immediately. */
   onLeader(term: number): void {
     if (this.#consistency === Consistency.STALE) return;
     this.#pause.end();
@@ -161,7 +163,7 @@ export class ReadLane implements TransmissionOwner {
       this.#pause.begin(batch.refusal);
   }
 
-  /** An op answered RETRY or BUSY alone (the answer would be too large) is read again. */
+  /** An op that gets RETRY or BUSY, because the response would be too large, is queued again. */
   #settle(batch: ReadBatchCalls, { results, ageMs }: ReadAnswer): void {
     this.#outstanding.delete(batch);
     const { ledger } = this.#context;
@@ -210,10 +212,10 @@ export class ReadLane implements TransmissionOwner {
     }
   }
 
-  /** A call that was not refused itself has waited behind reads or writes that were. */
+  /** If the call has no rejection of its own, the error names the one that blocked the lane. */
   #expire(call: OpCall, refusal: string): void {
     const reason = refusal || this.#pause.reason || (this.#writes?.refusal ?? '');
-    const message = `no answer before the deadline${reason === '' ? '' : ` (${reason})`}`;
+    const message = `no response before the deadline${reason === '' ? '' : ` (${reason})`}`;
     this.#context.ledger.failed(call, {
       code: 'DEADLINE_EXCEEDED',
       message,

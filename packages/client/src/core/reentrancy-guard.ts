@@ -1,6 +1,6 @@
 /**
- * Lets one step run at a time: what a link or a caller reports from inside a step waits until that
- * step is over. Links and callers may therefore be synchronous.
+ * Runs one step at a time. A step started from inside another is queued until that one ends, so
+ * links and callers may call back synchronously.
  */
 export class ReentrancyGuard {
   #isBusy = false;
@@ -8,7 +8,7 @@ export class ReentrancyGuard {
 
   run(step: () => void): void {
     if (this.#isBusy) {
-      // Bounded: one per message of a link, and links answer what the core sent.
+      // This queue is bounded: it gets one step per message, and links only respond to requests.
       this.#waiting.push(step);
       return;
     }

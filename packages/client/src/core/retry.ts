@@ -1,20 +1,21 @@
-/**
- * What an answer means for one transmission of a batch and what follows for the batch (R14, R15).
- * Pure tables: which code proves what is decided here and nowhere else.
- */
+/** The retry policy: what each response code proves about a transmission, and what to do next. */
 import { Code, codeName, Outcome } from '@cashe/codec';
 import type { CasheErrorCode } from './error.js';
 
 /**
- * `executed`: the batch is in the log and applied. `refused`: this transmission will never execute.
- * `lost`: it may have executed or may still do so.
+ * `executed`: the batch is committed and applied. `refused`: this transmission will never execute.
+ * `lost`: it may have executed, or may still do so.
  */
 type Fate = 'executed' | 'refused' | 'lost';
 
 /**
- * `settle` the callers · `resend` at once · `resendLater` after a pause or the next leader ·
- * `resendFromGap` what was sent before this and is not answered, then this · `replaceSession` ·
- * `fail` the callers when every transmission was refused, else as resendLater.
+ * What to do with a batch after a response:
+ * - `settle`: return the results.
+ * - `resend`: retry immediately.
+ * - `resendLater`: retry after a backoff, or when a new leader is known.
+ * - `resendFromGap`: resend the earlier outstanding batches, then this one.
+ * - `replaceSession`: open a new session.
+ * - `fail`: fail the calls if every transmission was rejected; otherwise as `resendLater`.
  */
 export type NextStep =
   | 'settle'
@@ -38,8 +39,8 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
     case Code.TOO_MANY:
     case Code.NOT_LEADER:
       return { fate: 'refused', next: 'resendLater' };
-    // Apply decides these: nothing executed under this number and nothing was remembered (R14).
-    // STALE cannot happen to a batch that waits, unless something else used the session.
+    // The state machine returns these without executing the batch or caching a response. STALE
+    // reaches a live batch only if something else has used the session.
     case Code.SESSION_UNKNOWN:
     case Code.SESSION_CONFLICT:
     case Code.STALE:
@@ -67,17 +68,17 @@ export function decideWrite(code: Code, outcome: Outcome): WriteDecision {
   }
 }
 
-/** A newer node may answer a code this client does not know: it proves nothing. */
+/** A code from a newer node that this client does not know proves nothing. */
 function unknownCode(_code: never): WriteDecision {
   return { fate: 'lost', next: 'resendLater' };
 }
 
-/** Absent means unknown (R29). */
+/** An absent outcome means unknown. */
 function fateOf(outcome: Outcome): Fate {
   return outcome === Outcome.NOT_COMMITTED ? 'refused' : 'lost';
 }
 
-/** Reads change nothing, so they are sent again until the deadline unless that cannot help. */
+/** Reads have no effect, so they are retried until their deadline unless the error is permanent. */
 export function decideRead(code: Code): Exclude<NextStep, 'resendFromGap'> {
   switch (code) {
     case Code.OK:
@@ -98,14 +99,14 @@ export function decideRead(code: Code): Exclude<NextStep, 'resendFromGap'> {
   }
 }
 
-/** What an answer to OpenSession means: a session opened twice is evicted when it stays idle. */
+/** Retrying OpenSession is safe, because a duplicate session is evicted once it is idle. */
 export function decideOpen(code: Code): 'settle' | 'resendLater' | 'fail' {
   if (code === Code.OK) return 'settle';
   if (code === Code.PERMISSION_DENIED || code === Code.RESOURCE_EXHAUSTED) return 'fail';
   return code === Code.CLUSTER_MISMATCH || code === Code.INVALID_ARGUMENT ? 'fail' : 'resendLater';
 }
 
-/** The error code a caller sees for a final refusal of its op or batch. */
+/** Maps a permanent rejection of an op or batch to the error code that callers see. */
 export function errorCodeOf(code: Code): CasheErrorCode {
   switch (code) {
     case Code.INVALID_ARGUMENT:
@@ -119,7 +120,7 @@ export function errorCodeOf(code: Code): CasheErrorCode {
       return 'PERMISSION_DENIED';
     case Code.CLUSTER_MISMATCH:
       return 'CLUSTER_MISMATCH';
-    // Of a transaction: others answer with what is there.
+    // Only a transaction fails like this. Other ops report a failed condition as a result.
     case Code.CONDITION_FAILED:
       return 'CONDITION_FAILED';
     default:
@@ -127,7 +128,7 @@ export function errorCodeOf(code: Code): CasheErrorCode {
   }
 }
 
-/** `BUSY: disk is slow`, for messages. */
+/** Formats a response for error messages, for example `BUSY: disk is slow`. */
 export function describeResponse(code: Code, message: string): string {
   return message === '' ? codeName(code) : `${codeName(code)}: ${message}`;
 }

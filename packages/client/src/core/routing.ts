@@ -1,10 +1,10 @@
 import type { GroupLeader } from '@cashe/codec';
 
-/** Who leads each group, from what nodes push (R31). A hint: the highest term wins (R24). */
+/** The leader of each group, as announced by the nodes. It is a hint, and the highest term wins. */
 export class LeaderTable {
   readonly #leaders = new Map<number, GroupLeader>();
 
-  /** True when this names a leader of a newer term, or the first one of the known term. */
+  /** Returns true if the announcement names a leader that was not known before. */
   observe(push: GroupLeader): boolean {
     const known = this.#leaders.get(push.group);
     if (known !== undefined) {
@@ -21,7 +21,7 @@ export class LeaderTable {
     return leader === undefined || leader.nodeId === '' ? undefined : leader;
   }
 
-  /** 0 before the first push. */
+  /** Returns 0 before the first announcement. */
   termOf(group: number): number {
     return this.#leaders.get(group)?.term ?? 0;
   }

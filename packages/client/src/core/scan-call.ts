@@ -5,18 +5,18 @@ import type { Caller, CallTrace, OpCall } from './op-call.js';
 import { mergePages, type Page, slotsOf } from './scan-pages.js';
 import type { SlotRoutes } from './slot-routes.js';
 
-/** The groups, of which each has a part of the keys. */
+/** Access to all groups, for calls that fan out. */
 export interface Groups {
-  /** undefined until a node told. */
+  /** Undefined before the first hello. */
   routes(): SlotRoutes | undefined;
-  /** Submits the op to one group; its index is the group. */
+  /** Submits the op to one group, with the group as its index. */
   ask(caller: Caller, op: Op, group: number): void;
 }
 
 /**
- * A scan or a count, which asks every group for a page and settles with one made of all (R22).
- * Where slots go from one group to another meanwhile, pages may lack some or have them twice: each
- * tells whose they are, and all are asked again until every slot is in one (R41).
+ * A scan or count, which requests a page from every group and merges them. A concurrent slot
+ * migration can make pages miss or repeat slots. Each page therefore carries its group's slot map,
+ * and all are requested again until every slot is covered exactly once.
  */
 export class ScanCall implements Caller {
   readonly deadlineMs: number;
@@ -38,11 +38,11 @@ export class ScanCall implements Caller {
     this.#call = call;
     this.#ledger = ledger;
     this.#groups = groups;
-    // It waits in no lane itself: what it asks the groups does.
+    // The call itself is never queued; only its per-group ops are.
     ledger.sealed(call);
   }
 
-  /** Until a node answers, only the first group is known. */
+  /** Before the first hello, only group 0 is known. */
   ask(): void {
     this.#pages.clear();
     const groups = this.#groups.routes()?.withKeys ?? [0];
@@ -57,7 +57,7 @@ export class ScanCall implements Caller {
 
   onRead(group: number, result: ReadResult, ageMs: number): void {
     this.#ageMs = Math.max(this.#ageMs, ageMs);
-    // A copy: what was received is there for this call only.
+    // Copy the value, because the received buffer is only valid during this call.
     const { op } = this.#pages.get(group) ?? this.#call;
     this.#pages.set(group, { op, value: new Uint8Array(result.value) });
     this.#awaited -= 1;
@@ -82,6 +82,6 @@ export class ScanCall implements Caller {
   }
 
   onWritten(): void {
-    throw new Error('a scan was answered as a write');
+    throw new Error('a scan got a write response');
   }
 }

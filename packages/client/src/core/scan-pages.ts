@@ -1,4 +1,4 @@
-/** What the groups answered to one scan or count, made into one page (R22). */
+/** Merges the per-group pages of a scan or count into one page. */
 import {
   type CountPage,
   compareBytes,
@@ -12,19 +12,19 @@ import {
   opFor,
 } from '@cashe/codec';
 
-/** What a group was asked, and its answer. */
+/** The request to one group, and its response. */
 export interface Page {
   readonly op: Op;
-  /** undefined: none yet. */
+  /** Undefined until the group responds. */
   readonly value: Uint8Array | undefined;
 }
 
-/** The page, or what groups are to be asked before there is one. */
+/** The merged page, or the further requests that are needed first. */
 type Merged =
   | { readonly value: Uint8Array; readonly again: undefined }
   | { readonly again: ReadonlyMap<number, Op> };
 
-/** Whose the slots are, as the group said; empty: as the cluster was founded. */
+/** The slot map in a group's response; empty before any split. */
 export function slotsOf({ op, value = nothing }: Page): readonly number[] {
   const page = op.kind === 'count' ? decodeCountPage(value) : decodeScanPage(value);
   return page.slots ?? [];
@@ -38,8 +38,8 @@ export function mergePages(op: Op, pages: ReadonlyMap<number, Page>): Merged {
 }
 
 /**
- * A count does not say which keys it is of. So where some group has come less far than others,
- * these count again up to there.
+ * Counts can only be added if they cover the same range, so groups that got further than the lowest
+ * cursor must count again up to it.
  */
 function mergeCounts({ key, value }: Op, pages: ReadonlyMap<number, Page>): Merged {
   const counted = new Map([...pages].map(([group, page]) => [group, countedBy(page)]));
@@ -59,7 +59,7 @@ function mergeCounts({ key, value }: Op, pages: ReadonlyMap<number, Page>): Merg
   return { value: encodeCountPage({ count, cursor }), again: undefined };
 }
 
-/** `reach`: the first key that it does not count; undefined: it counts to the end. */
+/** `reach` is the exclusive end of the counted range, or undefined if it has no end. */
 function countedBy({ op, value }: Page): CountPage & { readonly reach: Uint8Array | undefined } {
   const page = decodeCountPage(value ?? nothing);
   const { end } = decodeScanRange(op.value);

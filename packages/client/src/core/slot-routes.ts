@@ -10,7 +10,7 @@ import {
 } from '@cashe/codec';
 import type { SlotRange } from './status.js';
 
-/** What is packed as in a hello, for programs to read. */
+/** Converts a slot map packed as in ServerHello to ranges. */
 export function slotRanges(packed: readonly number[]): SlotRange[] {
   const ranges: SlotRange[] = [];
   for (let at = 0; at < packed.length; at += 2) {
@@ -21,15 +21,15 @@ export function slotRanges(packed: readonly number[]): SlotRange[] {
 }
 
 /**
- * Which group has a key's slot, as far as this client knows. As the cluster was founded, until a
- * node or a group says something else (R41); whoever is asked in vain names the right one.
+ * The client's slot map. It starts as the map at bootstrap, and is updated from hellos and from
+ * redirects.
  */
 export class SlotRoutes {
   readonly #groupCount: number;
-  /** undefined: all as founded, and nothing has to be looked up. */
+  /** Undefined until the map differs from the one at bootstrap, which can be computed. */
   #map: SlotMap | undefined;
 
-  /** `groupCount`: with which the cluster was founded. */
+  /** `groupCount` is the number of groups at bootstrap. */
   constructor(groupCount: number) {
     this.#groupCount = groupCount;
   }
@@ -54,7 +54,10 @@ export class SlotRoutes {
     return initialSlots(this.#groupCount);
   }
 
-  /** From a hello. Groups only ever come: a map with higher numbers is newer. */
+  /**
+   * Adopts the map from a hello if it is newer. Groups are only added, so a newer map has higher
+   * numbers.
+   */
   told(packed: readonly number[]): void {
     if (packed.length === 0) return;
     const map = unpackSlots(packed);
@@ -62,9 +65,9 @@ export class SlotRoutes {
   }
 
   /**
-   * Whose the slots are, packed, when each is in the page of one group, else undefined; of those
-   * that are in none the groups say where to ask next. `told`: what each group that was asked knows
-   * of them. Empty: as founded.
+   * Takes the slot map that each group returned (empty before any split). If every slot is claimed
+   * by exactly one group, returns the combined map, packed. Otherwise returns undefined, after
+   * learning the new owners of unclaimed slots.
    */
   ownersIn(told: ReadonlyMap<number, readonly number[]>): readonly number[] | undefined {
     const isAsFounded = [...told.values()].every((slots) => slots.length === 0);
@@ -85,7 +88,7 @@ export class SlotRoutes {
     return areWhole ? packSlots(found) : undefined;
   }
 
-  /** A group that was asked for the slot says who has it. */
+  /** Records a slot's new owner after a redirect. */
   learn(slot: number, group: number): void {
     this.#map ??= this.map;
     this.#map[slot] = group;

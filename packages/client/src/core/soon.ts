@@ -1,16 +1,16 @@
-/** The two moments at which an event loop can go on with something. */
+/** Two ways to schedule work on the event loop. */
 interface Moments {
-  /** When the callback that runs now is over, with all continuations that follow from it. */
+  /** Runs after the current callback and its microtasks. */
   afterCallback(run: () => void): void;
-  /** When everything that is ready now has been handled. */
+  /** Runs after all pending I/O has been handled. */
   defer(run: () => void): void;
 }
 
 /**
- * Makes a scheduler's `soon`. Node writes to HTTP/2 sockets before it runs what was deferred, so
- * what that sends waits for a further pass of the loop: a tenth of a lone call's time. Hence the
- * first of each pass runs right after its callback. The others are deferred, so that batches form
- * and sockets have their turn.
+ * Builds a scheduler's `soon`. Node writes to HTTP/2 sockets before it runs deferred work, so data
+ * sent by that work waits for another loop iteration, which adds about 10 % to a lone call's
+ * latency. The first task of each iteration therefore runs right after its callback. Later ones are
+ * deferred, so that batches form and sockets are not starved.
  */
 export function soonOf({ afterCallback, defer }: Moments): (run: () => void) => void {
   let isFirst = true;

@@ -1,6 +1,6 @@
 import type { CasheErrorCode } from './error.js';
 
-/** Something about the connection changed; for logs and metrics of the application. */
+/** A change in the connection state, for the application's logs and metrics. */
 export type StatusEvent =
   | { readonly kind: 'connected'; readonly address: string; readonly nodeId: string }
   | {
@@ -15,59 +15,59 @@ export type StatusEvent =
       readonly term: number;
       readonly nodeId: string;
     }
-  /** Members, leaders, replicas or slots have changed; `topology` is the whole picture. */
+  /** Members, leaders, replicas or slots have changed. `topology` is the complete new state. */
   | { readonly kind: 'topology'; readonly topology: ClusterTopology };
 
-/** What a node or replica is in its group; `none`: it has yet to be taken in. */
+/** A replica's role in its group. `none` means that the group has not added it yet. */
 export type ReplicaRole = 'voter' | 'learner' | 'none';
 
 export interface MemberStatus {
   readonly nodeId: string;
-  /** Of its data directory. */
+  /** Random id of the node's data directory. */
   readonly nodeUid: string;
   /** host:port */
   readonly clientAddress: string;
-  /** In group 0, which every node has. */
+  /** The node's role in group 0, which has a replica on every node. */
   readonly role: ReplicaRole;
-  /** It was asked to leave for good. */
+  /** The node is being removed from the cluster. */
   readonly leaving: boolean;
   readonly cordoned: boolean;
-  /** Where it stands, as its operator named it; empty: not told. */
+  /** The node's zone, or empty. */
   readonly zone: string;
 }
 
-/** One replica of a group. Where there are several groups, those from 1 on have the keys. */
+/** One replica of a group. In a sharded cluster, groups 1 and up hold the keys. */
 export interface ReplicaStatus {
   readonly group: number;
   readonly nodeId: string;
   readonly role: ReplicaRole;
-  /** It goes once its group can do without it. */
+  /** The replica will be removed as soon as its group can safely do so. */
   readonly leaving: boolean;
   readonly leader: boolean;
 }
 
-/** Slots that follow each other and belong to one group. */
+/** Consecutive slots that belong to one group. */
 export interface SlotRange {
   readonly group: number;
   readonly first: number;
-  /** The slot behind the last one. */
+  /** Exclusive. */
   readonly end: number;
 }
 
-/** Who belongs to the cluster, and which node has which group, as far as one node knows. */
+/** The cluster's members and the placement of its groups, as known to one node. */
 export interface ClusterTopology {
   readonly members: readonly MemberStatus[];
   readonly leaders: readonly LeaderStatus[];
-  /** By group, then by node. */
+  /** Sorted by group, then by node. */
   readonly replicas: readonly ReplicaStatus[];
-  /** All 1,024 in order; they change when a split ends. Empty: a node of an older release told. */
+  /** Covers all 1,024 slots in order, and changes when a split ends. Older nodes leave it empty. */
   readonly slots: readonly SlotRange[];
 }
 
 export interface NodeStatus {
   readonly address: string;
   readonly state: 'idle' | 'backoff' | 'connecting' | 'ready';
-  /** Known while ready. */
+  /** Undefined unless the state is `ready`. */
   readonly nodeId: string | undefined;
 }
 
@@ -80,13 +80,15 @@ export interface LeaderStatus {
 
 /** What the client knows about its cluster. */
 export interface ClientStatus {
-  /** undefined before the first node answered. */
+  /** Undefined until a node has responded. */
   readonly clusterId: string | undefined;
   readonly nodes: readonly NodeStatus[];
   readonly leaders: readonly LeaderStatus[];
-  /** undefined until a node has told. */
+  /** Undefined until a node has reported it. */
   readonly topology: ClusterTopology | undefined;
-  /** Calls not settled, and those of them that are not in a batch yet. */
+  /**
+   * `openOps` counts unsettled calls, and `waitingOps` those of them that are not in a batch yet.
+   */
   readonly openOps: number;
   readonly waitingOps: number;
 }

@@ -1,14 +1,14 @@
 import type { Clock, Scheduler, TimerHandle } from './ports.js';
 
-/** A sweep that comes so many intervals late finds a process that stood still. */
+/** A sweep that is this many intervals late indicates that the process was paused. */
 const LATE_INTERVALS = 5;
-/** Turns in which that process first reads what came meanwhile. */
+/** Event loop iterations that a paused process gets to read its sockets before the sweep. */
 const READING_TURNS = 2;
 
 /**
- * Looks again and again whether deadlines passed and nodes fell silent, as long as somebody waits.
- * After a pause of its own process both seem to be so, while the answers lie unread in the sockets:
- * these come first, or a busy machine would turn answered writes into unknown ones.
+ * Runs the periodic check for expired deadlines and silent nodes while calls are open. After this
+ * process has been paused, responses may be waiting unread in its sockets. They are read first, so
+ * that a busy machine does not report acknowledged writes as unknown.
  */
 export class Sweeper {
   readonly #clock: Clock;
@@ -29,7 +29,7 @@ export class Sweeper {
     this.#sweep = sweep;
   }
 
-  /** One sweep from now, unless one is due already. */
+  /** Schedules a sweep, unless one is already scheduled. */
   start(): void {
     if (this.#timer !== undefined || this.#isStopped) return;
     const lateMs = this.#clock.nowMs() + (1 + LATE_INTERVALS) * this.#intervalMs;

@@ -6,20 +6,20 @@ export type BatchResponse = WriteAnswer | ReadAnswer | SessionAnswer;
 /** Gets either onResponse or onLost once per transmission, possibly preceded by onSilent. */
 export interface TransmissionOwner {
   onResponse(transmission: Transmission, answer: BatchResponse): void;
-  /** The link ended first. */
+  /** The link closed before the response arrived. */
   onLost(transmission: Transmission): void;
-  /** The link has been silent for long and another one is ready. */
+  /** The link has gone silent, and another one is available. */
   onSilent(transmission: Transmission): void;
 }
 
-/** One message on one link that will be answered. */
+/** One request sent on one link. */
 export interface Transmission {
-  /** Unique in the core and rising, so that earlier and later can be told. */
+  /** Unique within the core, and increasing. */
   readonly id: number;
   readonly owner: TransmissionOwner;
-  /** undefined: it opens or closes a session. */
+  /** Undefined for a request that opens or closes a session. */
   readonly batch: NumberedBatch | ReadBatchCalls | undefined;
-  /** What counts against the server's grant. */
+  /** The size that counts against the server's window. */
   readonly bytes: number;
   readonly sentMs: number;
 }

@@ -11,21 +11,24 @@ import type { BatchResponse, Transmission, TransmissionOwner } from './transmiss
 import { settleRejected, settleWritten } from './write-results.js';
 import { WriteSession } from './write-session.js';
 
-/** Wire bytes counted for a message that carries no ops. */
+/** The size counted for a message without ops. */
 const bareMessageBytes = 0;
-/** Of values that were told, which a group remembers for a client that has nothing else to say. */
+/** An idle session is closed if the server caches more than this many bytes of results for it. */
 const payloadBytesKept = 16 * 1024;
 
-/** The writes of one group: queue → numbered batches of one session → answers (R13-R15). */
+/**
+ * The writes of one group. They are queued, batched, numbered in a session, and retried until they
+ * have a final response. The session makes the retries exactly-once.
+ */
 export class WriteLane implements TransmissionOwner {
   readonly #context: LaneContext;
   readonly #group: number;
   readonly #queue = new CallQueue();
   readonly #pause: ResendPause;
   #session: WriteSession | undefined;
-  /** Batches of an evicted session that provably never executed, to be numbered in the next. */
+  /** Batches of an evicted session that certainly never executed. They move to the next session. */
   #carried: NumberedBatch[] = [];
-  /** The latest OpenSession or CloseSession under way. */
+  /** The latest OpenSession and CloseSession requests in flight. */
   #opening: Transmission | undefined;
   #closing: Transmission | undefined;
   #isClosing = false;
@@ -53,33 +56,33 @@ export class WriteLane implements TransmissionOwner {
     return Math.min(this.#queue.peek()?.position ?? Infinity, oldestIn(live));
   }
 
-  /** Every call that is not answered, and settled ones. */
+  /** All queued and outstanding calls, possibly including settled ones. */
   get calls(): readonly OpCall[] {
     const batches = [...this.#carried, ...(this.#session?.outstanding ?? [])];
     return [...batches.flatMap(({ calls }) => calls), ...this.#queue.all];
   }
 
   /**
-   * Reads called before this position may be sent: every write called before them is numbered, and
-   * so afterSequence can name it.
+   * Reads before this position may be sent, because all earlier writes have sequence numbers that
+   * the read can wait for.
    */
   numberedBefore(): number {
     if (this.#carried.length > 0 || this.#session?.isEvicted === true) return 0;
     return this.#queue.peek()?.position ?? Infinity;
   }
 
-  /** Why the group takes no writes at the moment; empty: nothing is known against it. */
+  /** Why the group is currently rejecting writes, or empty. */
   get refusal(): string {
     return this.#pause.reason;
   }
 
-  /** The last numbered write: what reads sealed now were called after. */
+  /** The last numbered write, which reads batched now must see. */
   mark(): { readonly session: number; readonly sequence: number } {
     const session = this.#session;
     return { session: session?.id ?? 0, sequence: session?.lastSequence ?? 0 };
   }
 
-  /** What a read sealed at `mark` waits for: the last write called before it (R13). */
+  /** The session and sequence number that a read batched at `mark` must wait for. */
   after(mark: { readonly session: number; readonly sequence: number }): {
     readonly session: number;
     readonly afterSequence: number;
@@ -91,7 +94,7 @@ export class WriteLane implements TransmissionOwner {
     return { session: afterSequence === 0 ? 0 : session.id, afterSequence };
   }
 
-  /** Sends what may be sent now: first again, then what was carried over, then new batches. */
+  /** Sends retries first, then batches carried over from an evicted session, then new batches. */
   pump(nowMs: number): void {
     if (this.#pause.isActive) return;
     const link = this.#context.route(this.#group);
@@ -119,7 +122,7 @@ export class WriteLane implements TransmissionOwner {
       let batch = this.#carried[0];
       const first = this.#queue.peek();
       if (batch === undefined && first === undefined) return;
-      // An op is not numbered before its batch can leave: unnumbered, its outcome is certain.
+      // Number a batch only when it can be sent. Until then a timeout is certainly "not committed".
       const estimate = batch?.ops.length ?? (first?.bytes ?? 0) + 8;
       if (!this.#hasRoom(link, Math.min(estimate, bytesMax))) return;
       if (batch === undefined) {
@@ -143,7 +146,7 @@ export class WriteLane implements TransmissionOwner {
     batch.pending += 1;
     batch.transmission = id;
     batch.sentTerm = this.#context.termOf(this.#group);
-    // Nobody waits for an abandoned batch, but those behind it do.
+    // An abandoned batch has no callers, so it uses the deadline of the batches queued behind it.
     const deadlineMs =
       batch.state === 'live' ? batch.deadlineMs : session.outstanding.at(-1)?.deadlineMs;
     const message: WriteBatch = {
@@ -187,7 +190,7 @@ export class WriteLane implements TransmissionOwner {
       if (transmission === this.#closing) this.#closing = undefined;
       else this.#onOpened(transmission, answer);
     } else {
-      // An answer of the wrong kind proves nothing.
+      // A response of the wrong kind proves nothing.
       this.onLost(transmission);
     }
     this.#wake();
@@ -211,12 +214,12 @@ export class WriteLane implements TransmissionOwner {
     if (batch instanceof NumberedBatch && batch.transmission === transmission.id) {
       batch.needsSend = true;
     }
-    // Opening twice is harmless: the group evicts a session that stays idle (R14).
+    // Opening a second session is harmless, because the unused one is evicted once idle.
     if (transmission === this.#opening) this.#opening = undefined;
     this.#wake();
   }
 
-  /** Nodes announced a new leader (R31): everything unanswered goes there at once. */
+  /** Resends the batches that were sent in an earlier term to the new leader immediately. */
   onLeader(term: number): void {
     this.#pause.end();
     for (const batch of this.#session?.outstanding ?? []) {
@@ -268,7 +271,7 @@ export class WriteLane implements TransmissionOwner {
     answer: WriteAnswer,
   ): void {
     const session = this.#session;
-    // The latest transmission was answered; an earlier one may be under way, but proves nothing.
+    // Only a response to the latest transmission triggers a resend.
     const isLatest = transmission.id === batch.transmission;
     if (isLatest) batch.needsSend = true;
     const isCurrent = session?.outstanding.includes(batch) === true;
@@ -292,7 +295,10 @@ export class WriteLane implements TransmissionOwner {
     }
   }
 
-  /** Every caller of the batch that still waits gets the one outcome that is known. */
+  /**
+   * Fails the batch's remaining callers, as not committed if that is certain and as unknown
+   * otherwise.
+   */
   #giveUp(batch: NumberedBatch, code: CasheErrorCode, message: string): void {
     const isRejected = batch.isEveryTransmissionRejected;
     batch.state = isRejected ? 'dead' : 'abandoned';
@@ -306,14 +312,17 @@ export class WriteLane implements TransmissionOwner {
     for (const call of batch.calls) this.#context.ledger.failed(call, failure);
   }
 
-  /** A read was told that the group does not know the session. */
+  /** Called when a read finds that the group no longer knows the session. */
   evict(session: number): void {
     if (this.#session === undefined || this.#session.id !== session) return;
     this.#session.isEvicted = true;
     this.#settleEvicted();
   }
 
-  /** Once nothing of an evicted session is under way, each batch's outcome is known or never. */
+  /**
+   * Once an evicted session has nothing in flight, carries over the batches that never executed and
+   * fails the others with an unknown outcome.
+   */
   #settleEvicted(): void {
     const session = this.#session;
     if (session?.isOver !== true) return;
@@ -355,14 +364,14 @@ export class WriteLane implements TransmissionOwner {
   }
 
   /**
-   * A caller of a batch that others still wait for cannot be told "not committed": the batch will
-   * be sent again for them.
+   * If other callers still wait for the batch, it will be resent, so an expired caller's outcome is
+   * unknown.
    */
   #expire(batch: NumberedBatch, nowMs: number): void {
     const isWaitedFor = batch.calls.some(
       ({ isSettled, caller }) => !isSettled && caller.deadlineMs > nowMs,
     );
-    const message = withReason('no answer before the deadline', batch.refusal || this.refusal);
+    const message = withReason('no response before the deadline', batch.refusal || this.refusal);
     if (!isWaitedFor) {
       this.#giveUp(batch, 'DEADLINE_EXCEEDED', message);
       return;
@@ -375,20 +384,24 @@ export class WriteLane implements TransmissionOwner {
     batch.earliestMs = earliestDeadline(batch.calls);
   }
 
-  /** Before close: sessions without work are closed; the answer or the loss of it ends that. */
+  /**
+   * Starts closing the session once it is idle. It is closed when the response arrives or is lost.
+   */
   beginClose(): void {
     this.#isClosing = true;
     this.#wake();
   }
 
-  /** Whether closing has nothing left to wait for. */
+  /** Whether the session is closed and no session request is in flight. */
   get isClosed(): boolean {
     return (
       this.#session === undefined && this.#closing === undefined && this.#opening === undefined
     );
   }
 
-  /** A session also ends when nothing follows that would let the group forget large answers. */
+  /**
+   * Closes an idle session during shutdown, or to make the server drop its large cached responses.
+   */
   #maybeClose(session: WriteSession, link: NodeLink, nowMs: number): void {
     const isBusy = !this.#queue.isEmpty || this.#carried.length > 0;
     const isLarge = session.payloadBytes > payloadBytesKept && this.#closing === undefined;
@@ -403,7 +416,7 @@ export class WriteLane implements TransmissionOwner {
     );
   }
 
-  /** Fails everything; what was numbered and not refused may still take effect. */
+  /** Fails all calls. Writes that were sent and not rejected may still take effect. */
   failAll(code: CasheErrorCode, message: string): void {
     this.#pause.end();
     this.#failAll(code, message);
@@ -413,7 +426,7 @@ export class WriteLane implements TransmissionOwner {
     this.#session?.advance();
   }
 
-  /** Fails what is not numbered. */
+  /** Fails the calls that have no sequence number. */
   #failAll(code: CasheErrorCode, message: string): void {
     for (const call of this.#queue.takeAll()) {
       this.#context.ledger.failed(call, { code, message, outcome: 'notCommitted' });

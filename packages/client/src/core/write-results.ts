@@ -6,7 +6,7 @@ import { describeResponse, errorCodeOf } from './retry.js';
 
 const noBytes = new Uint8Array(0);
 
-/** Settles every caller of a batch that was refused for good: ops may have their own reasons. */
+/** Fails every call of a permanently rejected batch, with the op's own reason where it has one. */
 export function settleRejected(
   ledger: CallLedger,
   batch: NumberedBatch,
@@ -21,10 +21,10 @@ export function settleRejected(
 }
 
 /**
- * Settles every caller of an executed batch. The answer names the first revision and the
- * exceptions; each other op took the next revision, in op order. `moved` gets what was not executed
- * since another group has the key, which is named. Returns how many bytes of values it told, which
- * the group remembers until it hears that they came.
+ * Settles every call of an executed batch. The response has the first revision and the results of
+ * exceptional ops; every other op took the next revision, in op order. Ops that another group owns
+ * are passed to `moved`. Returns the bytes of result payloads, which the server caches until the
+ * client acknowledges them.
  */
 export function settleWritten(
   ledger: CallLedger,

@@ -1,16 +1,18 @@
 import type { NumberedBatch } from './batch.js';
 
 /**
- * One session of one group: numbers batches and knows which have no final answer (R14, R15).
- * Invariant: `outstanding` holds consecutive sequences up to the last one numbered, and its first
- * batch is live; a batch that is not live stays only behind one that is.
+ * A write session with one group. It assigns sequence numbers and tracks the batches without a
+ * final response. Invariant: `outstanding` holds consecutive sequence numbers up to the latest, and
+ * its first batch is live.
  */
 export class WriteSession {
   readonly id: number;
   readonly outstanding: NumberedBatch[] = [];
-  /** The group no longer knows it: nothing is sent, answers still under way are awaited. */
+  /**
+   * The group has evicted the session. Nothing more is sent, but responses in flight are awaited.
+   */
   isEvicted = false;
-  /** Of values in answers that no batch has acknowledged since, at most. */
+  /** An upper bound on the result bytes that the server still caches for this session. */
   payloadBytes = 0;
   #nextSequence = 1;
 
@@ -18,7 +20,7 @@ export class WriteSession {
     this.id = id;
   }
 
-  /** Lowest sequence without a final answer. */
+  /** The lowest sequence number without a final response. */
   get firstOutstanding(): number {
     return this.outstanding[0]?.sequence ?? this.#nextSequence;
   }
@@ -35,8 +37,8 @@ export class WriteSession {
   }
 
   /**
-   * Forgets the batches at the front that are not live. An abandoned one is thereby skipped: the
-   * next batch's firstOutstanding tells the group that it is not to be waited for.
+   * Drops the leading batches that are not live. The next batch's `firstOutstanding` then makes the
+   * server skip any abandoned ones.
    */
   advance(): void {
     let count = 0;
@@ -46,7 +48,7 @@ export class WriteSession {
     if (count > 0) this.outstanding.splice(0, count);
   }
 
-  /** R13: the highest sequence up to `bound` that a read must wait for; 0: none. */
+  /** The highest sequence number up to `bound` that a read must wait for, or 0. */
   lastLiveSequence(bound: number): number {
     for (let at = this.outstanding.length - 1; at >= 0; at--) {
       const batch = this.outstanding[at];
@@ -60,8 +62,8 @@ export class WriteSession {
   }
 
   /**
-   * The batches to send now, in order. What is behind the last live batch needs no sending, and
-   * nothing may pass a dead batch: its number is skipped once it is at the front.
+   * The batches to send now, in order. Batches after the last live one are not needed. A dead batch
+   * blocks those after it until it reaches the front and is skipped.
    */
   toSend(): NumberedBatch[] {
     const batches: NumberedBatch[] = [];
@@ -78,7 +80,7 @@ export class WriteSession {
     return this.outstanding.some(({ state }) => state === 'dead');
   }
 
-  /** Evicted and nothing that callers wait for can still be answered. */
+  /** True if the session is evicted and no live batch can still get a response. */
   get isOver(): boolean {
     return (
       this.isEvicted &&
