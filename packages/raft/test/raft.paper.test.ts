@@ -1,7 +1,7 @@
 // One test per rule of Figure 2 (state, the receivers of the RPCs, "Rules for Servers") and of the
 // text it condenses. Section numbers are those of the extended paper, "thesis" those of
 // "Consensus: Bridging Theory and Practice". Every test of a rule names its section, and
-// test/rules/citations.test.ts asks for all of them. Where the others are:
+// test/raft-citations.test.ts asks for all of them. Where the others are:
 //
 //   section 6, thesis 4.1, 4.2.1, 4.2.2, 4.3   membership.test.ts
 //   section 7, thesis 5.1 (snapshots)          snapshot.test.ts

@@ -1,7 +1,7 @@
 // @cashe/server/runtime is internal: it may change in any release.
 /**
  * The recommended V8 flags and malloc settings for a server process. They take effect only at
- * process start. See docs/performance.md.
+ * process start. See docs/internals.md#performance-decisions.
  */
 import { availableParallelism } from 'node:os';
 import { nodeMemory } from './config/memory.js';
