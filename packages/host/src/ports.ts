@@ -195,7 +195,7 @@ export interface Transport {
   forward(
     to: ReplicaAddress,
     call: ForwardedCall,
-    done: (answer: ForwardedResponse | undefined) => void,
+    done: (response: ForwardedResponse | undefined) => void,
   ): void;
   close(): void;
 }
@@ -224,7 +224,7 @@ export interface TransportHandler {
   onForwarded(
     call: ForwardedCall,
     from: ForwardingNode,
-    answer: (answer: ForwardedResponse) => void,
+    respond: (response: ForwardedResponse) => void,
   ): void;
   /** A peer sent its hello, whose addresses may be newer than the known ones. */
   onPeerHello(peer: PeerIntroduction): void;

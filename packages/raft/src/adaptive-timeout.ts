@@ -22,7 +22,7 @@ const WEIGHT = 4;
  */
 const MEMORY_TICKS = 2_000;
 
-export class Patience {
+export class AdaptiveTimeout {
   readonly #punctualTicks: number;
   readonly #toleratedTicks: number;
   readonly #ticksMax: number;
@@ -55,19 +55,19 @@ export class Patience {
    * of a term is ignored, because the silence before it belongs to the previous leader, which may
    * have died.
    */
-  heardLeader(term: Term, silentTicks: number): void {
-    if (term === this.#term) this.#ended(silentTicks);
+  recordLeaderContact(term: Term, silentTicks: number): void {
+    if (term === this.#term) this.#recordSilence(silentTicks);
     this.#term = term;
   }
 
   /** Called on each leader tick with the ticks since the last contact with a quorum. */
-  watchQuorum(silentTicks: number): void {
-    if (silentTicks < this.#quorumSilentTicks) this.#ended(this.#quorumSilentTicks);
+  recordQuorumSilence(silentTicks: number): void {
+    if (silentTicks < this.#quorumSilentTicks) this.#recordSilence(this.#quorumSilentTicks);
     this.#quorumSilentTicks = silentTicks;
   }
 
   /** Records a silence that ended. Ignores outages: silences longer than the maximum extension. */
-  #ended(silentTicks: number): void {
+  #recordSilence(silentTicks: number): void {
     const isOutage = silentTicks > this.#punctualTicks + this.#ticksMax;
     if (isOutage || silentTicks <= this.#punctualTicks) return;
     const lateTicksMax = this.#toleratedTicks + this.#ticksMax / WEIGHT;

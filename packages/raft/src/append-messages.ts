@@ -34,8 +34,8 @@ export function sendSnapshot(state: RaftState, progress: Progress): void {
   const { log, config } = state;
   // Snapshots are expensive, so send one only to a responsive follower. Otherwise retry after the
   // next heartbeat response.
-  const silentTicksMax = config.electionTicksMax + state.patience.ticks;
-  if (!progress.answered || progress.silentTicks >= silentTicksMax) {
+  const silentTicksMax = config.electionTicksMax + state.adaptiveTimeout.ticks;
+  if (!progress.hasResponded || progress.silentTicks >= silentTicksMax) {
     progress.becomeProbe(progress.nextIndex, true);
     return;
   }

@@ -58,11 +58,11 @@ export function changeConfiguration(
     case 'addLearner':
       return addLearner(current, change.replicaId);
     case 'removeLearner':
-      if (!current.learners.includes(change.replicaId)) return refused('unknownReplica');
+      if (!current.learners.includes(change.replicaId)) return rejected('unknownReplica');
       return changed({ ...current, learners: without(current.learners, change.replicaId) });
     case 'removeVoter':
-      if (!current.voters.includes(change.replicaId)) return refused('unknownReplica');
-      if (current.voters.length === 1) return refused('lastVoter');
+      if (!current.voters.includes(change.replicaId)) return rejected('unknownReplica');
+      if (current.voters.length === 1) return rejected('lastVoter');
       return changed({ ...current, voters: without(current.voters, change.replicaId) });
     case 'joint':
       return enterJoint(current, change.voters, change.learners);
@@ -70,8 +70,8 @@ export function changeConfiguration(
 }
 
 function addLearner(current: Configuration, id: ReplicaId): ChangeOutcome {
-  if (isMember(current, id)) return refused('alreadyMember');
-  if (id <= current.replicaIdMax) return refused('idNotAboveMax');
+  if (isMember(current, id)) return rejected('alreadyMember');
+  if (id <= current.replicaIdMax) return rejected('idNotAboveMax');
   return changed({ ...current, learners: [...current.learners, id], replicaIdMax: id });
 }
 
@@ -80,12 +80,12 @@ function enterJoint(
   voters: readonly ReplicaId[],
   learners: readonly ReplicaId[],
 ): ChangeOutcome {
-  if (voters.length === 0) return refused('lastVoter');
+  if (voters.length === 0) return rejected('lastVoter');
   const wanted = [...voters, ...learners];
   // Reject duplicate ids, within one list or across voters and learners.
-  if (new Set(wanted).size !== wanted.length) return refused('alreadyMember');
+  if (new Set(wanted).size !== wanted.length) return rejected('alreadyMember');
   // New replicas must join as learners, so that they raise replicaIdMax and catch up first.
-  if (wanted.some((id) => !isMember(current, id))) return refused('unknownReplica');
+  if (wanted.some((id) => !isMember(current, id))) return rejected('unknownReplica');
   return changed({
     voters: [...voters],
     votersOutgoing: [...current.voters],
@@ -98,7 +98,7 @@ function changed(configuration: Configuration): ChangeOutcome {
   return { kind: 'changed', configuration };
 }
 
-function refused(reason: RejectedReason): ChangeOutcome {
+function rejected(reason: RejectedReason): ChangeOutcome {
   return { kind: 'refused', reason };
 }
 

@@ -10,7 +10,7 @@
  */
 import { appendNoop } from './append.js';
 import { isLoneVoter, memberIds } from './configuration.js';
-import { isPromised } from './lease.js';
+import { hasLeaseGrant } from './lease.js';
 import { quorumReached, quorumVote } from './quorum.js';
 import {
   becomeCandidate,
@@ -22,7 +22,7 @@ import {
 } from './roles.js';
 import { checkHeldIndex, heldIndexOf, isUnanimous } from './rollback.js';
 import { send } from './send.js';
-import { couldServe, letsOthersLead } from './serving.js';
+import { couldServe, postponesCampaign } from './serving.js';
 import type { RaftState } from './state.js';
 import type { ReplicaId, RequestVoteRequest, RequestVoteResponse, Term } from './types.js';
 
@@ -38,7 +38,7 @@ export function tickElection(state: RaftState): void {
   const alone = isLoneVoter(log.configuration, config.replicaId) && state.role === 'follower';
   if (!alone && state.electionElapsed < state.electionTimeout) return;
   if (canCampaign(state)) {
-    if (state.promisedTicks > 0 || letsOthersLead(state)) return;
+    if (state.promisedTicks > 0 || postponesCampaign(state)) return;
     preCampaign(state);
     return;
   }
@@ -97,7 +97,7 @@ export function forgetLeader(state: RaftState, leaderId: ReplicaId): void {
  * soon. A partitioned replica cannot win it. If the followers were only slow, the group recovers
  * without waiting for their extended election timeouts.
  */
-export function giveUpLeadership(state: RaftState): void {
+export function stepDownWithoutQuorum(state: RaftState): void {
   becomeFollower(state, state.currentTerm, 0);
   campaignSoon(state);
 }
@@ -133,8 +133,8 @@ export function handleTimeoutNow(state: RaftState): void {
  */
 export function isSticky(state: RaftState, message: RequestVoteRequest): boolean {
   if (message.leadershipTransfer) return false;
-  if (isPromised(state, message)) return true;
-  const stickinessTicks = state.config.stickinessTicks + state.patience.ticks;
+  if (hasLeaseGrant(state, message)) return true;
+  const stickinessTicks = state.config.stickinessTicks + state.adaptiveTimeout.ticks;
   if (state.role === 'leader') return quorumSilentTicks(state) < stickinessTicks;
   return state.leaderId !== 0 && state.leaderSilentTicks < stickinessTicks;
 }
@@ -160,14 +160,14 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
     !isSticky(state, message) &&
     state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm) &&
     !lostEntries(state, message) &&
-    !precedes(state, message);
+    !winsTieBreak(state, message);
   if (granted && state.role === 'follower' && !state.campaignDeferred) {
     state.campaignDeferred = true;
     const later = state.electionElapsed + state.config.heartbeatTicks;
     state.electionTimeout = Math.max(state.electionTimeout, later);
   }
   if (!granted) campaignInstead(state, message);
-  answerVote(state, message, granted);
+  sendVoteResponse(state, message, granted);
 }
 
 /**
@@ -177,7 +177,8 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
 function campaignInstead(state: RaftState, message: RequestVoteRequest): void {
   const { config, electionElapsed, electionTimeout, log } = state;
   if (state.role !== 'follower' || state.leaderId !== 0 || hasRivals(state)) return;
-  if (state.campaignDeferred || state.letOthersLead || message.term <= state.currentTerm) return;
+  if (state.campaignDeferred || state.campaignPostponed || message.term <= state.currentTerm)
+    return;
   if (log.isUpToDate(message.lastLogIndex, message.lastLogTerm)) return;
   if (electionTimeout - electionElapsed > config.heartbeatTicks) return;
   state.electionTimeout = Math.min(electionTimeout, electionElapsed + 1);
@@ -190,14 +191,14 @@ export function handleRequestVote(state: RaftState, message: RequestVoteRequest)
     message.term === state.currentTerm &&
     !lostEntries(state, message) &&
     mayVoteInTerm(state, message) &&
-    !isPromised(state, message) &&
+    !hasLeaseGrant(state, message) &&
     state.log.isUpToDate(message.lastLogIndex, message.lastLogTerm);
   if (granted) {
     if (state.role !== 'follower') becomeFollower(state, state.currentTerm, 0);
     state.votedFor = message.from;
     resetElectionTimer(state);
   }
-  answerVote(state, message, granted);
+  sendVoteResponse(state, message, granted);
 }
 
 /** The candidate may know that this replica was rolled back, which ends its own campaign. */
@@ -216,7 +217,7 @@ function lostEntries(state: RaftState, message: RequestVoteRequest): boolean {
 
 /** Denies the vote. The response carries currentTerm, so that a stale sender learns it. */
 export function denyVote(state: RaftState, message: RequestVoteRequest): void {
-  answerVote(state, message, false);
+  sendVoteResponse(state, message, false);
 }
 
 /**
@@ -292,7 +293,7 @@ function requestVotes(state: RaftState, preVote: boolean, leadershipTransfer: bo
   }
 }
 
-function answerVote(state: RaftState, message: RequestVoteRequest, granted: boolean): void {
+function sendVoteResponse(state: RaftState, message: RequestVoteRequest, granted: boolean): void {
   const isRolledBack = state.lostIndex > 0;
   send(state, {
     kind: 'requestVoteResponse',
@@ -321,7 +322,7 @@ function mayVoteInTerm(state: RaftState, message: RequestVoteRequest): boolean {
 /**
  * Tie-breaker: in its first pre-vote round, the higher id wins between replicas with equal logs.
  */
-function precedes(state: RaftState, message: RequestVoteRequest): boolean {
+function winsTieBreak(state: RaftState, message: RequestVoteRequest): boolean {
   const { log, config } = state;
   return (
     state.role === 'preCandidate' &&

@@ -3,7 +3,7 @@
  * and 7).
  */
 import { trimTail } from './append.js';
-import { promise } from './lease.js';
+import { grantLease } from './lease.js';
 import { becomeFollower, resetElectionTimer } from './roles.js';
 import { checkHeartbeat, checkRejectedAppend } from './rollback.js';
 import { send } from './send.js';
@@ -30,7 +30,8 @@ export function handleAppendEntries(state: RaftState, message: AppendEntriesRequ
   if (message.entries.length > 0) {
     trimTail(state, config.tailBytesMax);
     // Backpressure: drop the message. The leader retries once per heartbeat until memory is free.
-    if (log.bytes >= config.tailBytesMax * FOLLOWER_TAIL_FACTOR && makesRoomItself(state)) return;
+    if (log.bytes >= config.tailBytesMax * FOLLOWER_TAIL_FACTOR && shrinksWithoutAppend(state))
+      return;
   }
   // Committed entries match the leader's (Raft paper, section 5.4.3), even if no longer in memory.
   const matches =
@@ -78,7 +79,7 @@ export function handleHeartbeat(state: RaftState, message: HeartbeatRequest): vo
     term: state.currentTerm,
     readRound: message.readRound,
     appliedIndex: servableIndex(state),
-    promisedMs: promise(state, message.readRound),
+    promisedMs: grantLease(state, message.readRound),
     rolledBack: rolledBackFlag(state),
   });
 }
@@ -137,7 +138,7 @@ function acceptLeader(state: RaftState, from: ReplicaId): boolean {
   if (state.role !== 'follower' || state.leaderId === 0) {
     becomeFollower(state, state.currentTerm, from);
   }
-  state.patience.heardLeader(state.currentTerm, state.leaderSilentTicks);
+  state.adaptiveTimeout.recordLeaderContact(state.currentTerm, state.leaderSilentTicks);
   state.leaderSilentTicks = 0;
   resetElectionTimer(state);
   return true;
@@ -207,6 +208,6 @@ function isWellFormed(message: AppendEntriesRequest): boolean {
  * least a new leader's no-op (Raft paper, section 5.4.2), so rejecting appends could deadlock. The
  * leader limits how much can be uncommitted.
  */
-function makesRoomItself({ log }: RaftState): boolean {
+function shrinksWithoutAppend({ log }: RaftState): boolean {
   return Math.min(log.appliedIndex, log.persistedIndex) < log.commitIndex;
 }

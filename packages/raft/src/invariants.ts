@@ -164,7 +164,7 @@ function checkNoLeader(state: RaftState): void {
   assert(pending === 0, 'only a leader has pending reads');
   assert(state.progress.size === 0, 'only a leader tracks progress');
   assert(state.transferTarget === 0, 'only a leader transfers leadership');
-  assert(state.askedChange === undefined, 'only a leader changes members');
+  assert(state.pendingChange === undefined, 'only a leader changes members');
   assert(state.termStartIndex === 0, 'only a leader has a term start');
   assert(state.role !== 'follower' || state.votes.size === 0, 'a follower counts no votes');
 }

@@ -22,7 +22,7 @@ import type { HeartbeatResponse, LogIndex, RaftConfig, RequestVoteRequest } from
  * The longest lease grant in any release or configuration. A restarted voter waits this long before
  * voting.
  */
-const PROMISE_MS_MAX = 120;
+const GRANT_MS_MAX = 120;
 /**
  * The fraction of a grant that the leader uses, since its clock may run slower. Time daemons such
  * as chrony can slew both the leader's and the voter's clock by up to a twelfth.
@@ -37,31 +37,34 @@ export function allowLeases(state: RaftState, index: LogIndex | undefined): void
 // ---- the voter ----
 
 /** Ticks after which the longest grant has expired, even if some ticks fired in a burst. */
-function longestPromiseTicks({ tickMs, lateTicksMax }: RaftConfig): number {
-  return Math.ceil(PROMISE_MS_MAX / tickMs) + lateTicksMax;
+function longestGrantTicks({ tickMs, lateTicksMax }: RaftConfig): number {
+  return Math.ceil(GRANT_MS_MAX / tickMs) + lateTicksMax;
 }
 
 /** Grants a lease for this round and returns its duration in ms, or 0 for no grant. */
-export function promise(state: RaftState, readRound: number): number {
+export function grantLease(state: RaftState, readRound: number): number {
   const { config, leasesSince } = state;
-  const ticks = Math.min(config.stickinessTicks, longestPromiseTicks(config));
-  const statedMs = Math.min((ticks - config.lateTicksMax) * config.tickMs, PROMISE_MS_MAX);
-  if (leasesSince === undefined || readRound === 0 || statedMs <= 0) return 0;
+  const ticks = Math.min(config.stickinessTicks, longestGrantTicks(config));
+  const grantedMs = Math.min((ticks - config.lateTicksMax) * config.tickMs, GRANT_MS_MAX);
+  if (leasesSince === undefined || readRound === 0 || grantedMs <= 0) return 0;
   state.promisedTicks = Math.max(state.promisedTicks, ticks);
-  return statedMs;
+  return grantedMs;
 }
 
 /** Blocks voting after a restart, until any lease granted before the restart has expired. */
-export function waitOutPromises(state: RaftState): void {
-  state.promisedTicks = longestPromiseTicks(state.config);
+export function waitOutLeaseGrants(state: RaftState): void {
+  state.promisedTicks = longestGrantTicks(state.config);
 }
 
-export function tickPromise(state: RaftState): void {
+export function tickLeaseGrant(state: RaftState): void {
   if (state.promisedTicks > 0) state.promisedTicks -= 1;
 }
 
 /** Whether an unexpired lease grant forbids this vote. */
-export function isPromised(state: RaftState, { leadershipTransfer }: RequestVoteRequest): boolean {
+export function hasLeaseGrant(
+  state: RaftState,
+  { leadershipTransfer }: RequestVoteRequest,
+): boolean {
   return state.promisedTicks > 0 && !leadershipTransfer;
 }
 
@@ -75,17 +78,17 @@ export function stampRound({ lease, reads, config }: RaftState, nowMs: number): 
   // Rounds within one tick of each other share the send time of the first.
   if (last === undefined || nowMs - last.sentMs >= config.tickMs) {
     rounds.push({ first: lease.stampedRound + 1, sentMs: nowMs });
-    if (rounds.length > longestPromiseTicks(config)) rounds.shift();
+    if (rounds.length > longestGrantTicks(config)) rounds.shift();
   }
   lease.stampedRound = reads.round;
 }
 
 /** Records the lease grant in a voter's newest heartbeat response. */
-export function notePromise({ lease, progress }: RaftState, message: HeartbeatResponse): void {
+export function recordLeaseGrant({ lease, progress }: RaftState, message: HeartbeatResponse): void {
   const voter = progress.get(message.from);
   const round = lease.rounds.findLast(({ first }) => first <= message.readRound);
   if (voter === undefined || round === undefined) return;
-  voter.promisedUntilMs = round.sentMs + message.promisedMs * CLOCK_RATE_MIN;
+  voter.leaseExpiresMs = round.sentMs + message.promisedMs * CLOCK_RATE_MIN;
 }
 
 /** Whether the leader's lease is valid at `nowMs`, so that its commitIndex is the latest. */
@@ -97,7 +100,7 @@ export function holdsLease(state: RaftState, nowMs: number): boolean {
   const untilMs = quorumReached(log.configuration, (id) => {
     if (id === config.replicaId) return Number.POSITIVE_INFINITY;
     const voter = progress.get(id);
-    return voter !== undefined && voter.matchIndex >= leasesSince ? voter.promisedUntilMs : 0;
+    return voter !== undefined && voter.matchIndex >= leasesSince ? voter.leaseExpiresMs : 0;
   });
   return nowMs < untilMs;
 }

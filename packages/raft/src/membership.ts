@@ -23,13 +23,13 @@ export function changeMembership(
   change: MembershipChange,
   expectedIndex: LogIndex,
 ): MembershipResult {
-  if (state.askedChange !== undefined) return refused('changePending');
+  if (state.pendingChange !== undefined) return rejected('changePending');
   const outcome = outcomeOf(state, change, expectedIndex);
   if (outcome.kind !== 'changed') return outcome;
   const { configuration } = outcome;
   const round = state.reads.round + 1;
-  if (changesVoters(change) && !isAnswered(state, configuration, round)) {
-    state.askedChange = { change, expectedIndex, round, elapsedTicks: 0 };
+  if (changesVoters(change) && !hasResponded(state, configuration, round)) {
+    state.pendingChange = { change, expectedIndex, round, elapsedTicks: 0 };
     broadcastHeartbeats(state);
     return { kind: 'asking' };
   }
@@ -41,38 +41,38 @@ export function changeMembership(
  * have responded.
  */
 export function maybeChangeMembers(state: RaftState): void {
-  const { askedChange } = state;
-  if (askedChange === undefined) return;
-  const outcome = outcomeOf(state, askedChange.change, askedChange.expectedIndex);
+  const { pendingChange } = state;
+  if (pendingChange === undefined) return;
+  const outcome = outcomeOf(state, pendingChange.change, pendingChange.expectedIndex);
   const isAllowed = outcome.kind === 'changed';
-  if (isAllowed && !isAnswered(state, outcome.configuration, askedChange.round)) return;
-  state.askedChange = undefined;
+  if (isAllowed && !hasResponded(state, outcome.configuration, pendingChange.round)) return;
+  state.pendingChange = undefined;
   if (isAllowed) append(state, outcome.configuration);
 }
 
 /** Abandons the pending change after an election timeout. By then, dead voters show as silent. */
 export function tickChange(state: RaftState): void {
-  const { askedChange, config, patience } = state;
-  if (askedChange === undefined) return;
-  askedChange.elapsedTicks += 1;
-  if (askedChange.elapsedTicks < config.electionTicksMax + patience.ticks) return;
-  state.askedChange = undefined;
+  const { pendingChange, config, adaptiveTimeout } = state;
+  if (pendingChange === undefined) return;
+  pendingChange.elapsedTicks += 1;
+  if (pendingChange.elapsedTicks < config.electionTicksMax + adaptiveTimeout.ticks) return;
+  state.pendingChange = undefined;
 }
 
 function outcomeOf(state: RaftState, change: MembershipChange, expectedIndex: LogIndex): Outcome {
   if (state.role !== 'leader') return { kind: 'notLeader', leaderId: state.leaderId };
   if (state.transferTarget !== 0) return { kind: 'busy', reason: 'transferring' };
   const { log } = state;
-  if (expectedIndex !== log.configurationIndex) return refused('versionMismatch');
-  if (log.configurationIndex > log.commitIndex) return refused('changePending');
-  if (isJoint(log.configuration)) return refused('changePending');
+  if (expectedIndex !== log.configurationIndex) return rejected('versionMismatch');
+  if (log.configurationIndex > log.commitIndex) return rejected('changePending');
+  if (isJoint(log.configuration)) return rejected('changePending');
   // Before the leader commits an entry of its own term, a change could conflict with an earlier
   // leader's uncommitted change.
-  if (!ownTermCommitted(state)) return refused('noOwnTermCommit');
+  if (!ownTermCommitted(state)) return rejected('noOwnTermCommit');
   const outcome = changeConfiguration(log.configuration, change);
   if (outcome.kind === 'refused') return outcome;
   if (change.kind === 'joint' && !change.voters.every((id) => mayVote(state, id))) {
-    return refused('notCaughtUp');
+    return rejected('notCaughtUp');
   }
   return outcome;
 }
@@ -92,15 +92,15 @@ function changesVoters({ kind }: MembershipChange): boolean {
 }
 
 /** Whether a quorum of `configuration` (of both halves, if joint) has responded to `round`. */
-function isAnswered(state: RaftState, configuration: Configuration, round: number): boolean {
+function hasResponded(state: RaftState, configuration: Configuration, round: number): boolean {
   const { config, progress } = state;
-  const answered = quorumReached(configuration, (id) =>
+  const respondedRound = quorumReached(configuration, (id) =>
     id === config.replicaId ? round : (progress.get(id)?.readRound ?? 0),
   );
-  return answered >= round;
+  return respondedRound >= round;
 }
 
-function refused(reason: RejectedReason): {
+function rejected(reason: RejectedReason): {
   readonly kind: 'refused';
   readonly reason: RejectedReason;
 } {

@@ -11,7 +11,7 @@ interface Repair {
   /** The first round of heartbeats sent after the repair began. */
   readonly round: number;
   /** The follower itself has responded to that round or a later one. */
-  isAnswered: boolean;
+  hasResponded: boolean;
   /** That round has shown that no newer leader exists. */
   isConfirmed: boolean;
 }
@@ -51,7 +51,7 @@ export class Progress {
   /** Ticks since the last acknowledged append. */
   appendSilentTicks = 0;
   /** Whether the follower has responded in this term. Only then is a snapshot worth sending. */
-  answered = false;
+  hasResponded = false;
   /** Ticks since a probe, or an empty append that verifies the pipeline, was last sent. */
   probeTicks = 0;
   /**
@@ -66,7 +66,7 @@ export class Progress {
   /** Highest read round this member confirmed in this term. */
   readRound = 0;
   /** When this member's lease grant expires, on the leader's clock. */
-  promisedUntilMs: number = Number.NEGATIVE_INFINITY;
+  leaseExpiresMs: number = Number.NEGATIVE_INFINITY;
   /**
    * Whether the last commit, or the last read confirmation, reached a quorum without this member
    * (see spare-followers.ts).
@@ -144,7 +144,7 @@ export class Progress {
    * Gives a learner a smaller in-flight window, until it has been catching up for
    * `learnerTicksMax`.
    */
-  boundInflights({ inflightBytesMax, learnerBytesMax, learnerTicksMax }: RaftConfig): void {
+  updateInflightLimit({ inflightBytesMax, learnerBytesMax, learnerTicksMax }: RaftConfig): void {
     const isThrottled = !this.hasVote && this.ticks < learnerTicksMax;
     this.inflights.bytesMax = isThrottled ? learnerBytesMax : inflightBytesMax;
   }
@@ -161,7 +161,7 @@ export class Progress {
   tick(config: RaftConfig): void {
     if (this.state !== 'snapshot') this.ticks += 1;
     this.#markTicks += 1;
-    if (!this.hasVote) this.boundInflights(config);
+    if (!this.hasVote) this.updateInflightLimit(config);
     this.silentTicks += 1;
     this.appendSilentTicks += 1;
     this.probeTicks += 1;
@@ -191,11 +191,11 @@ export class Progress {
   }
 
   /** Records a response of any kind. */
-  heard(): void {
+  recordResponse(): void {
     // A rolled-back follower must not keep a leader in office that may have been deposed.
     if (this.repair?.isConfirmed === false) return;
     this.silentTicks = 0;
-    this.answered = true;
+    this.hasResponded = true;
   }
 
   /**

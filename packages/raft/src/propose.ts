@@ -2,22 +2,22 @@ import { appendAtLeader, trimTail } from './append.js';
 import { assert } from './errors.js';
 import { ENTRY_OVERHEAD_BYTES } from './log.js';
 import type { RaftState } from './state.js';
-import { isHandingOver } from './transfer.js';
+import { transferBlocksProposals } from './transfer.js';
 import type { ProposeResult } from './types.js';
 
 /** Appends one entry per payload, all or none. The next Ready replicates them. */
 export function propose(state: RaftState, payloads: readonly Uint8Array[]): ProposeResult {
   assert(payloads.length > 0, 'propose without a payload');
   if (state.role !== 'leader') return { kind: 'notLeader', leaderId: state.leaderId };
-  if (isHandingOver(state)) return { kind: 'busy', reason: 'transferring' };
-  if (!makeRoom(state, payloads)) return { kind: 'busy', reason: 'tailFull' };
+  if (transferBlocksProposals(state)) return { kind: 'busy', reason: 'transferring' };
+  if (!trimToFit(state, payloads)) return { kind: 'busy', reason: 'tailFull' };
   const firstIndex = state.log.lastIndex + 1;
   for (const data of payloads) appendAtLeader(state, 'normal', data);
   return { kind: 'appended', term: state.currentTerm, firstIndex };
 }
 
 /** Drops old entries from memory to fit the payloads. If the log ends up empty, any size fits. */
-function makeRoom(state: RaftState, payloads: readonly Uint8Array[]): boolean {
+function trimToFit(state: RaftState, payloads: readonly Uint8Array[]): boolean {
   let bytes = 0;
   for (const data of payloads) bytes += data.length + ENTRY_OVERHEAD_BYTES;
   const { tailBytesMax } = state.config;

@@ -3,9 +3,9 @@ import type { RaftCore } from './core.js';
 import {
   askWhetherGone,
   forgetLeader,
-  giveUpLeadership,
   quorumSilentTicks,
   setMayCampaign,
+  stepDownWithoutQuorum,
   tickElection,
 } from './election.js';
 import { assert } from './errors.js';
@@ -17,7 +17,7 @@ import {
   checkStateBounded,
   checkTransition,
 } from './invariants.js';
-import { allowLeases, tickPromise, waitOutPromises } from './lease.js';
+import { allowLeases, tickLeaseGrant, waitOutLeaseGrants } from './lease.js';
 import { changeMembership, tickChange } from './membership.js';
 import { type RaftOptions, withDefaults } from './options.js';
 import { propose } from './propose.js';
@@ -59,7 +59,7 @@ import { listensTo } from './unknown-peers.js';
  * After a snapshot, the in-memory log shrinks to this fraction of its limit, so idle groups use
  * less memory.
  */
-const COMPACTED_TAIL_SHARE = 0.5;
+const COMPACTED_TAIL_FRACTION = 0.5;
 
 /**
  * One replica of one Raft group. This class only delegates: the algorithm is implemented as
@@ -71,14 +71,14 @@ export class Raft implements RaftCore {
 
   constructor(config: RaftOptions, restored: RestoredState) {
     this.#state = createState(withDefaults(config), restored);
-    if (restored.mayHavePromised) waitOutPromises(this.#state);
+    if (restored.mayHavePromised) waitOutLeaseGrants(this.#state);
     this.#checkpoint = checkpoint(this.#state);
     checkCheap(this.#state);
   }
 
   tick(isBeat: boolean = false): void {
-    this.#state.patience.tick();
-    tickPromise(this.#state);
+    this.#state.adaptiveTimeout.tick();
+    tickLeaseGrant(this.#state);
     if (this.#state.role === 'leader') tickLeader(this.#state, isBeat);
     else tickElection(this.#state);
     checkCheap(this.#state);
@@ -145,7 +145,7 @@ export class Raft implements RaftCore {
   compact(index: LogIndex): void {
     const state = this.#state;
     assert(index <= state.log.appliedIndex, 'snapshot index is not applied yet');
-    state.log.trim(Math.floor(state.config.tailBytesMax * COMPACTED_TAIL_SHARE), index);
+    state.log.trim(Math.floor(state.config.tailBytesMax * COMPACTED_TAIL_FRACTION), index);
     checkCheap(state);
   }
 
@@ -228,9 +228,9 @@ function tickLeader(state: RaftState, isBeat: boolean): void {
   // timeout: by then any replica that can reach a quorum has campaigned, and a short follower stall
   // causes no election.
   const silentTicks = quorumSilentTicks(state);
-  state.patience.watchQuorum(silentTicks);
-  if (silentTicks >= state.config.electionTicksMax + state.patience.ticks) {
-    giveUpLeadership(state);
+  state.adaptiveTimeout.recordQuorumSilence(silentTicks);
+  if (silentTicks >= state.config.electionTicksMax + state.adaptiveTimeout.ticks) {
+    stepDownWithoutQuorum(state);
     return;
   }
   tickTransfer(state);

@@ -4,7 +4,7 @@
  * a late response to an earlier round cannot confirm a later read.
  */
 import { isLoneVoter, isVoter } from './configuration.js';
-import { holdsLease, notePromise } from './lease.js';
+import { holdsLease, recordLeaseGrant } from './lease.js';
 import { quorumReached } from './quorum.js';
 import { caughtUpIndexOf, confirmRepairs, refreshHeldIndexes } from './rollback.js';
 import { send } from './send.js';
@@ -38,11 +38,11 @@ export function releaseWaitingReads(state: RaftState): void {
  */
 export function broadcastHeartbeats(state: RaftState): void {
   state.heartbeatElapsed = 0;
-  const { reads, askedChange, leasesSince } = state;
+  const { reads, pendingChange, leasesSince } = state;
   const isRepairing = confirmRepairs(state);
   const held = refreshHeldIndexes(state);
-  const isAsked = askedChange !== undefined || leasesSince !== undefined || isRepairing;
-  if (isAsked || reads.unsent.length + reads.sent.length > 0) {
+  const needsRound = pendingChange !== undefined || leasesSince !== undefined || isRepairing;
+  if (needsRound || reads.unsent.length + reads.sent.length > 0) {
     startRound(state);
     for (const id of state.progress.keys()) sendHeartbeat(state, id, reads.round, held);
     confirmReads(state);
@@ -80,14 +80,14 @@ export function releaseHeldRound(state: RaftState): void {
 export function handleHeartbeatResponse(state: RaftState, message: HeartbeatResponse): void {
   const progress = state.progress.get(message.from);
   if (state.role !== 'leader' || progress === undefined) return;
-  progress.heard();
+  progress.recordResponse();
   progress.appliedIndex = message.appliedIndex;
   resumeReplication(state, message.from);
   if (progress.repair !== undefined) return;
   const { reads } = state;
   if (message.readRound <= progress.readRound || message.readRound > reads.round) return;
   progress.readRound = message.readRound;
-  notePromise(state, message);
+  recordLeaseGrant(state, message);
   confirmReads(state);
 }
 

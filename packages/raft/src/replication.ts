@@ -54,7 +54,7 @@ export function handleAppendEntriesResponse(
   const progress = state.progress.get(message.from);
   if (state.role !== 'leader' || progress === undefined) return;
   if (message.rolledBack === true && progress.repair === undefined) beginRepair(state, progress);
-  progress.heard();
+  progress.recordResponse();
   progress.appliedIndex = message.appliedIndex;
   const { log } = state;
   if (!message.success) {
@@ -79,7 +79,7 @@ export function handleInstallSnapshotResponse(
 ): void {
   const progress = state.progress.get(message.from);
   if (state.role !== 'leader' || progress === undefined) return;
-  progress.heard();
+  progress.recordResponse();
   if (message.matchIndex > state.log.lastIndex) return;
   acknowledged(state, progress, message.matchIndex);
   // The entries after the snapshot are no longer in memory. Probe, then read them from disk or send

@@ -79,7 +79,7 @@ export function syncProgress(state: RaftState): void {
   }
   for (const [id, progress] of state.progress) {
     progress.hasVote = isVoter(state.log.configuration, id);
-    progress.boundInflights(state.config);
+    progress.updateInflightLimit(state.config);
   }
   if (!state.progress.has(state.transferTarget)) clearTransfer(state);
 }
@@ -96,9 +96,9 @@ export function resetElectionTimer(state: RaftState): void {
   const { electionTicksMin, electionTicksMax } = state.config;
   state.electionElapsed = 0;
   const timeout = state.random.between(electionTicksMin, electionTicksMax);
-  state.electionTimeout = timeout + state.patience.ticks;
+  state.electionTimeout = timeout + state.adaptiveTimeout.ticks;
   state.campaignDeferred = false;
-  state.letOthersLead = false;
+  state.campaignPostponed = false;
   if (state.rolledBackVotes.size > 0) state.rolledBackVotes.clear();
   state.preVoteRound = 0;
 }
@@ -117,6 +117,6 @@ function leaveLeadership(state: RaftState): void {
   state.progress.clear();
   state.termStartIndex = 0;
   state.replicationDue = false;
-  state.askedChange = undefined;
+  state.pendingChange = undefined;
   clearTransfer(state);
 }

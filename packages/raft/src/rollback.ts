@@ -101,12 +101,12 @@ export function beginRepair(state: RaftState, progress: Progress): void {
   progress.repair = {
     targetIndex: log.lastIndex,
     round: reads.round + 1,
-    isAnswered: false,
+    hasResponded: false,
     isConfirmed: false,
   };
   progress.matchIndex = 0;
   progress.readRound = 0;
-  progress.promisedUntilMs = Number.NEGATIVE_INFINITY;
+  progress.leaseExpiresMs = Number.NEGATIVE_INFINITY;
   if (progress.state !== 'snapshot') progress.becomeProbe(log.lastIndex + 1, false);
   state.replicationDue = true;
   // The confirming round leaves with the next tick.
@@ -122,7 +122,7 @@ export function trackRepair(state: RaftState, message: HeartbeatResponse): boole
     if (message.rolledBack === true) beginRepair(state, progress);
     return false;
   }
-  repair.isAnswered ||= message.readRound >= repair.round;
+  repair.hasResponded ||= message.readRound >= repair.round;
   if (message.rolledBack === true || caughtUpIndexOf(progress) === 0) return false;
   progress.repair = undefined;
   return true;
@@ -141,7 +141,7 @@ export function confirmRepairs(state: RaftState): boolean {
       quorumReached(log.configuration, roundOf) >= repair.round ||
       isUnanimous(
         state,
-        (id) => roundOf(id) >= repair.round || progress.get(id)?.repair?.isAnswered === true,
+        (id) => roundOf(id) >= repair.round || progress.get(id)?.repair?.hasResponded === true,
       );
   }
   return isRepairing;

@@ -7,11 +7,11 @@ import type { Message } from './types.js';
  * sent before that Ready's writes are durable.
  */
 export function send(state: RaftState, message: Message): void {
-  if (leavesBeforePersist(state, message)) state.outbox.messages.push(message);
+  if (sendsBeforePersist(state, message)) state.outbox.messages.push(message);
   else state.outbox.messagesAfterPersist.push(message);
 }
 
-function leavesBeforePersist(state: RaftState, message: Message): boolean {
+function sendsBeforePersist(state: RaftState, message: Message): boolean {
   switch (message.kind) {
     // Thesis section 10.2.1: a leader may write to its disk in parallel with replicating. Its term
     // is durable already, since it could not have become leader otherwise (election.ts).

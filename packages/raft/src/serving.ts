@@ -21,16 +21,18 @@ export function servableIndex({ log }: RaftState): LogIndex {
 export function ablePeers(state: RaftState): Progress[] {
   const rank = ({ replicaId }: Progress): number => (state.cordoned.has(replicaId) ? 1 : 0);
   return [...state.progress.values()]
-    .filter((progress) => isAble(state, progress))
+    .filter((progress) => isReadyToLead(state, progress))
     .sort((a, b) => rank(a) - rank(b) || b.matchIndex - a.matchIndex);
 }
 
-export function answers({ config, patience }: RaftState, progress: Progress): boolean {
-  return progress.answered && progress.silentTicks < config.electionTicksMin + patience.ticks;
+export function isResponsive({ config, adaptiveTimeout }: RaftState, progress: Progress): boolean {
+  return (
+    progress.hasResponded && progress.silentTicks < config.electionTicksMin + adaptiveTimeout.ticks
+  );
 }
 
-export function isAble(state: RaftState, progress: Progress): boolean {
-  if (!answers(state, progress)) return false;
+export function isReadyToLead(state: RaftState, progress: Progress): boolean {
+  if (!isResponsive(state, progress)) return false;
   if (progress.state === 'snapshot' || progress.repair !== undefined) return false;
   return isNearCommit(state, progress.appliedIndex ?? progress.matchIndex);
 }
@@ -42,12 +44,12 @@ export function isAble(state: RaftState, progress: Progress): boolean {
  * `learnerTicksMax`.
  */
 export function mayVote(state: RaftState, replicaId: ReplicaId): boolean {
-  const { config, log, patience } = state;
+  const { config, log, adaptiveTimeout } = state;
   if (log.configuration.voters.includes(replicaId)) return true;
   const progress = state.progress.get(replicaId);
-  if (progress?.state !== 'replicate' || !isAble(state, progress)) return false;
+  if (progress?.state !== 'replicate' || !isReadyToLead(state, progress)) return false;
   if (progress.ticks >= config.learnerTicksMax) return true;
-  return progress.isWithin(config.electionTicksMin + patience.ticks, log.lastIndex);
+  return progress.isWithin(config.electionTicksMin + adaptiveTimeout.ticks, log.lastIndex);
 }
 
 /** Whether this replica could serve requests immediately if it became leader now. */
@@ -60,14 +62,15 @@ export function couldServe(state: RaftState): boolean {
  * better candidate can win. Returns whether it did. Afterwards the replica campaigns normally,
  * since it may be the only one that can win.
  */
-export function letsOthersLead(state: RaftState): boolean {
+export function postponesCampaign(state: RaftState): boolean {
   const { config, cordoned, log } = state;
-  if (state.role !== 'follower' || state.letOthersLead) return false;
+  if (state.role !== 'follower' || state.campaignPostponed) return false;
   if (isLoneVoter(log.configuration, config.replicaId)) return false;
   if (couldServe(state) && !cordoned.has(config.replicaId)) return false;
-  state.letOthersLead = true;
+  state.campaignPostponed = true;
   state.leaderId = 0;
-  state.electionTimeout = state.electionElapsed + config.electionTicksMax + state.patience.ticks;
+  state.electionTimeout =
+    state.electionElapsed + config.electionTicksMax + state.adaptiveTimeout.ticks;
   return true;
 }
 

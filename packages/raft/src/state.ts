@@ -1,4 +1,4 @@
-import { Patience } from './adaptive-timeout.js';
+import { AdaptiveTimeout } from './adaptive-timeout.js';
 import { assert } from './errors.js';
 import { Log } from './log.js';
 import type { Progress } from './progress.js';
@@ -52,7 +52,7 @@ interface Lease {
 /**
  * A change of voters that is waiting for the new voters to prove they are alive (membership.ts).
  */
-interface AskedChange {
+interface PendingChange {
   readonly change: MembershipChange;
   readonly expectedIndex: LogIndex;
   /** The first heartbeat round sent after the change was requested. */
@@ -117,7 +117,7 @@ export interface RaftState {
   electionTimeout: number;
   /** Ticks since the leader was last heard from; meaningful while leaderId is set. */
   leaderSilentTicks: number;
-  readonly patience: Patience;
+  readonly adaptiveTimeout: AdaptiveTimeout;
   /**
    * Ticks left of a lease grant (possibly from before a restart), during which this replica does
    * not vote.
@@ -131,7 +131,7 @@ export interface RaftState {
   /** This replica postponed its campaign once because it granted a pre-vote (see election.ts). */
   campaignDeferred: boolean;
   /** This replica postponed its campaign once because it lags or is cordoned (see serving.ts). */
-  letOthersLead: boolean;
+  campaignPostponed: boolean;
   /** Consecutive pre-vote rounds without contact to a leader; 0 = none. */
   preVoteRound: number;
   /**
@@ -173,7 +173,7 @@ export interface RaftState {
   transferIndex: LogIndex;
   timeoutNowSent: boolean;
   /** Invariant: undefined unless this replica leads. */
-  askedChange: AskedChange | undefined;
+  pendingChange: PendingChange | undefined;
   readonly reads: Reads;
   lease: Lease;
 }
@@ -218,11 +218,11 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     electionElapsed: 0,
     electionTimeout: random.between(config.electionTicksMin, config.electionTicksMax),
     leaderSilentTicks: 0,
-    patience: new Patience(config),
+    adaptiveTimeout: new AdaptiveTimeout(config),
     promisedTicks: 0,
     leasesSince: undefined,
     campaignDeferred: false,
-    letOthersLead: false,
+    campaignPostponed: false,
     preVoteRound: 0,
     votes: new Map(),
     mayCampaign: true,
@@ -243,7 +243,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     transferElapsed: 0,
     transferIndex: 0,
     timeoutNowSent: false,
-    askedChange: undefined,
+    pendingChange: undefined,
     reads: { waiting: [], unsent: [], sent: [], round: 0 },
     lease: newLease(),
   };

@@ -1,7 +1,7 @@
 import { isGone, isMember } from './configuration.js';
 import type { Progress } from './progress.js';
 import { ownTermCommitted, type RaftState } from './state.js';
-import { isHandingOver } from './transfer.js';
+import { transferBlocksProposals } from './transfer.js';
 import type { ProgressStatus, RaftStatus } from './types.js';
 
 /** Returns a copy of the externally visible state. O(members). */
@@ -15,7 +15,7 @@ export function status(state: RaftState): RaftStatus {
     votedFor: state.votedFor,
     leaderId: state.leaderId,
     leaderSilentTicks: state.role === 'leader' ? 0 : state.leaderSilentTicks,
-    patienceTicks: state.patience.ticks,
+    patienceTicks: state.adaptiveTimeout.ticks,
     promisedTicks: state.promisedTicks,
     commitIndex: log.commitIndex,
     appliedIndex: log.appliedIndex,
@@ -32,7 +32,7 @@ export function status(state: RaftState): RaftStatus {
       (isGone(configurationCommitted, config.replicaId) &&
         !isMember(log.configuration, config.replicaId)),
     transferTarget: state.transferTarget,
-    handingOver: isHandingOver(state),
+    handingOver: transferBlocksProposals(state),
     lostIndex: state.lostIndex,
     rolledBackVoters: state.lostIndex > 0 ? [config.replicaId] : [...state.rolledBackVotes],
     conflictIndex: state.conflictIndex,

@@ -32,8 +32,8 @@ export function step(state: RaftState, message: Message): void {
   } else if (senderIsGone(state, message)) {
     // Respond even if the message is for another replica id. A node that rejoined may be addressed
     // by its old id, by a removed replica that was offline and knows no other member.
-    answerGone(state, message);
-  } else if (isOurs && listensTo(state, message.from) && settleTerm(state, message)) {
+    sendGone(state, message);
+  } else if (isOurs && listensTo(state, message.from) && applyTermRules(state, message)) {
     dispatch(state, message);
   }
 }
@@ -55,7 +55,7 @@ function senderIsGone(state: RaftState, message: Message): boolean {
  * Applies the term rules (Raft paper, section 5.1): adopts a newer term, and rejects or ignores an
  * older one. Returns false if the message needs no further handling.
  */
-function settleTerm(state: RaftState, message: Exclude<Message, GoneNotice>): boolean {
+function applyTermRules(state: RaftState, message: Exclude<Message, GoneNotice>): boolean {
   // A pre-vote's term is only prospective, so it is not adopted. Responses are matched by
   // requestTerm.
   if (message.kind === 'requestVoteRequest' && message.preVote) return true;
@@ -80,7 +80,7 @@ function settleTerm(state: RaftState, message: Exclude<Message, GoneNotice>): bo
     case 'appendEntriesRequest':
     case 'heartbeatRequest':
     case 'installSnapshotRequest':
-      answerStaleLeader(state, message);
+      rejectStaleLeader(state, message);
       return false;
     default:
       return false;
@@ -128,7 +128,7 @@ function dispatch(state: RaftState, message: Exclude<Message, GoneNotice>): void
  * Sends our newer term to a stale leader. Otherwise a replica that alone reached a newer term could
  * never rejoin.
  */
-function answerStaleLeader(state: RaftState, message: Message): void {
+function rejectStaleLeader(state: RaftState, message: Message): void {
   send(state, {
     kind: 'appendEntriesResponse',
     from: state.config.replicaId,
@@ -143,7 +143,7 @@ function answerStaleLeader(state: RaftState, message: Message): void {
   });
 }
 
-function answerGone(state: RaftState, message: Message): void {
+function sendGone(state: RaftState, message: Message): void {
   send(state, {
     kind: 'goneNotice',
     from: state.config.replicaId,

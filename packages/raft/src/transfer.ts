@@ -5,7 +5,7 @@
  */
 import { clearTransfer } from './roles.js';
 import { send } from './send.js';
-import { ablePeers, answers, isAble } from './serving.js';
+import { ablePeers, isReadyToLead, isResponsive } from './serving.js';
 import type { RaftState } from './state.js';
 import type { ReplicaId, TransferResult } from './types.js';
 
@@ -16,8 +16,8 @@ export function transferLeadership(state: RaftState, to: ReplicaId): TransferRes
   if (state.transferTarget !== 0) return 'pending';
   if (!state.log.configuration.voters.includes(to)) return 'notVoter';
   const progress = state.progress.get(to);
-  if (progress === undefined || !answers(state, progress)) return 'silent';
-  if (!isAble(state, progress)) return 'behind';
+  if (progress === undefined || !isResponsive(state, progress)) return 'silent';
+  if (!isReadyToLead(state, progress)) return 'behind';
   state.transferTarget = to;
   state.transferElapsed = 0;
   state.transferIndex = state.log.lastIndex;
@@ -28,7 +28,7 @@ export function transferLeadership(state: RaftState, to: ReplicaId): TransferRes
 }
 
 /** Whether a transfer is in its second phase, in which proposals are blocked. */
-export function isHandingOver({ transferTarget, transferIndex }: RaftState): boolean {
+export function transferBlocksProposals({ transferTarget, transferIndex }: RaftState): boolean {
   return transferTarget !== 0 && transferIndex === 0;
 }
 
@@ -37,7 +37,7 @@ export function maybeSendTimeoutNow(state: RaftState): void {
   if (state.transferTarget === 0 || state.timeoutNowSent) return;
   const progress = state.progress.get(state.transferTarget);
   if (progress === undefined || progress.matchIndex < state.transferIndex) return;
-  if (!isHandingOver(state)) {
+  if (!transferBlocksProposals(state)) {
     state.transferIndex = 0;
     state.transferElapsed = 0;
   }
@@ -53,7 +53,7 @@ export function maybeSendTimeoutNow(state: RaftState): void {
 export function tickTransfer(state: RaftState): void {
   if (state.transferTarget === 0) return;
   state.transferElapsed += 1;
-  const isOver = isHandingOver(state) ? ticksLeft(state) <= 0 : !catchesUp(state);
+  const isOver = transferBlocksProposals(state) ? ticksLeft(state) <= 0 : !catchesUp(state);
   if (isOver) clearTransfer(state);
   // Resend on each heartbeat, because a target that was paused may drop the first TimeoutNow as
   // stale.
@@ -64,12 +64,12 @@ export function tickTransfer(state: RaftState): void {
 
 function catchesUp(state: RaftState): boolean {
   const progress = state.progress.get(state.transferTarget);
-  if (progress === undefined || !answers(state, progress)) return false;
+  if (progress === undefined || !isResponsive(state, progress)) return false;
   return state.transferElapsed < state.config.electionTicksLimit;
 }
 
-function ticksLeft({ config, patience, transferElapsed }: RaftState): number {
-  return config.electionTicksMax + patience.ticks - transferElapsed;
+function ticksLeft({ config, adaptiveTimeout, transferElapsed }: RaftState): number {
+  return config.electionTicksMax + adaptiveTimeout.ticks - transferElapsed;
 }
 
 /**

@@ -13,10 +13,10 @@ const ELECTIONS = 2;
 
 /** Whether messages from `from` are accepted. */
 export function listensTo(state: RaftState, from: ReplicaId): boolean {
-  const { log, config, patience, leaderId } = state;
+  const { log, config, adaptiveTimeout, leaderId } = state;
   if (isMember(log.configuration, from) || from === leaderId) return true;
   // A replica with an empty log knows no members yet, so it accepts any peer.
   if (log.lastIndex === 0 || isMember(log.configurationCommitted, from)) return true;
   const silentTicks = state.role === 'leader' ? quorumSilentTicks(state) : state.leaderSilentTicks;
-  return silentTicks >= ELECTIONS * config.electionTicksMax + patience.ticks;
+  return silentTicks >= ELECTIONS * config.electionTicksMax + adaptiveTimeout.ticks;
 }

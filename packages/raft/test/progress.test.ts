@@ -139,7 +139,7 @@ describe('a learner', () => {
   it('has a smaller window until it is promoted or has lagged for long', () => {
     const config = raftConfig(1, { learnerBytesMax: 100, learnerTicksMax: 3 });
     const progress = new Progress(2, 1, config);
-    progress.boundInflights(config);
+    progress.updateInflightLimit(config);
     expect(progress.appendBytesMax(config)).toBe(25);
     progress.inflights.add(1, 100);
     expect(progress.inflights.full).toBe(true);
@@ -150,7 +150,7 @@ describe('a learner', () => {
     expect(progress.inflights.full).toBe(false);
     const voter = new Progress(3, 1, config);
     voter.hasVote = true;
-    voter.boundInflights(config);
+    voter.updateInflightLimit(config);
     expect(voter.appendBytesMax(config)).toBe(config.appendBytesMax);
     voter.inflights.add(1, 100);
     expect(voter.inflights.full).toBe(false);

@@ -83,13 +83,14 @@ export class AccessGuard {
   }
 
   /** Returns the batch with each forbidden op rejected, or the same batch if all are permitted. */
-  checkOps(origin: Origin, right: 'read' | 'write', batch: CheckedOps): CheckedOps {
+  checkOps(origin: Origin, permission: 'read' | 'write', batch: CheckedOps): CheckedOps {
     const { principal } = origin;
-    const rights = this.#dataRightsOf(principal);
-    if (rights === undefined && !this.#audit.withDataOps) return batch;
-    const checked = rights === undefined ? batch : withDenials(batch, principal, right, rights);
+    const permissions = this.#dataRightsOf(principal);
+    if (permissions === undefined && !this.#audit.withDataOps) return batch;
+    const checked =
+      permissions === undefined ? batch : withDenials(batch, principal, permission, permissions);
     if (checked !== batch || this.#audit.withDataOps) {
-      this.#tell(origin, right, batch.ops, checked.ops);
+      this.#auditBatch(origin, permission, batch.ops, checked.ops);
     }
     return checked;
   }
@@ -102,11 +103,11 @@ export class AccessGuard {
 
   /** Counts the ops that the principal may not write under the current policy, without auditing. */
   countDenied({ principal }: Origin, ops: CheckedOps['ops']): number {
-    const rights = this.#dataRightsOf(principal);
-    if (rights === undefined) return 0;
+    const permissions = this.#dataRightsOf(principal);
+    if (permissions === undefined) return 0;
     let count = 0;
     for (const op of ops)
-      if (op !== undefined && missingFor(op, 'write', rights) !== undefined) count += 1;
+      if (op !== undefined && missingFor(op, 'write', permissions) !== undefined) count += 1;
     return count;
   }
 
@@ -115,16 +116,18 @@ export class AccessGuard {
    */
   checkOpen(origin: Origin): string | undefined {
     const { principal } = origin;
-    const rights = this.#dataRightsOf(principal);
-    if (rights === undefined || rights.allowsSome('write')) return undefined;
+    const permissions = this.#dataRightsOf(principal);
+    if (permissions === undefined || permissions.allowsSome('write')) return undefined;
     this.#audit.record({ origin, action: 'session', target: '', ops: 0, outcome: 'denied' });
     return denial(principal, 'write on some prefix');
   }
 
   /** Whether the caller may read or write at least one key. */
   mayUseKeys({ principal }: Origin): boolean {
-    const rights = this.#dataRightsOf(principal);
-    return rights === undefined || rights.allowsSome('read') || rights.allowsSome('write');
+    const permissions = this.#dataRightsOf(principal);
+    return (
+      permissions === undefined || permissions.allowsSome('read') || permissions.allowsSome('write')
+    );
   }
 
   /** Returns an error unless the caller may see the cluster's members and status. */
@@ -138,17 +141,18 @@ export class AccessGuard {
   /** Like `checkView`, but not audited. For information that the caller did not request. */
   mayView({ principal }: Origin): boolean {
     if (principal !== 'anonymous') return true;
-    const rights = this.#permissionsOf(principal);
-    return VIEWING.some((right) => rights.allowsSome(right));
+    const permissions = this.#permissionsOf(principal);
+    return VIEWING.some((permission) => permissions.allowsSome(permission));
   }
 
   /** Returns an error unless the caller may make this admin call. */
   checkAdmin(origin: Origin, call: AdminCall): AccessRejection | undefined {
     const { principal } = origin;
     if (call.kind === 'listMembers') return this.checkView(origin, call.kind);
-    const rights = this.#permissionsOf(principal);
-    if (rights.allows('admin', '')) return undefined;
-    if (rights.allows('node', '') && isNodesOwn(principal, call, this.#tlsOn)) return undefined;
+    const permissions = this.#permissionsOf(principal);
+    if (permissions.allows('admin', '')) return undefined;
+    if (permissions.allows('node', '') && isNodeCall(principal, call, this.#tlsOn))
+      return undefined;
     this.adminEnded(origin, call, 'denied');
     return adminDenial(principal);
   }
@@ -200,7 +204,7 @@ export class AccessGuard {
   }
 
   /** Audits a batch: one event for its denied ops, and one for its permitted ops. */
-  #tell(
+  #auditBatch(
     origin: Origin,
     action: 'read' | 'write',
     before: CheckedOps['ops'],
@@ -242,12 +246,12 @@ function emptyTally(): { target: string; ops: number } {
 function withDenials(
   batch: CheckedOps,
   principal: string,
-  right: 'read' | 'write',
-  rights: Permissions,
+  permission: 'read' | 'write',
+  permissions: Permissions,
 ): CheckedOps {
   const verdicts: RejectedOp[] = [];
   const ops = batch.ops.map((op, index) => {
-    const missing = op && missingFor(op, right, rights);
+    const missing = op && missingFor(op, permission, permissions);
     if (missing === undefined) return op;
     const message = denial(principal, missing);
     verdicts.push({ index, code: Code.PERMISSION_DENIED, message });
@@ -261,30 +265,31 @@ function withDenials(
 /** Describes the permission that an op lacks, or returns undefined if the op is permitted. */
 function missingFor(
   op: DecodedOp,
-  right: 'read' | 'write',
-  rights: Permissions,
+  permission: 'read' | 'write',
+  permissions: Permissions,
 ): string | undefined {
-  if (op.kind === 'transaction') return missingInside(op, rights);
+  if (op.kind === 'transaction') return missingInside(op, permissions);
   const { key, returnPrevious } = op;
   const { isRange, isRemoval } = opRule(op.kind);
   const kind = isRange ? 'prefix' : 'key';
-  if (!rights.allows(right, key)) return missingPermission(right, kind, key);
+  if (!permissions.allows(permission, key)) return missingPermission(permission, kind, key);
   // Check before deleting anything: a caller that may not delete the whole range deletes nothing.
-  if (isRemoval && !rights.allows('write', key)) return missingPermission('write', kind, key);
+  if (isRemoval && !permissions.allows('write', key)) return missingPermission('write', kind, key);
   // Returning the previous value needs read permission.
-  if (returnPrevious && !rights.allows('read', key)) return missingPermission('read', kind, key);
+  if (returnPrevious && !permissions.allows('read', key))
+    return missingPermission('read', kind, key);
   return undefined;
 }
 
 /**
  * Checks a transaction's parts. Conditions need read permission, because they reveal a key's state.
  */
-function missingInside(op: DecodedOp, rights: Permissions): string | undefined {
+function missingInside(op: DecodedOp, permissions: Permissions): string | undefined {
   const { conditions, ops, elseOps } = decodeTransaction(op);
-  const read = conditions.find(({ key }) => !rights.allows('read', key));
+  const read = conditions.find(({ key }) => !permissions.allows('read', key));
   if (read !== undefined) return missingPermission('read', 'key', read.key);
   for (const step of [...ops, ...elseOps]) {
-    const missing = missingFor(step, isWrite(step.kind) ? 'write' : 'read', rights);
+    const missing = missingFor(step, isWrite(step.kind) ? 'write' : 'read', permissions);
     if (missing !== undefined) return missing;
   }
   return undefined;
@@ -301,7 +306,7 @@ function adminDenial(principal: string): AccessRejection {
 /**
  * The calls a node may make without admin permission: read settings, hold splits, join and leave.
  */
-function isNodesOwn(principal: string, call: AdminCall, tlsOn: boolean): boolean {
+function isNodeCall(principal: string, call: AdminCall, tlsOn: boolean): boolean {
   if (call.kind === 'getSettings' || call.kind === 'holdSplits') return true;
   if (call.kind !== 'addMember' && call.kind !== 'removeMember') return false;
   if (principal === `node/${call.nodeId}`) return true;

@@ -13,7 +13,7 @@
 import type { Origin } from '@cashe/codec';
 import { type SharedLimit, sharedLimits } from './shared-limits.js';
 
-const FAVOUR = 8;
+const THRESHOLD_FACTOR = 8;
 
 /** The principal of a client with neither a certificate nor a token. */
 export const ANONYMOUS = 'anonymous';
@@ -24,20 +24,20 @@ interface Caller {
 }
 
 export class Quotas {
-  readonly #bound: SharedLimit;
+  readonly #limit: SharedLimit;
   readonly #max: () => number;
   readonly #callers = new Map<string, Caller>();
   #total = 0;
 
   /** `max` is called on every check, because the limit may change at run time. */
   constructor(bound: SharedLimit, max: () => number) {
-    this.#bound = bound;
+    this.#limit = bound;
     this.#max = max;
   }
 
   /** The error message for a client that is over quota. */
   get refusal(): string {
-    return `at most ${this.#max()} ${sharedLimits[this.#bound]}, and your share is in use`;
+    return `at most ${this.#max()} ${sharedLimits[this.#limit]}, and your share is in use`;
   }
 
   /** Total usage of all clients. */
@@ -105,7 +105,10 @@ export class Quotas {
 function mayGrow(grown: number, held: number, free: number, connections: number): boolean {
   if (free < 0) return false;
   // The + 1 lets a very small limit be used up completely.
-  return grown <= FAVOUR * (free + 1) - held || grown <= free / (FAVOUR * (connections + 1));
+  return (
+    grown <= THRESHOLD_FACTOR * (free + 1) - held ||
+    grown <= free / (THRESHOLD_FACTOR * (connections + 1))
+  );
 }
 
 /** The name that usage is charged to: the principal, or an anonymous client's network address. */

@@ -55,7 +55,7 @@ interface QuotaRejection {
 interface ResponseCost {
   readonly bytes: number;
   /** Whether the response includes previous values. */
-  readonly isTelling: boolean;
+  readonly returnsPrevious: boolean;
 }
 
 /** Proposes a command. Calls `done` once it has been applied or has failed. */
@@ -128,12 +128,12 @@ export class SessionQuotas implements SessionWatcher {
   write(
     batch: WriteBatch,
     origin: Origin,
-    { bytes, isTelling }: ResponseCost,
+    { bytes, returnsPrevious }: ResponseCost,
   ): (() => void) | QuotaRejection {
     const { session, sequence, firstOutstanding } = batch;
     const held = this.#learn(session, origin);
-    const mayTell = this.#bytes.total < mostWithPrevious(this.#store.sessionBytesMax());
-    if ((mayTell || !isTelling) && take(this.#bytes, origin, bytes)) {
+    const mayReturnPrevious = this.#bytes.total < mostWithPrevious(this.#store.sessionBytesMax());
+    if ((mayReturnPrevious || !returnsPrevious) && take(this.#bytes, origin, bytes)) {
       return () => this.#bytes.give(origin, bytes);
     }
     const position = this.#store.session(session);
@@ -142,7 +142,7 @@ export class SessionQuotas implements SessionWatcher {
     const settled = this.#store.settledBytes(session, firstOutstanding);
     if (held === undefined || held.settling + bytes > settled) {
       const refusal = this.#rejection(this.#bytes);
-      return isTelling ? { ...refusal, code: Code.BUSY } : refusal;
+      return returnsPrevious ? { ...refusal, code: Code.BUSY } : refusal;
     }
     held.settling += bytes;
     return () => {
@@ -222,7 +222,7 @@ function transactionBytes(op: DecodedOp, store: Pick<StateMachine, 'valueBytes'>
  * Estimates the worst-case size of a batch's cached response, given that `rejectedCount` ops are
  * rejected. Under `noeviction`, any op may also fail because the cache is full.
  */
-export function answerBytesMax(
+export function responseBytesMax(
   ops: readonly (DecodedOp | undefined)[],
   rejectedCount: number,
   store: Pick<StateMachine, 'settings' | 'valueBytes'>,

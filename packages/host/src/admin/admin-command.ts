@@ -3,7 +3,7 @@ import { outdatedMember, upgradeFirst } from '../node/version-gate.js';
 import type { AdminResponse } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { CommandResult } from '../requests/writes.js';
-import { refusal } from './rejection.js';
+import { rejection } from './rejection.js';
 
 /**
  * Proposes a command for an admin call on the meta group's leader. Calls `next` once it is applied,
@@ -13,12 +13,12 @@ export function runCommand(
   replica: Pick<Replica, 'command' | 'store'>,
   command: EntryCommand,
   deadlineMs: number,
-  done: (answer: AdminResponse) => void,
+  done: (response: AdminResponse) => void,
   next: (result: CommandResult) => void,
 ): void {
   const older = outdatedMember(replica.store.nodes(), command);
   if (older !== undefined) {
-    done(refusal(Code.INVALID_ARGUMENT, upgradeFirst(older)));
+    done(rejection(Code.INVALID_ARGUMENT, upgradeFirst(older)));
     return;
   }
   const queued = replica.command(command, deadlineMs, (result) => {
@@ -26,5 +26,5 @@ export function runCommand(
     if (code === Code.OK) next(result);
     else done({ kind: 'admin', result: 'refused', code, outcome, message });
   });
-  if (!queued) done(refusal(Code.BUSY, 'too many commands are waiting'));
+  if (!queued) done(rejection(Code.BUSY, 'too many commands are waiting'));
 }

@@ -16,10 +16,10 @@ export const RETRYABLE: ReadonlySet<Code> = new Set([
   Code.RETRY,
 ]);
 
-type Refusal = Extract<AdminResponse, { result: 'refused' }>;
-type Done = (answer: AdminResponse) => void;
+type AdminRejection = Extract<AdminResponse, { result: 'refused' }>;
+type Done = (response: AdminResponse) => void;
 
-interface AskingPorts {
+interface RetryPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Whether an error with this code is final, so that retrying would not help. */
@@ -39,7 +39,7 @@ interface Waiting {
  * during an attempt, the call ends at the deadline or when the caller cancels.
  */
 export function retryAdminCall(
-  { clock, scheduler, isLasting, ask }: AskingPorts,
+  { clock, scheduler, isLasting, ask }: RetryPorts,
   call: AdminCall,
   { remainingMs, signal }: Waiting,
   done: Done,
@@ -47,12 +47,12 @@ export function retryAdminCall(
   const deadlineMs = clock.nowMs() + remainingMs;
   let sent = false;
   let isOver = false;
-  const end = (answer: AdminResponse): void => {
+  const end = (response: AdminResponse): void => {
     if (isOver) return;
     isOver = true;
     timer.cancel();
     signal?.removeEventListener('abort', leave);
-    done(sent ? afterUnknown(call, answer) : answer);
+    done(sent ? afterUnknown(call, response) : response);
   };
   const leave = (): void => end(unknown(Code.UNKNOWN_OUTCOME, 'the caller cancelled the request'));
   const timer = scheduler.after(remainingMs + GRACE_MS, () =>
@@ -60,15 +60,15 @@ export function retryAdminCall(
   );
   const attempt = (): void => {
     if (isOver) return;
-    ask(deadlineMs - clock.nowMs(), (answer) => {
+    ask(deadlineMs - clock.nowMs(), (response) => {
       if (isOver) return;
-      const isFinal = answer.result !== 'refused' || isLasting(answer.code);
+      const isFinal = response.result !== 'refused' || isLasting(response.code);
       const isLate = deadlineMs - clock.nowMs() <= RETRY_MS;
-      if (isFinal || isLate || !isRepeatable(call, answer)) {
-        end(answer);
+      if (isFinal || isLate || !isRepeatable(call, response)) {
+        end(response);
         return;
       }
-      sent ||= answer.outcome !== Outcome.NOT_COMMITTED;
+      sent ||= response.outcome !== Outcome.NOT_COMMITTED;
       scheduler.after(RETRY_MS, attempt);
     });
   };
@@ -81,14 +81,14 @@ export function retryAdminCall(
  * Wraps `done` so that it is called once, at the latest when the caller cancels. A quorum may take
  * arbitrarily long.
  */
-export function untilLeft(signal: LeaveSignal | undefined, done: Done): Done {
+export function untilCancelled(signal: LeaveSignal | undefined, done: Done): Done {
   if (signal === undefined) return done;
   let isOver = false;
-  const end = (answer: AdminResponse): void => {
+  const end = (response: AdminResponse): void => {
     if (isOver) return;
     isOver = true;
     signal.removeEventListener('abort', leave);
-    done(answer);
+    done(response);
   };
   const leave = (): void => end(unknown(Code.UNKNOWN_OUTCOME, 'the caller cancelled the request'));
   signal.addEventListener('abort', leave);
@@ -99,25 +99,25 @@ export function untilLeft(signal: LeaveSignal | undefined, done: Done): Done {
  * A leader transfer without a named target is not idempotent: a retry could move leadership again,
  * possibly back. It is retried only if the attempt certainly had no effect.
  */
-function isRepeatable(call: AdminCall, answer: Refusal): boolean {
+function isRepeatable(call: AdminCall, response: AdminRejection): boolean {
   if (call.kind !== 'transferLeadership' || call.nodeId !== '') return true;
-  return answer.outcome === Outcome.NOT_COMMITTED;
+  return response.outcome === Outcome.NOT_COMMITTED;
 }
 
 /**
  * Adjusts the response when an earlier attempt may have succeeded. NOT_FOUND then means that it
  * did.
  */
-function afterUnknown(call: AdminCall, answer: AdminResponse): AdminResponse {
-  if (answer.result !== 'refused') return answer;
+function afterUnknown(call: AdminCall, response: AdminResponse): AdminResponse {
+  if (response.result !== 'refused') return response;
   // The revision has changed, but the earlier attempt may have set the requested policy in between.
-  if (call.kind === 'setAccess' && answer.code === Code.ABORTED) {
-    return { ...answer, outcome: Outcome.UNKNOWN };
+  if (call.kind === 'setAccess' && response.code === Code.ABORTED) {
+    return { ...response, outcome: Outcome.UNKNOWN };
   }
-  const gone = answer.code === Code.NOT_FOUND;
+  const gone = response.code === Code.NOT_FOUND;
   if (call.kind === 'removeMember' && gone) return { kind: 'admin', result: 'removed' };
   if (call.kind === 'readmitMember' && gone) return { kind: 'admin', result: 'readmitted' };
   // No leader responded, so the outcome of the earlier attempt is still unknown.
-  const untold = answer.code === Code.UNAVAILABLE || RETRYABLE.has(answer.code);
-  return untold ? { ...answer, outcome: Outcome.UNKNOWN } : answer;
+  const isUnresolved = response.code === Code.UNAVAILABLE || RETRYABLE.has(response.code);
+  return isUnresolved ? { ...response, outcome: Outcome.UNKNOWN } : response;
 }

@@ -10,7 +10,7 @@ import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import { Quotas } from '../access/quotas.js';
 import { Admission } from '../membership/admission.js';
-import { Repair } from '../membership/auto-remove.js';
+import { AutoRemove } from '../membership/auto-remove.js';
 import { setCordon } from '../membership/cordon.js';
 import { startLeaderTransfer } from '../membership/leader-transfer.js';
 import { leavingNodeBlockers } from '../membership/leaving-nodes.js';
@@ -32,13 +32,13 @@ import type {
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { runCommand } from './admin-command.js';
-import { untilLeft } from './admin-retry.js';
+import { untilCancelled } from './admin-retry.js';
 import { type Caller, DesiredState, type SettingsRule } from './desired-state.js';
 import type { Room } from './memory-budget.js';
-import { refusal, unknown } from './rejection.js';
+import { rejection, unknown } from './rejection.js';
 
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
-type Done = (answer: AdminResponse) => void;
+type Done = (response: AdminResponse) => void;
 
 interface Wait {
   readonly caller: Caller;
@@ -60,19 +60,19 @@ interface AdminParts {
   readonly tickMs: number;
   readonly tlsOn: boolean;
   readonly settingsError?: SettingsRule | undefined;
-  readonly ownRoom: Room;
-  readonly otherRooms: () => readonly Room[];
+  readonly ownMemoryBudget: Room;
+  readonly otherMemoryBudgets: () => readonly Room[];
   /** The replication factor at bootstrap. */
-  readonly foundingFactor: number;
-  readonly growsByItself: boolean;
-  readonly isFoundedOpen: boolean;
+  readonly initialFactor: number;
+  readonly supportsAutoSplit: boolean;
+  readonly wasBootstrappedOpen: boolean;
   readonly splitAfterMs: number;
   /** The current number of groups. */
   readonly groupCount: number;
   /** The replicas running on this node. */
   readonly replicas: () => Iterable<Replica>;
   /** The latest report from a shard's leader. */
-  readonly heard: (group: number) => ReportedGroup | undefined;
+  readonly reported: (group: number) => ReportedGroup | undefined;
   readonly places: () => readonly ReplicaPlace[];
 }
 
@@ -86,12 +86,12 @@ export class Admin {
   readonly #parts: AdminParts;
   readonly #meta: Replica;
   readonly #admission: Admission;
-  readonly #intended: DesiredState;
+  readonly #desiredState: DesiredState;
   readonly #placement: Placement;
-  readonly #repair: Repair;
+  readonly #autoRemove: AutoRemove;
   readonly #splits: Splits;
   #waits: Wait[] = [];
-  readonly #waitShares = new Quotas('clusterWaits', () => WAITS_MAX);
+  readonly #waitQuotas = new Quotas('clusterWaits', () => WAITS_MAX);
   #steppedAtMs = 0;
   /** Whether a command to drop a node record is in flight. */
   #dropping = false;
@@ -103,11 +103,11 @@ export class Admin {
     this.#admission = new Admission(parts, meta, (caller, done, check) =>
       this.#wait({ caller, done, check, leaderOnly: true }),
     );
-    this.#intended = new DesiredState(parts, meta, (wait) =>
+    this.#desiredState = new DesiredState(parts, meta, (wait) =>
       this.#wait({ ...wait, leaderOnly: true }),
     );
     this.#placement = new Placement(parts, meta);
-    this.#repair = new Repair(meta, parts);
+    this.#autoRemove = new AutoRemove(meta, parts);
     this.#splits = new Splits(parts, meta);
   }
 
@@ -119,8 +119,8 @@ export class Admin {
     return [...this.#splits.waitsFor, ...this.#placement.waitsFor, ...leavingNodes];
   }
 
-  get putsOffNewcomers(): boolean {
-    return this.#splits.putsOffNewcomers;
+  get delaysJoiningNodes(): boolean {
+    return this.#splits.delaysJoiningNodes;
   }
 
   get #progress(): MoveProgress | undefined {
@@ -132,13 +132,13 @@ export class Admin {
   /**
    * Responds NOT_LEADER unless this node leads the meta group or, for a transfer, the given group.
    */
-  execute(call: AdminCall, caller: Caller, answer: Done): void {
+  execute(call: AdminCall, caller: Caller, respond: Done): void {
     const { deadlineMs } = caller;
-    const done = untilLeft(caller.signal, answer);
+    const done = untilCancelled(caller.signal, respond);
     if (call.kind === 'transferLeadership') {
       this.#transfer(call.group, call.nodeId, caller, done);
     } else if (!this.#meta.leads) {
-      done(refusal(Code.NOT_LEADER, 'this node does not lead group 0'));
+      done(rejection(Code.NOT_LEADER, 'this node does not lead group 0'));
     } else if (call.kind === 'listMembers') {
       this.#listMembers(caller, done);
     } else if (call.kind === 'addMember') {
@@ -153,12 +153,12 @@ export class Admin {
       this.#splits.start(call, deadlineMs, done);
     } else if (call.kind === 'holdSplits') {
       this.#splits.hold(call.holds);
-      this.#intended.execute({ kind: 'getSettings' }, caller, done);
+      this.#desiredState.execute({ kind: 'getSettings' }, caller, done);
     } else if (call.kind === 'cordonMember' || call.kind === 'uncordonMember') {
       const cordon = { nodeId: call.nodeId, cordoned: call.kind === 'cordonMember' };
       setCordon(cordon, { meta: this.#meta, log: this.#parts.log }, deadlineMs, done);
     } else {
-      this.#intended.execute(call, caller, done);
+      this.#desiredState.execute(call, caller, done);
     }
   }
 
@@ -170,10 +170,10 @@ export class Admin {
     this.#steppedAtMs = nowMs;
     for (const replica of this.#parts.replicas()) {
       this.#step(replica);
-      this.#intended.step(replica);
+      this.#desiredState.step(replica);
     }
     this.#placement.step();
-    this.#repair.step();
+    this.#autoRemove.step();
     this.#splits.step(this.#placement.waitsFor.length > 0);
     this.#dropNode();
   }
@@ -185,13 +185,13 @@ export class Admin {
     this.#waits = [];
     const nowMs = this.#parts.clock.nowMs();
     for (const wait of waits) {
-      const answer = wait.check() ?? this.#expired(wait, nowMs);
-      if (answer === undefined) {
+      const response = wait.check() ?? this.#expired(wait, nowMs);
+      if (response === undefined) {
         this.#waits.push(wait);
         continue;
       }
-      this.#waitShares.give(wait.caller.origin, 1);
-      wait.done(answer);
+      this.#waitQuotas.give(wait.caller.origin, 1);
+      wait.done(response);
     }
   }
 
@@ -210,9 +210,9 @@ export class Admin {
 
   #step(replica: Replica): void {
     const nodes = hostsOf(this.#meta.store, replica.group);
-    const { foundingFactor } = this.#parts;
+    const { initialFactor } = this.#parts;
     const held = replica === this.#meta ? this.#held(nodes) : NOBODY;
-    const action = nextMembershipStep(replica, nodes, { foundingFactor, held });
+    const action = nextMembershipStep(replica, nodes, { initialFactor, held });
     if (action !== undefined) takeMembershipStep(replica, action, this.#parts.log);
   }
 
@@ -248,21 +248,21 @@ export class Admin {
   }
 
   #wait(wait: Wait): void {
-    const answer = wait.check();
-    if (answer !== undefined) wait.done(answer);
-    else if (this.#waitShares.take(wait.caller.origin, 1)) this.#waits.push(wait);
-    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, this.#waitShares.refusal));
+    const response = wait.check();
+    if (response !== undefined) wait.done(response);
+    else if (this.#waitQuotas.take(wait.caller.origin, 1)) this.#waits.push(wait);
+    else wait.done(unknown(Code.RESOURCE_EXHAUSTED, this.#waitQuotas.refusal));
   }
 
   #listMembers({ deadlineMs, origin }: Caller, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) {
-        done(refusal(code, message));
+        done(rejection(code, message));
         return;
       }
       // Replan first: a node may have joined since the last tick, and the cluster must not look
       // balanced.
-      this.#placement.look();
+      this.#placement.evaluate();
       const members = memberViews(this.#meta);
       const { later, slots: map, split } = this.#meta.store.groups();
       const slots = later.length === 0 ? [] : packSlots(map);
@@ -271,7 +271,7 @@ export class Admin {
       done({ kind: 'admin', result: 'members', members, ...groups, ...moves });
     };
     if (this.#meta.barrier(deadlineMs, confirmed, origin)) return;
-    done(refusal(Code.BUSY, this.#meta.readRefusal));
+    done(rejection(Code.BUSY, this.#meta.readRefusal));
   }
 
   // ---- removal ----
@@ -281,13 +281,13 @@ export class Admin {
     const { deadlineMs } = caller;
     const node = this.#node((record) => record.nodeId === nodeId);
     if (node === undefined) {
-      done(refusal(Code.NOT_FOUND, `no member has the id ${nodeId}`));
+      done(rejection(Code.NOT_FOUND, `no member has the id ${nodeId}`));
       return;
     }
     const staying = this.#meta.store.nodes().filter((other) => other !== node && !other.leaving);
     if (staying.length === 0) {
       const message = `${nodeId} is the last member: it cannot leave, only stop`;
-      done(refusal(Code.INVALID_ARGUMENT, message));
+      done(rejection(Code.INVALID_ARGUMENT, message));
       return;
     }
     const { nodeUid } = node;
@@ -297,7 +297,7 @@ export class Admin {
         : undefined;
     const missing = (): string => [LATE, ...this.waitsFor].join('; ');
     const next = (): void => this.#wait({ caller, done, check, missing, leaderOnly: true });
-    this.#admission.settleId(call, caller, done, () => {
+    this.#admission.updateBan(call, caller, done, () => {
       if (node.leaving) {
         next();
         return;
@@ -313,7 +313,7 @@ export class Admin {
   #transfer(group: number, nodeId: string, caller: Caller, done: Done): void {
     const replica = [...this.#parts.replicas()].find((candidate) => candidate.group === group);
     if (replica === undefined || !replica.leads) {
-      done(refusal(Code.NOT_LEADER, `this node does not lead group ${group}`));
+      done(rejection(Code.NOT_LEADER, `this node does not lead group ${group}`));
       return;
     }
     const check = startLeaderTransfer(replica, hostsOf(this.#meta.store, group), nodeId);

@@ -25,7 +25,7 @@ import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { runCommand } from './admin-command.js';
 import { memoryBudgetError, type Room, takenBytes } from './memory-budget.js';
-import { refusal } from './rejection.js';
+import { rejection } from './rejection.js';
 
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
@@ -38,7 +38,7 @@ type DesiredStateCall = Extract<
   { kind: 'getAccess' | 'setAccess' | 'getSettings' | 'changeSettings' }
 >;
 type SetAccess = Extract<AdminCall, { kind: 'setAccess' }>;
-type Done = (answer: AdminResponse) => void;
+type Done = (response: AdminResponse) => void;
 
 export type ReportedRevisions = Pick<GroupState, 'accessRevision' | 'settingsRevision'>;
 
@@ -49,11 +49,11 @@ interface DesiredStateParts {
   /** How long a shard's update may wait to be proposed. */
   readonly membershipMs: number;
   readonly settingsError?: SettingsRule | undefined;
-  readonly ownRoom: Room;
-  readonly otherRooms: () => readonly Room[];
+  readonly ownMemoryBudget: Room;
+  readonly otherMemoryBudgets: () => readonly Room[];
   readonly groupCount: number;
   /** The latest report from a shard's leader. */
-  readonly heard: (group: number) => ReportedRevisions | undefined;
+  readonly reported: (group: number) => ReportedRevisions | undefined;
 }
 
 /**
@@ -78,14 +78,14 @@ type WaitForGroups = (wait: {
   readonly missing: () => string;
 }) => void;
 
-const UNHEARD: ReportedRevisions = { accessRevision: 0, settingsRevision: 0 };
+const UNREPORTED: ReportedRevisions = { accessRevision: 0, settingsRevision: 0 };
 
 export class DesiredState {
   readonly #parts: DesiredStateParts;
   readonly #meta: StateReplica;
   readonly #wait: WaitForGroups;
   /** Shards with an update in flight. */
-  readonly #telling: Set<number> = new Set();
+  readonly #updating: Set<number> = new Set();
   /**
    * The last settings revision checked against this node's memory, so that the warning appears
    * once.
@@ -104,28 +104,28 @@ export class DesiredState {
    */
   execute(call: DesiredStateCall, caller: Caller, done: Done): void {
     const confirmed: BarrierDone = (code, message) => {
-      if (code !== Code.OK) done(refusal(code, message));
+      if (code !== Code.OK) done(rejection(code, message));
       else if (caller.signal?.aborted !== true) this.#executeNow(call, caller, done);
     };
     if (this.#meta.barrier(caller.deadlineMs, confirmed, caller.origin)) return;
-    done(refusal(Code.BUSY, this.#meta.readRefusal));
+    done(rejection(Code.BUSY, this.#meta.readRefusal));
   }
 
   /** Copies the meta group's policy and settings to a shard that this node leads. */
   step(replica: StateReplica): void {
     const { group } = replica;
     if (replica === this.#meta) this.#checkFit();
-    if (replica === this.#meta || !replica.leads || this.#telling.has(group)) return;
+    if (replica === this.#meta || !replica.leads || this.#updating.has(group)) return;
     const command = this.#missing(replica);
     if (command === undefined) return;
     const { kind } = command;
     const deadlineMs = this.#parts.clock.nowMs() + this.#parts.membershipMs;
-    this.#telling.add(group);
+    this.#updating.add(group);
     const queued = replica.command(command, deadlineMs, ({ code, message }) => {
-      this.#telling.delete(group);
+      this.#updating.delete(group);
       this.#parts.log.info('a group was told', { group, kind, code, message });
     });
-    if (!queued) this.#telling.delete(group);
+    if (!queued) this.#updating.delete(group);
   }
 
   /**
@@ -150,7 +150,7 @@ export class DesiredState {
    * Responds once all shards have applied the change. On a timeout, the error names the lagging
    * shards.
    */
-  #whenTold(caller: Caller, done: Done, answer: () => AdminResponse): void {
+  #whenPropagated(caller: Caller, done: Done, response: () => AdminResponse): void {
     // Recomputed on each check, to include shards created by a split in the meantime.
     const groups = (): number[] => {
       return Array.from({ length: this.#parts.groupCount - 1 }, (_, i) => i + 1);
@@ -159,14 +159,14 @@ export class DesiredState {
     this.#wait({
       caller,
       done,
-      check: () => (behind().length === 0 ? answer() : undefined),
+      check: () => (behind().length === 0 ? response() : undefined),
       missing: () => `committed, but not yet applied by groups ${behind().join(', ')}`,
     });
   }
 
   #isBehind(group: number): boolean {
     const { store } = this.#meta;
-    const { accessRevision, settingsRevision } = this.#parts.heard(group) ?? UNHEARD;
+    const { accessRevision, settingsRevision } = this.#parts.reported(group) ?? UNREPORTED;
     return accessRevision < store.accessRevision() || settingsRevision < store.settingsRevision();
   }
 
@@ -179,7 +179,7 @@ export class DesiredState {
     const revision = store.settingsRevision();
     if (revision === this.#checkedRevision) return;
     this.#checkedRevision = revision;
-    const problem = memoryBudgetError(store.settings(), [this.#parts.ownRoom]);
+    const problem = memoryBudgetError(store.settings(), [this.#parts.ownMemoryBudget]);
     if (problem !== undefined) this.#parts.log.warn('settings do not fit this node', { problem });
   }
 
@@ -209,19 +209,19 @@ export class DesiredState {
     const revision = store.accessRevision();
     const policy = withKnownHashes(given, store.access().tokens);
     if (typeof policy === 'string') {
-      done(refusal(Code.INVALID_ARGUMENT, policy));
+      done(rejection(Code.INVALID_ARGUMENT, policy));
       return;
     }
     const problem = validateAccessPolicy(policy) ?? this.#lockOut(policy, caller.origin.principal);
     if (problem !== undefined) {
-      done(refusal(Code.INVALID_ARGUMENT, problem));
+      done(rejection(Code.INVALID_ARGUMENT, problem));
       return;
     }
     if (expectedRevision !== revision) {
       // If the next revision holds exactly this policy, the call is a retry that already succeeded.
       const isSet = expectedRevision + 1 === revision && isSame(policy, store.access());
-      if (isSet) this.#whenTold(caller, done, () => accessSet(revision));
-      else done(refusal(Code.ABORTED, replacedBefore(revision, expectedRevision)));
+      if (isSet) this.#whenPropagated(caller, done, () => accessSet(revision));
+      else done(rejection(Code.ABORTED, replacedBefore(revision, expectedRevision)));
       return;
     }
     this.#command({ kind: 'setAccess', policy, expectedRevision }, caller, done, () => {
@@ -251,7 +251,7 @@ export class DesiredState {
         this.#parts.settingsError?.(changes) ??
         this.#memoryBudgetError(before, settings));
     if (problem !== undefined) {
-      done(refusal(Code.INVALID_ARGUMENT, problem));
+      done(rejection(Code.INVALID_ARGUMENT, problem));
       return;
     }
     this.#command({ kind: 'changeSettings', changes, revision: 0 }, caller, done, () => {
@@ -264,13 +264,13 @@ export class DesiredState {
   /** Allows any change that does not increase memory use, even if a node is already over budget. */
   #memoryBudgetError(before: Settings, settings: Settings): string | undefined {
     if (takenBytes(settings) <= takenBytes(before)) return undefined;
-    const { ownRoom, otherRooms } = this.#parts;
-    return memoryBudgetError(settings, [ownRoom, ...otherRooms()]);
+    const { ownMemoryBudget, otherMemoryBudgets } = this.#parts;
+    return memoryBudgetError(settings, [ownMemoryBudget, ...otherMemoryBudgets()]);
   }
 
-  #command(command: EntryCommand, caller: Caller, done: Done, answer: () => AdminResponse): void {
+  #command(command: EntryCommand, caller: Caller, done: Done, response: () => AdminResponse): void {
     runCommand(this.#meta, command, caller.deadlineMs, done, () => {
-      this.#whenTold(caller, done, answer);
+      this.#whenPropagated(caller, done, response);
     });
   }
 }

@@ -30,9 +30,12 @@ export function takenBytes(settings: Settings): number {
  * Returns an error message if the settings could exhaust the memory of a node that reported its
  * budget.
  */
-export function memoryBudgetError(settings: Settings, rooms: readonly Room[]): string | undefined {
+export function memoryBudgetError(
+  settings: Settings,
+  memoryBudgets: readonly Room[],
+): string | undefined {
   const taken = takenBytes(settings);
-  const small = rooms.find(({ roomBytes }) => roomBytes > 0 && roomBytes < taken);
+  const small = memoryBudgets.find(({ roomBytes }) => roomBytes > 0 && roomBytes < taken);
   if (small === undefined) return undefined;
   const asks =
     taken === settings.bytesMax

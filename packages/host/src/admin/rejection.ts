@@ -2,7 +2,7 @@ import { type Code, Outcome } from '@cashe/codec';
 import type { AdminResponse } from '../ports.js';
 
 /** The error response for a call that changed nothing. */
-export function refusal(code: Code, message: string): AdminResponse {
+export function rejection(code: Code, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome: Outcome.NOT_COMMITTED, message };
 }
 

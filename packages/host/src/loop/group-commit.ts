@@ -72,10 +72,10 @@ export class GroupCommit {
    * ordered chunks, and the Ready is durable only when the last one is.
    */
   add(client: CommitClient, records: GroupRecords, number: number): void {
-    const pieces = this.#pieces(records);
-    for (const [i, piece] of pieces.entries()) {
-      const last = i === pieces.length - 1;
-      this.#pending.push({ client, records: piece, number: last ? number : 0, done: undefined });
+    const chunks = this.#splitIntoBlocks(records);
+    for (const [i, chunk] of chunks.entries()) {
+      const last = i === chunks.length - 1;
+      this.#pending.push({ client, records: chunk, number: last ? number : 0, done: undefined });
     }
   }
 
@@ -83,7 +83,7 @@ export class GroupCommit {
    * Splits records into blocks. The new commit index goes in the last chunk. Otherwise a restart
    * between two chunks could treat the old entries that these replace as committed.
    */
-  #pieces(records: GroupRecords): readonly GroupRecords[] {
+  #splitIntoBlocks(records: GroupRecords): readonly GroupRecords[] {
     const { hardState, entries } = records;
     const first = entries[0];
     if (first === undefined || this.#wal.bytesOf(records) <= this.#wal.blockBytesMax) {
@@ -91,23 +91,23 @@ export class GroupCommit {
     }
     const commitIndex = Math.min(hardState?.commitIndex ?? 0, first.index - 1);
     const earlier = hardState && { ...hardState, commitIndex };
-    const pieces: GroupRecords[] = [{ ...records, hardState: earlier, entries: [] }];
+    const chunks: GroupRecords[] = [{ ...records, hardState: earlier, entries: [] }];
     const rest = { ...records, hardState: undefined, snapshot: undefined };
     const last = { ...rest, hardState };
-    let piece: Entry[] = [];
+    let chunk: Entry[] = [];
     let bytes = this.#wal.bytesOf({ ...last, entries: [] });
     for (const entry of entries) {
       const size = this.#wal.bytesOf({ ...rest, entries: [entry] });
-      if (piece.length > 0 && bytes + size > this.#wal.blockBytesMax) {
-        pieces.push({ ...rest, entries: piece });
-        piece = [];
+      if (chunk.length > 0 && bytes + size > this.#wal.blockBytesMax) {
+        chunks.push({ ...rest, entries: chunk });
+        chunk = [];
         bytes = this.#wal.bytesOf({ ...last, entries: [] });
       }
-      piece.push(entry);
+      chunk.push(entry);
       bytes += size;
     }
-    pieces.push({ ...last, entries: piece });
-    return pieces;
+    chunks.push({ ...last, entries: chunk });
+    return chunks;
   }
 
   /**
@@ -120,9 +120,9 @@ export class GroupCommit {
   }
 
   /**
-   * Notifies replicas of completed writes at the start of a turn. `tell` runs each notification.
+   * Notifies replicas of completed writes at the start of a turn. `notify` runs each notification.
    */
-  deliver(tell: (group: number, step: () => void) => void): void {
+  deliver(notify: (group: number, step: () => void) => void): void {
     const completed = this.#completed;
     if (completed.length === 0) return;
     this.#completed = [];
@@ -131,7 +131,7 @@ export class GroupCommit {
         done?.(client === undefined);
         continue;
       }
-      tell(client.group, () => {
+      notify(client.group, () => {
         if (number > 0) client.durable(number);
         done?.(true);
       });
@@ -160,16 +160,16 @@ export class GroupCommit {
     if (this.#failed || this.#inFlight.length > 0 || this.#pending.length === 0) return;
     let bytes = 0;
     let count = 0;
-    for (const piece of this.#pending) {
-      const pieceBytes = this.#wal.bytesOf(piece.records);
-      if (count > 0 && bytes + pieceBytes > this.#wal.blockBytesMax) break;
-      bytes += pieceBytes;
+    for (const chunk of this.#pending) {
+      const chunkBytes = this.#wal.bytesOf(chunk.records);
+      if (count > 0 && bytes + chunkBytes > this.#wal.blockBytesMax) break;
+      bytes += chunkBytes;
       count += 1;
     }
     this.#inFlightBytes = bytes;
     this.#inFlight = this.#pending.splice(0, count);
     this.#sinceMs = this.#nowMs();
-    const records = this.#inFlight.map((piece) => piece.records);
+    const records = this.#inFlight.map((chunk) => chunk.records);
     try {
       this.#wal.append(records, (error) => this.#written(error));
     } catch (error) {
@@ -190,7 +190,7 @@ export class GroupCommit {
       this.#onFailed(error);
       return;
     }
-    for (const piece of written) this.#completed.push(piece);
+    for (const chunk of written) this.#completed.push(chunk);
     if (this.#observer !== undefined) this.#observe(this.#observer, written);
     this.#onDurable();
   }

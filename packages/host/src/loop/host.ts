@@ -39,7 +39,7 @@ interface HostPorts {
   readonly members: () => readonly NodeRecord[];
   /** Whether the replica belongs to a current or recent member. */
   readonly isKnown: (replica: ReplicaAddress) => boolean;
-  readonly putsOffNewReplicas: ReplicaContext['putsOffNewReplicas'];
+  readonly delaysNewReplicas: ReplicaContext['delaysNewReplicas'];
   /** Stops the node immediately, because its disk or state cannot be trusted. */
   readonly fatal: (error: Error) => void;
   readonly onLeadership: (replica: ReplicaView, state: SoftState) => void;
@@ -76,7 +76,7 @@ export class Host {
    * The disk is too slow or full for this node to campaign. Unlike `#stalled`, excludes the WAL
    * size limit.
    */
-  #unfit = false;
+  #cannotLead = false;
   #stopped = false;
 
   constructor(ports: HostPorts) {
@@ -103,7 +103,7 @@ export class Host {
       commit: this.commit,
       access: ports.access,
       members: ports.members,
-      putsOffNewReplicas: ports.putsOffNewReplicas,
+      delaysNewReplicas: ports.delaysNewReplicas,
       watchedIn: (group) => this.replicas.get(group)?.changes.watched ?? [],
       wake: () => this.wake(),
       send: (group, message) => this.#replicas.send(group, message),
@@ -158,7 +158,8 @@ export class Host {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
     const { scheduler } = this.#ports;
-    if (scheduler.soon !== undefined && this.#mayHurry()) scheduler.soon(() => this.#turn(true));
+    if (scheduler.soon !== undefined && this.#mayRunImmediately())
+      scheduler.soon(() => this.#turn(true));
     else scheduler.defer(() => this.#turn(false));
   }
 
@@ -167,7 +168,7 @@ export class Host {
    * (it would starve I/O), not when a tick is due (unread heartbeats would look like silence), and
    * not with several groups (they gain more from sharing frames and fsyncs).
    */
-  #mayHurry(): boolean {
+  #mayRunImmediately(): boolean {
     if (this.#isTurning || this.#quietTurns > 0 || this.replicas.size > 1) return false;
     return this.#ports.clock.nowMs() < this.#nextTickMs;
   }
@@ -226,9 +227,9 @@ export class Host {
 
   // ---- the turn ----
 
-  #turn(isHurried: boolean): void {
+  #turn(isImmediate: boolean): void {
     this.#scheduled = false;
-    this.#guarded(() => this.#run(isHurried));
+    this.#guarded(() => this.#run(isImmediate));
   }
 
   #guarded(step: () => void): void {
@@ -243,10 +244,10 @@ export class Host {
     this.#isTurning = false;
   }
 
-  #run(isHurried: boolean): void {
+  #run(isImmediate: boolean): void {
     this.commit.deliver((group, step) => this.#replicas.one(group, step));
     const hasReceived = this.#replicas.each((replica) => replica.stepInbox());
-    const more = (!isHurried && this.#maybeTick()) || hasReceived;
+    const more = (!isImmediate && this.#maybeTick()) || hasReceived;
     const sentEntries = this.#replicas.each((replica) => {
       replica.propose(this.#stalled);
       return replica.takeReady();
@@ -307,7 +308,7 @@ export class Host {
   }
 
   #setMayCampaign(): void {
-    const may = this.#quietTurns === 0 && !this.#unfit;
+    const may = this.#quietTurns === 0 && !this.#cannotLead;
     for (const { raft } of this.replicas.values()) raft.setMayCampaign(may);
   }
 
@@ -323,9 +324,9 @@ export class Host {
     const unfit = waitingMs > this.#ports.config.slowSyncMs || state === 'waitingForSpace';
     const stalled = unfit || state !== 'ready';
     for (const replica of this.replicas.values()) replica.setLogFull(state === 'full');
-    if (stalled && this.replicas.size > 0) this.#handOver();
-    if (unfit !== this.#unfit) {
-      this.#unfit = unfit;
+    if (stalled && this.replicas.size > 0) this.#transferLeaderships();
+    if (unfit !== this.#cannotLead) {
+      this.#cannotLead = unfit;
       this.#setMayCampaign();
     }
     if (stalled === this.#stalled) return;
@@ -338,7 +339,7 @@ export class Host {
    * Transfers leadership away from a stalled disk, only to a voter that recently acknowledged an
    * append.
    */
-  #handOver(): void {
+  #transferLeaderships(): void {
     const ticks = this.#ports.config.slowSyncMs / this.#ports.config.tickMs;
     for (const replica of this.replicas.values()) {
       if (!replica.leads) continue;

@@ -78,13 +78,13 @@ export class Outbox {
     const { clusterClock, group } = this.#replica;
     switch (message.kind) {
       case 'requestVoteResponse':
-        message.clusterTimeTerm = clusterClock.toldTerm;
-        message.clusterTime = clusterClock.told(this.#context.clock.nowMs());
+        message.clusterTimeTerm = clusterClock.publishedTerm;
+        message.clusterTime = clusterClock.published(this.#context.clock.nowMs());
         break;
       case 'appendEntriesRequest':
       case 'heartbeatRequest':
       case 'timeoutNowRequest':
-        message.clusterTime = clusterClock.told(this.#context.clock.nowMs());
+        message.clusterTime = clusterClock.published(this.#context.clock.nowMs());
         break;
       case 'installSnapshotRequest':
         this.#snapshots.send(message);

@@ -7,7 +7,7 @@ import type { NodeRecord } from '@cashe/store';
 import { runCommand } from '../admin/admin-command.js';
 import type { Caller } from '../admin/desired-state.js';
 import { memoryBudgetError } from '../admin/memory-budget.js';
-import { refusal } from '../admin/rejection.js';
+import { rejection } from '../admin/rejection.js';
 import { knowZones, outdatedMember } from '../node/version-gate.js';
 import type { AdminCall, AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -15,7 +15,7 @@ import { memberViews } from './member-views.js';
 
 type AddMember = Extract<AdminCall, { kind: 'addMember' }>;
 type RemoveMember = Extract<AdminCall, { kind: 'removeMember' }>;
-type Done = (answer: AdminResponse) => void;
+type Done = (response: AdminResponse) => void;
 
 interface AdmissionParts {
   readonly log: Logger;
@@ -39,7 +39,7 @@ export class Admission {
   }
 
   addMember(call: AddMember, caller: Caller, done: Done): void {
-    const refused = this.#refuse(call);
+    const refused = this.#reject(call);
     if (refused !== undefined) {
       done(refused);
       return;
@@ -53,8 +53,8 @@ export class Admission {
       this.#awaitMembership(existing.replicaId, caller, done);
       return;
     }
-    if (!this.#meta.makeRoomForIds()) {
-      done(refusal(Code.BUSY, 'the leader cannot append to its log right now: retry'));
+    if (!this.#meta.padLogForIds()) {
+      done(rejection(Code.BUSY, 'the leader cannot append to its log right now: retry'));
       return;
     }
     const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax } = call;
@@ -79,24 +79,30 @@ export class Admission {
    * Before a removal: bans the node's id or, with `replace`, frees it for one new data directory. A
    * node that removes itself cannot lift an admin's ban.
    */
-  settleId({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
+  updateBan({ nodeId, replace }: RemoveMember, caller: Caller, done: Done, next: () => void): void {
     const isOwnCall = caller.origin.principal === `node/${nodeId}`;
     if (replace && isOwnCall) next();
-    else this.#bar(nodeId, !replace, caller.deadlineMs, done, next);
+    else this.#setBanned(nodeId, !replace, caller.deadlineMs, done, next);
   }
 
   readmitMember(nodeId: string, deadlineMs: number, done: Done): void {
-    if (this.#isBarred(nodeId)) {
-      this.#bar(nodeId, false, deadlineMs, done, () => {
+    if (this.#isBanned(nodeId)) {
+      this.#setBanned(nodeId, false, deadlineMs, done, () => {
         done({ kind: 'admin', result: 'readmitted' });
       });
       return;
     }
-    done(refusal(Code.NOT_FOUND, `the node id ${nodeId} is not banned`));
+    done(rejection(Code.NOT_FOUND, `the node id ${nodeId} is not banned`));
   }
 
-  #bar(nodeId: string, barred: boolean, deadlineMs: number, done: Done, next: () => void): void {
-    if (this.#isBarred(nodeId) === barred) {
+  #setBanned(
+    nodeId: string,
+    barred: boolean,
+    deadlineMs: number,
+    done: Done,
+    next: () => void,
+  ): void {
+    if (this.#isBanned(nodeId) === barred) {
       next();
       return;
     }
@@ -115,46 +121,46 @@ export class Admission {
     });
   }
 
-  #isBarred(nodeId: string): boolean {
+  #isBanned(nodeId: string): boolean {
     return this.#meta.store.barred().includes(nodeId);
   }
 
-  #refuse(call: AddMember): AdminResponse | undefined {
+  #reject(call: AddMember): AdminResponse | undefined {
     const { clusterId } = this.#parts;
     if (call.clusterId !== '' && call.clusterId !== clusterId) {
       const message = `this is cluster ${clusterId}, not ${call.clusterId}`;
-      return refusal(Code.CLUSTER_MISMATCH, message);
+      return rejection(Code.CLUSTER_MISMATCH, message);
     }
     const same = this.#node((node) => node.nodeUid === call.nodeUid);
     // Only new nodes must be on the current format. An existing member may be updating its address.
     if (same === undefined && call.formatVersionMax < FORMAT_VERSION) {
       const formats = `the node supports log formats up to ${call.formatVersionMax}`;
       const message = `${formats}, this cluster writes ${FORMAT_VERSION}: use a newer release`;
-      return refusal(Code.INVALID_ARGUMENT, message);
+      return rejection(Code.INVALID_ARGUMENT, message);
     }
     if (same?.leaving === true) {
-      const wayOut = 'wait until it has been removed, then start it with --rejoin';
-      const message = `node ${same.nodeId} is leaving: ${wayOut}`;
-      return refusal(Code.INVALID_ARGUMENT, message);
+      const remedy = 'wait until it has been removed, then start it with --rejoin';
+      const message = `node ${same.nodeId} is leaving: ${remedy}`;
+      return rejection(Code.INVALID_ARGUMENT, message);
     }
     if (same !== undefined && same.nodeId !== call.nodeId) {
       const message = `this data directory is member ${same.nodeId}: use --id=${same.nodeId}`;
-      return refusal(Code.INVALID_ARGUMENT, message);
+      return rejection(Code.INVALID_ARGUMENT, message);
     }
     // Only new nodes are checked. An existing member keeps serving and logs a warning instead.
     const small = same === undefined ? this.#memoryBudgetError(call) : undefined;
-    if (small !== undefined) return refusal(Code.INVALID_ARGUMENT, small);
+    if (small !== undefined) return rejection(Code.INVALID_ARGUMENT, small);
     const other = this.#node((node) => node.nodeId === call.nodeId);
     if (other !== undefined && other.nodeUid !== call.nodeUid) {
       const owner = `a member with another data directory (nodeUid ${other.nodeUid})`;
       const replace = `cashe leave ${call.nodeId} --replace`;
-      const wayOut = `remove that member first (${replace}), or use another id`;
-      const message = `id ${call.nodeId} belongs to ${owner}: ${wayOut}`;
-      return refusal(Code.INVALID_ARGUMENT, message);
+      const remedy = `remove that member first (${replace}), or use another id`;
+      const message = `id ${call.nodeId} belongs to ${owner}: ${remedy}`;
+      return rejection(Code.INVALID_ARGUMENT, message);
     }
-    if (same !== undefined || !this.#isBarred(call.nodeId)) return undefined;
-    const wayOut = `run cashe readmit ${call.nodeId} to let a new data directory use this id`;
-    return refusal(Code.PERMISSION_DENIED, `node ${call.nodeId} was removed: ${wayOut}`);
+    if (same !== undefined || !this.#isBanned(call.nodeId)) return undefined;
+    const remedy = `run cashe readmit ${call.nodeId} to let a new data directory use this id`;
+    return rejection(Code.PERMISSION_DENIED, `node ${call.nodeId} was removed: ${remedy}`);
   }
 
   #memoryBudgetError(call: AddMember): string | undefined {

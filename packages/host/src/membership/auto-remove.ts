@@ -7,7 +7,7 @@ import type { NodeRecord } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
-interface RepairInput {
+interface AutoRemoveInput {
   readonly nodes: readonly Pick<NodeRecord, 'nodeUid' | 'replicaId' | 'leaving'>[];
   /** How long each member has been unresponsive. Nodes that are not members yet are absent. */
   readonly silentMs: ReadonlyMap<ReplicaId, number>;
@@ -15,7 +15,7 @@ interface RepairInput {
   readonly replicationFactor: number;
 }
 
-interface RepairParts {
+interface AutoRemoveParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly membershipMs: number;
@@ -31,23 +31,23 @@ const KEEP_RECORD = { clientAddress: '', raftAddress: '', formatVersionMax: 0 };
  * nodes suggest a network or local fault. Enough nodes must remain for the replication factor.
  * Otherwise it is better to wait for the silent node to return.
  */
-export function nodeToRepair(input: RepairInput): string | undefined {
+export function nodeToRemove(input: AutoRemoveInput): string | undefined {
   const { nodes, silentMs, repairAfterMs, replicationFactor } = input;
   if (repairAfterMs === 0 || nodes.some(({ leaving }) => leaving)) return undefined;
   const silenceOf = ({ replicaId }: { replicaId: ReplicaId }): number | undefined =>
     silentMs.get(replicaId);
-  const answering = nodes.filter((node) => (silenceOf(node) ?? Infinity) < RESPONSES_MS).length;
-  if (answering * 2 <= nodes.length || answering < replicationFactor) return undefined;
+  const responsive = nodes.filter((node) => (silenceOf(node) ?? Infinity) < RESPONSES_MS).length;
+  if (responsive * 2 <= nodes.length || responsive < replicationFactor) return undefined;
   return nodes.find((node) => (silenceOf(node) ?? 0) >= repairAfterMs)?.nodeUid;
 }
 
-export class Repair {
+export class AutoRemove {
   readonly #meta: Replica;
-  readonly #parts: RepairParts;
+  readonly #parts: AutoRemoveParts;
   #isBusy = false;
 
   /** `meta` is this node's replica of the meta group. */
-  constructor(meta: Replica, parts: RepairParts) {
+  constructor(meta: Replica, parts: AutoRemoveParts) {
     this.#meta = meta;
     this.#parts = parts;
   }
@@ -63,7 +63,7 @@ export class Repair {
     );
     silentMs.set(replicaId, 0);
     const nodes = store.nodes();
-    const nodeUid = nodeToRepair({ nodes, silentMs, repairAfterMs, replicationFactor });
+    const nodeUid = nodeToRemove({ nodes, silentMs, repairAfterMs, replicationFactor });
     if (nodeUid === undefined) return;
     const nodeId = nodes.find((node) => node.nodeUid === nodeUid)?.nodeId;
     const leave = { kind: 'updateNode', nodeUid, leaving: true, ...KEEP_RECORD } as const;

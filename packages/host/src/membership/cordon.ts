@@ -1,7 +1,7 @@
 /** Cordons or uncordons a node. A cordoned node avoids leadership and promotion to voter. */
 import { Code } from '@cashe/codec';
 import { runCommand } from '../admin/admin-command.js';
-import { refusal } from '../admin/rejection.js';
+import { rejection } from '../admin/rejection.js';
 import type { AdminResponse, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
@@ -17,11 +17,11 @@ export function setCordon(
   { nodeId, cordoned }: Cordon,
   { meta, log }: { readonly meta: Pick<Replica, 'command' | 'store'>; readonly log: Logger },
   deadlineMs: number,
-  done: (answer: AdminResponse) => void,
+  done: (response: AdminResponse) => void,
 ): void {
   const node = meta.store.nodes().find((record) => record.nodeId === nodeId);
   if (node === undefined) {
-    done(refusal(Code.NOT_FOUND, `no member has the id ${nodeId}`));
+    done(rejection(Code.NOT_FOUND, `no member has the id ${nodeId}`));
     return;
   }
   if (node.cordoned === cordoned) {

@@ -73,8 +73,8 @@ function namedTarget(
     return refused(Code.INVALID_ARGUMENT, `${nodeId} is leaving: name another voter`);
   }
   if (!node.cordoned) return node;
-  const wayOut = `name another voter, or run cashe uncordon ${nodeId}`;
-  return refused(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${wayOut}`);
+  const remedy = `name another voter, or run cashe uncordon ${nodeId}`;
+  return refused(Code.INVALID_ARGUMENT, `${nodeId} is cordoned: ${remedy}`);
 }
 
 /** Picks a voter that is responsive, could serve immediately, and is not cordoned. */
@@ -89,8 +89,8 @@ function bestTarget(
   const node = able.find(({ cordoned }) => !cordoned);
   if (node !== undefined) return node;
   if (able[0] !== undefined) {
-    const wayOut = `run cashe uncordon ${able[0].nodeId} to let it lead`;
-    return refused(Code.ABORTED, `all other available voters are cordoned: ${wayOut}`);
+    const remedy = `run cashe uncordon ${able[0].nodeId} to let it lead`;
+    return refused(Code.ABORTED, `all other available voters are cordoned: ${remedy}`);
   }
   const { voters } = replica.raft.status().configuration;
   if (voters.length === 1) return refused(Code.INVALID_ARGUMENT, 'there is no other voter');

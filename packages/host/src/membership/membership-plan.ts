@@ -136,10 +136,10 @@ function canDoWithout(
   isReplaced: boolean,
 ): boolean {
   const remaining = configuration.voters.filter((voter) => voter !== id);
-  const answering = remaining.filter((voter) => caughtUp.has(voter));
+  const responsive = remaining.filter((voter) => caughtUp.has(voter));
   const added = isReplaced ? 1 : 0;
   const count = remaining.length + added;
-  return count === 0 || answering.length + added > count / 2;
+  return count === 0 || responsive.length + added > count / 2;
 }
 
 function planLeaderTransfer(
@@ -256,8 +256,8 @@ function planDemotion(input: MembershipInput): MembershipAction | undefined {
   };
   const ranked = [...voters].sort((a, b) => rank(a) - rank(b) || a - b);
   const kept = ranked.slice(0, targetVoters(replicationFactor, countStaying(input)));
-  const answering = kept.filter((id) => caughtUp.has(id));
-  if (answering.length <= kept.length / 2) return undefined;
+  const responsive = kept.filter((id) => caughtUp.has(id));
+  if (responsive.length <= kept.length / 2) return undefined;
   const demoted = voters.filter((id) => !kept.includes(id));
   return change({
     kind: 'joint',

@@ -6,7 +6,7 @@ import type { ReplicaView } from '../replica/replica-context.js';
 import { type MembershipAction, planMembership } from './membership-plan.js';
 
 interface MembershipTerms {
-  readonly foundingFactor: number;
+  readonly initialFactor: number;
   /** Replicas that must not leave this group yet. */
   readonly held: ReadonlySet<ReplicaId>;
 }
@@ -20,7 +20,7 @@ interface MembershipTerms {
 export function nextMembershipStep(
   replica: ReplicaView,
   nodes: readonly NodeRecord[],
-  { foundingFactor, held }: MembershipTerms,
+  { initialFactor, held }: MembershipTerms,
 ): MembershipAction | undefined {
   if (!replica.isSettled) return undefined;
   const status = replica.raft.status();
@@ -36,7 +36,7 @@ export function nextMembershipStep(
     nodes,
     configuration: status.configuration,
     replicationFactor,
-    demotes: replicationFactor !== foundingFactor,
+    demotes: replicationFactor !== initialFactor,
     held,
     caughtUp: new Set([replica.replicaId, ...caughtUp.map((peer) => peer.replicaId)]),
   });
@@ -55,7 +55,7 @@ export function takeMembershipStep(
     return;
   }
   const result = raft.changeMembership(action.change, raft.status().configurationIndex);
-  const isUnderWay = result.kind === 'appended' || result.kind === 'asking';
-  if (isUnderWay) log.info('membership change', { group, ...action.change });
+  const isInProgress = result.kind === 'appended' || result.kind === 'asking';
+  if (isInProgress) log.info('membership change', { group, ...action.change });
   else log.debug('membership change delayed', { group, ...action.change, ...result });
 }

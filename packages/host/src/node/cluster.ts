@@ -22,7 +22,7 @@ import { hostsOf } from '../placement/replica-hosts.js';
 import { replicaPlaces } from '../placement/replica-locations.js';
 import { SlotMigration } from '../placement/slot-migration.js';
 import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
-import { handedOver } from '../placement/split-leaders.js';
+import { splitLeaderTransfers } from '../placement/split-leaders.js';
 import type { GroupNotice, PeerIntroduction, ReplicaAddress, ReplicaPlace } from '../ports.js';
 import { HistoryMonitor } from '../replica/history-monitor.js';
 import type { Replica } from '../replica/replica.js';
@@ -49,14 +49,14 @@ export class Cluster {
   readonly #ports: ClusterPorts;
   readonly #peers: Peers;
   readonly #replicas: LocalReplicas;
-  readonly #notices: GroupHeartbeats;
+  readonly #groupHeartbeats: GroupHeartbeats;
   readonly #admin: Admin;
   readonly #leadershipLog: LeadershipLog;
-  readonly #mover: SlotMigration;
+  readonly #migration: SlotMigration;
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
   readonly #hellos: Hellos;
-  readonly #spreader: LeaderRebalancer;
+  readonly #rebalancer: LeaderRebalancer;
   /** The node has joined, but its meta group state still predates its own admission. */
   #isNew = true;
   #serving = false;
@@ -75,7 +75,7 @@ export class Cluster {
     this.#replicas = replicas;
     this.#hellos = new Hellos(identity);
     this.#peers = new Peers(identity, this.#meta().store.placement());
-    this.#notices = new GroupHeartbeats({
+    this.#groupHeartbeats = new GroupHeartbeats({
       nowMs: () => ports.clock.nowMs(),
       self: identity.replicaId,
       others: () => this.#peers.otherMetaReplicas(),
@@ -86,12 +86,12 @@ export class Cluster {
     this.#leadershipLog = new LeadershipLog(ports.log, ports.clock);
     this.#history = new HistoryMonitor(ports.log, (one) => this.#peers.byReplica(one)?.nodeId);
     const replicaOf = (group: number): Replica | undefined => host.replicas.get(group);
-    this.#mover = new SlotMigration({ clock: ports.clock, log: ports.log, replicaOf });
+    this.#migration = new SlotMigration({ clock: ports.clock, log: ports.log, replicaOf });
     this.#holds = new HoldReporter(this.#meta(), ports.clock, (holds) => {
       const call = { kind: 'holdSplits', holds } as const;
       ports.calls.admin(call, byNode(identity.nodeId), HOLD_REPORT_MS, () => undefined);
     });
-    this.#spreader = new LeaderRebalancer({
+    this.#rebalancer = new LeaderRebalancer({
       self: identity.replicaId,
       peers: this.#peers,
       replicaOf,
@@ -108,18 +108,18 @@ export class Cluster {
         tickMs: ports.config.tickMs,
         tlsOn: ports.access.tlsOn,
         settingsError: ports.settingsError,
-        ownRoom: { nodeId: identity.nodeId, roomBytes: ports.roomBytes ?? 0 },
-        otherRooms: () => this.#peers.rooms(),
-        foundingFactor: identity.genesis(0).settings.replicationFactor,
-        growsByItself: identity.genesis(0).nodes.every((one) => {
+        ownMemoryBudget: { nodeId: identity.nodeId, roomBytes: ports.roomBytes ?? 0 },
+        otherMemoryBudgets: () => this.#peers.memoryBudgets(),
+        initialFactor: identity.genesis(0).settings.replicationFactor,
+        supportsAutoSplit: identity.genesis(0).nodes.every((one) => {
           return one.formatVersionMax >= SLOTS_FORMAT;
         }),
-        isFoundedOpen: isOpenPolicy(identity.genesis(0).access),
+        wasBootstrappedOpen: isOpenPolicy(identity.genesis(0).access),
         get groupCount(): number {
           return metaOf(host).store.groups().count;
         },
         replicas: () => host.replicas.values(),
-        heard: (group) => this.#notices.of(group),
+        reported: (group) => this.#groupHeartbeats.of(group),
         places: () => this.#places(),
       },
       this.#meta(),
@@ -136,7 +136,7 @@ export class Cluster {
       ...ports,
       members: () => metaOf(host).store.nodes(),
       isKnown: (replica) => cluster?.knows(replica) === true,
-      putsOffNewReplicas: (group) => group === 0 && cluster?.putsOffNewcomers === true,
+      delaysNewReplicas: (group) => group === 0 && cluster?.delaysJoiningNodes === true,
       onLeadership: (replica, state) => cluster?.onLeadership(replica, state),
       onMembership: () => cluster?.onMembership(),
       onNotice: (notice) => cluster?.onNotice(notice),
@@ -152,7 +152,7 @@ export class Cluster {
   /** The transport must be attached. */
   start(): void {
     const { calls, clock, transport } = this.#ports;
-    const groupCount = (): number => this.#heardGroupCount;
+    const groupCount = (): number => this.#knownGroupCount;
     calls.attach({
       nodeId: this.#identity.nodeId,
       initialGroupCount: this.#identity.groupCount,
@@ -173,7 +173,8 @@ export class Cluster {
         mayView: (origin) => this.#meta().access.mayView(origin),
       }),
       hello: () => this.hello(),
-      groupsWith: (key) => groupsWith(this.#meta().store.groups(), this.#notices.groupCount, key),
+      groupsWith: (key) =>
+        groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, key),
       holdSplits: (holds) => this.#holds.observe(holds),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
@@ -202,8 +203,8 @@ export class Cluster {
     return this.#peers.byReplica(replica) !== undefined;
   }
 
-  get putsOffNewcomers(): boolean {
-    return this.#admin.putsOffNewcomers;
+  get delaysJoiningNodes(): boolean {
+    return this.#admin.delaysJoiningNodes;
   }
 
   /** Whether this node listens at another peer address than its record says. */
@@ -226,8 +227,8 @@ export class Cluster {
    * Also counts shards known only from their leaders' reports, in case this node has not applied a
    * split yet.
    */
-  get #heardGroupCount(): number {
-    return Math.max(this.#groupCount, this.#notices.groupCount);
+  get #knownGroupCount(): number {
+    return Math.max(this.#groupCount, this.#groupHeartbeats.groupCount);
   }
 
   // ---- views ----
@@ -253,7 +254,7 @@ export class Cluster {
   #places(): ReplicaPlace[] {
     const groups = Array.from({ length: this.#groupCount }, (_, group) => {
       const here = this.host.replicas.get(group)?.raft.status().configurationCommitted;
-      const configuration = this.#notices.of(group)?.configuration ?? here;
+      const configuration = this.#groupHeartbeats.of(group)?.configuration ?? here;
       return { group, leaderId: this.#liveLeaderId(group), configuration };
     });
     return replicaPlaces(this.#meta().store, groups);
@@ -262,15 +263,18 @@ export class Cluster {
   /** 0 if the last known leader has gone silent. Only a successor would announce its loss. */
   #liveLeaderId(group: number): ReplicaId {
     const { leaderId, address } = this.#leadership(group);
-    const heard = this.#notices.of(group);
-    if (heard === undefined || address.group === group) return leaderId;
+    const reported = this.#groupHeartbeats.of(group);
+    if (reported === undefined || address.group === group) return leaderId;
     const { clock, transport } = this.#ports;
-    const isReachable = heard.from === this.#identity.replicaId || transport.isConnected(address);
-    return isReachable && clock.nowMs() - heard.heardMs <= LEADER_SILENCE_MS_MAX ? leaderId : 0;
+    const isReachable =
+      reported.from === this.#identity.replicaId || transport.isConnected(address);
+    return isReachable && clock.nowMs() - reported.receivedMs <= LEADER_SILENCE_MS_MAX
+      ? leaderId
+      : 0;
   }
 
   leaders(): GroupLeader[] {
-    return Array.from({ length: this.#heardGroupCount }, (_, group) => this.#leaderOf(group));
+    return Array.from({ length: this.#knownGroupCount }, (_, group) => this.#leaderOf(group));
   }
 
   groups(): GroupView[] {
@@ -312,7 +316,7 @@ export class Cluster {
   }
 
   #leadership(group: number): Leadership {
-    return leadershipOf(group, this.host.replicas.get(group), this.#notices.of(group));
+    return leadershipOf(group, this.host.replicas.get(group), this.#groupHeartbeats.of(group));
   }
 
   /** Where to forward the group's requests, or undefined if no other node is known to lead it. */
@@ -331,7 +335,7 @@ export class Cluster {
     this.#leadershipLog.note({ group, role, term, leader });
     this.#ports.observer?.leadership(group, state);
     this.#onLeader(group);
-    if (role === 'leader') this.#tellOf(replica);
+    if (role === 'leader') this.#reportShard(replica);
     this.#updateServing();
   }
 
@@ -346,15 +350,15 @@ export class Cluster {
   onNotice(notice: GroupNotice): void {
     const { from, about } = notice;
     if (from === this.#identity.replicaId || !this.knows({ group: 0, replicaId: from })) return;
-    if (about.group > 0 && about.group < GROUPS_MAX) this.#notices.hear(notice);
+    if (about.group > 0 && about.group < GROUPS_MAX) this.#groupHeartbeats.receive(notice);
   }
 
   /**
    * Reports a shard that this node leads. The meta group needs no report, since every node has a
    * replica.
    */
-  #tellOf(replica: ReplicaView): void {
-    if (replica.group > 0 && replica.leads) this.#notices.tell(replica);
+  #reportShard(replica: ReplicaView): void {
+    if (replica.group > 0 && replica.leads) this.#groupHeartbeats.report(replica);
   }
 
   onMembership(): void {
@@ -379,7 +383,7 @@ export class Cluster {
   }
 
   onPeerHello(peer: PeerIntroduction): void {
-    this.#notices.repeat();
+    this.#groupHeartbeats.repeat();
     if (this.#peers.introduce(peer)) this.#ports.transport.setPeers(this.#peers.others());
   }
 
@@ -392,7 +396,7 @@ export class Cluster {
     if (this.#ticks % HISTORY_CHECK_TICKS === 0) this.#history.check(this.host.replicas.values());
     if (this.#groupCount > 1) this.#tickGroups();
     if (this.#ticks % this.#ports.config.electionTicksMax === 0) this.#askWhetherGone();
-    if (this.#ticks % LEADER_REBALANCE_TICKS === 0) this.#spreader.look(this.#meta().store);
+    if (this.#ticks % LEADER_REBALANCE_TICKS === 0) this.#rebalancer.evaluate(this.#meta().store);
     const removed = this.#meta().raft.status().removed;
     if (!removed || this.#removed) return;
     this.#removed = true;
@@ -405,15 +409,15 @@ export class Cluster {
     const { membershipMs, tickMs } = this.#ports.config;
     if (this.#ticks % Math.ceil(membershipMs / tickMs) !== 0) return;
     this.#replicas.follow(this.#meta().store);
-    for (const replica of this.host.replicas.values()) this.#tellOf(replica);
-    this.#gatherLeaders();
+    for (const replica of this.host.replicas.values()) this.#reportShard(replica);
+    this.#colocateSplitLeaders();
   }
 
   /**
    * Moves the leaders of a split's source and target shards to one node, which slot migration
    * requires.
    */
-  #gatherLeaders(): void {
+  #colocateSplitLeaders(): void {
     const { store } = this.#meta();
     const { split } = store.groups();
     if (split === undefined) return;
@@ -424,11 +428,11 @@ export class Cluster {
     const able = leading?.isSettled === true ? leading.raft.ablePeers() : [];
     const voters = able.filter(({ learner }) => !learner);
     const others = voters.map(({ replicaId }) => ({ replicaId, nodeUid: uidOf(replicaId) ?? '' }));
-    const moves = handedOver({
+    const moves = splitLeaderTransfers({
       split,
       placement: store.placement(),
       selfUid: this.#identity.nodeUid,
-      votersOf: (other) => this.#notices.of(other)?.configuration.voters,
+      votersOf: (other) => this.#groupHeartbeats.of(other)?.configuration.voters,
       leaderUid: uidOf(this.#leadership(group).leaderId),
       source: leading?.leads ? { slots: leading.store.slots.state, able: others } : undefined,
     });
@@ -440,7 +444,7 @@ export class Cluster {
 
   /** Returns true if there is more work to do immediately. */
   onTurn(): boolean {
-    return this.#groupCount > 1 && this.#mover.step();
+    return this.#groupCount > 1 && this.#migration.step();
   }
 
   /**
@@ -468,10 +472,10 @@ export class Cluster {
 
   #serves(replica: Replica): boolean {
     const { leaderId, leaderSilentTicks, patienceTicks } = replica.raft.status();
-    const heard = leaderSilentTicks <= this.#ports.config.electionTicksMax + patienceTicks;
+    const hasContact = leaderSilentTicks <= this.#ports.config.electionTicksMax + patienceTicks;
     // A follower with a stalled disk is not ready, but a leader can still serve reads.
     const stalled = this.host.stalled && !replica.leads;
-    return leaderId !== 0 && heard && !stalled && !this.#removed;
+    return leaderId !== 0 && hasContact && !stalled && !this.#removed;
   }
 }
 

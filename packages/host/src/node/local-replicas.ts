@@ -80,7 +80,7 @@ export class LocalReplicas {
   #rejectOlder({ group, replicaId }: GroupLog): void {
     const { genesis, replicaId: own } = this.#identity;
     if (group === 0 || replicaId !== own) return;
-    if (genesis(0).nodes.some((founder) => founder.replicaId === own)) return;
+    if (genesis(0).nodes.some((member) => member.replicaId === own)) return;
     const found = `group ${group} was written by an older release that put all groups on all nodes`;
     throw new Error(`${found}: keep running that release on this data directory`);
   }
@@ -103,8 +103,8 @@ export class LocalReplicas {
       // A replica id is the index of the entry that placed it. Before that index, a missing record
       // means nothing.
       const isDropped = !isPlaced && meta.appliedIndex >= replicaId;
-      const isTold = this.#host.replicas.get(group)?.raft.status().removed === true;
-      if (isDropped || isTold) this.#delete(group, replicaId);
+      const isRemoved = this.#host.replicas.get(group)?.raft.status().removed === true;
+      if (isDropped || isRemoved) this.#delete(group, replicaId);
     }
     for (const replica of placed) if (this.#isMissing(replica)) this.#create(replica);
   }
@@ -137,8 +137,8 @@ export class LocalReplicas {
   /** A group's initial configuration: the initial members, or the voters that a split assigned. */
   #start(group: number): SnapshotMeta {
     const later = this.#host.replicas.get(0)?.store.groups().later ?? [];
-    const founders = this.#identity.genesis(0).nodes.map((node) => node.replicaId);
-    const voters = later.find((one) => one.group === group)?.voters ?? founders;
+    const initialIds = this.#identity.genesis(0).nodes.map((node) => node.replicaId);
+    const voters = later.find((one) => one.group === group)?.voters ?? initialIds;
     const replicaIdMax = Math.max(...voters);
     const configuration = { voters, votersOutgoing: [], learners: [], replicaIdMax };
     return { lastIncludedIndex: 0, lastIncludedTerm: 0, configuration };

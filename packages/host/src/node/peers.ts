@@ -13,7 +13,7 @@ import type { ClusterIdentity } from './cluster-ports.js';
  * Limit on stored memory budgets. The oldest is evicted, and members resend theirs on each
  * connection.
  */
-const ROOMS_MAX = 2 * NODES_MAX;
+const MEMORY_BUDGETS_MAX = 2 * NODES_MAX;
 
 export class Peers {
   readonly #selfUid: string;
@@ -24,7 +24,7 @@ export class Peers {
   /** The meta group's node records as last applied. Empty before the first update. */
   #records: ReadonlyMap<string, NodeRecord> = new Map();
   /** Memory budgets by nodeUid. A joining node sends its hello before its record arrives here. */
-  readonly #rooms: Map<string, number> = new Map();
+  readonly #memoryBudgets: Map<string, number> = new Map();
 
   constructor(
     { nodeUid, members }: Pick<ClusterIdentity, 'nodeUid' | 'members'>,
@@ -43,17 +43,17 @@ export class Peers {
     this.#byUid.clear();
     for (const node of nodes) {
       const before = this.#records.get(node.nodeUid);
-      const told = known.get(node.nodeUid);
+      const announced = known.get(node.nodeUid);
       // An address from a node's hello overrides its record until the record changes.
-      const keep = told !== undefined && before !== undefined && sameAddresses(before, node);
-      this.#byUid.set(node.nodeUid, keep ? { ...node, ...addressesOf(told) } : node);
+      const keep = announced !== undefined && before !== undefined && sameAddresses(before, node);
+      this.#byUid.set(node.nodeUid, keep ? { ...node, ...addressesOf(announced) } : node);
     }
     this.#records = records;
   }
 
   /** Records a peer's hello. Returns whether it changed an address. */
   introduce(peer: PeerIntroduction): boolean {
-    this.#noteRoom(peer);
+    this.#recordMemoryBudget(peer);
     const node = this.#byUid.get(peer.nodeUid);
     if (node === undefined || peer.raftAddress === '') return false;
     if (sameAddresses(node, peer)) return false;
@@ -81,17 +81,17 @@ export class Peers {
   /**
    * Each node's reported memory budget. It is 0 for this node and for peers that have not reported.
    */
-  rooms(): Room[] {
+  memoryBudgets(): Room[] {
     return this.all().map(({ nodeId, nodeUid }) => {
-      return { nodeId, roomBytes: this.#rooms.get(nodeUid) ?? 0 };
+      return { nodeId, roomBytes: this.#memoryBudgets.get(nodeUid) ?? 0 };
     });
   }
 
-  #noteRoom({ nodeUid, roomBytes }: PeerIntroduction): void {
-    this.#rooms.delete(nodeUid);
-    this.#rooms.set(nodeUid, roomBytes);
-    const [oldest = ''] = this.#rooms.keys();
-    if (this.#rooms.size > ROOMS_MAX) this.#rooms.delete(oldest);
+  #recordMemoryBudget({ nodeUid, roomBytes }: PeerIntroduction): void {
+    this.#memoryBudgets.delete(nodeUid);
+    this.#memoryBudgets.set(nodeUid, roomBytes);
+    const [oldest = ''] = this.#memoryBudgets.keys();
+    if (this.#memoryBudgets.size > MEMORY_BUDGETS_MAX) this.#memoryBudgets.delete(oldest);
   }
 
   /** The meta group replicas on all other nodes. */

@@ -12,7 +12,7 @@ import type { ReplicaView } from '../replica/replica-context.js';
 
 export interface ReportedGroup extends GroupState {
   readonly term: number;
-  readonly heardMs: number;
+  readonly receivedMs: number;
   /** The reporting node, identified by its meta group replica id. */
   readonly from: ReplicaId;
 }
@@ -35,19 +35,23 @@ export interface Leadership {
 export function leadershipOf(
   group: number,
   here: Pick<ReplicaView, 'leaderId' | 'term'> | undefined,
-  heard: ReportedGroup | undefined,
+  reported: ReportedGroup | undefined,
 ): Leadership {
   const { term = 0, leaderId = 0 } = here ?? {};
-  if (heard === undefined || heard.term < term || (heard.term === term && leaderId !== 0)) {
+  if (
+    reported === undefined ||
+    reported.term < term ||
+    (reported.term === term && leaderId !== 0)
+  ) {
     return { term, leaderId, address: { group, replicaId: leaderId } };
   }
-  const address = { group: 0, replicaId: heard.from };
-  return { term: heard.term, leaderId: heard.leaderId, address };
+  const address = { group: 0, replicaId: reported.from };
+  return { term: reported.term, leaderId: reported.leaderId, address };
 }
 
 const REPEAT_MS = 1000;
 
-interface OpPayload {
+interface SentReport {
   readonly text: string;
   readonly atMs: number;
 }
@@ -66,9 +70,9 @@ interface HeartbeatPorts {
 
 export class GroupHeartbeats {
   readonly #ports: HeartbeatPorts;
-  readonly #told: Map<number, OpPayload> = new Map();
+  readonly #sent: Map<number, SentReport> = new Map();
   /** The latest report of each group. */
-  readonly #heard: Map<number, ReportedGroup> = new Map();
+  readonly #reports: Map<number, ReportedGroup> = new Map();
   #groupCount = 0;
 
   constructor(ports: HeartbeatPorts) {
@@ -82,32 +86,32 @@ export class GroupHeartbeats {
 
   /** The group's latest report, however old. */
   of(group: number): ReportedGroup | undefined {
-    return this.#heard.get(group);
+    return this.#reports.get(group);
   }
 
-  /** Makes the next `tell` resend each report, for a peer that has just connected. */
+  /** Makes the next `report` resend each report, for a peer that has just connected. */
   repeat(): void {
-    this.#told.clear();
+    this.#sent.clear();
   }
 
   /** Reports a shard that this node leads, if its state changed or a periodic report is due. */
-  tell(replica: ReplicaView): void {
+  report(replica: ReplicaView): void {
     const { nowMs, self, others, send } = this.#ports;
     const about = stateOf(replica);
     const { term } = replica;
     const text = JSON.stringify([term, about]);
-    const last = this.#told.get(replica.group);
+    const last = this.#sent.get(replica.group);
     if (last?.text === text && nowMs() - last.atMs < REPEAT_MS) return;
-    this.#told.set(replica.group, { text, atMs: nowMs() });
+    this.#sent.set(replica.group, { text, atMs: nowMs() });
     const notice = { kind: 'groupNotice', from: self, term, about } as const;
     for (const to of others()) send({ ...notice, to });
-    this.hear({ ...notice, to: self });
+    this.receive({ ...notice, to: self });
   }
 
-  hear({ from, term, about }: GroupNotice): void {
-    const known = this.#heard.get(about.group);
+  receive({ from, term, about }: GroupNotice): void {
+    const known = this.#reports.get(about.group);
     if (known !== undefined && known.term > term) return;
-    this.#heard.set(about.group, { ...about, from, term, heardMs: this.#ports.nowMs() });
+    this.#reports.set(about.group, { ...about, from, term, receivedMs: this.#ports.nowMs() });
     this.#groupCount = Math.max(this.#groupCount, about.group + 1);
     if (known?.term !== term) this.#ports.onLeader(about.group);
     else if (!isSame(known.configuration, about.configuration)) this.#ports.onConfiguration();

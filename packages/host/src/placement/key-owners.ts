@@ -3,11 +3,11 @@ import type { GroupsState } from '@cashe/store';
 
 /**
  * The groups that may own `key` (any key, if undefined), including during a split. Also includes
- * groups below `heardCount` that the local slot table does not know yet.
+ * groups below `reportedCount` that the local slot table does not know yet.
  */
 export function groupsWith(
   { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,
-  heardCount: number,
+  reportedCount: number,
   key: string | undefined,
 ): readonly number[] {
   const first = key === undefined ? 0 : slotOfKey(key);
@@ -16,6 +16,6 @@ export function groupsWith(
   for (const part of split?.parts ?? []) {
     if (part.first < end && part.end > first) groups.add(part.group);
   }
-  for (let group = count; group < heardCount; group++) groups.add(group);
+  for (let group = count; group < reportedCount; group++) groups.add(group);
   return [...groups];
 }

@@ -25,38 +25,38 @@ interface LeaderMove {
  * Rebalance checks to skip a node after a failed transfer. A node with a slow disk may never accept
  * one.
  */
-const DECLINED_LOOKS = 30;
+const BACKOFF_CHECKS = 30;
 /** A cordoned node retries sooner, because it should not lead at all. */
-const CORDONED_LOOKS = 5;
+const CORDONED_BACKOFF_CHECKS = 5;
 
 /**
  * Backoff for nodes that failed to take over leadership, since every attempt briefly blocks writes.
  */
-export class Declined {
+export class TransferBackoff {
   /** The remaining backoff of each node, in rebalance checks. */
-  readonly #looks: Map<string, number> = new Map();
+  readonly #checksLeft: Map<string, number> = new Map();
   #last: LeaderMove | undefined;
 
   /** Called on every rebalance check. `leads` reports whether this node still leads a group. */
-  look(leads: (group: number) => boolean): void {
-    for (const [node, looks] of this.#looks) {
-      if (looks > 1) this.#looks.set(node, looks - 1);
-      else this.#looks.delete(node);
+  evaluate(leads: (group: number) => boolean): void {
+    for (const [node, looks] of this.#checksLeft) {
+      if (looks > 1) this.#checksLeft.set(node, looks - 1);
+      else this.#checksLeft.delete(node);
     }
     if (this.#last !== undefined && leads(this.#last.group)) {
-      this.#looks.set(this.#last.to, DECLINED_LOOKS);
+      this.#checksLeft.set(this.#last.to, BACKOFF_CHECKS);
     }
     this.#last = undefined;
   }
 
-  asked(move: LeaderMove): void {
+  attempted(move: LeaderMove): void {
     this.#last = move;
   }
 
   /** Whether `node` is in backoff. `isCordoned` refers to this node, and shortens the backoff. */
   has(node: string, isCordoned: boolean): boolean {
-    const since = DECLINED_LOOKS - (this.#looks.get(node) ?? 0);
-    return since < (isCordoned ? CORDONED_LOOKS : DECLINED_LOOKS);
+    const since = BACKOFF_CHECKS - (this.#checksLeft.get(node) ?? 0);
+    return since < (isCordoned ? CORDONED_BACKOFF_CHECKS : BACKOFF_CHECKS);
   }
 }
 

@@ -6,7 +6,7 @@ import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord, PlacedReplica, StateMachine } from '@cashe/store';
 import type { Peers } from '../node/peers.js';
 import type { ReplicaView } from '../replica/replica-context.js';
-import { Declined, nextLeaderMove } from './leader-rebalance.js';
+import { nextLeaderMove, TransferBackoff } from './leader-rebalance.js';
 
 interface RebalancerParts {
   /** This node's meta group replica id. */
@@ -18,21 +18,21 @@ interface RebalancerParts {
 
 export class LeaderRebalancer {
   readonly #parts: RebalancerParts;
-  readonly #declined: Declined = new Declined();
+  readonly #backoff: TransferBackoff = new TransferBackoff();
 
   constructor(parts: RebalancerParts) {
     this.#parts = parts;
   }
 
   /** Runs one rebalance check, which starts at most one transfer. */
-  look(meta: Pick<StateMachine, 'groups' | 'placement'>): void {
+  evaluate(meta: Pick<StateMachine, 'groups' | 'placement'>): void {
     const { count, later, slots, split } = meta.groups();
     const { leaderOf, peers, replicaOf, self } = this.#parts;
     const isCordoned = peers.byReplica({ group: 0, replicaId: self })?.cordoned === true;
-    const gathered = split === undefined ? [] : [split, ...split.parts].map(({ group }) => group);
+    const splitting = split === undefined ? [] : [split, ...split.parts].map(({ group }) => group);
     // In a sharded cluster the meta group has no keys and almost no load, so it is left out.
     const groups = Array.from({ length: count }, (_, group) => group).filter((group) => {
-      return (group > 0 || count === 1 || isCordoned) && !gathered.includes(group);
+      return (group > 0 || count === 1 || isCordoned) && !splitting.includes(group);
     });
     const slotsOf = (group: number): number | undefined => {
       // A cordoned node also transfers the meta group, which has no slots, so do not weigh by
@@ -40,15 +40,15 @@ export class LeaderRebalancer {
       if (later.length === 0 || isCordoned) return undefined;
       return slots.filter((one) => one === group).length;
     };
-    this.#declined.look((group) => replicaOf(group)?.leads === true);
-    const busy = takingIn(meta.placement());
+    this.#backoff.evaluate((group) => replicaOf(group)?.leads === true);
+    const busy = receivingNodes(meta.placement());
     const led = groups.map((group) => {
       const able = this.#successors(group, isCordoned).filter((to) => isCordoned || !busy.has(to));
       return { group, slots: slotsOf(group), nodeUid: leaderOf(group)?.nodeUid, able };
     });
     const move = nextLeaderMove(led, isCordoned);
     if (move === undefined) return;
-    this.#declined.asked(move);
+    this.#backoff.attempted(move);
     const { replicas: there } = peers.others().find((one) => one.nodeUid === move.to) ?? {};
     const to = there?.find(({ group }) => group === move.group)?.replicaId;
     if (to !== undefined) replicaOf(move.group)?.raft.transferLeadership(to);
@@ -65,14 +65,14 @@ export class LeaderRebalancer {
     const voters = replica.raft.ablePeers().filter(({ learner }) => !learner);
     const nodes = voters.flatMap(({ replicaId }) => peers.byReplica({ group, replicaId }) ?? []);
     const willing = nodes.filter(({ cordoned, leaving, nodeUid }) => {
-      return !cordoned && !leaving && !this.#declined.has(nodeUid, isCordoned);
+      return !cordoned && !leaving && !this.#backoff.has(nodeUid, isCordoned);
     });
     return willing.map(({ nodeUid }) => nodeUid);
   }
 }
 
 /** The nodes that are receiving a replica. They are busy and would make worse leaders for now. */
-function takingIn(replicas: readonly PlacedReplica[]): ReadonlySet<string> {
+function receivingNodes(replicas: readonly PlacedReplica[]): ReadonlySet<string> {
   const leavingNodes = replicas.filter(({ leaving }) => leaving);
   return new Set(
     leavingNodes.flatMap(({ group }) => {

@@ -52,14 +52,14 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   const { step } = planPlacement({ ...input, replicas: moved });
   const unit = input.slots === undefined ? 'groups' : 'slots';
   if (step !== undefined && step.kind !== 'share') {
-    const wayOut = `choose a node with fewer ${unit} than ${from} that keeps the zones balanced`;
-    return invalid(`rebalancing would immediately move replicas again: ${wayOut}`);
+    const remedy = `choose a node with fewer ${unit} than ${from} that keeps the zones balanced`;
+    return invalid(`rebalancing would immediately move replicas again: ${remedy}`);
   }
   const { nodeUid } = target;
-  if (!hasRoom(input, group, nodeUid)) {
+  if (!hasCapacity(input, group, nodeUid)) {
     const room = `the cache limits allow ${input.groupsPerNode} ${unit} per node`;
-    const wayOut = `choose a node with fewer, or run cashe leave ${from}, which adjusts the limits`;
-    return invalid(`${to} would exceed its capacity, because ${room}: ${wayOut}`);
+    const remedy = `choose a node with fewer, or run cashe leave ${from}, which adjusts the limits`;
+    return invalid(`${to} would exceed its capacity, because ${room}: ${remedy}`);
   }
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };
 }
@@ -68,7 +68,7 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
  * Whether the shard fits on the node. Allows one extra slot per shard, since equal shards can
  * differ by a slot. The limits are lowered afterwards.
  */
-function hasRoom(input: PlacementInput, group: number, nodeUid: string): boolean {
+function hasCapacity(input: PlacementInput, group: number, nodeUid: string): boolean {
   const { groupsPerNode, replicas, slots } = input;
   const groups = [...replicas.filter((one) => one.nodeUid === nodeUid), { group }];
   if (slots === undefined) return groups.length <= groupsPerNode;

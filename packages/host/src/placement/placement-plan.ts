@@ -74,44 +74,44 @@ function goneReplica({ replicas, groups }: PlacementInput): PlacementStep | unde
 }
 
 function planMove(view: PlacementView): Plan {
-  const sketch = new PlannedPlacement(view);
+  const future = new PlannedPlacement(view);
   const waits = new Set<string>();
   const planned = new Set<number>();
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
-    const move = sketch.next();
+    const move = future.next();
     const isOver = move?.levels === true && view.splitting !== undefined;
-    if (move === undefined || isOver) return finish(view, sketch, waits);
-    const held = planned.has(move.group) ? 'before' : holdUp(view, sketch, move);
+    if (move === undefined || isOver) return finish(view, future, waits);
+    const held = planned.has(move.group) ? 'before' : holdUp(view, future, move);
     if (held === undefined) return { step: toStep(view, move), waitsFor: [...waits] };
     if (held === 'room') {
       // Lower the limits once for all upcoming moves, because each change of the limits takes time.
-      const groupsPerNode = highestLoad(sketch);
+      const groupsPerNode = highestLoad(future);
       return { step: { kind: 'share', groupsPerNode }, waitsFor: [...waits] };
     }
     if (held !== 'before' && waits.size < WAITS_MAX) waits.add(held.by);
-    if (move.levels && !sketch.mayReach(view.free)) break;
+    if (move.levels && !future.mayReach(view.free)) break;
     planned.add(move.group);
-    sketch.carryOut(move);
+    future.carryOut(move);
   }
   return { waitsFor: [...waits] };
 }
 
-function holdUp(view: PlacementView, sketch: PlannedPlacement, move: Move): Held {
+function holdUp(view: PlacementView, future: PlannedPlacement, move: Move): Held {
   const { isChanging, load, observed, replicas } = view.groups[move.group]!;
   // All replicas can be leaving after single-node recovery. They stay until a new one has been
   // added.
   const isAbandoned = replicas.every(({ leaving }) => leaving);
   const needNotWait = observed !== undefined && (isAbandoned || view.isLost(move.from));
-  if (isChanging && !needNotWait) return { by: whatChanges(view, move.group) };
+  if (isChanging && !needNotWait) return { by: describeChange(view, move.group) };
   if (move.to === NOWHERE) return undefined;
   // A move must improve the current placement as well as the planned one, so that it is never
   // undone.
   if (move.levels && !evensOut(view.load[move.from]! - view.load[move.to]!, load)) return 'before';
   if (view.receiving.has(move.to) && !(move.from === NOWHERE && view.isSmall)) {
-    return { by: whatArrives(view, move.to) };
+    return { by: describeArrival(view, move.to) };
   }
   const { weight } = view.groups[move.group]!;
-  if (sketch.taken[move.to]! + weight > view.groupsPerNode) return 'room';
+  if (future.taken[move.to]! + weight > view.groupsPerNode) return 'room';
   const { nodeId } = view.hosts[move.to]!;
   if (view.hosted[move.to]! + weight > view.groupsPerNode) {
     return { by: `${nodeId} must first release a replica` };
@@ -124,14 +124,14 @@ function holdUp(view: PlacementView, sketch: PlannedPlacement, move: Move): Held
   return { by: `group ${large.number} must first shrink to its limits to free space on ${nodeId}` };
 }
 
-function whatChanges(view: PlacementView, group: number): string {
+function describeChange(view: PlacementView, group: number): string {
   const { number, observed } = view.groups[group]!;
   return observed === undefined
     ? `group ${number} has no recent report from a leader`
     : `group ${number} is changing its replicas`;
 }
 
-function whatArrives(view: PlacementView, host: number): string {
+function describeArrival(view: PlacementView, host: number): string {
   return `${view.hosts[host]!.nodeId} is receiving a replica`;
 }
 
@@ -143,25 +143,25 @@ function toStep(view: PlacementView, { group, from, to }: Move): PlacementStep {
 }
 
 /** The peak load of any node during the remaining planned moves. */
-function highestLoad(sketch: PlannedPlacement): number {
+function highestLoad(future: PlannedPlacement): number {
   let most = 0;
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
-    const move = sketch.next();
+    const move = future.next();
     if (move === undefined) break;
-    sketch.carryOut(move);
-    most = Math.max(most, ...sketch.taken);
+    future.carryOut(move);
+    most = Math.max(most, ...future.taken);
   }
   return most;
 }
 
-function finish(view: PlacementView, sketch: PlannedPlacement, waits: Set<string>): Plan {
+function finish(view: PlacementView, future: PlannedPlacement, waits: Set<string>): Plan {
   const add = (sentence: string): void => {
     if (waits.size < WAITS_MAX) waits.add(sentence);
   };
-  for (const sentence of sketch.unmet()) add(sentence);
-  for (const host of view.receiving) add(whatArrives(view, host));
+  for (const sentence of future.unmet()) add(sentence);
+  for (const host of view.receiving) add(describeArrival(view, host));
   view.groups.forEach(({ isChanging }, group) => {
-    if (isChanging) add(whatChanges(view, group));
+    if (isChanging) add(describeChange(view, group));
   });
   const groupsPerNode = Math.max(1, ...view.hosted);
   const isSettled = waits.size === 0 && view.splitting === undefined;

@@ -30,11 +30,11 @@ export function replicaProgress(input: PlacementInput): ReplicaProgress {
     return isJoining(host, input) ? { ...host, isAble: true } : host;
   });
   const view = new PlacementView({ ...input, hosts });
-  const sketch = new PlannedPlacement(view);
+  const planned = new PlannedPlacement(view);
   for (let ahead = 0; ahead < MOVES_AHEAD_MAX; ahead++) {
-    const move = sketch.next();
+    const move = planned.next();
     if (move === undefined) break;
-    sketch.carryOut(move);
+    planned.carryOut(move);
   }
   let replicasInPlace = 0;
   for (const [group, { observed, replicas }] of view.groups.entries()) {
@@ -45,7 +45,7 @@ export function replicaProgress(input: PlacementInput): ReplicaProgress {
         configuration.voters.includes(replicaId) ||
         (configuration.learners.includes(replicaId) && caughtUp.has(replicaId));
       const stays = !leaving && view.hosts[host]?.leaving === false;
-      return isIn && stays && sketch.has(group, host);
+      return isIn && stays && planned.has(group, host);
     });
     replicasInPlace += Math.min(inPlace.length, view.wanted);
   }

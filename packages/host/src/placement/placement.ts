@@ -4,7 +4,7 @@
  */
 import { Code, type EntryCommand, keyGroupCount } from '@cashe/codec';
 import { slotsPerNode } from '@cashe/store';
-import { refusal } from '../admin/rejection.js';
+import { rejection } from '../admin/rejection.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { CommandResult } from '../requests/writes.js';
@@ -19,7 +19,7 @@ interface PlacementParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly groupCount: number;
-  readonly heard: (group: number) => ReportedGroup | undefined;
+  readonly reported: (group: number) => ReportedGroup | undefined;
 }
 
 type Observed = PlacementInput['groups'] extends ReadonlyMap<number, infer Group> ? Group : never;
@@ -55,19 +55,19 @@ export class Placement {
 
   /** Takes the next placement step, unless the previous one is still in flight. */
   step(): void {
-    const step = this.look();
+    const step = this.evaluate();
     if (step !== undefined) this.#take(step);
   }
 
   /** Plans the next step without taking it, and refreshes `waitsFor` from the committed state. */
-  look(): PlacementStep | undefined {
+  evaluate(): PlacementStep | undefined {
     if (this.#parts.groupCount === 1) return undefined;
     if (!this.#meta.isSettled) this.#waitsFor = [NOT_PLANNED];
     if (this.#isBusy || !this.#meta.isSettled) return undefined;
     const input = this.#input();
     const { step = this.#joined(input), waitsFor } = planPlacement(input);
     const joiningNodes = input.hosts.filter((host) => isJoining(host, input));
-    const next = step === undefined ? [] : [this.#whatComes(step)];
+    const next = step === undefined ? [] : [this.#describeStep(step)];
     this.#waitsFor = [...next, ...waitsFor, ...joiningNodes.map((one) => hasToCatchUp(one, input))];
     return step;
   }
@@ -103,18 +103,18 @@ export class Placement {
 
   /** Starts an operator's replica move. Returns a function to poll for the response. */
   startMove(move: ReplicaMove): () => AdminResponse | undefined {
-    if (!this.#meta.isSettled) return () => refusal(Code.BUSY, `${NOT_PLANNED}: retry`);
-    if (this.#isBusy) return () => refusal(Code.BUSY, 'another replica is being placed: retry');
+    if (!this.#meta.isSettled) return () => rejection(Code.BUSY, `${NOT_PLANNED}: retry`);
+    if (this.#isBusy) return () => rejection(Code.BUSY, 'another replica is being placed: retry');
     const decided = decideMove(this.#input(), move);
     if (decided.kind === 'done') return () => MOVING;
-    if (decided.kind === 'refused') return () => refusal(decided.code, decided.message);
-    let answer: AdminResponse | undefined;
+    if (decided.kind === 'refused') return () => rejection(decided.code, decided.message);
+    let response: AdminResponse | undefined;
     this.#take(decided.step, ({ code, outcome, message }) => {
       const refused = { kind: 'admin', result: 'refused', code, outcome, message } as const;
-      answer = code === Code.OK ? MOVING : refused;
+      response = code === Code.OK ? MOVING : refused;
     });
-    if (!this.#isBusy) answer ??= refusal(Code.BUSY, 'the proposal queue is full: retry');
-    return () => answer;
+    if (!this.#isBusy) response ??= rejection(Code.BUSY, 'the proposal queue is full: retry');
+    return () => response;
   }
 
   #input(): PlacementInput {
@@ -125,11 +125,11 @@ export class Placement {
       groups: this.#groups(),
       groupCount: this.#parts.groupCount,
       replicationFactor: store.settings().replicationFactor,
-      ...this.#room(),
+      ...this.#capacity(),
     };
   }
 
-  #room(): Pick<PlacementInput, 'groupsPerNode' | 'slots' | 'splitting'> {
+  #capacity(): Pick<PlacementInput, 'groupsPerNode' | 'slots' | 'splitting'> {
     const { store } = this.#meta;
     const { count, later, slots, split } = store.groups();
     const settings = store.settings();
@@ -142,7 +142,7 @@ export class Placement {
     return { groupsPerNode: perNode, slots: counts, splitting: split?.group };
   }
 
-  #whatComes(step: PlacementStep): string {
+  #describeStep(step: PlacementStep): string {
     switch (step.kind) {
       case 'place': {
         const node = this.#meta.store.nodes().find((one) => one.nodeUid === step.nodeUid);
@@ -167,18 +167,18 @@ export class Placement {
     const { store } = this.#meta;
     const groups = new Map<number, Observed>();
     for (let group = 1; group < this.#parts.groupCount; group += 1) {
-      const heard = this.#parts.heard(group);
-      if (heard === undefined) continue;
-      if (this.#parts.clock.nowMs() - heard.heardMs > FRESH_MS) continue;
+      const reported = this.#parts.reported(group);
+      if (reported === undefined) continue;
+      if (this.#parts.clock.nowMs() - reported.receivedMs > FRESH_MS) continue;
       const leader = store.placement().find((one) => {
-        return one.group === group && one.replicaId === heard.leaderId;
+        return one.group === group && one.replicaId === reported.leaderId;
       });
-      const isTold = heard.settingsRevision >= store.settingsRevision();
+      const isUpToDate = reported.settingsRevision >= store.settingsRevision();
       groups.set(group, {
         leaderUid: leader?.nodeUid ?? '',
-        configuration: heard.configuration,
-        caughtUp: new Set(heard.caughtUp),
-        isWithinLimits: isTold && heard.isWithinLimits,
+        configuration: reported.configuration,
+        caughtUp: new Set(reported.caughtUp),
+        isWithinLimits: isUpToDate && reported.isWithinLimits,
       });
     }
     return groups;
@@ -191,7 +191,7 @@ export class Placement {
   #take(step: PlacementStep, done?: (result: CommandResult) => void): void {
     const command = commandOf(step, this.#unit);
     // A replica's id is the index of its entry.
-    if (command.kind === 'placeReplica' && !this.#meta.makeRoomForIds()) return;
+    if (command.kind === 'placeReplica' && !this.#meta.padLogForIds()) return;
     // No deadline: a command that timed out could still commit, concurrently with the next step.
     this.#isBusy = this.#meta.command(command, Infinity, (result) => {
       const { code, message } = result;

@@ -92,7 +92,7 @@ export class PlannedPlacement {
         this.#trimmed ??= this.#trims();
         return this.#trimmed.shift();
       },
-      () => this.#part(),
+      () => this.#spreadZones(),
       () => this.#balance(),
     ];
   }
@@ -133,10 +133,10 @@ export class PlannedPlacement {
       if (drained !== undefined) {
         const { nodeId } = hosts[drained]!;
         const start = `group ${number} needs its replica on ${nodeId} until another can take it`;
-        yield start + this.#wayOut(group);
+        yield start + this.#cordonHint(group);
       } else if (count < wanted) {
         const start = `group ${number} has ${count} of ${wanted} replicas`;
-        yield `${start}, and no node can take one more${this.#wayOut(group)}`;
+        yield `${start}, and no node can take one more${this.#cordonHint(group)}`;
       } else if (count > wanted) {
         yield `group ${number} keeps an extra replica until more of its nodes respond`;
       }
@@ -146,7 +146,7 @@ export class PlannedPlacement {
   /**
    * Returns a hint that names a cordoned node which could otherwise take a replica of the shard.
    */
-  #wayOut(group: number): string {
+  #cordonHint(group: number): string {
     const { hosts } = this.#view;
     const host = hosts.findIndex(({ cordoned, isAble, leaving }, at) => {
       return cordoned && isAble && !leaving && this.#isFree(group, at);
@@ -196,7 +196,7 @@ export class PlannedPlacement {
     for (const to of this.#byLoad) {
       if (!this.#view.receivers.has(to)) continue;
       for (const need of needs) {
-        const near = this.#near(need.group, to);
+        const near = this.#replicasInZone(need.group, to);
         if (near >= least || !this.#isFree(need.group, to)) continue;
         best = { ...need, to };
         least = near;
@@ -253,19 +253,19 @@ export class PlannedPlacement {
   /**
    * Moves a replica from the zone where its shard has the most to the zone where it has the fewest.
    */
-  #part(): Move | undefined {
+  #spreadZones(): Move | undefined {
     for (const [group, own] of this.#staying.entries()) {
-      const most = Math.max(0, ...own.map((host) => this.#near(group, host)));
+      const most = Math.max(0, ...own.map((host) => this.#replicasInZone(group, host)));
       if (most < 2) continue;
       const free = this.#byLoad.filter((host) => {
         return this.#view.receivers.has(host) && this.#isFree(group, host);
       });
-      const fewest = Math.min(...free.map((host) => this.#near(group, host)));
+      const fewest = Math.min(...free.map((host) => this.#replicasInZone(group, host)));
       if (fewest > most - 2) continue;
       const from = this.#byLoad.findLast((host) => {
-        return own.includes(host) && this.#near(group, host) === most;
+        return own.includes(host) && this.#replicasInZone(group, host) === most;
       });
-      const to = free.find((host) => this.#near(group, host) === fewest);
+      const to = free.find((host) => this.#replicasInZone(group, host) === fewest);
       return { group, from: from!, to: to! };
     }
     return undefined;
@@ -318,11 +318,14 @@ export class PlannedPlacement {
   /** Whether the move keeps the shard's replicas at least as well spread across zones. */
   #mayCross(group: number, from: number, to: number): boolean {
     const { zones } = this.#view;
-    return zones[from] === zones[to] || this.#near(group, to) < this.#near(group, from);
+    return (
+      zones[from] === zones[to] ||
+      this.#replicasInZone(group, to) < this.#replicasInZone(group, from)
+    );
   }
 
   /** The number of the shard's replicas in the node's zone. */
-  #near(group: number, host: number): number {
+  #replicasInZone(group: number, host: number): number {
     return this.#inZone[group * this.#view.hosts.length + this.#view.zones[host]!]!;
   }
 

@@ -12,7 +12,7 @@ import { Code, type EntryCommand, type SlotStep } from '@cashe/codec';
 import type { KeyWalk, SlotPart, StateMachine } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
-import { partUnderWay } from './split-leaders.js';
+import { currentPart } from './split-leaders.js';
 
 /** The part of Replica that this module uses. */
 type MovingReplica = Pick<
@@ -61,7 +61,7 @@ interface Walk {
  */
 const SLOTS_PER_MOVE = 64;
 /** Limit on key chunks in flight, so that client writes are interleaved with them. */
-const PORTIONS_MAX = 2;
+const CHUNKS_IN_FLIGHT_MAX = 2;
 
 export class SlotMigration {
   readonly #parts: MigrationParts;
@@ -78,7 +78,7 @@ export class SlotMigration {
     const job = this.#job();
     if (this.#walk !== undefined && (job === undefined || !isGoingOn(this.#walk))) this.#stop();
     if (job === undefined || this.#isWaiting) return false;
-    return this.#walk === undefined ? this.#begin(job) : this.#goOn(this.#walk, job);
+    return this.#walk === undefined ? this.#begin(job) : this.#proceed(this.#walk, job);
   }
 
   /** The next unfinished part of the current split, if this node leads both groups. */
@@ -87,7 +87,7 @@ export class SlotMigration {
     const split = replicaOf(0)?.store.groups().split;
     const source = split && replicaOf(split.group);
     if (split === undefined || source?.isSettled !== true) return undefined;
-    const part = partUnderWay(split, source.store.slots.state);
+    const part = currentPart(split, source.store.slots.state);
     const target = part && replicaOf(part.group);
     return part && target?.isSettled === true ? { source, target, part } : undefined;
   }
@@ -127,8 +127,8 @@ export class SlotMigration {
   #isBehind({ store }: MovingReplica): boolean {
     const meta = this.#parts.replicaOf(0)?.store;
     if (meta === undefined) return true;
-    const isTold = store.accessRevision() >= meta.accessRevision();
-    return !isTold || store.settingsRevision() < meta.settingsRevision();
+    const isUpToDate = store.accessRevision() >= meta.accessRevision();
+    return !isUpToDate || store.settingsRevision() < meta.settingsRevision();
   }
 
   #sweep(replica: MovingReplica): boolean {
@@ -153,8 +153,8 @@ export class SlotMigration {
     this.#walk = { ...begun, givenAtMs: 0, portions: 0, inFlight: 0, hasFailed: false };
   }
 
-  #goOn(walk: Walk, { source, target }: Job): boolean {
-    if (walk.inFlight >= PORTIONS_MAX) return false;
+  #proceed(walk: Walk, { source, target }: Job): boolean {
+    if (walk.inFlight >= CHUNKS_IN_FLIGHT_MAX) return false;
     const nowMs = walk.from.clusterClock.stamp(this.#parts.clock.nowMs());
     const keys = walk.walk.next(nowMs);
     if (keys === 'more') return true;

@@ -21,17 +21,17 @@ interface Leadership {
   readonly source: { readonly slots: SlotState; readonly able: readonly Voter[] } | undefined;
 }
 
-interface HandedOver {
+interface LeaderTransfer {
   readonly group: number;
   readonly to: ReplicaId;
 }
 
 /** The next unfinished part of the split, or undefined if all are done. */
-export function partUnderWay(split: Split, slots: SlotState): SlotPart | undefined {
+export function currentPart(split: Split, slots: SlotState): SlotPart | undefined {
   const { giving, hasStrays, map } = slots;
   return split.parts.find(({ end, first, group }) => {
-    const isUnderWay = giving?.group === group || hasStrays;
-    return isUnderWay || map.subarray(first, end).includes(split.group);
+    const isInProgress = giving?.group === group || hasStrays;
+    return isInProgress || map.subarray(first, end).includes(split.group);
   });
 }
 
@@ -40,9 +40,9 @@ export function partUnderWay(split: Split, slots: SlotState): SlotPart | undefin
  * to the source's leader. The source's leader moves to a node where the next new shard has a voter.
  * A learner is not enough, because it may never be promoted (as the second of two replicas is not).
  */
-export function handedOver(input: Leadership): readonly HandedOver[] {
+export function splitLeaderTransfers(input: Leadership): readonly LeaderTransfer[] {
   const { leaderUid, placement, selfUid, source, split, votersOf } = input;
-  const part = source && partUnderWay(split, source.slots);
+  const part = source && currentPart(split, source.slots);
   const hosts = placement.filter(({ group, leaving, replicaId }) => {
     return group === part?.group && !leaving && votersOf(group)?.includes(replicaId) !== false;
   });

@@ -5,7 +5,7 @@
 import { Code, isOpenPolicy, SLOT_COUNT, type SlotMap, SplitHold } from '@cashe/codec';
 import type { GroupsState, NodeRecord, Split } from '@cashe/store';
 import { runCommand } from '../admin/admin-command.js';
-import { refusal } from '../admin/rejection.js';
+import { rejection } from '../admin/rejection.js';
 import { JoinWait, waitingJoiners } from '../membership/joining-nodes.js';
 import { outdatedMember } from '../node/version-gate.js';
 import type { AdminResponse, Clock, Logger, MoveProgress } from '../ports.js';
@@ -28,10 +28,10 @@ interface SplitParts {
    * False if an older release bootstrapped the cluster, since its clients may not handle slot
    * moves.
    */
-  readonly growsByItself: boolean;
-  readonly isFoundedOpen: boolean;
+  readonly supportsAutoSplit: boolean;
+  readonly wasBootstrappedOpen: boolean;
   readonly splitAfterMs: number;
-  readonly heard: (group: number) => ReportedGroup | undefined;
+  readonly reported: (group: number) => ReportedGroup | undefined;
 }
 
 interface Progress {
@@ -67,7 +67,7 @@ export class Splits {
   }
 
   /** Whether joining nodes must wait for their meta group snapshot until that group is split. */
-  get putsOffNewcomers(): boolean {
+  get delaysJoiningNodes(): boolean {
     return this.#joiningNodes.isOn;
   }
 
@@ -92,16 +92,16 @@ export class Splits {
 
   /** `isMoving` is true while replica moves are pending. */
   step(isMoving: boolean): void {
-    if (!this.#parts.growsByItself && this.#wantedGroup() !== undefined) {
+    if (!this.#parts.supportsAutoSplit && this.#wantedGroup() !== undefined) {
       this.hold(SplitHold.OLD_CLUSTER);
     }
     this.#holds.step();
     const { split } = this.#meta.store.groups();
     const isComing = (split?.group ?? this.#nextGroup()) === 0;
-    const { clock, isFoundedOpen } = this.#parts;
+    const { clock, wasBootstrappedOpen } = this.#parts;
     // Do not delay joining nodes if access has been restricted since bootstrap. They would expose
     // the cluster under the original open policy while they wait.
-    const wasClosed = isFoundedOpen && !isOpenPolicy(this.#meta.store.access());
+    const wasClosed = wasBootstrappedOpen && !isOpenPolicy(this.#meta.store.access());
     this.#joiningNodes.step(isComing && !wasClosed, clock.nowMs());
     if (!this.#meta.isSettled) return;
     if (split !== undefined) this.#end(split);
@@ -114,7 +114,7 @@ export class Splits {
    */
   #grow(isBusy: boolean): void {
     const { clock, log, splitAfterMs } = this.#parts;
-    const known = this.#bearers()
+    const known = this.#shardHosts()
       .map(({ nodeUid }) => nodeUid)
       .join();
     const nowMs = clock.nowMs();
@@ -126,9 +126,9 @@ export class Splits {
     const group = this.#nextGroup();
     if (group === undefined) return;
     this.#sinceMs = nowMs;
-    this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (answer) => {
-      if (answer.result === 'refused') {
-        log.info('a group is not split for more nodes', { group, reason: answer.message });
+    this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (response) => {
+      if (response.result === 'refused') {
+        log.info('a group is not split for more nodes', { group, reason: response.message });
       } else if (known === this.#hosts) {
         // The nodes have not changed, so the next split need not wait again.
         this.#sinceMs = nowMs - splitAfterMs;
@@ -145,12 +145,12 @@ export class Splits {
     const { isSettled, store } = this.#meta;
     if (!isSettled || this.#parts.splitAfterMs === Infinity) return undefined;
     const { replicationFactor } = store.settings();
-    const nodes = this.#bearers().length;
+    const nodes = this.#shardHosts().length;
     if (nodes <= replicationFactor) return undefined;
     return groupToSplit(store.groups().slots, nodes, replicationFactor);
   }
 
-  #bearers(): readonly NodeRecord[] {
+  #shardHosts(): readonly NodeRecord[] {
     return this.#ableNodes().filter(({ cordoned }) => !cordoned);
   }
 
@@ -165,23 +165,23 @@ export class Splits {
   }
 
   /** Responds once the split is recorded. It then proceeds in the background. */
-  start(call: SplitCall, deadlineMs: number, done: (answer: AdminResponse) => void): void {
+  start(call: SplitCall, deadlineMs: number, done: (response: AdminResponse) => void): void {
     const { group } = call;
     const { store } = this.#meta;
     if (!this.#meta.isSettled) {
-      done(refusal(Code.BUSY, 'the leader of group 0 is still applying its log: retry'));
+      done(rejection(Code.BUSY, 'the leader of group 0 is still applying its log: retry'));
       return;
     }
     const groups = store.groups();
     const problem = errorWith(groups, group);
     if (problem !== undefined) {
-      done(refusal(Code.INVALID_ARGUMENT, problem));
+      done(rejection(Code.INVALID_ARGUMENT, problem));
       return;
     }
     const nodeUids = this.#hostsFor(group).map(({ nodeUid }) => nodeUid);
     if (group === 0 && nodeUids.length < this.#votersWanted()) {
       const message = 'a split needs all voters, but one is not responding or is still catching up';
-      done(refusal(Code.BUSY, `${message}: retry later`));
+      done(rejection(Code.BUSY, `${message}: retry later`));
       return;
     }
     const into = call.into || (group === 0 ? Math.max(2, this.#ableNodes().length) : 2);
@@ -228,25 +228,25 @@ export class Splits {
     const { raft, replicaId, store } = this.#meta;
     const settled = raft.ablePeers().filter((peer) => peer.state === 'replicate');
     const able = new Set([replicaId, ...settled.map((peer) => peer.replicaId)]);
-    for (const newcomer of waitingJoiners(this.#meta)) able.add(newcomer);
+    for (const joiner of waitingJoiners(this.#meta)) able.add(joiner);
     return store.nodes().filter((node) => able.has(node.replicaId) && !node.leaving);
   }
 
   #progress({ group, parts }: Split): Progress {
     const all = parts.reduce((sum, { end, first }) => sum + end - first, 0);
-    const told = parts.map((part) => this.#parts.heard(part.group));
-    const moved = told.reduce((sum, heard) => sum + (heard?.slots ?? 0), 0);
-    const isIdle = told.every((heard) => heard?.isMovingSlots === false);
-    return { moved, all, isOver: moved === all && isIdle && this.#isRid(group, all) };
+    const reports = parts.map((part) => this.#parts.reported(part.group));
+    const moved = reports.reduce((sum, reported) => sum + (reported?.slots ?? 0), 0);
+    const isIdle = reports.every((reported) => reported?.isMovingSlots === false);
+    return { moved, all, isOver: moved === all && isIdle && this.#hasReleasedSlots(group, all) };
   }
 
   /** Whether the source group has given away all migrated slots and deleted their keys. */
-  #isRid(group: number, given: number): boolean {
+  #hasReleasedSlots(group: number, given: number): boolean {
     const { slots } = this.#meta.store;
     if (group === 0) return slots.count === 0 && !isMoving(slots.state);
     const had = this.#meta.store.groups().slots.filter((one) => one === group).length;
-    const heard = this.#parts.heard(group);
-    return heard?.isMovingSlots === false && heard.slots === had - given;
+    const reported = this.#parts.reported(group);
+    return reported?.isMovingSlots === false && reported.slots === had - given;
   }
 }
 

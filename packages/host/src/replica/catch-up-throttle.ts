@@ -15,45 +15,45 @@ type Context = Pick<ReplicaContext, 'clock' | 'config'>;
  * Sleep time per unit of work. Applying gets an eighth of the time, and receiving and logging cost
  * about as much again.
  */
-export const REST_PER_WORK = 7;
+export const SLEEP_PER_WORK = 7;
 /**
  * Throttled steps are short, because another group's request spans several turns and waits for a
  * step in each.
  */
-const PACED_STEP_MS = 1;
-const PACED_STEP_BYTES = 32 * 1024;
+const THROTTLED_STEP_MS = 1;
+const THROTTLED_STEP_BYTES = 32 * 1024;
 
 export class CatchUp {
   #sinceMs: number | undefined;
   #isThrottled = false;
-  #restsUntilMs = 0;
+  #sleepsUntilMs = 0;
 
   get isThrottled(): boolean {
     return this.#isThrottled;
   }
 
   /**
-   * Called once per tick. `isPatient` means that this replica is a learner and its node votes in
+   * Called once per tick. `mayThrottle` means that this replica is a learner and its node votes in
    * another group.
    */
-  tick(isPatient: boolean, appliedIndex: LogIndex, { clock, config }: Context): void {
+  tick(mayThrottle: boolean, appliedIndex: LogIndex, { clock, config }: Context): void {
     const nowMs = clock.nowMs();
-    const pacedMs = config.learnerTicksMax * config.tickMs;
+    const throttledMs = config.learnerTicksMax * config.tickMs;
     // Time spent waiting for the first snapshot does not count. That wait has its own limits.
     if (appliedIndex === 0) this.#sinceMs = undefined;
-    this.#sinceMs = isPatient ? (this.#sinceMs ?? nowMs) : undefined;
-    this.#isThrottled = this.#sinceMs !== undefined && nowMs - this.#sinceMs < pacedMs;
+    this.#sinceMs = mayThrottle ? (this.#sinceMs ?? nowMs) : undefined;
+    this.#isThrottled = this.#sinceMs !== undefined && nowMs - this.#sinceMs < throttledMs;
   }
 
-  #rests(nowMs: number): boolean {
-    return this.#isThrottled && nowMs < this.#restsUntilMs;
+  #isSleeping(nowMs: number): boolean {
+    return this.#isThrottled && nowMs < this.#sleepsUntilMs;
   }
 
   /**
    * Whether there are entries to apply now. While the replica sleeps, they wait for a later tick.
    */
   hasWork({ hasSome }: CommittedEntries, { clock }: Context): boolean {
-    return hasSome && !this.#rests(clock.nowMs());
+    return hasSome && !this.#isSleeping(clock.nowMs());
   }
 
   /** Applies one bounded batch of entries and returns their count. */
@@ -61,11 +61,11 @@ export class CatchUp {
     if (!this.hasWork(committed, context)) return 0;
     const { clock, config } = context;
     const fromMs = clock.nowMs();
-    const stepMs = this.#isThrottled ? PACED_STEP_MS : config.applyStepMs;
+    const stepMs = this.#isThrottled ? THROTTLED_STEP_MS : config.applyStepMs;
     const isOver = (): boolean => clock.nowMs() >= fromMs + stepMs;
     const count = committed.apply(config.appliedOpsPerStepMax, isOver, apply);
     const toMs = clock.nowMs();
-    this.#restsUntilMs = toMs + REST_PER_WORK * (toMs - fromMs);
+    this.#sleepsUntilMs = toMs + SLEEP_PER_WORK * (toMs - fromMs);
     return count;
   }
 
@@ -73,8 +73,11 @@ export class CatchUp {
   take(inbox: PeerMessage[], { bytes }: CommittedEntries, context: Context): PeerMessage[] {
     const { inboxPerStepMax: countMax, learnerBytesMax } = context.config;
     const isBehind = this.#isThrottled && bytes > learnerBytesMax;
-    if (!isBehind && !this.#rests(context.clock.nowMs())) {
-      return inbox.splice(0, this.#isThrottled ? Math.min(countMax, portionOf(inbox)) : countMax);
+    if (!isBehind && !this.#isSleeping(context.clock.nowMs())) {
+      return inbox.splice(
+        0,
+        this.#isThrottled ? Math.min(countMax, throttledCount(inbox)) : countMax,
+      );
     }
     // Hold back all appends, in order. Even an empty one checks that the earlier ones have arrived.
     const waiting = inbox.filter(isAppend);
@@ -85,12 +88,12 @@ export class CatchUp {
 }
 
 /** How many inbox messages fit in one throttled step. */
-function portionOf(inbox: readonly PeerMessage[]): number {
+function throttledCount(inbox: readonly PeerMessage[]): number {
   let bytes = 0;
   const last = inbox.findIndex((message) => {
     if (message.kind !== 'appendEntriesRequest') return false;
     for (const { data } of message.entries) bytes += data.length;
-    return bytes >= PACED_STEP_BYTES;
+    return bytes >= THROTTLED_STEP_BYTES;
   });
   return last < 0 ? inbox.length : last + 1;
 }

@@ -7,13 +7,13 @@
  */
 import { MessageDelay } from '../loop/message-delay.js';
 
-interface HeardTime {
+interface ObservedTime {
   readonly timeMs: number;
   /** The term of the leader that this time came from. */
   readonly term: number;
 }
 
-interface Estimate extends HeardTime {
+interface Estimate extends ObservedTime {
   /** The local monotonic time at which `timeMs` was observed. */
   readonly atMs: number;
   /** How fast the estimate advances relative to the local clock. 1 on the leader. */
@@ -41,7 +41,7 @@ export class ClusterClock {
   readonly messageDelay: MessageDelay = new MessageDelay();
   /** Undefined until this replica has led or received a leader's time since the process started. */
   #estimate: Estimate | undefined;
-  #vote: HeardTime | undefined;
+  #vote: ObservedTime | undefined;
   /**
    * The estimate from before this replica led, restored if it steps down before committing an
    * entry. Undefined otherwise.
@@ -63,7 +63,7 @@ export class ClusterClock {
    * The time to put in outgoing messages. 0 while another leader's time could still replace this
    * leader's.
    */
-  told(nowMs: number): number {
+  published(nowMs: number): number {
     return this.#beforeLeading !== undefined || this.#provisional ? 0 : this.stamp(nowMs);
   }
 
@@ -73,7 +73,7 @@ export class ClusterClock {
   }
 
   /** The term of the leader that this replica's time derives from. */
-  get toldTerm(): number {
+  get publishedTerm(): number {
     return this.#estimate?.term ?? 0;
   }
 
@@ -84,7 +84,7 @@ export class ClusterClock {
     const known = this.#estimate;
     if (known !== undefined && term < known.term) return;
     if (known?.term === term && timeMs <= this.estimate(nowMs)) return;
-    this.#estimate = { timeMs, atMs: nowMs, term, rate: HEARD_RATE };
+    this.#estimate = { timeMs, atMs: nowMs, term, rate: FOLLOWER_RATE };
   }
 
   /** Records a voter's estimate (0 if it has none) and the term of the leader that it came from. */
@@ -107,13 +107,13 @@ export class ClusterClock {
     const own = before !== undefined && before.term >= last.term ? this.estimate(nowMs) : 0;
     const vote = this.#vote !== undefined && this.#vote.term >= last.term ? this.#vote.timeMs : 0;
     this.#vote = undefined;
-    const isTold = own > 0 || vote > 0;
+    const isKnown = own > 0 || vote > 0;
     const gapMsMax = last.countsDowntime ? DOWNTIME_MS_MAX : WALL_GAP_MS_MAX;
-    const gapMs = isTold ? 0 : Math.min(Math.max(last.wallGapMs, 0), gapMsMax);
+    const gapMs = isKnown ? 0 : Math.min(Math.max(last.wallGapMs, 0), gapMsMax);
     const timeMs = Math.max(last.timeMs + gapMs, own, vote);
     this.#estimate = { timeMs, atMs: nowMs, term, rate: 1 };
     this.#beforeLeading = { estimate: before };
-    this.#provisional = !isTold && last.timeMs > 0;
+    this.#provisional = !isKnown && last.timeMs > 0;
   }
 
   get isProvisional(): boolean {
@@ -160,7 +160,7 @@ export class ClusterClock {
  * estimate is a maximum over all messages of a term, a faster clock would run ever further ahead of
  * its leader.
  */
-const HEARD_RATE = 1 - 0.002;
+const FOLLOWER_RATE = 1 - 0.002;
 
 /** The largest jump in cluster time when it is derived from the wall clock and all TTLs restart. */
 const WALL_GAP_MS_MAX = 3_600_000;

@@ -5,20 +5,20 @@
 import type { LogIndex } from '@cashe/raft';
 
 export class Freshness {
-  #heardCommit: LogIndex = 0;
-  #heardAtMs = 0;
+  #leaderCommit: LogIndex = 0;
+  #lastContactMs = 0;
   #freshAtMs = 0;
 
   /** Records the commit index in a message from the current leader. */
   heard(commitIndex: LogIndex, nowMs: number): void {
     // Ignore a delayed append whose commit index is older than that of heartbeats that overtook it.
-    if (commitIndex < this.#heardCommit) return;
-    this.#heardCommit = commitIndex;
-    this.#heardAtMs = nowMs;
+    if (commitIndex < this.#leaderCommit) return;
+    this.#leaderCommit = commitIndex;
+    this.#lastContactMs = nowMs;
   }
 
   applied(index: LogIndex): void {
-    if (index >= this.#heardCommit) this.#freshAtMs = this.#heardAtMs;
+    if (index >= this.#leaderCommit) this.#freshAtMs = this.#lastContactMs;
   }
 
   /** Undefined until the replica has caught up with a leader since it started. */

@@ -18,7 +18,7 @@ export class StoredReads {
   /** At most one per follower, which the Raft core guarantees. */
   #waiting: Fetch[] = [];
   #reading: Fetch | undefined;
-  #answers: Reply[] = [];
+  #results: Reply[] = [];
 
   constructor(replica: ReplicaView, context: ReplicaContext, wal: Wal) {
     this.#replica = replica;
@@ -39,9 +39,9 @@ export class StoredReads {
 
   /** Passes the reads completed since the last turn to the Raft core. */
   deliver(): void {
-    if (this.#answers.length === 0) return;
-    const answers = this.#answers;
-    this.#answers = [];
+    if (this.#results.length === 0) return;
+    const answers = this.#results;
+    this.#results = [];
     for (const { number, stored } of answers) this.#replica.raft.fetched(number, stored);
   }
 
@@ -87,7 +87,7 @@ export class StoredReads {
 
   #end({ number }: Fetch, stored: StoredEntries | undefined): void {
     this.#reading = undefined;
-    this.#answers.push({ number, stored });
+    this.#results.push({ number, stored });
     this.#context.wake();
     this.#next();
   }

@@ -9,9 +9,9 @@ import type { WalStatus } from '../storage-ports.js';
  * Above this fraction of the WAL size limit, nothing is retained for followers, so that writes can
  * continue.
  */
-const TRANSFER_SHARE_MAX = 0.75;
+const TRANSFER_FRACTION_MAX = 0.75;
 /** Fraction of the WAL size limit retained for a lagging follower that is not sent a snapshot. */
-const BEHIND_SHARE_MAX = 0.5;
+const BEHIND_FRACTION_MAX = 0.5;
 
 export interface RetainedFor {
   readonly progress: readonly ProgressStatus[];
@@ -33,9 +33,9 @@ export function retention(
   { diskBytes, diskBytesMax }: WalStatus,
   { progress, transfers, followerLogBytesMax }: RetainedFor,
 ): Retention {
-  const behindBytesMax = Math.min(followerLogBytesMax, diskBytesMax * BEHIND_SHARE_MAX);
+  const behindBytesMax = Math.min(followerLogBytesMax, diskBytesMax * BEHIND_FRACTION_MAX);
   const servesBehind = diskBytes <= behindBytesMax;
-  const servesTransfers = diskBytes <= diskBytesMax * TRANSFER_SHARE_MAX;
+  const servesTransfers = diskBytes <= diskBytesMax * TRANSFER_FRACTION_MAX;
   const givenUp: ReplicaId[] = [];
   let releaseIndex = coveredIndex;
   for (const { replicaId, matchIndex } of progress) {

@@ -56,7 +56,7 @@ export interface ReplicaContext {
   /**
    * Whether to delay snapshots for new replicas, because a split is about to move the group's keys.
    */
-  putsOffNewReplicas(group: number): boolean;
+  delaysNewReplicas(group: number): boolean;
   /** The watched ranges of this node's replica of another group. */
   watchedIn(group: number): readonly ChangeFeed[];
   /** Schedules a turn of the host's loop. */

@@ -59,7 +59,7 @@ export class ReplicaDigests {
 
   /** Accepts a verdict only from the current leader. */
   onVerdict({ from, digest, agreed }: DigestVerdict): void {
-    if (from === this.#replica.leaderId) this.#obey(digest, agreed);
+    if (from === this.#replica.leaderId) this.#enforceVerdict(digest, agreed);
   }
 
   #count(from: number, digest: Digest): void {
@@ -68,10 +68,10 @@ export class ReplicaDigests {
     if (decision.kind === 'open') return;
     if (decision.kind === 'split') {
       this.#announce({ index: decision.index, high: 0, low: 0 }, false);
-      this.#obey({ index: decision.index, high: 0, low: 0 }, false);
+      this.#enforceVerdict({ index: decision.index, high: 0, low: 0 }, false);
     } else if (decision.differing.length > 0) {
       this.#announce(decision.digest, true);
-      this.#obey(decision.digest, true);
+      this.#enforceVerdict(decision.digest, true);
     }
   }
 
@@ -83,7 +83,7 @@ export class ReplicaDigests {
     }
   }
 
-  #obey(digest: Digest, agreed: boolean): void {
+  #enforceVerdict(digest: Digest, agreed: boolean): void {
     const own = this.#replica.store.digestAt(digest.index);
     if (own === undefined) return;
     if (agreed && own.high === digest.high && own.low === digest.low) return;

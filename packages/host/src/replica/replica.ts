@@ -231,8 +231,8 @@ export class Replica implements ReplicaView {
   }
 
   #step(message: PeerMessage, nowMs: number): void {
-    const isHeard = message.to === this.replicaId && this.raft.listensTo(message.from);
-    if (isHeard) this.#observe(message, nowMs);
+    const isAccepted = message.to === this.replicaId && this.raft.listensTo(message.from);
+    if (isAccepted) this.#observe(message, nowMs);
     this.#reporter.stepped(message);
     // Step even a message meant for another replica id: the core may respond that its sender was
     // removed.
@@ -252,13 +252,13 @@ export class Replica implements ReplicaView {
         this.clusterClock.observeVote(message.clusterTime, message.clusterTimeTerm);
         break;
       case 'appendEntriesRequest':
-        if (message.term >= this.#term) this.#hear(message, message.leaderCommit, nowMs);
+        if (message.term >= this.#term) this.#observeLeader(message, message.leaderCommit, nowMs);
         break;
       case 'heartbeatRequest':
-        if (message.term >= this.#term) this.#hear(message, message.commitIndex, nowMs);
+        if (message.term >= this.#term) this.#observeLeader(message, message.commitIndex, nowMs);
         break;
       case 'installSnapshotRequest':
-        if (message.term >= this.#term) this.#hear(message, 0, nowMs);
+        if (message.term >= this.#term) this.#observeLeader(message, 0, nowMs);
         break;
       default:
         break;
@@ -266,7 +266,7 @@ export class Replica implements ReplicaView {
   }
 
   /** Records the cluster time and commit index from a message of the current leader. */
-  #hear(from: ClockedMessage, commitIndex: LogIndex, nowMs: number): void {
+  #observeLeader(from: ClockedMessage, commitIndex: LogIndex, nowMs: number): void {
     this.clusterClock.observe(from.clusterTime, from.term, nowMs);
     if (commitIndex !== 0) this.#freshness.heard(commitIndex, nowMs);
   }
@@ -412,7 +412,7 @@ export class Replica implements ReplicaView {
    * and must not collide with the initial members' ids 1 to n. Returns false if the leader cannot
    * append now.
    */
-  makeRoomForIds(): boolean {
+  padLogForIds(): boolean {
     const { lastIndex, configuration } = this.raft.status();
     const missing = configuration.replicaIdMax - lastIndex;
     if (missing <= 0) return true;

@@ -109,16 +109,16 @@ export interface Calls {
   /** A client that may be unable to follow a split has connected: holds automatic splits. */
   oldClientConnected(origin: Origin): void;
   /** Executes locally if this node leads the group, and otherwise forwards to the leader once. */
-  write(batch: WriteBatch, origin: Origin, done: (answer: WriteAnswer) => void): void;
-  read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;
-  open(open: OpenSession, origin: Origin, done: (answer: SessionAnswer) => void): void;
-  close(close: CloseSession, origin: Origin, done: (answer: SessionAnswer) => void): void;
+  write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void;
+  read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void;
+  open(open: OpenSession, origin: Origin, done: (response: SessionAnswer) => void): void;
+  close(close: CloseSession, origin: Origin, done: (response: SessionAnswer) => void): void;
   /** Aborting `signal` ends the wait, but a change that has already started continues. */
   admin(
     call: AdminCall,
     origin: Origin,
     remainingMs: number,
-    done: (answer: AdminResponse) => void,
+    done: (response: AdminResponse) => void,
     signal?: LeaveSignal,
   ): void;
   /**
@@ -128,7 +128,7 @@ export interface Calls {
     group: number,
     origin: Origin,
     remainingMs: number,
-    done: (answer: BackupResult) => void,
+    done: (response: BackupResult) => void,
   ): () => void;
   /**
    * The access policy that this node has applied. Undefined until the node belongs to a cluster.

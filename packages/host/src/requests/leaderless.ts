@@ -50,44 +50,44 @@ export class Leaderless {
    * without a replica keeps forwarding to the last known leader, and would otherwise report only
    * that one node as down.
    */
-  explained(answer: ForwardedResponse, group: number, origin: Origin): ForwardedResponse {
-    if (!('code' in answer) || answer.code !== Code.UNAVAILABLE) return answer;
-    if (!this.#findingOf(group).lacksMajority) return answer;
-    return { ...answer, message: this.message(group, origin) };
+  explained(response: ForwardedResponse, group: number, origin: Origin): ForwardedResponse {
+    if (!('code' in response) || response.code !== Code.UNAVAILABLE) return response;
+    if (!this.#findingOf(group).lacksMajority) return response;
+    return { ...response, message: this.message(group, origin) };
   }
 
   #findingOf(group: number): Finding {
     const atMs = this.#ports.nowMs();
     const known = this.#findings.get(group);
     if (known !== undefined && atMs - known.atMs < FRESH_MS) return known;
-    const finding = { atMs, ...this.#look(group) };
+    const finding = { atMs, ...this.#diagnose(group) };
     this.#findings.set(group, finding);
     return finding;
   }
 
-  #look(group: number): Omit<Finding, 'atMs'> {
+  #diagnose(group: number): Omit<Finding, 'atMs'> {
     const { isConnected, nodeId, placesOf } = this.#ports;
     const places = placesOf(group);
     const voters = places.filter(({ role }) => role === 'voter');
     // Only a leader reports the voters, and there may have been none since this node started.
-    const asked = voters.length > 0 ? voters : places;
-    const missing = asked.filter((place) => place.nodeId !== nodeId && !isConnected(place));
+    const candidates = voters.length > 0 ? voters : places;
+    const missing = candidates.filter((place) => place.nodeId !== nodeId && !isConnected(place));
     const rolledBackIds = this.#ports.rolledBack(group);
-    const rolledBack = asked.filter(
+    const rolledBack = candidates.filter(
       (place) => rolledBackIds.includes(place.replicaId) && !missing.includes(place),
     );
     const lacksMajority =
-      missing.length > 0 && 2 * (missing.length + rolledBack.length) >= asked.length;
-    const who = `its ${voters.length > 0 ? 'voters' : 'replicas'} are ${namesOf(asked)}`;
+      missing.length > 0 && 2 * (missing.length + rolledBack.length) >= candidates.length;
+    const who = `its ${voters.length > 0 ? 'voters' : 'replicas'} are ${namesOf(candidates)}`;
     // Name this node explicitly, because another node may relay the message.
     const reach = missing.length > 0 ? `cannot reach ${namesOf(missing)}` : 'reaches them all';
     const discounted =
       rolledBack.length > 0 ? `; rolled back and not counted: ${namesOf(rolledBack)}` : '';
-    const wayOut = lacksMajority
+    const remedy = lacksMajority
       ? this.#remedy()
       : 'that leaves a majority, which should elect one soon';
     const cause = `${who}, and ${nodeId} ${reach}${discounted}`;
-    const message = `${NO_LEADER} for group ${group}: ${cause}; ${wayOut}`;
+    const message = `${NO_LEADER} for group ${group}: ${cause}; ${remedy}`;
     return { lacksMajority, message };
   }
 

@@ -146,7 +146,7 @@ export class NodeCalls implements Calls {
     return this.servingListeners.add(listener);
   }
 
-  write(batch: WriteBatch, origin: Origin, done: (answer: WriteAnswer) => void): void {
+  write(batch: WriteBatch, origin: Origin, done: (response: WriteAnswer) => void): void {
     this.#write(batch, origin, 0, done);
   }
 
@@ -154,7 +154,7 @@ export class NodeCalls implements Calls {
     batch: WriteBatch,
     origin: Origin,
     hop: number,
-    done: (answer: WriteAnswer) => void,
+    done: (response: WriteAnswer) => void,
   ): void {
     const target = this.#route(batch.group, origin, hop);
     if (target.kind === 'refused') {
@@ -162,18 +162,18 @@ export class NodeCalls implements Calls {
     } else if (target.kind === 'local') {
       submitWrite(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
-      target.forward({ kind: 'write', batch, origin }, (answer) => {
-        if (answer?.kind === 'write') done(answer);
+      target.forward({ kind: 'write', batch, origin }, (response) => {
+        if (response?.kind === 'write') done(response);
         else done({ ...rejectedWrite({ batch }, Code.UNKNOWN_OUTCOME, LOST), outcome: UNKNOWN });
       });
     }
   }
 
-  read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void {
+  read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void {
     this.#read(batch, origin, 0, done);
   }
 
-  #read(batch: ReadBatch, origin: Origin, hop: number, done: (answer: ReadAnswer) => void): void {
+  #read(batch: ReadBatch, origin: Origin, hop: number, done: (response: ReadAnswer) => void): void {
     const stale = batch.consistency === Consistency.STALE;
     const here = stale ? this.#here(batch.group, origin, hop) : undefined;
     const target = here ?? this.#route(batch.group, origin, hop);
@@ -182,8 +182,8 @@ export class NodeCalls implements Calls {
     } else if (target.kind === 'local') {
       submitRead(target.replica, this.#submitContext(target.replica), batch, origin, done);
     } else {
-      target.forward({ kind: 'read', batch, origin }, (answer) => {
-        done(answer?.kind === 'read' ? answer : rejectedRead(batch, Code.NOT_LEADER, LOST));
+      target.forward({ kind: 'read', batch, origin }, (response) => {
+        done(response?.kind === 'read' ? response : rejectedRead(batch, Code.NOT_LEADER, LOST));
       });
     }
   }
@@ -200,7 +200,7 @@ export class NodeCalls implements Calls {
     return { kind: 'local', replica };
   }
 
-  open(open: OpenSession, origin: Origin, done: (answer: SessionAnswer) => void): void {
+  open(open: OpenSession, origin: Origin, done: (response: SessionAnswer) => void): void {
     this.#open(open, origin, 0, done);
   }
 
@@ -208,16 +208,16 @@ export class NodeCalls implements Calls {
     open: OpenSession,
     origin: Origin,
     hop: number,
-    done: (answer: SessionAnswer) => void,
+    done: (response: SessionAnswer) => void,
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + open.remainingMs;
     const call = { kind: 'open', open, origin } as const;
     this.#sessionCommand(open, hop, call, done, (replica, result) =>
-      submitOpen(replica, this.#sharesOf(replica), origin, deadlineMs, result),
+      submitOpen(replica, this.#quotasOf(replica), origin, deadlineMs, result),
     );
   }
 
-  close(close: CloseSession, origin: Origin, done: (answer: SessionAnswer) => void): void {
+  close(close: CloseSession, origin: Origin, done: (response: SessionAnswer) => void): void {
     this.#close(close, origin, 0, done);
   }
 
@@ -225,14 +225,14 @@ export class NodeCalls implements Calls {
     close: CloseSession,
     origin: Origin,
     hop: number,
-    done: (answer: SessionAnswer) => void,
+    done: (response: SessionAnswer) => void,
   ): void {
     const deadlineMs = this.#ports.clock.nowMs() + CLOSE_MS;
     const { principal } = origin;
     const command = { kind: 'closeSession', session: close.session, principal } as const;
     const call = { kind: 'close', close, origin } as const;
     this.#sessionCommand(close, hop, call, done, (replica, result) => {
-      const quotas = this.#sharesOf(replica);
+      const quotas = this.#quotasOf(replica);
       submitSessionCommand(replica, quotas, origin, { command, deadlineMs }, result);
     });
   }
@@ -241,23 +241,23 @@ export class NodeCalls implements Calls {
     request: OpenSession | CloseSession,
     hop: number,
     call: ForwardedCall,
-    done: (answer: SessionAnswer) => void,
+    done: (response: SessionAnswer) => void,
     submit: (replica: Replica, result: (result: CommandResult) => void) => void,
   ): void {
     const { transmission } = request;
-    const answer = (code: Code, message: string, session: number): void =>
+    const respond = (code: Code, message: string, session: number): void =>
       done({ kind: 'session', transmission, code, message, session });
     const target = this.#route(request.group, call.origin, hop);
     if (target.kind === 'refused') {
-      answer(target.code, target.message, 0);
+      respond(target.code, target.message, 0);
     } else if (target.kind === 'local') {
       submit(target.replica, ({ code, message, index }) =>
-        answer(code, message, request.kind === 'open' ? index : request.session),
+        respond(code, message, request.kind === 'open' ? index : request.session),
       );
     } else {
       target.forward(call, (forwarded) => {
         if (forwarded?.kind === 'session') done(forwarded);
-        else answer(Code.UNKNOWN_OUTCOME, LOST, 0);
+        else respond(Code.UNKNOWN_OUTCOME, LOST, 0);
       });
     }
   }
@@ -266,7 +266,7 @@ export class NodeCalls implements Calls {
     call: AdminCall,
     origin: Origin,
     remainingMs: number,
-    done: (answer: AdminResponse) => void,
+    done: (response: AdminResponse) => void,
     signal?: LeaveSignal,
   ): void {
     const { clock, scheduler } = this.#ports;
@@ -274,8 +274,8 @@ export class NodeCalls implements Calls {
       clock,
       scheduler,
       isLasting: (code: Code) => this.#isStopped || !this.#isRetryable(code),
-      ask: (leftMs: number, answered: (answer: AdminResponse) => void) =>
-        this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, answered),
+      ask: (leftMs: number, onResponse: (response: AdminResponse) => void) =>
+        this.#adminOnce(call, { origin, remainingMs: leftMs, signal }, onResponse),
     };
     retryAdminCall(ports, call, { remainingMs, signal }, done);
   }
@@ -284,7 +284,7 @@ export class NodeCalls implements Calls {
     group: number,
     origin: Origin,
     remainingMs: number,
-    done: (answer: BackupResult) => void,
+    done: (response: BackupResult) => void,
   ): () => void {
     const target = this.#route(group, origin, 0);
     const denied = this.#cluster?.guard.checkNodeAdmin(origin, 'backup');
@@ -293,11 +293,11 @@ export class NodeCalls implements Calls {
     else if (target.kind === 'local') {
       const { clock } = this.#ports;
       return openBackup(target.replica, clock, clock.nowMs() + remainingMs, done);
-    } else done({ kind: 'refused', code: Code.NOT_LEADER, message: this.#whoLeads(group) });
+    } else done({ kind: 'refused', code: Code.NOT_LEADER, message: this.#notLeaderMessage(group) });
     return () => undefined;
   }
 
-  #whoLeads(group: number): string {
+  #notLeaderMessage(group: number): string {
     const leader = this.leaders().find((one) => one.group === group);
     return `this node does not lead group ${group}: ask ${leader?.clientAddress || 'its leader'}`;
   }
@@ -306,7 +306,7 @@ export class NodeCalls implements Calls {
     return RETRYABLE.has(code) || (code === Code.UNAVAILABLE && this.#cluster !== undefined);
   }
 
-  #adminOnce(call: AdminCall, requester: Requester, done: (answer: AdminResponse) => void): void {
+  #adminOnce(call: AdminCall, requester: Requester, done: (response: AdminResponse) => void): void {
     const target = this.#route(groupOfCall(call), requester.origin, 0, Code.WRONG_GROUP);
     const older = outdatedLeader(call, this.#cluster?.replicas.get(0));
     if (older !== undefined) {
@@ -317,8 +317,8 @@ export class NodeCalls implements Calls {
       this.#executeAdmin(call, requester, done);
     } else {
       const remainingMs = Math.max(0, Math.floor(requester.remainingMs));
-      target.forward({ kind: 'admin', call, ...requester, remainingMs }, (answer) => {
-        if (answer?.kind === 'admin') done(answer);
+      target.forward({ kind: 'admin', call, ...requester, remainingMs }, (response) => {
+        if (response?.kind === 'admin') done(response);
         else done(adminRejection(Code.UNKNOWN_OUTCOME, UNKNOWN, LOST));
       });
     }
@@ -331,31 +331,31 @@ export class NodeCalls implements Calls {
   forwarded(
     call: ForwardedCall,
     from: ForwardingNode,
-    answer: (answer: ForwardedResponse) => void,
+    respond: (response: ForwardedResponse) => void,
   ): void {
     const { principal, address } = call.origin;
     const origin = originAt(principal, address, from.nodeId);
-    const stranger = unknownPeerError(this.#cluster?.replicas.get(0), from);
-    if (stranger !== undefined) {
-      if (stranger.isCertain) this.#cluster?.guard.unknownPeerRejected(origin, call.kind);
-      answer(notServed(call, Code.UNAVAILABLE, stranger.message));
+    const unknownPeer = unknownPeerError(this.#cluster?.replicas.get(0), from);
+    if (unknownPeer !== undefined) {
+      if (unknownPeer.isCertain) this.#cluster?.guard.unknownPeerRejected(origin, call.kind);
+      respond(notServed(call, Code.UNAVAILABLE, unknownPeer.message));
       return;
     }
     switch (call.kind) {
       case 'write':
-        this.#write(call.batch, origin, 1, answer);
+        this.#write(call.batch, origin, 1, respond);
         return;
       case 'read':
-        this.#read(call.batch, origin, 1, answer);
+        this.#read(call.batch, origin, 1, respond);
         return;
       case 'open':
-        this.#open(call.open, origin, 1, answer);
+        this.#open(call.open, origin, 1, respond);
         return;
       case 'close':
-        this.#close(call.close, origin, 1, answer);
+        this.#close(call.close, origin, 1, respond);
         return;
       case 'admin':
-        this.#executeAdmin(call.call, { ...call, origin }, answer);
+        this.#executeAdmin(call.call, { ...call, origin }, respond);
     }
   }
 
@@ -365,7 +365,7 @@ export class NodeCalls implements Calls {
   #executeAdmin(
     call: AdminCall,
     { origin, remainingMs, signal }: Requester,
-    done: (answer: AdminResponse) => void,
+    done: (response: AdminResponse) => void,
   ): void {
     const cluster = this.#cluster;
     if (cluster === undefined) {
@@ -387,14 +387,14 @@ export class NodeCalls implements Calls {
     }
     const deadlineMs = this.#ports.clock.nowMs() + remainingMs;
     const changes = leads ? changesOf(call, replica.store) : undefined;
-    cluster.admin.execute(call, { origin, deadlineMs, signal }, (answer) => {
-      const outcome = answer.result === 'refused' ? 'failed' : 'done';
+    cluster.admin.execute(call, { origin, deadlineMs, signal }, (response) => {
+      const outcome = response.result === 'refused' ? 'failed' : 'done';
       if (leads) guard.adminEnded(origin, call, outcome, changes);
-      done(answer);
+      done(response);
     });
   }
 
-  #sharesOf(replica: Replica): GroupQuotas {
+  #quotasOf(replica: Replica): GroupQuotas {
     const known = this.#quotas.get(replica);
     if (known !== undefined) return known;
     const quotas = new GroupQuotas(replica, () => this.#ports.clock.nowMs());
@@ -404,7 +404,7 @@ export class NodeCalls implements Calls {
 
   #submitContext(replica: Replica): SubmitContext {
     return {
-      quotas: this.#sharesOf(replica),
+      quotas: this.#quotasOf(replica),
       groupCount: this.#cluster?.initialGroupCount ?? 1,
       nodeId: this.#cluster?.nodeId ?? '',
       nowMs: this.#ports.clock.nowMs(),
@@ -432,8 +432,8 @@ export class NodeCalls implements Calls {
     return {
       kind: 'remote',
       forward: (call, done) =>
-        transport.forward(leader, call, (answer) => {
-          done(answer && leaderless.explained(answer, group, origin));
+        transport.forward(leader, call, (response) => {
+          done(response && leaderless.explained(response, group, origin));
         }),
     };
   }
@@ -444,7 +444,7 @@ type Target =
   | { readonly kind: 'local'; readonly replica: Replica }
   | {
       readonly kind: 'remote';
-      forward(call: ForwardedCall, done: (answer: ForwardedResponse | undefined) => void): void;
+      forward(call: ForwardedCall, done: (response: ForwardedResponse | undefined) => void): void;
     };
 
 const LOST = 'the connection to the leader broke before it responded';

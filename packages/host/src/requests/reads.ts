@@ -37,7 +37,7 @@ export interface QueuedRead {
   readonly ops: readonly (DecodedOp | undefined)[];
   readonly verdicts: readonly RejectedOp[];
   readonly deadlineMs: number;
-  readonly done: (answer: ReadAnswer) => void;
+  readonly done: (response: ReadAnswer) => void;
 }
 
 interface WaitingRead extends QueuedRead {
@@ -141,7 +141,7 @@ export class Reads {
       this.#rounds.set(context, reads.filter(isAwaited));
     }
     this.#waiting = this.#waiting.filter(isAwaited);
-    for (const read of late) this.#refuse(read, Code.DEADLINE_EXCEEDED, TOO_LATE);
+    for (const read of late) this.#reject(read, Code.DEADLINE_EXCEEDED, TOO_LATE);
   }
 
   /**
@@ -155,7 +155,7 @@ export class Reads {
     if (result === 'full') return;
     this.#queued = [];
     if (result === 'accepted') this.#rounds.set(this.#context, batches);
-    else for (const read of batches) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
+    else for (const read of batches) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
   /** Marks a round's batches as confirmed and returns their count. */
@@ -169,7 +169,7 @@ export class Reads {
   aborted(context: number): void {
     const batches = this.#rounds.get(context) ?? [];
     this.#rounds.delete(context);
-    for (const read of batches) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
+    for (const read of batches) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
   /** Fails all reads after leadership is lost. */
@@ -178,7 +178,7 @@ export class Reads {
     const rest = [...this.#queued, ...this.#waiting];
     this.#queued = [];
     this.#waiting = [];
-    for (const read of rest) this.#refuse(read, Code.NOT_LEADER, NOT_LEADER);
+    for (const read of rest) this.#reject(read, Code.NOT_LEADER, NOT_LEADER);
   }
 
   /** Serves the reads that are ready. */
@@ -195,7 +195,7 @@ export class Reads {
       }
       const session = sessionState(read, view.store);
       if (session === 'unknown') {
-        this.#refuse(read, Code.SESSION_UNKNOWN, 'no such session: closed, or evicted while idle');
+        this.#reject(read, Code.SESSION_UNKNOWN, 'no such session: closed, or evicted while idle');
       } else if (session === 'behind') {
         this.#holdForSession(read, view.nowMs);
       } else if (read.scans > 0 && !isOrdered) {
@@ -218,13 +218,13 @@ export class Reads {
   #holdForSession(read: WaitingRead, nowMs: number): void {
     if (read.sinceMs === 0) read.sinceMs = nowMs;
     if (nowMs - read.sinceMs >= this.#config.readWaitMs) {
-      this.#refuse(read, Code.RETRY, 'earlier writes of the session have not arrived');
+      this.#reject(read, Code.RETRY, 'earlier writes of the session have not arrived');
     } else {
       this.#waiting.push(read);
     }
   }
 
-  #refuse(read: QueuedRead, code: Code, message: string): void {
+  #reject(read: QueuedRead, code: Code, message: string): void {
     this.#quotas.give(read.origin, 1);
     read.done(rejectedRead(read.batch, code, message));
   }
@@ -330,8 +330,8 @@ export function barrierRead(
   done: BarrierDone,
   origin: Origin = THIS_NODE,
 ): QueuedRead {
-  const answered = ({ code, message }: ReadAnswer): void => done(code, message);
-  return { batch: BARRIER, origin, ops: [], verdicts: [], deadlineMs, done: answered };
+  const onResponse = ({ code, message }: ReadAnswer): void => done(code, message);
+  return { batch: BARRIER, origin, ops: [], verdicts: [], deadlineMs, done: onResponse };
 }
 
 export const BARRIER: ReadBatch = {

@@ -20,7 +20,7 @@ import {
   type WriteBatch,
 } from '@cashe/codec';
 import type { GroupQuotas } from '../access/group-quotas.js';
-import { answerBytesMax } from '../access/session-quotas.js';
+import { responseBytesMax } from '../access/session-quotas.js';
 import type { Replica } from '../replica/replica.js';
 import { type BarrierDone, rejectedRead, serveRead } from './reads.js';
 import {
@@ -45,7 +45,7 @@ export function submitWrite(
   context: SubmitContext,
   batch: WriteBatch,
   origin: Origin,
-  done: (answer: WriteAnswer) => void,
+  done: (response: WriteAnswer) => void,
 ): void {
   const decoded = decodeInGroup('write', replica, batch, context);
   if (decoded.kind === 'refused') {
@@ -80,9 +80,9 @@ function queueWrite(
   rejectedCount: number,
 ): void {
   const { batch, origin, ops, done } = write;
-  const bytes = answerBytesMax(ops, rejectedCount, replica.store);
-  const isTelling = ops.some((op) => op?.returnPrevious);
-  const remembered = sessions.write(batch, origin, { bytes, isTelling });
+  const bytes = responseBytesMax(ops, rejectedCount, replica.store);
+  const returnsPrevious = ops.some((op) => op?.returnPrevious);
+  const remembered = sessions.write(batch, origin, { bytes, returnsPrevious });
   if (typeof remembered !== 'function') {
     write.released();
     done(rejectedWrite({ batch }, remembered.code, remembered.message));
@@ -105,28 +105,28 @@ function queueWrite(
  */
 function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWrite): void {
   const { batch, origin, deadlineMs } = write;
-  const answer = (answered: WriteAnswer): void => {
+  const respond = (response: WriteAnswer): void => {
     write.released();
-    write.done(answered);
+    write.done(response);
   };
   const confirmed: BarrierDone = (code, message) => {
     if (code !== Code.OK) {
-      answer(rejectedWrite(write, code, message));
+      respond(rejectedWrite(write, code, message));
       return;
     }
     const { crc } = write;
     const settled = replica.store.settled({ ...batch, crc, principal: origin.principal });
     if (settled !== undefined) {
-      answer(responseOf(write, settled));
+      respond(responseOf(write, settled));
       return;
     }
     const judged = replica.access.permit(write);
     const rejectedCount = judged.verdicts.length;
-    if (rejectedCount === judged.ops.length) answer(rejectionOf(judged));
+    if (rejectedCount === judged.ops.length) respond(rejectionOf(judged));
     else queueWrite(replica, quotas, judged, rejectedCount);
   };
   if (replica.barrier(deadlineMs, confirmed, origin)) return;
-  answer(rejectedWrite(write, Code.BUSY, replica.readRefusal));
+  respond(rejectedWrite(write, Code.BUSY, replica.readRefusal));
 }
 
 /** Each op gets its own error, and the first denial becomes the batch's message. */
@@ -141,7 +141,7 @@ export function submitRead(
   context: SubmitContext,
   batch: ReadBatch,
   origin: Origin,
-  done: (answer: ReadAnswer) => void,
+  done: (response: ReadAnswer) => void,
 ): void {
   const decoded = decodeInGroup('read', replica, batch, context);
   if (decoded.kind === 'refused') {
@@ -156,7 +156,7 @@ export function submitRead(
     return;
   }
   if (batch.consistency === Consistency.STALE) {
-    done(answerStale(replica, context, read));
+    done(serveStale(replica, context, read));
     return;
   }
   if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readRefusal));
@@ -211,7 +211,7 @@ export function submitSessionCommand(
  * Serves a stale read from this replica's applied state and reports its age. It does not affect LRU
  * order.
  */
-function answerStale(
+function serveStale(
   replica: Replica,
   context: SubmitContext,
   read: Parameters<typeof serveRead>[0],
@@ -229,8 +229,8 @@ function answerStale(
     hints: undefined,
     looked: (found: boolean) => replica.countLookup(found),
   };
-  const answer = serveRead(read, view, replica.config.readAnswerBytesMax);
-  return { ...answer, ageMs: Math.round(ageMs) };
+  const response = serveRead(read, view, replica.config.readAnswerBytesMax);
+  return { ...response, ageMs: Math.round(ageMs) };
 }
 
 /**
@@ -255,7 +255,7 @@ function decodeInGroup(
     return groupOf(op) !== group;
   });
   if (wrong === undefined) return decoded;
-  const right = groupOf(wrong);
-  const message = `a key belongs to group ${right} of ${groupCount}, not to ${group}`;
+  const owner = groupOf(wrong);
+  const message = `a key belongs to group ${owner} of ${groupCount}, not to ${group}`;
   return { kind: 'refused', code: Code.WRONG_GROUP, message };
 }

@@ -52,7 +52,7 @@ export interface QueuedWrite {
   readonly crc: number;
   readonly deadlineMs: number;
   /** Responds to the caller, at the deadline at the latest. */
-  readonly done: (answer: WriteAnswer) => void;
+  readonly done: (response: WriteAnswer) => void;
   /**
    * Releases the write's quota once it holds no resources, which may be long after its deadline.
    */
@@ -94,7 +94,7 @@ export class Writes {
   readonly #waiters: Map<LogIndex, Waiter> = new Map();
   readonly #deadlines = new Deadlines();
   /** Requests that already got a timeout response, but whose entry may still commit. */
-  readonly #told: Set<QueuedWrite | QueuedCommand> = new Set();
+  readonly #timedOut: Set<QueuedWrite | QueuedCommand> = new Set();
 
   constructor(config: HostConfig) {
     this.#config = config;
@@ -143,33 +143,33 @@ export class Writes {
     this.#commands = commands.filter(isAwaited);
     for (const write of queue) {
       if (write.deadlineMs <= nowMs)
-        this.#answerWrite(write, rejectedWrite(write, TOO_LATE, UNSENT));
+        this.#completeWrite(write, rejectedWrite(write, TOO_LATE, UNSENT));
     }
     for (const command of commands) {
       if (command.deadlineMs <= nowMs) command.done(rejectedCommand(TOO_LATE, UNSENT));
     }
-    for (const entry of [...this.#waiters.values(), ...held]) this.#tellLate(entry, nowMs);
+    for (const entry of [...this.#waiters.values(), ...held]) this.#timeOut(entry, nowMs);
   }
 
-  #tellLate({ writes, command }: BuiltEntry, nowMs: number): void {
+  #timeOut({ writes, command }: BuiltEntry, nowMs: number): void {
     for (const write of writes) {
-      if (this.#told.has(write) || this.#deadlines.awaits(write, nowMs)) continue;
-      this.#told.add(write);
+      if (this.#timedOut.has(write) || this.#deadlines.awaits(write, nowMs)) continue;
+      this.#timedOut.add(write);
       write.done(writeResponse(write, TOO_LATE, Outcome.UNKNOWN, UNAPPLIED));
     }
-    if (command === undefined || this.#told.has(command)) return;
+    if (command === undefined || this.#timedOut.has(command)) return;
     if (this.#deadlines.awaits(command, nowMs)) return;
-    this.#told.add(command);
+    this.#timedOut.add(command);
     command.done({ code: TOO_LATE, outcome: Outcome.UNKNOWN, message: UNAPPLIED, index: 0 });
   }
 
-  #answerWrite(write: QueuedWrite, answer: WriteAnswer): void {
+  #completeWrite(write: QueuedWrite, response: WriteAnswer): void {
     write.released();
-    if (!this.#told.delete(write)) write.done(answer);
+    if (!this.#timedOut.delete(write)) write.done(response);
   }
 
-  #answerCommand(command: QueuedCommand | undefined, result: CommandResult): void {
-    if (command !== undefined && !this.#told.delete(command)) command.done(result);
+  #completeCommand(command: QueuedCommand | undefined, result: CommandResult): void {
+    if (command !== undefined && !this.#timedOut.delete(command)) command.done(result);
   }
 
   /**
@@ -233,9 +233,9 @@ export class Writes {
   refuse(built: readonly BuiltEntry[], code: Code, message: string): void {
     for (const entry of built) {
       for (const write of entry.writes) {
-        this.#answerWrite(write, rejectedWrite(write, code, message));
+        this.#completeWrite(write, rejectedWrite(write, code, message));
       }
-      this.#answerCommand(entry.command, rejectedCommand(code, message));
+      this.#completeCommand(entry.command, rejectedCommand(code, message));
     }
   }
 
@@ -247,7 +247,7 @@ export class Writes {
     this.#head = 0;
     this.#queueBytes = 0;
     this.#commands = [];
-    for (const write of queued) this.#answerWrite(write, rejectedWrite(write, code, message));
+    for (const write of queued) this.#completeWrite(write, rejectedWrite(write, code, message));
     for (const command of commands) command.done(rejectedCommand(code, message));
   }
 
@@ -272,9 +272,9 @@ export class Writes {
       return;
     }
     for (const [i, write] of waiter.writes.entries()) {
-      this.#answerWrite(write, responseOf(write, result.answers[i] as BatchResponse));
+      this.#completeWrite(write, responseOf(write, result.answers[i] as BatchResponse));
     }
-    this.#answerCommand(waiter.command, commandResponse(result, index));
+    this.#completeCommand(waiter.command, commandResponse(result, index));
   }
 
   /**
@@ -287,10 +287,10 @@ export class Writes {
     const message = 'leadership was lost after the batch was proposed';
     for (const waiter of waiters) {
       for (const write of waiter.writes) {
-        const answer = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
-        this.#answerWrite(write, answer);
+        const response = writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message);
+        this.#completeWrite(write, response);
       }
-      this.#answerCommand(waiter.command, {
+      this.#completeCommand(waiter.command, {
         code: Code.UNKNOWN_OUTCOME,
         outcome: Outcome.UNKNOWN,
         message,
@@ -307,10 +307,10 @@ const UNAPPLIED = 'deadline passed before the entry was applied';
 /** Upper bounds on entry header sizes: the header without hints, one envelope, one rejected op. */
 const HEADER_BYTES = 64;
 const ENVELOPE_BYTES = 192;
-const VERDICT_BYTES = 16;
+const REJECTED_OP_BYTES = 16;
 
 function sizeOf(write: QueuedWrite): number {
-  return write.batch.ops.length + ENVELOPE_BYTES + write.verdicts.length * VERDICT_BYTES;
+  return write.batch.ops.length + ENVELOPE_BYTES + write.verdicts.length * REJECTED_OP_BYTES;
 }
 
 function buildEntry(
@@ -386,18 +386,18 @@ export function rejectedCommand(code: Code, message: string): CommandResult {
 }
 
 function commandResponse(result: AppliedEntry, index: LogIndex): CommandResult {
-  const answer = result.command ?? { code: Code.OK, message: '' };
-  const outcome = answer.code === Code.OK ? Outcome.COMMITTED : Outcome.NOT_COMMITTED;
-  return { code: answer.code, outcome, message: answer.message, index };
+  const response = result.command ?? { code: Code.OK, message: '' };
+  const outcome = response.code === Code.OK ? Outcome.COMMITTED : Outcome.NOT_COMMITTED;
+  return { code: response.code, outcome, message: response.message, index };
 }
 
 /** Converts the state machine's result for a batch into the client response. */
 export function responseOf(
   write: Pick<QueuedWrite, 'batch' | 'verdicts'>,
-  answer: BatchResponse,
+  response: BatchResponse,
 ): WriteAnswer {
-  if (answer.code !== Code.OK) {
-    return rejectedWrite(write, answer.code, REJECTIONS[answer.code] ?? '');
+  if (response.code !== Code.OK) {
+    return rejectedWrite(write, response.code, REJECTIONS[response.code] ?? '');
   }
   return {
     kind: 'write',
@@ -405,9 +405,9 @@ export function responseOf(
     code: Code.OK,
     outcome: Outcome.COMMITTED,
     message: '',
-    firstRevision: answer.firstRevision,
+    firstRevision: response.firstRevision,
     exceptions:
-      write.verdicts.length === 0 ? answer.exceptions : explained(answer.exceptions, write),
+      write.verdicts.length === 0 ? response.exceptions : explained(response.exceptions, write),
   };
 }
 

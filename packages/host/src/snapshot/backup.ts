@@ -33,7 +33,7 @@ export function openBackup(
   replica: Replica,
   clock: Clock,
   deadlineMs: number,
-  done: (answer: BackupResult) => void,
+  done: (response: BackupResult) => void,
 ): () => void {
   const { group, snapshots } = replica;
   let giveUp = (): void => undefined;
@@ -65,7 +65,7 @@ function begin(
   reader: SnapshotReader,
   saved: SavedEntries,
   { group, timeMs }: Pick<Backup, 'group' | 'timeMs'>,
-  done: (answer: BackupResult) => void,
+  done: (response: BackupResult) => void,
 ): void {
   let first: readonly SavedEntry[] | undefined;
   const next: Backup['read'] = (taken) => {

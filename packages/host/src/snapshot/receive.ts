@@ -9,7 +9,7 @@ import type { ArrivingSnapshot, Scheduler, SnapshotSink } from '../ports.js';
 import type { SnapshotWriter } from '../storage-ports.js';
 import { restoreSnapshot } from './restore.js';
 import type { SnapshotFiles } from './throttle.js';
-import { writePieces } from './write.js';
+import { writeChunks } from './write.js';
 
 /** A durable snapshot file and the state machine restored from it. */
 export interface ReceivedSnapshot {
@@ -54,7 +54,7 @@ class Sink implements Arrival {
   write(chunk: Uint8Array, done: Done): void {
     this.#receivedBytes += chunk.length;
     const { chunkBytesMax } = this.#receiving.snapshots;
-    this.#open(done, (writer) => writePieces(writer, chunk, chunkBytesMax, done));
+    this.#open(done, (writer) => writeChunks(writer, chunk, chunkBytesMax, done));
   }
 
   finish(done: Done): void {

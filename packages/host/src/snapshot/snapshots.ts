@@ -10,7 +10,7 @@ import type { ReplicaContext, ReplicaSnapshots, ReplicaView } from '../replica/r
 import type { SnapshotMarker, SnapshotReader, SnapshotStore, Wal } from '../storage-ports.js';
 import type { SnapshotKind } from '../telemetry/observer.js';
 import { type Arrival, type ReceivedSnapshot, receiveSnapshot } from './receive.js';
-import { paced, type SnapshotFiles } from './throttle.js';
+import { type SnapshotFiles, throttled } from './throttle.js';
 import { SnapshotTransfers, type TakenSnapshot } from './transfers.js';
 import { verifySnapshot, writeSnapshot } from './write.js';
 
@@ -50,7 +50,7 @@ const RECEIVED_TICKS_MAX = 100;
  * snapshot. The other half leaves space for the writes that arrive meanwhile, however large the
  * state is.
  */
-const PINNED_SHARE_MAX = 0.5;
+const PINNED_FRACTION_MAX = 0.5;
 
 /** Delay before retrying a snapshot that could not be written, for example on a full disk. */
 const RETRY_MS = 1000;
@@ -75,7 +75,7 @@ export class Snapshots implements ReplicaSnapshots {
   #releasedIndex: LogIndex = 0;
   #taking = false;
   /** The replica's first snapshot was received throttled and is not verified yet. */
-  #cameAtLeisure = false;
+  #receivedThrottled = false;
   /** Whether the log tail is being rewritten (see `#moveTail`). */
   #moving = false;
   #receiving: Arrival | undefined;
@@ -83,7 +83,7 @@ export class Snapshots implements ReplicaSnapshots {
   /** The state machine of the snapshot that the core has just installed. */
   #installedStore: StateMachine | undefined;
   /** Whether there may be unused snapshot files to delete. */
-  #hasWaste = false;
+  #hasUnusedFiles = false;
   #retaining = false;
   #retryAtMs = 0;
   #tickedAtMs = 0;
@@ -179,7 +179,7 @@ export class Snapshots implements ReplicaSnapshots {
     const { state, diskBytes, diskBytesMax, pinning } = this.#ports.wal.status();
     if (pinning?.group !== this.#replica.group) return false;
     if (state === 'full') return true;
-    return diskBytes > diskBytesMax * PINNED_SHARE_MAX && pinning.index > this.#index;
+    return diskBytes > diskBytesMax * PINNED_FRACTION_MAX && pinning.index > this.#index;
   }
 
   /**
@@ -191,7 +191,7 @@ export class Snapshots implements ReplicaSnapshots {
       return false;
     const { diskBytes, diskBytesMax, pinning } = this.#ports.wal.status();
     if (pinning?.group !== this.#replica.group || pinning.index <= this.#index) return false;
-    return diskBytes > diskBytesMax * PINNED_SHARE_MAX;
+    return diskBytes > diskBytesMax * PINNED_FRACTION_MAX;
   }
 
   /**
@@ -223,7 +223,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#ports.slot.busy = true;
     const startedMs = this.#context.clock.nowMs();
     store.seal();
-    const files = this.#paced(() => this.#hasTime, store.stats().bytes);
+    const files = this.#throttled(() => this.#mayThrottle, store.stats().bytes);
     writeSnapshot(files, store, group, meta, (error, file, bytes) => {
       if (error !== undefined) {
         this.#endTaking();
@@ -244,17 +244,17 @@ export class Snapshots implements ReplicaSnapshots {
    * Whether the snapshot may be throttled: only new replicas wait for it, not a member, a backup or
    * a filling WAL.
    */
-  get #hasTime(): boolean {
+  get #mayThrottle(): boolean {
     const { diskBytes, diskBytesMax } = this.#ports.wal.status();
-    if (diskBytes > diskBytesMax * PINNED_SHARE_MAX) return false;
-    return this.#wanted.size === 0 && (this.#transfers.haveTime || this.#cameAtLeisure);
+    if (diskBytes > diskBytesMax * PINNED_FRACTION_MAX) return false;
+    return this.#wanted.size === 0 && (this.#transfers.mayThrottle || this.#receivedThrottled);
   }
 
-  #paced(hasTime: () => boolean, sizeBytes?: number): SnapshotFiles {
+  #throttled(hasTime: () => boolean, sizeBytes?: number): SnapshotFiles {
     const { scheduler, snapshots } = this.#ports;
     const { clock, config } = this.#context;
     const isThrottled = (): boolean => clock.nowMs() - this.#tickedAtMs < ENDED_MS && hasTime();
-    return paced(snapshots, { clock, config, scheduler, isThrottled }, sizeBytes);
+    return throttled(snapshots, { clock, config, scheduler, isThrottled }, sizeBytes);
   }
 
   #endTaking(): void {
@@ -288,7 +288,7 @@ export class Snapshots implements ReplicaSnapshots {
   /** Deletes older snapshot files, once the new marker is durable and the new file is verified. */
   #deleteOld(): void {
     const isVerified = this.#coveredIndex >= this.#index;
-    if (this.#retaining || (isVerified && !this.#hasWaste)) return;
+    if (this.#retaining || (isVerified && !this.#hasUnusedFiles)) return;
     // Wait, so that a new file that has no marker yet is not deleted as obsolete.
     if (this.#taking || this.#receiving !== undefined || this.#received !== undefined) return;
     if (this.#replica.raft.status().persistedIndex < this.#index) return;
@@ -298,21 +298,21 @@ export class Snapshots implements ReplicaSnapshots {
   }
 
   #verify(index: LogIndex): void {
-    const files = this.#paced(() => this.#hasTime);
+    const files = this.#throttled(() => this.#mayThrottle);
     verifySnapshot(files, this.#file, (error) => {
       if (error !== undefined) {
         this.#context.fail(this.#replica.group, error);
         return;
       }
       this.#coveredIndex = index;
-      this.#cameAtLeisure = false;
+      this.#receivedThrottled = false;
       this.#releaseLog();
       this.#retain();
     });
   }
 
   #retain(): void {
-    this.#hasWaste = false;
+    this.#hasUnusedFiles = false;
     const { group } = this.#replica;
     const files = this.#file === '' ? [] : [this.#file];
     this.#ports.snapshots.retain(group, files, (error) => {
@@ -359,10 +359,10 @@ export class Snapshots implements ReplicaSnapshots {
     const startedMs = this.#context.clock.nowMs();
     const { scheduler, snapshots: files } = this.#ports;
     // Throttle only the restore. The sender controls how fast the file is written.
-    const snapshots = { ...this.#paced(() => isThrottled), begin: files.begin.bind(files) };
+    const snapshots = { ...this.#throttled(() => isThrottled), begin: files.begin.bind(files) };
     const ended = (result: ReceivedSnapshot | Error | undefined): void => {
       this.#receiving = undefined;
-      this.#hasWaste = true;
+      this.#hasUnusedFiles = true;
       if (result === undefined) return;
       this.#observe('installed', startedMs, !(result instanceof Error));
       if (result instanceof Error) {
@@ -370,7 +370,7 @@ export class Snapshots implements ReplicaSnapshots {
         this.#context.log.warn('snapshot refused', { group, from, index, error: result.message });
         return;
       }
-      this.#cameAtLeisure = isThrottled;
+      this.#receivedThrottled = isThrottled;
       this.#received = { meta, ...result, ticks: 0 };
       deliver();
     };

@@ -6,16 +6,16 @@
 
 import type { HostConfig } from '../loop/host-config.js';
 import type { Clock, Scheduler } from '../ports.js';
-import { REST_PER_WORK } from '../replica/catch-up-throttle.js';
+import { SLEEP_PER_WORK } from '../replica/catch-up-throttle.js';
 import type { SnapshotReader, SnapshotStore, SnapshotWriter } from '../storage-ports.js';
 
 /** What is needed to write and read a snapshot. */
 export type SnapshotFiles = Pick<SnapshotStore, 'begin' | 'chunkBytesMax' | 'open'>;
 
 /** The longest single sleep. Far below the timeout after which a transfer counts as stuck. */
-const REST_MS_MAX = 100;
+const SLEEP_MS_MAX = 100;
 
-interface Pace {
+interface Throttle {
   readonly clock: Clock;
   readonly scheduler: Pick<Scheduler, 'after'>;
   readonly config: Pick<HostConfig, 'snapshotRestMsMax'>;
@@ -27,40 +27,44 @@ interface Pace {
  * Wraps snapshot files with throttling. `sizeBytes` is the estimated size of the snapshot to be
  * written.
  */
-export function paced(files: SnapshotFiles, pace: Pace, sizeBytes: number = 0): SnapshotFiles {
+export function throttled(
+  files: SnapshotFiles,
+  throttle: Throttle,
+  sizeBytes: number = 0,
+): SnapshotFiles {
   return {
     chunkBytesMax: files.chunkBytesMax,
     begin: (group, meta, done) =>
       files.begin(group, meta, (error, writer) => {
-        done(error, writer && throttledWriter(writer, new Rests(pace, sizeBytes)));
+        done(error, writer && throttledWriter(writer, new SleepSchedule(throttle, sizeBytes)));
       }),
     open: (file, done) =>
       files.open(file, (error, reader) => {
-        done(error, reader && throttledReader(reader, new Rests(pace, reader.bytes)));
+        done(error, reader && throttledReader(reader, new SleepSchedule(throttle, reader.bytes)));
       }),
   };
 }
 
-function throttledWriter(writer: SnapshotWriter, rests: Rests): SnapshotWriter {
+function throttledWriter(writer: SnapshotWriter, sleeps: SleepSchedule): SnapshotWriter {
   return {
     get bytes(): number {
       return writer.bytes;
     },
     write: (chunk, done) =>
-      writer.write(chunk, (error) => rests.after(chunk.length, () => done(error))),
+      writer.write(chunk, (error) => sleeps.after(chunk.length, () => done(error))),
     commit: (done) => writer.commit(done),
     abort: (done) => writer.abort(done),
   };
 }
 
-function throttledReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
+function throttledReader(reader: SnapshotReader, sleeps: SleepSchedule): SnapshotReader {
   const { bytes, group, meta } = reader;
   return {
     bytes,
     group,
     meta,
     read: (done) =>
-      reader.read((error, chunk) => rests.after(chunk?.length ?? 0, () => done(error, chunk))),
+      reader.read((error, chunk) => sleeps.after(chunk?.length ?? 0, () => done(error, chunk))),
     close: (done) => reader.close(done),
   };
 }
@@ -69,23 +73,23 @@ function throttledReader(reader: SnapshotReader, rests: Rests): SnapshotReader {
  * Schedules the sleeps of one pass over a snapshot, spreading the total sleep budget over all
  * chunks.
  */
-class Rests {
-  readonly #pace: Pace;
+class SleepSchedule {
+  readonly #throttle: Throttle;
   readonly #sizeBytes: number;
   #earnedBytes = 0;
-  #restedMs = 0;
+  #sleptMs = 0;
   #workedMs = 0;
   #sinceMs: number;
 
-  constructor(pace: Pace, sizeBytes: number) {
-    this.#pace = pace;
+  constructor(throttle: Throttle, sizeBytes: number) {
+    this.#throttle = throttle;
     this.#sizeBytes = Math.max(1, sizeBytes);
-    this.#sinceMs = pace.clock.nowMs();
+    this.#sinceMs = throttle.clock.nowMs();
   }
 
   /** Called after a chunk of `bytes`. Calls `next`, after a sleep if throttled. */
   after(bytes: number, next: () => void): void {
-    const { clock, config, isThrottled, scheduler } = this.#pace;
+    const { clock, config, isThrottled, scheduler } = this.#throttle;
     const goOn = (): void => {
       this.#sinceMs = clock.nowMs();
       next();
@@ -93,9 +97,9 @@ class Rests {
     this.#workedMs += clock.nowMs() - this.#sinceMs;
     this.#earnedBytes = Math.min(this.#sizeBytes, this.#earnedBytes + bytes);
     const earnedMs = (config.snapshotRestMsMax * this.#earnedBytes) / this.#sizeBytes;
-    const dueMs = Math.min(earnedMs, REST_PER_WORK * this.#workedMs) - this.#restedMs;
-    const ms = isThrottled() ? Math.min(REST_MS_MAX, Math.floor(dueMs)) : 0;
-    this.#restedMs += ms;
+    const dueMs = Math.min(earnedMs, SLEEP_PER_WORK * this.#workedMs) - this.#sleptMs;
+    const ms = isThrottled() ? Math.min(SLEEP_MS_MAX, Math.floor(dueMs)) : 0;
+    this.#sleptMs += ms;
     if (ms > 0) scheduler.after(ms, goOn);
     else goOn();
   }

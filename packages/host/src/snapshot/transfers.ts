@@ -8,7 +8,7 @@ import type { Scheduler } from '../ports.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
 import type { Wal } from '../storage-ports.js';
 import { sourceOf } from './source.js';
-import { paced, type SnapshotFiles } from './throttle.js';
+import { type SnapshotFiles, throttled } from './throttle.js';
 
 /** The newest snapshot of a replica; index 0: it has none. */
 export interface TakenSnapshot {
@@ -42,13 +42,13 @@ interface Transfer {
  * A new replica gets a fresh snapshot if the log since the last one exceeds this fraction of the
  * state size.
  */
-const FRESH_LOG_SHARE = 1 / 8;
+const FRESH_LOG_FRACTION = 1 / 8;
 
 /**
  * Membership intervals to wait before taking a snapshot for a new replica. A leader that is about
  * to leave has transferred leadership by then, and avoids the wasted work.
  */
-const LOOKS_BEFORE_FIRST = 3;
+const INTERVALS_BEFORE_FIRST = 3;
 
 export class SnapshotTransfers {
   readonly #replica: ReplicaView;
@@ -85,7 +85,7 @@ export class SnapshotTransfers {
    * Whether transfers may be throttled: all go to new replicas, and all voters are healthy without
    * them.
    */
-  get haveTime(): boolean {
+  get mayThrottle(): boolean {
     const { raft } = this.#replica;
     const voters = raft.status().progress.filter(({ learner }) => !learner);
     const able = raft.ablePeers().filter(({ learner }) => !learner);
@@ -95,7 +95,7 @@ export class SnapshotTransfers {
 
   #isDue({ isFirst, sinceMs }: Transfer): boolean {
     const { clock, config } = this.#context;
-    return !isFirst || clock.nowMs() - sinceMs >= LOOKS_BEFORE_FIRST * config.membershipMs;
+    return !isFirst || clock.nowMs() - sinceMs >= INTERVALS_BEFORE_FIRST * config.membershipMs;
   }
 
   tick(taken: TakenSnapshot): void {
@@ -116,11 +116,11 @@ export class SnapshotTransfers {
 
   #prepare(transfer: Transfer, taken: TakenSnapshot): void {
     const { group, store } = this.#replica;
-    if (transfer.isFirst && this.#context.putsOffNewReplicas(group)) {
+    if (transfer.isFirst && this.#context.delaysNewReplicas(group)) {
       transfer.sinceMs = this.#context.clock.nowMs();
     }
     if (!this.#isDue(transfer)) {
-      const isOld = this.#ports.wal.bytesSince(group) > store.stats().bytes * FRESH_LOG_SHARE;
+      const isOld = this.#ports.wal.bytesSince(group) > store.stats().bytes * FRESH_LOG_FRACTION;
       transfer.aboveIndex = isOld && store.appliedIndex > taken.index ? taken.index : 0;
     } else if (taken.index > transfer.aboveIndex) this.#start(transfer, taken);
   }
@@ -154,7 +154,12 @@ export class SnapshotTransfers {
     const startedMs = clock.nowMs();
     transfer.index = taken.index;
     transfer.sinceMs = startedMs;
-    const files = paced(snapshots, { clock, config, scheduler, isThrottled: () => this.haveTime });
+    const files = throttled(snapshots, {
+      clock,
+      config,
+      scheduler,
+      isThrottled: () => this.mayThrottle,
+    });
     files.open(taken.file, (error, reader) => {
       if (reader === undefined) {
         log.error('snapshot unreadable', { error: error?.message });
@@ -165,7 +170,7 @@ export class SnapshotTransfers {
       const { to } = transfer.message;
       const index = reader.meta.lastIncludedIndex;
       log.info('snapshot transfer started', { group, to, index });
-      const clusterTime = clusterClock.told(clock.nowMs());
+      const clusterTime = clusterClock.published(clock.nowMs());
       const message = { ...transfer.message, snapshot: reader.meta, clusterTime };
       transport.sendSnapshot(group, message, sourceOf(reader), (delivered) => {
         log.info('snapshot transfer ended', { group, to, index, delivered });

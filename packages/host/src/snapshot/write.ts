@@ -38,7 +38,7 @@ function writeNext(
     writer.commit((error, file) => done(error, file, writer.bytes));
     return;
   }
-  writePieces(writer, bytes, snapshots.chunkBytesMax, (error) => {
+  writeChunks(writer, bytes, snapshots.chunkBytesMax, (error) => {
     if (error === undefined) {
       writeNext(snapshots, store, writer, done);
       return;
@@ -49,7 +49,7 @@ function writeNext(
 }
 
 /** A single large record can exceed a chunk. */
-export function writePieces(
+export function writeChunks(
   writer: SnapshotWriter,
   bytes: Uint8Array,
   chunkBytesMax: number,
@@ -58,7 +58,7 @@ export function writePieces(
   const rest = bytes.length > chunkBytesMax ? bytes.subarray(chunkBytesMax) : undefined;
   writer.write(rest === undefined ? bytes : bytes.subarray(0, chunkBytesMax), (error) => {
     if (error !== undefined || rest === undefined) done(error);
-    else writePieces(writer, rest, chunkBytesMax, done);
+    else writeChunks(writer, rest, chunkBytesMax, done);
   });
 }
 

@@ -29,7 +29,7 @@ export class LeadershipLog {
   readonly #log: Pick<Logger, 'info'>;
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** Keyed by group. */
-  readonly #told = new Map<number, LogWindow>();
+  readonly #windows = new Map<number, LogWindow>();
   /** By group: the term of the latest change, if that change left the group without a leader. */
   readonly #leaderlessTerms = new Map<number, number>();
 
@@ -48,15 +48,15 @@ export class LeadershipLog {
   }
 
   #write(line: LeadershipLine): void {
-    const told = this.#current(line.group);
-    if (told.lines >= LEADERSHIP_LINES_MAX) {
-      told.leftOut += 1;
-      told.last = line;
+    const window = this.#current(line.group);
+    if (window.lines >= LEADERSHIP_LINES_MAX) {
+      window.leftOut += 1;
+      window.last = line;
       return;
     }
-    told.lines += 1;
-    this.#log.info('leadership', { ...line, ...(told.leftOut > 0 && { more: told.leftOut }) });
-    told.leftOut = 0;
+    window.lines += 1;
+    this.#log.info('leadership', { ...line, ...(window.leftOut > 0 && { more: window.leftOut }) });
+    window.leftOut = 0;
   }
 
   /**
@@ -64,20 +64,20 @@ export class LeadershipLog {
    * state.
    */
   tick(): void {
-    for (const [group, { last, windowEndMs, leftOut }] of this.#told) {
+    for (const [group, { last, windowEndMs, leftOut }] of this.#windows) {
       if (last === undefined || this.#clock.nowMs() < windowEndMs) continue;
       // The line being written no longer counts as suppressed.
-      this.#told.set(group, this.#window(leftOut - 1));
+      this.#windows.set(group, this.#window(leftOut - 1));
       this.#write(last);
     }
   }
 
   #current(group: number): LogWindow {
-    const before = this.#told.get(group);
+    const before = this.#windows.get(group);
     if (before !== undefined && this.#clock.nowMs() < before.windowEndMs) return before;
-    const told = this.#window(before?.leftOut ?? 0);
-    this.#told.set(group, told);
-    return told;
+    const window = this.#window(before?.leftOut ?? 0);
+    this.#windows.set(group, window);
+    return window;
   }
 
   #window(leftOut: number): LogWindow {

@@ -45,10 +45,10 @@ export class ReplicaReporter {
     if (traceparent === undefined || this.#followed.size >= followedMax) return queue.push(write);
     const trace = this.#tracer?.write(this.#group, traceparent, write.ops.length);
     if (trace === undefined) return queue.push(write);
-    const done: QueuedWrite['done'] = (answer) => {
+    const done: QueuedWrite['done'] = (response) => {
       this.#followed.delete(done);
-      trace.answered(answer.code);
-      write.done(answer);
+      trace.answered(response.code);
+      write.done(response);
     };
     const queued = queue.push({ ...write, done });
     const start = { trace, index: 0, isSynced: false, isCommitted: false };
@@ -63,9 +63,9 @@ export class ReplicaReporter {
     if (traceparent === undefined) return queue.push(read);
     const trace = this.#tracer?.read(this.#group, traceparent, read.ops.length);
     if (trace === undefined) return queue.push(read);
-    const done = (answer: ReadAnswer): void => {
-      trace.answered(answer.code);
-      read.done(answer);
+    const done = (response: ReadAnswer): void => {
+      trace.answered(response.code);
+      read.done(response);
     };
     const queued = queue.push({ ...read, done });
     if (!queued) trace.answered(Code.BUSY);

@@ -50,7 +50,7 @@ export class ChangeFeed {
   readonly #changes: Change[] = [];
   #head = 0;
   /** The last encoded response, cached because many watchers read from the same position. */
-  #told: { readonly after: ChangePosition; readonly part: Uint8Array } | undefined;
+  #cached: { readonly after: ChangePosition; readonly part: Uint8Array } | undefined;
 
   /** `begun` is the starting position, or a wider feed whose history this one will copy. */
   constructor(range: FeedRange, owner: Origin, begun: ChangePosition | ChangeFeed) {
@@ -80,19 +80,19 @@ export class ChangeFeed {
     this.bytes = 0;
     this.#begun = begun;
     this.#since = begun;
-    this.#told = undefined;
+    this.#cached = undefined;
   }
 
   add(change: Change): void {
     this.#changes.push(change);
     this.bytes += feedBytes(change);
-    this.#told = undefined;
+    this.#cached = undefined;
   }
 
   dropOldest(): void {
     const change = this.#changes[this.#head]!;
     this.#head += 1;
-    this.#told = undefined;
+    this.#cached = undefined;
     this.bytes -= feedBytes(change);
     this.lose(change);
     // Dropped changes stay in memory, outside the quota, until the array is compacted.
@@ -123,8 +123,8 @@ export class ChangeFeed {
    * position.
    */
   partAfter(after: ChangePosition, { group, head, bytesMax }: PartOptions): Uint8Array {
-    const told = this.#told;
-    if (told !== undefined && isSame(told.after, after)) return told.part;
+    const cached = this.#cached;
+    if (cached !== undefined && isSame(cached.after, after)) return cached.part;
     const first = this.#firstFrom(after);
     let end = first;
     for (let bytes = 0; end < this.#changes.length; end += 1) {
@@ -140,7 +140,7 @@ export class ChangeFeed {
     const shown = this.range.previousValues ? changes : changes.map(withoutPrevious);
     const positions = [{ group, ...position }];
     const part = encodeWatchPart({ changes: shown, positions, gap: undefined });
-    this.#told = { after, part };
+    this.#cached = { after, part };
     return part;
   }
 

@@ -138,7 +138,7 @@ export class ChangeHistory implements ChangeObserver {
   }
 
   #add(feed: ChangeFeed, change: Change): void {
-    if (this.#makeRoom(feed, feedBytes(change))) feed.add(change);
+    if (this.#reserve(feed, feedBytes(change))) feed.add(change);
     else feed.lose(change);
   }
 
@@ -164,7 +164,7 @@ export class ChangeHistory implements ChangeObserver {
       this.#changed.add(feed);
       this.#add(feed, change);
     }
-    if (this.#recall !== undefined) this.#boundRecall(this.#recall);
+    if (this.#recall !== undefined) this.#limitRecall(this.#recall);
   }
 
   missed(key: KeySpan | undefined): void {
@@ -182,13 +182,13 @@ export class ChangeHistory implements ChangeObserver {
     for (const feed of this.#incomplete) this.#restart(feed, head);
   }
 
-  #boundRecall(feed: ChangeFeed): void {
+  #limitRecall(feed: ChangeFeed): void {
     if (this.#recallsLeft > 0) this.#recallsLeft -= 1;
     else if (this.#hasStarted) this.#forget(feed);
     else if (feed.length > RECALLED_CHANGES_MAX) feed.dropOldest();
   }
 
-  #makeRoom(feed: ChangeFeed, bytes: number): boolean {
+  #reserve(feed: ChangeFeed, bytes: number): boolean {
     while (feed.bytes + bytes > feed.grantedBytes) {
       // Reserve quota in growing steps, so that most changes need no quota check.
       const granted = Math.max(bytes, Math.min(feed.grantedBytes, GRANTED_BYTES_MAX));

@@ -50,16 +50,16 @@ const WAIT_MS_MAX = 30_000;
 /**
  * Deadline for pushing the commit index to followers. By then regular heartbeats have carried it.
  */
-const NEWS_MS_MAX = 100;
+const ANNOUNCE_MS_MAX = 100;
 const GONE = 'the watched replica is no longer running on this node';
 /** Interval between checks of the waiting queries. */
-const LOOK_TICKS = 10;
+const CHECK_TICKS = 10;
 
 export class ChangeReads {
   readonly #replica: WatchedReplica;
   readonly #context: ReplicaContext;
   readonly #history: ChangeHistory;
-  readonly #keepers: WatchRegistrations;
+  readonly #registrations: WatchRegistrations;
   readonly #waiting = new Map<ChangeFeed, Set<Waiting>>();
   /** The state machine whose changes are being recorded. Undefined if nothing is watched. */
   #followed: StateMachine | undefined;
@@ -68,8 +68,8 @@ export class ChangeReads {
   /**
    * Whether watched keys have changed and followers may not know yet that the change is committed.
    */
-  #hasNews = false;
-  #isSpreading = false;
+  #hasUnannouncedCommit = false;
+  #isAnnouncing = false;
   #slots: SlotState;
 
   /** `history` holds the changes rebuilt from the log at startup. */
@@ -78,7 +78,7 @@ export class ChangeReads {
     this.#context = context;
     this.#history = history ?? new ChangeHistory(context.config.changeBytesMax);
     this.#history.recalled(context.clock.nowMs());
-    this.#keepers = new WatchRegistrations(replica, context.transport);
+    this.#registrations = new WatchRegistrations(replica, context.transport);
     this.#slots = replica.store.slots.state;
     this.#history.restartIncomplete(this.#head());
     this.#follow();
@@ -97,15 +97,15 @@ export class ChangeReads {
   read(read: QueuedRead): void {
     const queries = read.ops.map(queryOf);
     const [query] = queries;
-    if (queries.length > 1 || query?.keep === true) this.#keep(read, queries);
-    else if (query === undefined) this.#answer(read, [read.ops[0] ? notAQuery : refused]);
-    else this.#question(read, query);
+    if (queries.length > 1 || query?.keep === true) this.#register(read, queries);
+    else if (query === undefined) this.#respond(read, [read.ops[0] ? notAQuery : refused]);
+    else this.#handleQuery(read, query);
   }
 
-  #question(read: QueuedRead, query: ChangesQuery): void {
+  #handleQuery(read: QueuedRead, query: ChangesQuery): void {
     const denied = this.#denialOf(read);
     if (denied !== undefined) {
-      this.#answer(read, [denied]);
+      this.#respond(read, [denied]);
       return;
     }
     const feed = this.#feedOf(read, read.ops[0]!, query);
@@ -116,7 +116,7 @@ export class ChangeReads {
     this.#follow();
     feed.readAtMs = this.#context.clock.nowMs();
     if (query.after !== undefined) this.#readAfter(read, feed, query.after, query.waitMs);
-    else this.#keepers.share(feed, feed.readAtMs, () => this.#tellHead(read));
+    else this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));
   }
 
   /** Called after entries are applied. Responds to the queries that have new changes. */
@@ -125,44 +125,44 @@ export class ChangeReads {
     if (this.#history.hasIncomplete) this.#history.restartIncomplete(this.#head());
     const nowMs = this.#context.clock.nowMs();
     for (const feed of this.#history.takeChanged()) {
-      this.#hasNews ||= Math.max(feed.readAtMs, feed.keptAtMs) + KEPT_MS > nowMs;
+      this.#hasUnannouncedCommit ||= Math.max(feed.readAtMs, feed.keptAtMs) + KEPT_MS > nowMs;
       for (const one of this.#waiting.get(feed) ?? []) {
-        const isTold = feed.has(one.after) || feed.gapAfter(one.after) !== undefined;
-        if (isTold) this.#tell(feed, one);
+        const hasResponse = feed.has(one.after) || feed.gapAfter(one.after) !== undefined;
+        if (hasResponse) this.#respondWithChanges(feed, one);
       }
     }
     this.#follow();
-    this.#spreadNews();
+    this.#announceCommit();
   }
 
   /**
    * Followers learn the commit index only from the leader's next message. A read barrier sends one
    * now, so that watches on followers need not wait for the next heartbeat.
    */
-  #spreadNews(): void {
-    if (!this.#hasNews || this.#isSpreading) return;
-    this.#hasNews = false;
+  #announceCommit(): void {
+    if (!this.#hasUnannouncedCommit || this.#isAnnouncing) return;
+    this.#hasUnannouncedCommit = false;
     if (!this.#replica.leads) return;
-    const deadlineMs = this.#context.clock.nowMs() + NEWS_MS_MAX;
-    this.#isSpreading = this.#replica.barrier(deadlineMs, () => {
-      this.#isSpreading = false;
-      this.#spreadNews();
+    const deadlineMs = this.#context.clock.nowMs() + ANNOUNCE_MS_MAX;
+    this.#isAnnouncing = this.#replica.barrier(deadlineMs, () => {
+      this.#isAnnouncing = false;
+      this.#announceCommit();
     });
   }
 
   tick(): void {
     this.#ticks += 1;
-    if (this.#history.isEmpty || this.#ticks % LOOK_TICKS !== 0) return;
+    if (this.#history.isEmpty || this.#ticks % CHECK_TICKS !== 0) return;
     const nowMs = this.#context.clock.nowMs();
     // A new replica has no changes from before it joined: watchers get the current position now,
     // while the replicas that can vouch for the time before are still there.
-    const isReconfigured = this.#keepers.noteConfiguration(nowMs);
+    const isReconfigured = this.#registrations.noteConfiguration(nowMs);
     for (const [feed, all] of this.#waiting) {
       // A copy, because a local watcher sends its next query from within the response.
-      for (const one of [...all]) this.#look(feed, one, nowMs, isReconfigured);
+      for (const one of [...all]) this.#checkWaiting(feed, one, nowMs, isReconfigured);
       if (all.size === 0) this.#waiting.delete(feed);
     }
-    this.#keepers.tick(this.#history.feeds, nowMs);
+    this.#registrations.tick(this.#history.feeds, nowMs);
     this.#history.sweep(nowMs);
     this.#follow();
   }
@@ -172,7 +172,7 @@ export class ChangeReads {
    * changes only briefly.
    */
   remind(): void {
-    this.#keepers.tick(this.#history.feeds, this.#context.clock.nowMs(), 0);
+    this.#registrations.tick(this.#history.feeds, this.#context.clock.nowMs(), 0);
   }
 
   /**
@@ -203,7 +203,7 @@ export class ChangeReads {
   end(): void {
     this.#isOver = true;
     for (const all of this.#waiting.values()) {
-      for (const one of all) this.#refuse(one.read, Code.NOT_LEADER, GONE);
+      for (const one of all) this.#reject(one.read, Code.NOT_LEADER, GONE);
     }
     this.#waiting.clear();
   }
@@ -212,7 +212,7 @@ export class ChangeReads {
    * Registers ranges that are watched on other replicas, so that this one records their changes
    * too.
    */
-  #keep(read: QueuedRead, queries: readonly (ChangesQuery | undefined)[]): void {
+  #register(read: QueuedRead, queries: readonly (ChangesQuery | undefined)[]): void {
     const nowMs = this.#context.clock.nowMs();
     const { ops } = this.#replica.access.checkOps(read.origin, 'read', read);
     const results = queries.map((query, at) => {
@@ -224,28 +224,28 @@ export class ChangeReads {
       return feed === undefined ? refused : done;
     });
     this.#follow();
-    this.#answer(read, results);
+    this.#respond(read, results);
   }
 
   /**
    * Leader only: responds with the group's position after a read barrier. The range is already
    * registered on a majority, so the next leader can continue the watch from that position.
    */
-  #tellHead(read: QueuedRead): void {
+  #respondWithHead(read: QueuedRead): void {
     if (this.#isOver) {
-      this.#refuse(read, Code.NOT_LEADER, GONE);
+      this.#reject(read, Code.NOT_LEADER, GONE);
       return;
     }
     const confirmed: BarrierDone = (code, message) => {
       if (code !== Code.OK) {
-        this.#refuse(read, code, message);
+        this.#reject(read, code, message);
         return;
       }
       this.#history.leave(read.origin);
-      this.#answer(read, [this.#partAt(this.#head())]);
+      this.#respond(read, [this.#partAt(this.#head())]);
     };
     if (this.#replica.barrier(read.deadlineMs, confirmed, read.origin)) return;
-    this.#refuse(read, Code.BUSY, this.#replica.readRefusal);
+    this.#reject(read, Code.BUSY, this.#replica.readRefusal);
   }
 
   #readAfter(read: QueuedRead, feed: ChangeFeed, after: ChangePosition, waitMs = 0): void {
@@ -255,53 +255,54 @@ export class ChangeReads {
     const all = this.#waiting.get(feed) ?? new Set();
     this.#waiting.set(feed, all);
     all.add(waiting);
-    if (feed.has(after) || feed.gapAfter(after) !== undefined) this.#tell(feed, waiting);
-    else this.#look(feed, waiting, nowMs);
+    if (feed.has(after) || feed.gapAfter(after) !== undefined)
+      this.#respondWithChanges(feed, waiting);
+    else this.#checkWaiting(feed, waiting, nowMs);
   }
 
   /** Ends a long poll that has timed out, or that this replica is too stale to serve. */
-  #look(feed: ChangeFeed, waiting: Waiting, nowMs: number, endsEarly = false): void {
+  #checkWaiting(feed: ChangeFeed, waiting: Waiting, nowMs: number, endsEarly = false): void {
     const { after, read, sinceMs, untilMs } = waiting;
     const isBehind = isBefore(this.#head(), after);
-    if (!this.#isInTouch()) {
+    if (!this.#isCurrent()) {
       this.#leave(feed, waiting);
-      this.#refuse(read, Code.UNAVAILABLE, 'this node has lost contact with the group leader');
+      this.#reject(read, Code.UNAVAILABLE, 'this node has lost contact with the group leader');
     } else if (isBehind && nowMs >= Math.min(untilMs, sinceMs + BEHIND_MS_MAX)) {
       this.#leave(feed, waiting);
-      this.#refuse(read, Code.RETRY, 'this node has not caught up to the watch position yet');
+      this.#reject(read, Code.RETRY, 'this node has not caught up to the watch position yet');
     } else if (nowMs >= untilMs || (endsEarly && !isBehind)) {
-      this.#tell(feed, waiting);
+      this.#respondWithChanges(feed, waiting);
     }
   }
 
-  #tell(feed: ChangeFeed, waiting: Waiting): void {
+  #respondWithChanges(feed: ChangeFeed, waiting: Waiting): void {
     this.#leave(feed, waiting);
     const { after, read } = waiting;
     const denied = this.#denialOf(read);
     const gap = feed.gapAfter(after);
     const isLastResort = read.batch.consistency !== Consistency.STALE;
     if (denied === undefined && gap === 'compacted' && isLastResort) {
-      this.#tellFromPeers(feed, waiting);
+      this.#respondFromPeers(feed, waiting);
       return;
     }
     this.#history.leave(read.origin);
     if (denied !== undefined) {
-      this.#answer(read, [denied]);
+      this.#respond(read, [denied]);
     } else if (gap !== undefined || !feed.has(after)) {
-      this.#answer(read, [this.#partAt(this.#head(), gap)]);
+      this.#respond(read, [this.#partAt(this.#head(), gap)]);
     } else {
       const { group } = this.#replica;
       const options = { group, head: this.#head(), bytesMax: PART_BYTES_MAX };
-      this.#answer(read, [{ ...done, value: feed.partAfter(after, options) }]);
+      this.#respond(read, [{ ...done, value: feed.partAfter(after, options) }]);
     }
   }
 
   /** A leader that joined the group recently lacks changes that older replicas still have. */
-  #tellFromPeers({ range }: ChangeFeed, { after, read }: Waiting): void {
-    this.#keepers.fetch(range, after, read.origin.principal, (part) => {
+  #respondFromPeers({ range }: ChangeFeed, { after, read }: Waiting): void {
+    this.#registrations.fetch(range, after, read.origin.principal, (part) => {
       this.#history.leave(read.origin);
       const result = part ? { ...done, value: part } : this.#partAt(this.#head(), 'compacted');
-      this.#answer(read, [result]);
+      this.#respond(read, [result]);
     });
   }
 
@@ -315,7 +316,7 @@ export class ChangeReads {
     this.#waiting.get(feed)?.delete(waiting);
   }
 
-  #isInTouch(): boolean {
+  #isCurrent(): boolean {
     return (this.#replica.ageMs() ?? Infinity) <= AGE_MS_MAX;
   }
 
@@ -346,17 +347,17 @@ export class ChangeReads {
     followed?.watchChanges(this.#history);
   }
 
-  #refuse(read: QueuedRead, code: Code, message: string): void {
+  #reject(read: QueuedRead, code: Code, message: string): void {
     this.#history.leave(read.origin);
     read.done(rejectedRead(read.batch, code, message));
   }
 
-  #answer({ batch, done: answered, verdicts }: QueuedRead, results: ReadResult[]): void {
+  #respond({ batch, done: onResponse, verdicts }: QueuedRead, results: ReadResult[]): void {
     for (const { code, index, message } of verdicts) results[index] = { ...refused, code, message };
     const { transmission } = batch;
     const { revision } = this.#replica.store.stats();
     const common = { code: Code.OK, message: '', revision, ageMs: 0 };
-    answered({ kind: 'read', transmission, ...common, results });
+    onResponse({ kind: 'read', transmission, ...common, results });
   }
 }
 

@@ -23,7 +23,7 @@ export interface GroupWatchPorts {
   /** Whether the group was created by a split that has not ended. */
   isReceiving(): boolean;
   /** Sends a query about the watched range to the group. */
-  ask(query: ChangesQuery, consistency: Consistency, done: (answer: ReadAnswer) => void): void;
+  ask(query: ChangesQuery, consistency: Consistency, done: (response: ReadAnswer) => void): void;
 }
 
 interface GroupWatchEvents {
@@ -51,7 +51,7 @@ const RETRY_MS = 50;
 /** How long to poll the leader after the local replica failed to serve a query. */
 const LEADER_MS = 5_000;
 /** The watch fails if its queries keep failing for this long after the last response. */
-const UNANSWERED_MS_MAX = 3_000;
+const NO_RESPONSE_MS_MAX = 3_000;
 
 /** Errors that a retry cannot fix, even on another replica. */
 const LASTING: ReadonlySet<Code> = new Set([
@@ -71,7 +71,7 @@ export class GroupWatch {
   /** Whether the watcher has received a response since the watch started. */
   #isLive = false;
   #leaderUntilMs = 0;
-  #heardAtMs: number;
+  #lastContactMs: number;
   #isOver = false;
   readonly #catchingUp = new Set<() => void>();
   /** Called once, when the position next advances. */
@@ -85,19 +85,19 @@ export class GroupWatch {
     this.#ports = ports;
     this.#events = events;
     this.#position = position;
-    this.#heardAtMs = ports.clock.nowMs();
+    this.#lastContactMs = ports.clock.nowMs();
   }
 
   /** Sends the next query: first for the group's latest position, then for changes. */
   go(): void {
     if (this.#isOver) return;
     if (!this.#hasBegun || this.#position === undefined) {
-      this.#ask({}, Consistency.LINEARIZABLE);
+      this.#poll({}, Consistency.LINEARIZABLE);
       return;
     }
-    const isNear = this.#ports.clock.nowMs() >= this.#leaderUntilMs;
-    const consistency = isNear ? Consistency.STALE : Consistency.LINEARIZABLE;
-    this.#ask({ after: this.#position, waitMs: WAIT_MS }, consistency);
+    const isLocal = this.#ports.clock.nowMs() >= this.#leaderUntilMs;
+    const consistency = isLocal ? Consistency.STALE : Consistency.LINEARIZABLE;
+    this.#poll({ after: this.#position, waitMs: WAIT_MS }, consistency);
   }
 
   stop(): void {
@@ -118,7 +118,7 @@ export class GroupWatch {
     const done = (): void => {
       if (this.#catchingUp.delete(caughtUp)) caughtUp();
     };
-    this.#askLeader({}, ({ positions: [head] }) => {
+    this.#queryLeader({}, ({ positions: [head] }) => {
       if (head === undefined) throw new Error('a group did not report its position');
       this.#reach(head, done);
     });
@@ -131,7 +131,7 @@ export class GroupWatch {
     if (after === undefined) this.#onAdvance.push(again);
     else if (!isBefore(after, head)) done();
     else {
-      this.#askLeader({ after }, ({ changes, gap, positions: [position = after] }) => {
+      this.#queryLeader({ after }, ({ changes, gap, positions: [position = after] }) => {
         const isEmpty = gap === undefined && changes.length === 0;
         if (isEmpty && !isBefore(position, head)) done();
         else if (this.#position !== after) again();
@@ -141,19 +141,19 @@ export class GroupWatch {
     }
   }
 
-  #askLeader(
+  #queryLeader(
     query: ChangesQuery,
-    answered: (part: WatchPart) => void,
+    onResponse: (part: WatchPart) => void,
     sinceMs = this.#ports.clock.nowMs(),
   ): void {
     if (this.#isOver) return;
-    this.#ports.ask(query, Consistency.LINEARIZABLE, (answer) => {
+    this.#ports.ask(query, Consistency.LINEARIZABLE, (response) => {
       if (this.#isOver) return;
-      const [result] = answer.results;
-      if (answer.code === Code.OK && result?.found === true) {
-        answered(decodeWatchPart(result.value));
-      } else if (!this.#givesUp(answer.code === Code.OK && result ? result : answer, sinceMs)) {
-        this.#ports.scheduler.after(RETRY_MS, () => this.#askLeader(query, answered, sinceMs));
+      const [result] = response.results;
+      if (response.code === Code.OK && result?.found === true) {
+        onResponse(decodeWatchPart(result.value));
+      } else if (!this.#givesUp(response.code === Code.OK && result ? result : response, sinceMs)) {
+        this.#ports.scheduler.after(RETRY_MS, () => this.#queryLeader(query, onResponse, sinceMs));
       }
     });
   }
@@ -163,14 +163,15 @@ export class GroupWatch {
     for (const run of this.#onAdvance.splice(0)) run();
   }
 
-  #ask(query: ChangesQuery, consistency: Consistency): void {
-    const isNear = consistency === Consistency.STALE;
-    this.#ports.ask(query, consistency, (answer) => {
+  #poll(query: ChangesQuery, consistency: Consistency): void {
+    const isLocal = consistency === Consistency.STALE;
+    this.#ports.ask(query, consistency, (response) => {
       if (this.#isOver) return;
-      const [result] = answer.results;
-      const isAnswered = answer.code === Code.OK && result?.found === true;
-      if (!isAnswered) this.#failed(answer.code === Code.OK && result ? result : answer, isNear);
-      else if (this.#hasBegun) this.#heard(result.value, isNear);
+      const [result] = response.results;
+      const succeeded = response.code === Code.OK && result?.found === true;
+      if (!succeeded)
+        this.#failed(response.code === Code.OK && result ? result : response, isLocal);
+      else if (this.#hasBegun) this.#onResponse(result.value, isLocal);
       else this.#begin(result.value);
     });
   }
@@ -179,7 +180,7 @@ export class GroupWatch {
     const [head] = decodeWatchPart(bytes).positions;
     if (head === undefined) throw new Error('a group did not report its position');
     this.#hasBegun = true;
-    this.#heardAtMs = this.#ports.clock.nowMs();
+    this.#lastContactMs = this.#ports.clock.nowMs();
     // A position beyond the group's latest must come from another cluster, or from state that was
     // lost.
     const isUnknown = this.#position !== undefined && isBefore(head, this.#position);
@@ -189,12 +190,12 @@ export class GroupWatch {
     this.#advance(this.#position);
   }
 
-  #heard(bytes: Uint8Array, isNear: boolean): void {
+  #onResponse(bytes: Uint8Array, isLocal: boolean): void {
     const part = decodeWatchPart(bytes);
     const { changes, gap, positions } = part;
     const nowMs = this.#ports.clock.nowMs();
-    this.#heardAtMs = nowMs;
-    if (gap !== undefined && isNear) {
+    this.#lastContactMs = nowMs;
+    if (gap !== undefined && isLocal) {
       this.#leaderUntilMs = nowMs + LEADER_MS;
       this.go();
       return;
@@ -209,8 +210,8 @@ export class GroupWatch {
     // A gap on resume is reported as `compacted`, because `overflow` would imply a slow watcher.
     const reason = gap && (this.#isLive ? gap.reason : 'compacted');
     const isOther = gap !== undefined && reason !== undefined && reason !== gap.reason;
-    const told = isOther ? encodeWatchPart({ ...part, gap: { ...gap, reason } }) : bytes;
-    this.#events.heard(told, reason, (isTaken) => {
+    const encoded = isOther ? encodeWatchPart({ ...part, gap: { ...gap, reason } }) : bytes;
+    this.#events.heard(encoded, reason, (isTaken) => {
       if (isTaken) this.#advance(position);
       this.#isLive ||= isTaken;
       if (isTaken) this.go();
@@ -223,14 +224,14 @@ export class GroupWatch {
     // A new group has the cluster's initial access policy until it receives the current one.
     const lacksPolicy = code === Code.PERMISSION_DENIED && this.#ports.isReceiving();
     const isLasting = LASTING.has(code) && !lacksPolicy;
-    if (!isLasting && this.#ports.clock.nowMs() - sinceMs <= UNANSWERED_MS_MAX) return false;
+    if (!isLasting && this.#ports.clock.nowMs() - sinceMs <= NO_RESPONSE_MS_MAX) return false;
     this.#events.failed(isLasting ? code : Code.UNAVAILABLE, message);
     return true;
   }
 
-  #failed(failure: Failure, isNear: boolean): void {
-    if (this.#givesUp(failure, this.#heardAtMs)) return;
-    if (isNear) {
+  #failed(failure: Failure, isLocal: boolean): void {
+    if (this.#givesUp(failure, this.#lastContactMs)) return;
+    if (isLocal) {
       this.#leaderUntilMs = this.#ports.clock.nowMs() + LEADER_MS;
       this.go();
     } else {

@@ -36,7 +36,7 @@ const RECONFIGURING_KEEP_MS = 200;
 export class WatchRegistrations {
   readonly #replica: ReplicaView;
   readonly #transport: Pick<Transport, 'forward'>;
-  readonly #toldAtMs = new WeakMap<ChangeFeed, number>();
+  readonly #registeredAtMs = new WeakMap<ChangeFeed, number>();
   #configuration: string | undefined;
   #reconfiguringUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -63,8 +63,8 @@ export class WatchRegistrations {
     const byOwner = new Map<string, ChangeFeed[]>();
     for (const feed of feeds) {
       const isRead = feed.readAtMs + KEPT_MS > nowMs;
-      if (!isRead || (this.#toldAtMs.get(feed) ?? -Infinity) + everyMs > nowMs) continue;
-      this.#toldAtMs.set(feed, nowMs);
+      if (!isRead || (this.#registeredAtMs.get(feed) ?? -Infinity) + everyMs > nowMs) continue;
+      this.#registeredAtMs.set(feed, nowMs);
       const { principal } = feed.owner;
       const all = byOwner.get(principal) ?? [];
       all.push(feed);
@@ -72,7 +72,7 @@ export class WatchRegistrations {
     }
     const members = this.#others();
     for (const [principal, all] of byOwner) {
-      for (const ops of batchesOf(all)) this.#tell(members, principal, ops, () => undefined);
+      for (const ops of batchesOf(all)) this.#send(members, principal, ops, () => undefined);
     }
   }
 
@@ -98,9 +98,9 @@ export class WatchRegistrations {
     if (awaited === 0) done(undefined);
     const encoder = new OpsEncoder();
     encoder.add(opFor.changes(prefix, { ...range, after }));
-    this.#tell(others, principal, encoder.finish(undefined), (answer) => {
+    this.#send(others, principal, encoder.finish(undefined), (response) => {
       if (awaited === 0) return;
-      const part = partBeyond(answer, after);
+      const part = partBeyond(response, after);
       awaited = part === undefined ? awaited - 1 : 0;
       if (awaited === 0) done(part);
     });
@@ -111,28 +111,28 @@ export class WatchRegistrations {
    * failed.
    */
   share(feed: ChangeFeed, nowMs: number, done: () => void): void {
-    const isNew = !this.#toldAtMs.has(feed);
+    const isNew = !this.#registeredAtMs.has(feed);
     const { voters } = this.#replica.raft.status().configuration;
     let [missing, awaited] = [Math.floor(voters.length / 2), voters.length - 1];
     if (!isNew || missing === 0) {
       done();
       return;
     }
-    this.#toldAtMs.set(feed, nowMs);
-    const answered = (answer: ReadAnswer | undefined): void => {
+    this.#registeredAtMs.set(feed, nowMs);
+    const onResponse = (response: ReadAnswer | undefined): void => {
       if (missing === 0) return;
       awaited -= 1;
-      missing = awaited === 0 ? 0 : missing - Number(answer !== undefined);
+      missing = awaited === 0 ? 0 : missing - Number(response !== undefined);
       if (missing === 0) done();
     };
-    for (const ops of batchesOf([feed])) this.#tell(voters, feed.owner.principal, ops, answered);
+    for (const ops of batchesOf([feed])) this.#send(voters, feed.owner.principal, ops, onResponse);
   }
 
-  #tell(
+  #send(
     members: Iterable<ReplicaId>,
     principal: string,
     ops: Uint8Array,
-    answered: (answer: ReadAnswer | undefined) => void,
+    onResponse: (response: ReadAnswer | undefined) => void,
   ): void {
     const { group, replicaId: self } = this.#replica;
     const consistency = Consistency.STALE;
@@ -140,15 +140,18 @@ export class WatchRegistrations {
     const call = { kind: 'read', batch, origin: { principal, address: '' } } as const;
     for (const replicaId of members) {
       if (replicaId === self) continue;
-      this.#transport.forward({ group, replicaId }, call, (answer) => {
-        answered(answer?.kind === 'read' && answer.code === Code.OK ? answer : undefined);
+      this.#transport.forward({ group, replicaId }, call, (response) => {
+        onResponse(response?.kind === 'read' && response.code === Code.OK ? response : undefined);
       });
     }
   }
 }
 
-function partBeyond(answer: ReadAnswer | undefined, after: ChangePosition): Uint8Array | undefined {
-  const result = answer?.results[0];
+function partBeyond(
+  response: ReadAnswer | undefined,
+  after: ChangePosition,
+): Uint8Array | undefined {
+  const result = response?.results[0];
   if (result?.found !== true) return undefined;
   const { gap, positions } = decodeWatchPart(result.value);
   const isBeyond = positions.some((position) => isBefore(after, position));

@@ -48,7 +48,7 @@ interface WatchPorts {
   onTopology(listener: () => void): () => void;
   /** The quota on output that watchers have not accepted yet. */
   readonly untaken: Quotas;
-  read(batch: ReadBatch, origin: Origin, done: (answer: ReadAnswer) => void): void;
+  read(batch: ReadBatch, origin: Origin, done: (response: ReadAnswer) => void): void;
   /** Called when a gap is reported to the watcher. */
   onGap?(reason: GapReason): void;
 }
@@ -71,8 +71,8 @@ export class Watch {
   readonly #draining = new Set<number>();
   readonly #drained = new Set<number>();
   /** The positions of groups without changes that have not been sent to the watcher yet. */
-  readonly #quiet = new Map<number, ChangePosition>();
-  #isGathering = false;
+  readonly #pendingPositions = new Map<number, ChangePosition>();
+  #isCoalescing = false;
   /** Groups that have not reported their starting position yet. */
   readonly #awaited = new Set<number>();
   #unsubscribe: (() => void) | undefined;
@@ -149,7 +149,7 @@ export class Watch {
     this.#groups.delete(group);
     this.#drained.add(group);
     watch.finish();
-    this.#gather(group, DRAINED);
+    this.#queuePosition(group, DRAINED);
   }
 
   /** Calls `done` once the watcher has all that the sources had committed before this call. */
@@ -165,21 +165,21 @@ export class Watch {
     }
   }
 
-  #heard(
+  #onChanges(
     group: number,
     part: Uint8Array,
     gap: GapReason | undefined,
     next: (isTaken: boolean) => void,
   ): void {
-    const tell = (): void => {
+    const send = (): void => {
       if (gap !== undefined) this.#ports.onGap?.(gap);
       // Drop the group's pending position update, which is older and would arrive after these
       // changes.
-      this.#quiet.delete(group);
-      this.#tell(part, next);
+      this.#pendingPositions.delete(group);
+      this.#send(part, next);
     };
     const lineage = this.#inOrder.has(group) ? undefined : this.#ports.lineageOf(group);
-    if (lineage?.isReceiving) this.#afterSources(lineage.sources, tell);
+    if (lineage?.isReceiving) this.#afterSources(lineage.sources, send);
     else if (lineage?.sources.some((source) => this.#groups.has(source))) {
       // No more slots arrive, so one wait is enough. The part is read again instead of being held.
       this.#afterSources(lineage.sources, () => {
@@ -188,7 +188,7 @@ export class Watch {
       });
     } else {
       this.#inOrder.add(group);
-      tell();
+      send();
     }
   }
 
@@ -198,18 +198,18 @@ export class Watch {
     const events = {
       begun: (position: ChangePosition, unknown: GapReason | undefined) => {
         const reason = unknown ?? gap;
-        if (reason !== undefined) this.#tellGap({ group, ...position }, reason);
+        if (reason !== undefined) this.#sendGap({ group, ...position }, reason);
         if (this.#awaited.delete(group)) {
-          this.#quiet.set(group, position);
-          if (this.#awaited.size === 0) this.#goOn();
+          this.#pendingPositions.set(group, position);
+          if (this.#awaited.size === 0) this.#proceed();
         } else {
-          this.#gather(group, position);
+          this.#queuePosition(group, position);
           watch.go();
         }
       },
-      quiet: (position: ChangePosition) => this.#gather(group, position),
+      quiet: (position: ChangePosition) => this.#queuePosition(group, position),
       heard: (part: Uint8Array, gap: GapReason | undefined, next: (isTaken: boolean) => void) => {
-        this.#heard(group, part, gap, next);
+        this.#onChanges(group, part, gap, next);
       },
       failed: (code: Code, message: string) => this.#end(code, message),
     };
@@ -233,35 +233,38 @@ export class Watch {
    * Called once all groups have reported their starting positions. No change is missed from here
    * on.
    */
-  #goOn(): void {
-    this.#tellQuiet();
+  #proceed(): void {
+    this.#sendPositions();
     for (const group of [...this.#groups.values()]) group.go();
     this.#follow();
   }
 
-  #gather(group: number, position: ChangePosition): void {
-    this.#quiet.set(group, position);
-    if (this.#isGathering) return;
-    this.#isGathering = true;
-    this.#ports.scheduler.after(COALESCE_MS, () => this.#tellQuiet());
+  #queuePosition(group: number, position: ChangePosition): void {
+    this.#pendingPositions.set(group, position);
+    if (this.#isCoalescing) return;
+    this.#isCoalescing = true;
+    this.#ports.scheduler.after(COALESCE_MS, () => this.#sendPositions());
   }
 
   /**
    * Sends the pending position updates. Only one is in flight at a time, since a later one
    * supersedes it.
    */
-  #tellQuiet(): void {
-    if (this.#isOver || this.#quiet.size === 0) {
-      this.#isGathering = false;
+  #sendPositions(): void {
+    if (this.#isOver || this.#pendingPositions.size === 0) {
+      this.#isCoalescing = false;
       return;
     }
-    this.#isGathering = true;
+    this.#isCoalescing = true;
     // Repeated, because the SDK ignores a group's position while its changes wait to be taken.
-    for (const group of this.#drained) this.#quiet.set(group, DRAINED);
-    const positions = Array.from(this.#quiet, ([group, position]) => ({ group, ...position }));
-    this.#quiet.clear();
+    for (const group of this.#drained) this.#pendingPositions.set(group, DRAINED);
+    const positions = Array.from(this.#pendingPositions, ([group, position]) => ({
+      group,
+      ...position,
+    }));
+    this.#pendingPositions.clear();
     this.#sink.send(encodeWatchPart({ changes: [], positions, gap: undefined }), () => {
-      this.#tellQuiet();
+      this.#sendPositions();
     });
   }
 
@@ -276,13 +279,13 @@ export class Watch {
     this.#sink.end(code, message);
   }
 
-  #tellGap(position: GroupPosition, reason: GapReason): void {
+  #sendGap(position: GroupPosition, reason: GapReason): void {
     this.#ports.onGap?.(reason);
     const gap = { group: position.group, reason };
     this.#sink.send(encodeWatchPart({ changes: [], positions: [position], gap }), () => undefined);
   }
 
-  #tell(part: Uint8Array, next: (isTaken: boolean) => void): void {
+  #send(part: Uint8Array, next: (isTaken: boolean) => void): void {
     const { untaken } = this.#ports;
     if (!untaken.take(this.#origin, part.length)) {
       next(false);

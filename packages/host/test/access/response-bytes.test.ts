@@ -14,7 +14,7 @@ import {
 } from '@cashe/codec';
 import { createStore, encodeEntry, type StateMachine } from '@cashe/store';
 import { expect, it } from '@jest/globals';
-import { answerBytesMax } from '../../src/access/session-quotas.js';
+import { responseBytesMax } from '../../src/access/session-quotas.js';
 
 const word = opFor.set('k', Buffer.from('seven'));
 const transaction = (ops: readonly Op[]): Op => {
@@ -58,5 +58,5 @@ it.each<[string, Op]>([
   const store = createStore({ ...genesis, settings: initialSettings });
   const bytes = rememberedBytes(store, op);
   expect(bytes).toBeGreaterThan(48);
-  expect(answerBytesMax([DecodedOp.of(op)], 0, store)).toBeGreaterThanOrEqual(bytes);
+  expect(responseBytesMax([DecodedOp.of(op)], 0, store)).toBeGreaterThanOrEqual(bytes);
 });

@@ -79,8 +79,8 @@ class Double implements StateReplica {
 
 function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): DesiredState {
   const clock = { nowMs: () => 0, wallMs: () => 0 };
-  const rooms = { ownRoom: { nodeId: 'own', roomBytes }, otherRooms: () => [] };
-  const heard = (group: number): ReportedRevisions | undefined => {
+  const rooms = { ownMemoryBudget: { nodeId: 'own', roomBytes }, otherMemoryBudgets: () => [] };
+  const reported = (group: number): ReportedRevisions | undefined => {
     const store = others.find((one) => one.group === group)?.store;
     if (store === undefined) return undefined;
     const [accessRevision, settingsRevision] = [store.accessRevision(), store.settingsRevision()];
@@ -88,7 +88,7 @@ function intended(meta: Double, roomBytes = 0, others: readonly Double[] = []): 
   };
   const groupCount = 1 + others.length;
   const terms = { tlsOn: false, membershipMs: 100, groupCount };
-  const parts = { clock, log: fakeLogger(), ...terms, ...rooms, heard };
+  const parts = { clock, log: fakeLogger(), ...terms, ...rooms, reported };
   return new DesiredState(parts, meta, ({ check, done, missing }) => {
     done(check() ?? { kind: 'admin', result: 'refused', code: 0, outcome: 0, message: missing() });
   });

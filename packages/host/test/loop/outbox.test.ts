@@ -24,7 +24,7 @@ function setup(): {
   const replica = {
     group: 0,
     replicaId: 1,
-    clusterClock: { told: () => 77 },
+    clusterClock: { published: () => 77 },
     raft: { persisted: (number: number) => acknowledged.push(number) },
   };
   const context = {

@@ -1,7 +1,7 @@
 // A node that is unresponsive for the configured time is removed, provided a majority responds and
 // enough nodes remain. Without that setting, no node is removed automatically.
 import { describe, expect, it } from '@jest/globals';
-import { nodeToRepair } from '../../src/membership/auto-remove.js';
+import { nodeToRemove } from '../../src/membership/auto-remove.js';
 import { HostCluster } from '../support/host-cluster.js';
 import type { SimNode } from '../support/sim-node.js';
 
@@ -51,7 +51,7 @@ describe('the node chosen for automatic removal', () => {
       return { nodeUid: `n${at + 1}`, replicaId: at + 1, leaving: at + 1 === leaving };
     });
   const asked = (silences: readonly number[], leaving = 0): string | undefined =>
-    nodeToRepair({
+    nodeToRemove({
       nodes: nodes(silences.length, leaving),
       silentMs: new Map(silences.map((ms, at) => [at + 1, ms])),
       repairAfterMs,

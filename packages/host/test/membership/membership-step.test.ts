@@ -34,6 +34,6 @@ it('skips a learner that the core would not promote if another qualifies', () =>
   const store = { settings: () => ({ replicationFactor: 3 }) };
   const leader = { isSettled: true, replicaId: 1, raft, store } as unknown as View;
   const nodes = [node(1), node(2), node(3, true), node(4), node(5)];
-  const step = nextMembershipStep(leader, nodes, { foundingFactor: 3, held: new Set() });
+  const step = nextMembershipStep(leader, nodes, { initialFactor: 3, held: new Set() });
   expect(step).toMatchObject({ change: { kind: 'joint', voters: [1, 2, 5] } });
 });

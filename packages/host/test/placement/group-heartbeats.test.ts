@@ -22,11 +22,11 @@ describe('shard reports', () => {
       onLeader: (group) => told.push(`leader of ${group}`),
       onConfiguration: () => told.push('members'),
     });
-    notices.hear(notice(1, [1, 2]));
-    notices.hear(notice(1, [1, 2]));
-    notices.hear(notice(1, [1, 3]));
-    notices.hear(notice(2, [1, 3]));
-    notices.hear(notice(1, [1, 2]));
+    notices.receive(notice(1, [1, 2]));
+    notices.receive(notice(1, [1, 2]));
+    notices.receive(notice(1, [1, 3]));
+    notices.receive(notice(2, [1, 3]));
+    notices.receive(notice(1, [1, 2]));
     expect(told).toEqual(['leader of 1', 'members', 'leader of 1']);
     expect(notices.of(1)?.configuration.voters).toEqual([1, 3]);
   });

@@ -1,7 +1,7 @@
 // Leader rebalancing spreads leaders evenly over the voting nodes, and terminates.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { Declined, nextLeaderMove } from '../../src/placement/leader-rebalance.js';
+import { nextLeaderMove, TransferBackoff } from '../../src/placement/leader-rebalance.js';
 import { grouped, leaderOf } from '../support/groups.js';
 import { HostCluster } from '../support/host-cluster.js';
 
@@ -95,27 +95,27 @@ describe('leader rebalancing', () => {
     for (const { raft } of unwilling?.cluster?.host.replicas.values() ?? []) {
       raft.setMayCampaign(false);
     }
-    let asked = 0;
+    let attempted = 0;
     for (const { raft } of others.flatMap(({ cluster }) => [
       ...(cluster?.host.replicas.values() ?? []),
     ])) {
       const transfer = raft.transferLeadership.bind(raft);
       raft.transferLeadership = (to) => {
-        if (to === unwilling?.replicaId) asked += 1;
+        if (to === unwilling?.replicaId) attempted += 1;
         return transfer(to);
       };
     }
     await sim.time.run(50_000);
-    expect(asked).toBeGreaterThan(0);
-    expect(asked).toBeLessThanOrEqual(others.length);
+    expect(attempted).toBeGreaterThan(0);
+    expect(attempted).toBeLessThanOrEqual(others.length);
   });
 
   it('backs off for less time on a cordoned node', () => {
-    const declined = new Declined();
-    declined.asked({ group: 0, to: 'b' });
+    const declined = new TransferBackoff();
+    declined.attempted({ group: 0, to: 'b' });
     const looks = { usual: 0, cordoned: 0 };
     do {
-      declined.look(() => true);
+      declined.evaluate(() => true);
       if (declined.has('b', false)) looks.usual += 1;
       if (declined.has('b', true)) looks.cordoned += 1;
     } while (declined.has('b', false));

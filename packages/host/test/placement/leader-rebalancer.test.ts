@@ -4,7 +4,7 @@ import { describe, expect, it } from '@jest/globals';
 import { LeaderRebalancer } from '../../src/placement/leader-rebalancer.js';
 
 type Parts = ConstructorParameters<typeof LeaderRebalancer>[0];
-type Meta = Parameters<LeaderRebalancer['look']>[0];
+type Meta = Parameters<LeaderRebalancer['evaluate']>[0];
 
 interface World {
   readonly isCordoned?: boolean;
@@ -14,7 +14,7 @@ interface World {
 }
 
 /** Returns the groups whose leadership is transferred. */
-function handedOver({ isCordoned = false, isSending = false, movesTo }: World): number[] {
+function transferred({ isCordoned = false, isSending = false, movesTo }: World): number[] {
   const handed: number[] = [];
   const [a, b] = [{ nodeUid: 'a', cordoned: isCordoned }, { nodeUid: 'b' }];
   const peers = {
@@ -36,16 +36,16 @@ function handedOver({ isCordoned = false, isSending = false, movesTo }: World): 
     ...(movesTo === undefined ? [] : [{ group: 1, replicaId: 9, nodeUid: movesTo }]),
   ];
   const meta = { groups: () => ({ count: 3, later: [] }), placement: () => placement };
-  new LeaderRebalancer(parts as unknown as Parts).look(meta as unknown as Meta);
+  new LeaderRebalancer(parts as unknown as Parts).evaluate(meta as unknown as Meta);
   return handed;
 }
 
 describe('a node that leads more groups than others', () => {
   it('transfers one, even while a replica moves to a third node', () => {
-    expect([handedOver({}), handedOver({ movesTo: 'd' })]).toEqual([[1], [1]]);
+    expect([transferred({}), transferred({ movesTo: 'd' })]).toEqual([[1], [1]]);
   });
 
   it.each([{ movesTo: 'b' }, { isSending: true }])('waits with %j, unless cordoned', (world) => {
-    expect([handedOver(world), handedOver({ ...world, isCordoned: true })]).toEqual([[], [1]]);
+    expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
   });
 });

@@ -82,11 +82,11 @@ describe('a full cluster with eviction off', () => {
     for (const node of four) node.crash();
     for (const node of four) await node.start();
     await untilSpread(sim, four, GROUPS.length);
-    const hasRoom = (): boolean => {
+    const hasCapacity = (): boolean => {
       const replicas = four.flatMap((node) => [...(node.cluster?.host.replicas.values() ?? [])]);
       return replicas.every(({ store }) => store.settings().groupsPerNode === 3);
     };
-    await until(sim, hasRoom, 'the limits of three groups on each node');
+    await until(sim, hasCapacity, 'the limits of three groups on each node');
     await load.fill();
     // A fourth node adds a third more capacity.
     expect(load.written.size).toBe((ENTRIES_MAX * 4) / 3);

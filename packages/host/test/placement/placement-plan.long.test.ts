@@ -16,7 +16,7 @@ function settled(nodes: number, keyGroups: number): PlacementWorld {
   return world;
 }
 
-const pace = fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10);
+const eventRate = fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10);
 const seed = fc.nat();
 
 /** The fewest moves after which replica counts differ by at most one between nodes. */
@@ -46,7 +46,7 @@ describe('replica placement', () => {
       nodes: fc.integer({ min: 1, max: 9 }),
       keyGroups: fc.integer({ min: 1, max: 24 }),
       factor: fc.integer({ min: 1, max: 5 }),
-      pace,
+      eventRate,
       seed,
     });
     fc.assert(
@@ -64,7 +64,7 @@ describe('replica placement', () => {
     const options = fc.record({
       nodes: fc.integer({ min: 3, max: 8 }),
       keyGroups: fc.integer({ min: 1, max: 24 }),
-      pace,
+      eventRate,
       seed,
     });
     fc.assert(
@@ -94,7 +94,7 @@ describe('replica placement', () => {
     const options = fc.record({
       nodes: fc.integer({ min: 1, max: 6 }),
       keyGroups: fc.integer({ min: 1, max: 12 }),
-      pace,
+      eventRate,
       seed,
     });
     fc.assert(

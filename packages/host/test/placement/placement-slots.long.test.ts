@@ -6,7 +6,7 @@ import { PlacementWorld } from '../support/placement-world.js';
 
 const ROUNDS_MAX = 2_000;
 
-const pace = fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10);
+const eventRate = fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10);
 const halved = fc.constantFrom(42, 43, 85, 86, 170, 171);
 const options = fc.record({
   nodes: fc.integer({ min: 3, max: 8 }),
@@ -15,7 +15,7 @@ const options = fc.record({
     fc.array(halved, { minLength: 2, maxLength: 8 }),
     fc.array(fc.integer({ min: 1, max: 200 }), { minLength: 2, maxLength: 8 }),
   ),
-  pace,
+  eventRate,
   seed: fc.nat(),
 });
 const events = fc.array(fc.record({ leaves: fc.boolean(), node: fc.nat(20), rounds: fc.nat(40) }), {
@@ -61,7 +61,7 @@ function places({ steps }: PlacementWorld) {
  */
 function grown(joining: readonly number[], seed: number): PlacementWorld {
   const slots = [170, 171, 171];
-  const world = new PlacementWorld({ nodes: 3, keyGroups: 6, slots, pace: 0.7, seed });
+  const world = new PlacementWorld({ nodes: 3, keyGroups: 6, slots, eventRate: 0.7, seed });
   for (const count of [3, ...joining]) {
     for (let node = 0; node < count; node++) world.join();
     world.settle(ROUNDS_MAX);

@@ -49,7 +49,7 @@ describe("a shard's replicas", () => {
       keyGroups: fc.integer({ min: 1, max: 8 }),
       factor: fc.integer({ min: 1, max: 5 }),
       zones: fc.array(zone, { minLength: 1, maxLength: 6 }),
-      pace: fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10),
+      eventRate: fc.integer({ min: 2, max: 10 }).map((tenths) => tenths / 10),
       seed: fc.nat(),
     });
     const event = fc.record({ zone, leaves: fc.boolean(), node: fc.nat(20), rounds: fc.nat(60) });

@@ -1,16 +1,16 @@
 // During a split, one node must come to lead both the source and the next new shard.
 import { SLOT_COUNT } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { handedOver } from '../../src/placement/split-leaders.js';
+import { splitLeaderTransfers } from '../../src/placement/split-leaders.js';
 
-type Leadership = Parameters<typeof handedOver>[0];
+type Leadership = Parameters<typeof splitLeaderTransfers>[0];
 
 /**
  * Node a leads group 0, which migrates all slots to group 1. Group 1 has replicas on nodes a and b.
  */
-function movesWith(voters: readonly number[] | undefined): ReturnType<typeof handedOver> {
+function movesWith(voters: readonly number[] | undefined): ReturnType<typeof splitLeaderTransfers> {
   const slots = { map: new Uint16Array(SLOT_COUNT), hasStrays: false };
-  return handedOver({
+  return splitLeaderTransfers({
     split: { group: 0, parts: [{ group: 1, first: 0, end: SLOT_COUNT }] },
     placement: [
       { group: 1, nodeUid: 'a', replicaId: 11, leaving: false },

@@ -31,8 +31,8 @@ class Replaying {
   readonly committed = new CommittedEntries();
   readonly context = { config, clock: { nowMs: () => this.nowMs, wallMs: () => 0 } };
 
-  constructor(isPatient: boolean, entryCount: number) {
-    this.catchUp.tick(isPatient, 1, this.context);
+  constructor(mayThrottle: boolean, entryCount: number) {
+    this.catchUp.tick(mayThrottle, 1, this.context);
     const data = new Uint8Array(20);
     const entry = (index: number): Entry => ({ index, term: 1, kind: 'normal', data });
     this.committed.add(Array.from({ length: entryCount }, (_, at) => entry(at + 1)));

@@ -5,7 +5,7 @@ import { ClusterClock, type LastStamp } from '../../src/replica/cluster-clock.js
 
 const HOUR_MS = 3_600_000;
 /** A follower's estimate advances by this much per ms of its local clock. */
-const HEARD_RATE = 0.998;
+const FOLLOWER_RATE = 0.998;
 
 /** The last timestamp of a log, from term 1. */
 function lastStamp(timeMs: number, wallGapMs = 0): LastStamp {
@@ -17,14 +17,14 @@ describe('cluster time', () => {
     const clock = new ClusterClock();
     expect(clock.estimate(5_000)).toBe(0);
     clock.observe(100, 1, 5_000);
-    expect(clock.estimate(5_040)).toBeCloseTo(100 + 40 * HEARD_RATE);
+    expect(clock.estimate(5_040)).toBeCloseTo(100 + 40 * FOLLOWER_RATE);
   });
 
   it('is the maximum of the received times, each plus local elapsed time', () => {
     const clock = new ClusterClock();
     clock.observe(100, 1, 0);
     clock.observe(90, 1, 5);
-    expect(clock.estimate(5)).toBeCloseTo(100 + 5 * HEARD_RATE);
+    expect(clock.estimate(5)).toBeCloseTo(100 + 5 * FOLLOWER_RATE);
     clock.observe(200, 1, 10);
     expect(clock.estimate(10)).toBe(200);
   });
@@ -71,7 +71,7 @@ describe('cluster time', () => {
     const clock = new ClusterClock();
     for (let nowMs = 1; nowMs <= HOUR_MS; nowMs += 40) clock.observe(nowMs, 1, nowMs);
     const lastMs = HOUR_MS - 39;
-    expect(clock.estimate(lastMs + 1_000)).toBeCloseTo(lastMs + 1_000 * HEARD_RATE);
+    expect(clock.estimate(lastMs + 1_000)).toBeCloseTo(lastMs + 1_000 * FOLLOWER_RATE);
   });
 
   it('advances at the full local rate while leading and after stepping down', () => {
@@ -124,9 +124,9 @@ describe('cluster time', () => {
     const clock = new ClusterClock();
     clock.lead(lastStamp(500, HOUR_MS), 2, 0);
     clock.settle();
-    expect(clock.told(10)).toBe(0);
+    expect(clock.published(10)).toBe(0);
     clock.confirm();
-    expect(clock.told(10)).toBe(HOUR_MS + 510);
+    expect(clock.published(10)).toBe(HOUR_MS + 510);
 
     const deposed = new ClusterClock();
     deposed.lead(lastStamp(500, HOUR_MS), 2, 0);
@@ -151,7 +151,7 @@ describe('cluster time', () => {
     clock.observe(4_000, 2, 10);
     expect(clock.estimate(10)).toBe(4_000);
     clock.observe(9_000, 1, 20);
-    expect(clock.estimate(20)).toBeCloseTo(4_000 + 10 * HEARD_RATE);
+    expect(clock.estimate(20)).toBeCloseTo(4_000 + 10 * FOLLOWER_RATE);
   });
 
   it("ignores estimates from terms before the log's last timestamp", () => {
@@ -175,17 +175,17 @@ describe('cluster time', () => {
     const clock = new ClusterClock();
     clock.observe(700, 1, 0);
     clock.lead(lastStamp(500), 2, 10);
-    expect(clock.told(20)).toBe(0);
+    expect(clock.published(20)).toBe(0);
     clock.settle();
-    expect(clock.told(20)).toBe(719);
-    expect(clock.toldTerm).toBe(2);
+    expect(clock.published(20)).toBe(719);
+    expect(clock.publishedTerm).toBe(2);
 
     const deposed = new ClusterClock();
     deposed.observe(700, 1, 0);
     deposed.lead(lastStamp(900), 2, 10);
     deposed.stepDown();
-    expect(deposed.estimate(10)).toBeCloseTo(700 + 10 * HEARD_RATE);
-    expect(deposed.toldTerm).toBe(1);
+    expect(deposed.estimate(10)).toBeCloseTo(700 + 10 * FOLLOWER_RATE);
+    expect(deposed.publishedTerm).toBe(1);
   });
 
   it("ignores a leader's message without a timestamp", () => {

@@ -1,8 +1,8 @@
 // A new replica's snapshot is throttled to leave time for clients, up to a limit. The test controls
 // how long each chunk takes, on virtual time.
 import { describe, expect, it } from '@jest/globals';
-import { paced, type SnapshotFiles } from '../../src/snapshot/throttle.js';
-import { verifySnapshot, writePieces } from '../../src/snapshot/write.js';
+import { type SnapshotFiles, throttled } from '../../src/snapshot/throttle.js';
+import { verifySnapshot, writeChunks } from '../../src/snapshot/write.js';
 import { VirtualTime } from '../support/virtual-time.js';
 
 const CHUNKS = 100;
@@ -40,20 +40,20 @@ function slowFiles(time: VirtualTime, { chunkMs, pacedUntilMs = Infinity }: Case
         close: (closed) => closed(undefined),
       }),
   };
-  const pace = {
+  const throttle = {
     clock: { nowMs: () => time.nowMs, wallMs: () => 0 },
     scheduler: { after },
     config: { snapshotRestMsMax: 5_000 },
     isThrottled: () => time.nowMs < pacedUntilMs,
   };
-  return paced(files, pace, bytes);
+  return throttled(files, throttle, bytes);
 }
 
 const passes = {
   read: (files: SnapshotFiles, done: () => void) => verifySnapshot(files, 'file', done),
   written: (files: SnapshotFiles, done: () => void) =>
     files.begin(0, meta, (_error, writer) => {
-      writePieces(writer!, new Uint8Array(bytes), CHUNK_BYTES, done);
+      writeChunks(writer!, new Uint8Array(bytes), CHUNK_BYTES, done);
     }),
 };
 

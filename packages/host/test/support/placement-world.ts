@@ -47,7 +47,7 @@ interface WorldOptions {
   /** The zones of the initial members, assigned in turn. None by default. */
   readonly zones?: readonly string[];
   /** The probability that each possible event happens in a round. */
-  readonly pace?: number;
+  readonly eventRate?: number;
   readonly seed?: number;
 }
 
@@ -60,7 +60,7 @@ export class PlacementWorld {
   limits: Limits;
   readonly #reports: Map<number, Report> = new Map();
   readonly #slots: Map<number, number> | undefined;
-  readonly #pace: number;
+  readonly #eventRate: number;
   #random: number;
   #nodes = 0;
   /** Each shard holds as much data as the limits for this many shards per node allow. */
@@ -69,9 +69,9 @@ export class PlacementWorld {
 
   /** Starts as at bootstrap, with every shard on every node. */
   constructor(options: WorldOptions) {
-    const { nodes, keyGroups, factor = 3, pace = 1, seed = 1, zones = [''] } = options;
+    const { nodes, keyGroups, factor = 3, eventRate = 1, seed = 1, zones = [''] } = options;
     this.factor = factor;
-    this.#pace = pace;
+    this.#eventRate = eventRate;
     this.#random = seed * 2 + 1;
     const { slots } = options;
     const numbers = Array.from({ length: keyGroups }, (_, at) => at + 1);
@@ -299,18 +299,18 @@ export class PlacementWorld {
     }
   }
 
-  #answers(id: number): boolean {
+  #isResponsive(id: number): boolean {
     const replica = this.replicas.find(({ replicaId }) => replicaId === id);
     return this.hosts.some(({ nodeUid, isAble }) => isAble && nodeUid === replica?.nodeUid);
   }
 
   #serving(caughtUp: ReadonlySet<number>): Set<number> {
-    return new Set([...caughtUp].filter((id) => this.#answers(id)));
+    return new Set([...caughtUp].filter((id) => this.#isResponsive(id)));
   }
 
   hasQuorum({ voters, votersOutgoing }: Configuration): boolean {
     return [voters, votersOutgoing].every((half) => {
-      const answering = half.filter((id) => this.#answers(id));
+      const answering = half.filter((id) => this.#isResponsive(id));
       return half.length === 0 || answering.length > half.length / 2;
     });
   }
@@ -318,11 +318,11 @@ export class PlacementWorld {
   #turn(number: number, group: Group): void {
     const { configuration, caughtUp } = group;
     const { voters, votersOutgoing, learners } = configuration;
-    const able = this.hasQuorum(configuration) ? voters.filter((id) => this.#answers(id)) : [];
+    const able = this.hasQuorum(configuration) ? voters.filter((id) => this.#isResponsive(id)) : [];
     if (!able.includes(group.leader ?? 0)) group.leader = able[0];
     if (group.leader === undefined) return;
     group.limits = this.limits;
-    for (const id of learners) if (this.#answers(id) && this.#happens()) caughtUp.add(id);
+    for (const id of learners) if (this.#isResponsive(id) && this.#happens()) caughtUp.add(id);
     if (votersOutgoing.length > 0) {
       group.configuration = { ...configuration, votersOutgoing: [] };
       return;
@@ -362,7 +362,7 @@ export class PlacementWorld {
     this.#random ^= this.#random << 13;
     this.#random ^= this.#random >>> 17;
     this.#random ^= this.#random << 5;
-    return (this.#random >>> 0) / 2 ** 32 < this.#pace;
+    return (this.#random >>> 0) / 2 ** 32 < this.#eventRate;
   }
 }
 

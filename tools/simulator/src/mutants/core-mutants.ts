@@ -127,7 +127,7 @@ export const coreMutants: readonly Mutant[] = [
     breaks: 'a leader of an older term is not told of the newer one',
     standsFor: 'B10',
     test: 'of an older term is sent the newer term, so the follower can rejoin',
-    find: 'answerStaleLeader(state, message); return false;',
+    find: 'rejectStaleLeader(state, message); return false;',
     put: 'return false;',
   },
   {
@@ -145,7 +145,7 @@ export const coreMutants: readonly Mutant[] = [
     breaks: 'a leader that reaches no quorum goes on leading',
     standsFor: 'B12, thesis 6.2',
     test: 'steps down after an election timeout without a quorum',
-    find: 'if (silentTicks >= state.config.electionTicksMax + state.patience.ticks) {',
+    find: 'if (silentTicks >= state.config.electionTicksMax + state.adaptiveTimeout.ticks) {',
     put: 'if (state.log.lastIndex < 0) {',
   },
   {
@@ -213,7 +213,7 @@ export const coreMutants: readonly Mutant[] = [
     breaks: 'members are changed before an entry of the own term is committed',
     standsFor: 'B33, R3',
     test: "is rejected until an entry of the leader's term commits",
-    find: "if (!ownTermCommitted(state)) return refused('noOwnTermCommit');",
+    find: "if (!ownTermCommitted(state)) return rejected('noOwnTermCommit');",
     put: '',
   },
   {

@@ -71,8 +71,8 @@ export const edgeMutants: readonly Mutant[] = [
     breaks: 'settings are changed to more than a follower has room for',
     standsFor: 'I12',
     test: 'rejects a limit that a node cannot hold, naming that node',
-    find: 'return memoryBudgetError(settings, [ownRoom, ...otherRooms()]);',
-    put: 'return memoryBudgetError(settings, [ownRoom]);',
+    find: 'return memoryBudgetError(settings, [ownMemoryBudget, ...otherMemoryBudgets()]);',
+    put: 'return memoryBudgetError(settings, [ownMemoryBudget]);',
   },
   {
     name: 'stop-awaits-sending',

@@ -7,8 +7,8 @@ export const groupMutants: readonly Mutant[] = [
     breaks: 'a change of permissions is answered before every group has it',
     standsFor: 'R49',
     test: 'is awaited by the caller, and a timeout names the lagging shards',
-    find: 'check: () => (behind().length === 0 ? answer() : undefined),',
-    put: 'check: answer,',
+    find: 'check: () => (behind().length === 0 ? response() : undefined),',
+    put: 'check: response,',
   },
   {
     name: 'groups-not-told',
@@ -55,8 +55,8 @@ export const groupMutants: readonly Mutant[] = [
     breaks: 'a replica is placed where the limits leave no room for it',
     standsFor: 'R48',
     test: 'lowers the limits before a node has to hold more, and raises them after',
-    find: "if (sketch.taken[move.to]! + weight > view.groupsPerNode) return 'room';",
-    put: "if (sketch.taken[move.to]! + weight > 2 * view.groupsPerNode) return 'room';",
+    find: "if (future.taken[move.to]! + weight > view.groupsPerNode) return 'room';",
+    put: "if (future.taken[move.to]! + weight > 2 * view.groupsPerNode) return 'room';",
   },
   {
     name: 'zone-shared',

@@ -3,7 +3,7 @@ import type { Exchange, Mutant } from './mutant.js';
 
 /** Members are changed without asking whether those who will vote live. */
 export const votersUnasked: Exchange = {
-  find: 'if (changesVoters(change) && !isAnswered(state, configuration, round)) {',
+  find: 'if (changesVoters(change) && !hasResponded(state, configuration, round)) {',
   put: 'if (round < 0) {',
 };
 
@@ -85,7 +85,7 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'a working voter is removed while another one is lost',
     standsFor: 'B35, R26',
     test: 'never removes a responsive voter that the quorum needs',
-    find: 'return count === 0 || answering.length + added > count / 2;',
+    find: 'return count === 0 || responsive.length + added > count / 2;',
     put: 'return count >= 0;',
     also: votersUnasked,
   },
@@ -118,8 +118,8 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'a caller that leaves keeps its call about access or settings open',
     standsFor: 'R29, R35',
     test: 'changes no setting if its read barrier had not completed',
-    find: 'const done = untilLeft(caller.signal, answer);',
-    put: 'const done = answer;',
+    find: 'const done = untilCancelled(caller.signal, respond);',
+    put: 'const done = respond;',
   },
   {
     name: 'left-caller-changes',
@@ -158,8 +158,8 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'writes in the log of a leader that steps down are answered as not committed',
     standsFor: 'B22, R29',
     test: 'are unknown when leadership is lost, and only once',
-    find: 'writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message); this.#answerWrite',
-    put: 'writeResponse(write, Code.BUSY, Outcome.NOT_COMMITTED, message); this.#answerWrite',
+    find: 'writeResponse(write, Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN, message); this.#complete',
+    put: 'writeResponse(write, Code.BUSY, Outcome.NOT_COMMITTED, message); this.#complete',
   },
   {
     name: 'forwarded-again',
@@ -234,7 +234,7 @@ export const hostMutants: readonly Mutant[] = [
     breaks: 'a follower that lags calls its state fresh',
     standsFor: 'R24',
     test: 'is not reset by heartbeats while entries are still missing',
-    find: 'if (index >= this.#heardCommit) this.#freshAtMs = this.#heardAtMs;',
-    put: 'if (index >= 0) this.#freshAtMs = this.#heardAtMs;',
+    find: 'if (index >= this.#leaderCommit) this.#freshAtMs = this.#lastContactMs;',
+    put: 'if (index >= 0) this.#freshAtMs = this.#lastContactMs;',
   },
 ];

@@ -31,8 +31,8 @@ export const watchMutants: readonly Mutant[] = [
     breaks: 'a watch begins before another replica remembers its range',
     standsFor: 'B45, R23',
     test: 'resumes elsewhere if its node fails right after it began',
-    find: 'else this.#keepers.share(feed, feed.readAtMs, () => this.#tellHead(read));',
-    put: 'else this.#tellHead(read);',
+    find: 'else this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));',
+    put: 'else this.#respondWithHead(read);',
   },
   {
     name: 'watch-out-of-touch',
