@@ -4,6 +4,9 @@
  * back. With a leader whose clock paused or runs slower, that estimate would make every message
  * look late for minutes, or forever.
  */
+import type { Message } from '@cashe/raft';
+import type { PeerMessage } from '../ports.js';
+
 /** Window length. Messages are compared with those of the current and the previous window. */
 const SPAN_MS = 100;
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -36,4 +39,22 @@ export class MessageDelay {
     if (timeMs === 0 || term !== this.#term) return 0;
     return Math.max(this.#aheadMs, this.#aheadBeforeMs) + nowMs - timeMs;
   }
+}
+
+/**
+ * Whether to pass the message to the Raft core. Drops a TimeoutNow that was delayed by a paused
+ * process or a partition: the leader has abandoned that transfer, and a campaign would end its term
+ * needlessly. A TimeoutNow without a timestamp (from an older release, or a leader that has no
+ * cluster time yet) always passes.
+ */
+export function isForCore(
+  message: PeerMessage,
+  messageDelay: MessageDelay,
+  nowMs: number,
+  tickMs: number,
+): message is Message {
+  if (message.kind === 'digestReport' || message.kind === 'digestVerdict') return false;
+  if (message.kind !== 'timeoutNowRequest') return true;
+  const { clusterTime, term, validTicks } = message;
+  return messageDelay.of(clusterTime, term, nowMs) < validTicks * tickMs;
 }

@@ -21,9 +21,9 @@ import type {
 } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';
 import { AccessGuard } from '../access/access-guard.js';
+import { isForCore } from '../loop/message-delay.js';
 import { Outbox } from '../loop/outbox.js';
 import { takeDecoded } from '../loop/received-entries.js';
-import { isForCore } from '../loop/stale-timeout-filter.js';
 import { knownToAll } from '../node/version-gate.js';
 import type { PeerMessage, SnapshotSink } from '../ports.js';
 import { type BarrierDone, barrierRead, type QueuedRead, Reads } from '../requests/reads.js';

@@ -4,10 +4,9 @@
  * group's state is usually smaller than its log and always faster to load.
  */
 import type { InstallSnapshotRequest, LogIndex, ReplicaId } from '@cashe/raft';
-import type { Scheduler } from '../ports.js';
+import type { Scheduler, SnapshotSource } from '../ports.js';
 import type { ReplicaContext, ReplicaView } from '../replica/replica-context.js';
-import type { Wal } from '../storage-ports.js';
-import { sourceOf } from './source.js';
+import type { SnapshotReader, Wal } from '../storage-ports.js';
 import { type SnapshotFiles, throttled } from './throttle.js';
 
 /** The newest snapshot of a replica; index 0: it has none. */
@@ -189,3 +188,16 @@ export class SnapshotTransfers {
     this.#context.wake();
   }
 }
+
+/** Adapts a snapshot file to the stream that is sent to a peer. */
+
+function sourceOf(reader: SnapshotReader): SnapshotSource {
+  return {
+    sizeBytes: reader.bytes,
+    read: (done) => reader.read(done),
+    // The file is read-only, so an error on closing it can be ignored.
+    close: () => reader.close(ignoreCloseError),
+  };
+}
+
+function ignoreCloseError(): void {}
