@@ -93,7 +93,7 @@ describe('against a naive model', () => {
     ['with a limit of bytes', { bytesMax: 500 }],
     ['with a limit that some records exceed alone', { bytesMax: 90 }],
     ['with a time to live by default', { defaultTtlMs: 7 }],
-    ['with entries that count as they did once', { bytesMax: 500, entryBytes: 0 }],
+    ['with legacy entry accounting', { bytesMax: 500, entryBytes: 0 }],
     ['with noeviction and a limit of bytes', { bytesMax: 500, eviction: 'noeviction' }],
     ['with noeviction and a limit of entries', { entriesMax: 4, eviction: 'noeviction' }],
   ])('%s', (_name, settings) => {

@@ -76,7 +76,7 @@ function roleError({ roles }: AccessPolicy): string | undefined {
   const seen = new Set<string>();
   for (const { name, grants } of roles) {
     if (!NAME.test(name)) return `role ${quoted(name)}: ${NAME_RULE}`;
-    if (seen.has(name)) return `role ${name} is there twice`;
+    if (seen.has(name)) return `role ${name} is listed twice`;
     seen.add(name);
     const problem = grantsError(grants);
     if (problem !== undefined) return `role ${name}: ${problem}`;
@@ -92,7 +92,7 @@ function grantsError(grants: readonly AccessGrant[]): string | undefined {
     const bytes = utf8Bytes(prefix);
     if (bytes > KEY_BYTES_MAX) return `a prefix has ${bytes} bytes, more than ${KEY_BYTES_MAX}`;
     const grant = `${verb} ${prefix}`;
-    if (seen.has(grant)) return `${verb} on ${quoted(prefix)} is there twice`;
+    if (seen.has(grant)) return `${verb} on ${quoted(prefix)} is listed twice`;
     seen.add(grant);
   }
   return undefined;
@@ -107,7 +107,7 @@ function bindingError({ roles, bindings }: AccessPolicy): string | undefined {
     }
     if (!names.has(role)) return `binding of ${principal}: there is no role ${quoted(role)}`;
     const binding = `${principal} ${role}`;
-    if (seen.has(binding)) return `the binding of ${principal} to ${role} is there twice`;
+    if (seen.has(binding)) return `the binding of ${principal} to ${role} is listed twice`;
     seen.add(binding);
   }
   return undefined;
@@ -118,7 +118,7 @@ function tokenError({ tokens }: AccessPolicy): string | undefined {
   const hashes = new Map<string, string>();
   for (const { name, sha256 } of tokens) {
     if (!NAME.test(name)) return `token ${quoted(name)}: ${NAME_RULE}`;
-    if (names.has(name)) return `token ${name} is there twice`;
+    if (names.has(name)) return `token ${name} is listed twice`;
     names.add(name);
     if (!SHA256.test(sha256)) return `token ${name}: sha256 must be 64 hex digits in lower case`;
     // A token must identify exactly one principal.

@@ -145,11 +145,11 @@ describe('a policy', () => {
     expect(errorOf({ roles, bindings: [binding] })).toContain('there is no role "writer"');
     const twice = { principal: 'client/app', role: 'reader' };
     expect(errorOf({ roles, bindings: [twice, twice] })).toContain('twice');
-    expect(errorOf({ roles: [...roles, ...roles] })).toBe('role reader is there twice');
+    expect(errorOf({ roles: [...roles, ...roles] })).toBe('role reader is listed twice');
     const grants = [readAll, readAll];
-    expect(errorOf({ roles: [{ name: 'r', grants }] })).toContain('read on "" is there twice');
+    expect(errorOf({ roles: [{ name: 'r', grants }] })).toContain('read on "" is listed twice');
     const token = { name: 'ci', sha256: hash(1) };
-    expect(errorOf({ tokens: [token, token] })).toBe('token ci is there twice');
+    expect(errorOf({ tokens: [token, token] })).toBe('token ci is listed twice');
   });
 
   it('requires unique token hashes in lower-case hex', () => {

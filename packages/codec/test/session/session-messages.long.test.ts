@@ -140,7 +140,7 @@ describe('messages from a newer peer', () => {
 describe('malformed messages', () => {
   it.each<readonly [string, Uint8Array]>([
     ['no kind', bytesOf()],
-    ['only a kind nobody knows', bytesOf(bytesField(9, []))],
+    ['only an unknown kind', bytesOf(bytesField(9, []))],
     ['two kinds', bytesOf(bytesField(2, []), bytesField(3, []))],
     ['one kind twice', bytesOf(bytesField(2, []), bytesField(2, []))],
     ['a body cut off', bytesOf([0x12, 5, 8])],
