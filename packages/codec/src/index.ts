@@ -67,7 +67,7 @@ export {
   describeSplitHolds,
   SplitHold,
 } from './cluster/split-holds.js';
-export { Code, type CodeName, Consistency, Outcome } from './code.js';
+export { Code, type CodeName, Consistency, codeName, codeOf, Outcome } from './code.js';
 export { CodecError } from './errors.js';
 export {
   ADDRESS_BYTES_MAX,
@@ -110,7 +110,6 @@ export {
   type MovedKeys,
   MovedKeysWriter,
 } from './log/moved-keys.js';
-export { codeName, codeOf } from './names.js';
 export {
   type ClearPage,
   type ClearRange,

@@ -1,4 +1,6 @@
-import { decodeOpsForApply } from '@cashe/codec';
+/** Decodes a log entry into the form that `apply` executes. */
+import { CodecError, decodeOpsForApply } from '@cashe/codec';
+import { StateMachineError } from './error.js';
 import { decodeEntry } from './log/entry.js';
 import type { DecodedEntry } from './types.js';
 
@@ -11,4 +13,14 @@ export function decodeForApply(data: Uint8Array): DecodedEntry {
     return decodeOpsForApply(batch, opCount, verdicts);
   });
   return { payload, ops };
+}
+
+/** Like `decodeForApply`, but a malformed committed entry is a fatal StateMachineError. */
+export function decodeCommitted(data: Uint8Array): DecodedEntry {
+  try {
+    return decodeForApply(data);
+  } catch (error) {
+    if (!(error instanceof CodecError)) throw error;
+    throw new StateMachineError(error.message, { cause: error });
+  }
 }

@@ -24,13 +24,13 @@ import {
   type StateDigest,
   validateSettings,
 } from '@cashe/codec';
-import { decodeCommitted, isMeta } from './applied.js';
 import { executeBatch } from './batch.js';
 import { AccessTable } from './cluster/access-table.js';
 import { groupBudget, slotBudget } from './cluster/group-budget.js';
 import { NodeTable } from './cluster/nodes.js';
 import { SettingsTable } from './cluster/settings-table.js';
-import { type CommandResponse, commandDone } from './command-answer.js';
+import { type CommandResponse, commandDone, isMeta } from './command-response.js';
+import { decodeCommitted } from './decoded-entry.js';
 import { DigestRing } from './digest/digest-ring.js';
 import { DigestSum } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';

@@ -2,8 +2,7 @@
  * Reads enum values from peers that may run a newer release. An unknown value maps to the safest
  * known one.
  */
-import { Code, Consistency, Outcome } from '../code.js';
-import { codeOf } from '../names.js';
+import { Code, Consistency, codeOf, Outcome } from '../code.js';
 
 export function readCode(value: number): Code {
   return codeOf(value) ?? Code.ABORTED;

@@ -4,7 +4,7 @@
  * ignore outdated ones.
  */
 import { type AccessPolicy, Code, type EntryCommand, validateAccessPolicy } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import { Hash64 } from '../digest/hash.js';
 
 type SetAccess = Extract<EntryCommand, { kind: 'setAccess' }>;

@@ -4,7 +4,7 @@
  * recorded in the logs of the groups involved. `state` is immutable and is replaced.
  */
 import { Code, type EntryCommand, initialSlots, packSlots, SLOT_COUNT } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import type { Hash64 } from '../digest/hash.js';
 import { GROUPS_MAX } from '../limits.js';
 import type { GroupsState, SlotPart } from '../slots/types.js';

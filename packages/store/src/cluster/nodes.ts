@@ -4,7 +4,7 @@
  * deterministic.
  */
 import { Code, type EntryCommand } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import { Hash64 } from '../digest/hash.js';
 import { BANNED_MAX, NODES_MAX } from '../limits.js';
 import type { NodeRecord, StoreGenesis } from '../types.js';

@@ -5,7 +5,7 @@
  * immutable and is replaced on change, so a snapshot in progress keeps a consistent view.
  */
 import { Code, type EntryCommand } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import type { Hash64 } from '../digest/hash.js';
 import type { GroupsState } from '../slots/types.js';
 import type { NodeRecord, PlacedReplica, StoreGenesis } from '../types.js';

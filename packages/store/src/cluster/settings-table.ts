@@ -11,7 +11,7 @@ import {
   settingsInUse,
   validateSettings,
 } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import { Hash64 } from '../digest/hash.js';
 
 type ChangeSettings = Extract<EntryCommand, { kind: 'changeSettings' }>;

@@ -14,7 +14,6 @@ import { recordBytes } from '../record-bytes.js';
 import type { KeyWatcher } from '../slots/types.js';
 import { Capacity } from './capacity.js';
 import type { Changes } from './changes.js';
-import { TtlTable } from './expiries.js';
 import { KeyHashes } from './key-hashes.js';
 import { KeyIndex } from './key-index.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
@@ -25,6 +24,7 @@ import { RecordDigests } from './record-digests.js';
 import { Counter, NONE, Records } from './records.js';
 import { Tags } from './tags.js';
 import { later, TtlRestart } from './ttl-restart.js';
+import { TtlTable } from './ttl-table.js';
 import { Victims } from './victims.js';
 import type { RestoredRecord, Write } from './written.js';
 

@@ -13,10 +13,11 @@
  * An aborted snapshot leaves pre-images behind. `sweep` drops them incrementally, and a later scan
  * skips any that remain.
  */
-import type { TtlTable } from './expiries.js';
+
 import type { Locks } from './locks.js';
 import { Counter, NONE, type Records, SEAL_NUMBER_MAX, Word } from './records.js';
 import type { Tags } from './tags.js';
+import type { TtlTable } from './ttl-table.js';
 
 /** The value of `copyCursor` while no migration is running; NONE means the end of the list. */
 const IDLE = -1;

@@ -1,9 +1,9 @@
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
-import type { TtlTable } from './expiries.js';
 import type { Locks } from './locks.js';
 import { NONE, type Records } from './records.js';
 import type { Tags } from './tags.js';
+import type { TtlTable } from './ttl-table.js';
 
 /** The running sum of all records' digests, which replicas compare to detect divergence. */
 export class RecordDigests {

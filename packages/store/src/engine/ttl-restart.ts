@@ -10,10 +10,10 @@
  * docs/internals.md#cluster-time-and-expiry.
  */
 import { LEASES_PER_ENTRY_MAX } from '../limits.js';
-import type { TtlTable } from './expiries.js';
 import type { RecencyList } from './recency-list.js';
 import type { RecordDigests } from './record-digests.js';
 import { Counter, NONE, type Records } from './records.js';
+import type { TtlTable } from './ttl-table.js';
 
 export class TtlRestart {
   atMs = 0;

@@ -12,7 +12,7 @@ import {
   packSlots,
   type ReadResult,
 } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import type { Engine } from '../engine/engine.js';
 import { UNKNOWN_HOLDER } from '../engine/locks.js';
 import { later } from '../engine/ttl-restart.js';

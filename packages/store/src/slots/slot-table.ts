@@ -20,7 +20,7 @@ import {
   type SlotMap,
   slotOfKeyAt,
 } from '@cashe/codec';
-import { type CommandResponse, commandDone } from '../command-answer.js';
+import { type CommandResponse, commandDone } from '../command-response.js';
 import { Hash64 } from '../digest/hash.js';
 import type { StoreGenesis } from '../types.js';
 import type { SlotState, SlotsView } from './types.js';
