@@ -197,7 +197,7 @@ describe('a lone voter', () => {
 describe('no campaign is started by', () => {
   it.each([
     ['a learner', configuration([2, 3], { learners: [1] })],
-    ['a blank joiner', configuration([])],
+    ['an empty joining replica', configuration([])],
     ['a removed replica', configuration([2, 3], { replicaIdMax: 3 })],
   ])('%s', (_what, members) => {
     const node = replica(1, [], members);

@@ -49,10 +49,10 @@ it.each<[string, Op]>([
   ['a set whose condition does not hold', provided(word, { ifAbsent: true })],
   ['a delete of nothing', opFor.delete('none')],
   ['an increment', opFor.increment('n', {}, 5)],
-  ['an increment of a word', opFor.increment('k', {})],
+  ['an increment of a non-number', opFor.increment('k', {})],
   ['a transaction that reads', transaction([opFor.get('k'), opFor.get('k')])],
-  ['a transaction that is refused', transaction([opFor.increment('k', {})])],
-  ['a write that tells what it found', returningPrevious(word)],
+  ['a transaction that is rejected', transaction([opFor.increment('k', {})])],
+  ['a write that returns the previous value', returningPrevious(word)],
 ])('%s costs no more than was charged', (_name, op) => {
   const genesis = { groupId: 0, groupCount: 1, hashSeed: 1, nodes: [], access: openPolicy };
   const store = createStore({ ...genesis, settings: initialSettings });

@@ -63,7 +63,7 @@ describe('the node chosen for automatic removal', () => {
     ['nobody before that', [0, 0, 0, silent - 1], undefined],
     ['nobody while half of them are silent', [0, 0, 0, silent, silent, silent], undefined],
     ['nobody when too few are left for all replicas', [0, 0, silent], undefined],
-    ['nobody for the silence of those who just went', [0, 0, 6_000, 6_000, silent], undefined],
+    ['nobody if others have just gone silent too', [0, 0, 6_000, 6_000, silent], undefined],
   ])('is %s', (_name, silences, expected) => {
     expect(asked(silences)).toBe(expected);
   });

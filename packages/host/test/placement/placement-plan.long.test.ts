@@ -332,49 +332,49 @@ describe('the next step of one group', () => {
   const withdraw = (replicaId: number) => ({ kind: 'withdraw', group: 1, replicaId });
   const cases: readonly (readonly [string, Given, unknown])[] = [
     ['none when all is well', { nodes: 'a b c d', replicas: 'a b c' }, undefined],
-    ['replaces who leaves', { nodes: 'a- b c d', replicas: 'a b c' }, place('d', 1)],
+    ['replaces a leaving node', { nodes: 'a- b c d', replicas: 'a b c' }, place('d', 1)],
     [
-      'replaces who leaves while another does not answer',
+      'replaces a leaving node while another is unresponsive',
       { nodes: 'a- b! c d', replicas: 'a b c' },
       place('d', 1),
     ],
     [
-      'replaces who will never answer in the middle of another change',
+      'replaces a lost node in the middle of another change',
       { nodes: 'a- b!- c d e f', replicas: 'a b c d- e', factor: 5 },
       place('f', 2),
     ],
     [
-      'waits for a leader, whoever will never answer',
+      'waits for a leader even if a node is lost',
       { nodes: 'a b c!-', replicas: 'a b c', isLed: false },
       undefined,
     ],
     [
-      'keeps who leaves while a cordon keeps others away',
+      'keeps a leaving node if its only replacement is cordoned',
       { nodes: 'a- b c d~', replicas: 'a b c' },
       undefined,
     ],
     [
-      'lets go who will never answer when nobody can replace it',
+      'removes a lost node even without a replacement',
       { nodes: 'a b c d!-', replicas: 'a- b c d', voters: [1, 2, 3], learners: [4] },
       withdraw(4),
     ],
     [
-      'never lets the last one go that is to stay',
+      'never removes the last replica that is not leaving',
       { nodes: 'a b!-', replicas: 'a- b', voters: [1], learners: [2] },
       undefined,
     ],
     [
-      'keeps the only voter while the learner does not answer',
+      'keeps the only voter while the learner is unresponsive',
       { nodes: 'a- b!', replicas: 'a b', voters: [1], learners: [2] },
       undefined,
     ],
     [
-      'keeps a quorum that answers when there are too many',
+      'keeps a responsive quorum when it removes surplus replicas',
       { nodes: 'a! b! c d e', replicas: 'a b c d e' },
       withdraw(2),
     ],
     [
-      'does not take away what has yet to come',
+      'does not remove a replica that is still being added',
       { nodes: 'a! b- c d', replicas: 'a b c', factor: 1, isWithinLimits: false },
       undefined,
     ],
@@ -384,17 +384,17 @@ describe('the next step of one group', () => {
       undefined,
     ],
     [
-      'waits until the group has what it was given',
+      'waits until the group has added its assigned replicas',
       { nodes: 'a b c d', replicas: 'a b c d', voters: [1, 2, 3] },
       undefined,
     ],
     [
-      'drops what the group will never have again',
+      'drops a replica that the group has permanently removed',
       { nodes: 'a b c d', replicas: 'a- b c d', voters: [2, 3, 4] },
       { kind: 'drop', group: 1, replicaId: 1 },
     ],
     [
-      'asks what the group lost to leave first',
+      'first marks such a replica as leaving',
       { nodes: 'a b c d', replicas: 'a b c d', voters: [2, 3, 4] },
       withdraw(1),
     ],

@@ -72,7 +72,7 @@ describe('a failed snapshot transfer', () => {
 
 describe('a snapshot received from a peer', () => {
   const chunks = [
-    ['what is none', Buffer.from('value')],
+    ['invalid bytes', Buffer.from('value')],
     ['nothing', undefined],
   ] as const;
 
