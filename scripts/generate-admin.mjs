@@ -97,14 +97,15 @@ function interfaceSource([name, fields]) {
     .filter((field) => !field.oneof)
     .map((field) => {
       const type = `${field.tsType}${field.isRepeated ? '[]' : ''}`;
-      const declared = field.isOptional ? `?: ${type} | undefined` : `: ${type}`;
+      const mark = field.proto3Optional ? '?' : '';
+      const declared = `${mark}: ${type}${field.isOptional ? ' | undefined' : ''}`;
       return `${doc(field, '  ')}  ${field.name}${declared};\n`;
     });
   const oneofs = [...new Set(fields.flatMap((field) => field.oneof ?? []))].map((oneof) => {
     const cases = fields
       .filter((field) => field.oneof === oneof)
       .map((field) => `    | { $case: '${field.name}'; value: ${field.tsType} }\n`);
-    return `  ${oneof}?:\n${cases.join('')}    | undefined;\n`;
+    return `  ${oneof}:\n${cases.join('')}    | undefined;\n`;
   });
   const body = [...plain, ...oneofs].join('');
   return `${doc(allMessages.get(name))}export interface ${name} {\n${body}}\n`;

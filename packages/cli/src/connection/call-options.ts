@@ -1,6 +1,7 @@
 /** How a client command reaches the cluster, and as whom: flags that all of them share. */
+import { parseConnectionUrl } from '@cashe/client/url';
 import { redactAddress } from '@cashe/codec';
-import { formatAddress, parseAddress, readTextFile } from '@cashe/server/calls';
+import { errorText, formatAddress, parseAddress, readTextFile } from '@cashe/server/calls';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { reading } from '../io/text-input.js';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
@@ -25,7 +26,8 @@ export function withCallOptions(command: Command, timeoutMs: number): Command {
     .addOption(
       new Option(
         '--endpoint <HOST:PORT>',
-        'client address of any member; may be repeated (default: localhost:3000)',
+        'client address of any member, or a URL such as cashe://host1:3000,host2:3000 ' +
+          '(cashes:// for TLS); may be repeated (default: CASHE_URL, or else localhost:3000)',
       )
         .env('CASHE_ENDPOINT')
         .argParser(endpointWord),
@@ -69,15 +71,39 @@ interface Parsed {
 }
 
 /** Commander's record of options with the names that the actions use. */
-export function callOptions<T extends object>(parsed: T): T & CallOptions {
+export function callOptions<T extends object>(
+  parsed: T,
+  defaultUrl: string | undefined = process.env['CASHE_URL'],
+): T & CallOptions {
   const { endpoint, timeout, token, tokenFile }: Parsed = parsed;
+  const targets = endpoint?.map(targetOf) ?? [
+    urlTarget(defaultUrl || 'cashe://localhost', 'CASHE_URL'),
+  ];
+  const urlToken = targets.find((target) => target.token !== undefined)?.token;
   return {
     ...parsed,
-    endpoints: endpoint ?? ['localhost:3000'],
+    endpoints: targets.flatMap(({ endpoints }) => endpoints),
     timeoutMs: timeout ?? callTimeoutMs,
-    token: checkedToken(tokenFile === undefined ? token : readToken(tokenFile)),
-    tls: callTls(parsed),
+    token: checkedToken(tokenFile === undefined ? (token ?? urlToken) : readToken(tokenFile)),
+    tls: callTls(parsed) ?? (targets.some(({ isTls }) => isTls) || undefined),
   };
+}
+
+type Target = ReturnType<typeof parseConnectionUrl>;
+
+const urlPattern = /^cashes?:\/\//i;
+
+function targetOf(word: string): Target {
+  if (urlPattern.test(word)) return urlTarget(word, '--endpoint');
+  return { endpoints: [word], isTls: false, token: undefined };
+}
+
+function urlTarget(url: string, source: string): Target {
+  try {
+    return parseConnectionUrl(url, source);
+  } catch (error) {
+    throw new CommandError(exitCodes.usage, errorText(error).replace(/^INVALID_ARGUMENT: /, ''));
+  }
 }
 
 /** RFC 6750; the message does not repeat what may be a secret. */
@@ -96,6 +122,7 @@ function readToken(file: string): string {
 }
 
 function endpointWord(word: string, before: readonly string[] = []): readonly string[] {
+  if (urlPattern.test(word)) return [...before, word];
   const parsed = parseAddress(word, 'dial');
   if (!parsed.ok) {
     // Commander's error would repeat the argument, with its credentials.

@@ -35,7 +35,7 @@ export function callTls(flags: TlsFlags): CallTls | undefined {
   return pem;
 }
 
-export function contextOf(tls: CallTls): SecureContext {
+function contextOf(tls: CallTls): SecureContext {
   const { ca, cert, key }: Partial<Exclude<CallTls, true>> = tls === true ? {} : tls;
   try {
     const given = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };

@@ -1,41 +1,24 @@
-/** The Cluster service of one node, for the commands that show and change members. */
+/** Adapts the SDK's admin client to the commands: one node per client, errors with exit codes. */
+import { CasheError } from '@cashe/client';
+import { type AdminConnection, connectAdmin, RpcError } from '@cashe/client/admin';
 import { type AccessPolicy, printable, type Settings, type SettingsChanges } from '@cashe/codec';
-import {
-  type BackupResponse,
-  type ChangeSettingsResponse,
-  ClusterClient,
-  type ConfigureNodeRequest,
-  type ConfigureNodeResponse,
-  type CordonMemberResponse,
-  type GetAccessResponse,
-  type GetSettingsResponse,
-  type GroupLeader,
-  type ListMembersResponse,
-  type MoveReplicaRequest,
-  type MoveReplicaResponse,
-  type ReadmitMemberResponse,
-  type RemoveMemberResponse,
-  type SetAccessResponse,
-  type SplitGroupRequest,
-  type SplitGroupResponse,
-  type StatusResponse,
-  type TransferLeadershipResponse,
-  type UncordonMemberResponse,
-  type WatchTopologyResponse,
+import type {
+  BackupResponse,
+  ConfigureNodeRequest,
+  ConfigureNodeResponse,
+  GroupLeader,
+  ListMembersResponse,
+  MoveReplicaRequest,
+  SplitGroupRequest,
+  StatusResponse,
+  WatchTopologyResponse,
 } from '@cashe/proto';
 import { plainReason } from '@cashe/server/calls';
 import { changesMessage, policyMessage, policyOf, settingsOf } from '@cashe/server/operator';
-import {
-  type CallOptions,
-  type ClientReadableStream,
-  Metadata,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js';
 import { CommandError, exitCodeOf, exitCodes } from '../program/exit-codes.js';
-import type { CallOptions as CliCallOptions } from './call-options.js';
-import { channelTls } from './channel-tls.js';
+import type { CallOptions } from './call-options.js';
 import { someoneListens } from './listening.js';
+import { tlsHint, withTlsHint } from './tls-hint.js';
 
 /** Calls reject with CommandError. */
 export interface ClusterApi {
@@ -76,93 +59,99 @@ interface RevisedSettings {
   readonly settings: Settings;
 }
 
-type ConnectionOptions = Pick<CliCallOptions, 'timeoutMs' | 'token' | 'tls'>;
+type ConnectionOptions = Pick<CallOptions, 'timeoutMs' | 'token' | 'tls'>;
 export type OpenCluster = (endpoint: string, options: ConnectionOptions) => ClusterApi;
 
-type Done<T> = (error: ServiceError | null, answer: T) => void;
+/** The commands choose their node and fail over themselves; see `withNode`. */
+const once = { retry: false } as const;
+const emptyPolicy = { roles: [], bindings: [], tokens: [] };
 
-/** What a call is made with. */
-interface Asking {
-  readonly client: ClusterClient;
-  readonly meta: Metadata;
-  readonly options: () => CallOptions;
-  readonly call: <T>(isWrite: boolean, start: (done: Done<T>) => unknown) => Promise<T>;
-}
-
-export function openCluster(endpoint: string, connection: ConnectionOptions): ClusterApi {
-  const { timeoutMs, token, tls } = connection;
-  const client = clientOf(endpoint, tls);
-  const options = (): CallOptions => ({ deadline: Date.now() + timeoutMs });
-  const call = <T>(isWrite: boolean, start: (done: Done<T>) => unknown): Promise<T> =>
-    new Promise((resolve, reject) => {
-      start((error, answer) => {
-        if (error === null) resolve(answer);
-        else reject(callError(error, endpoint, isWrite));
-      });
-    });
-  const meta = new Metadata();
-  if (token !== undefined) meta.set('authorization', `Bearer ${token}`);
-  const asking: Asking = { client, meta, options, call };
+export function openCluster(endpoint: string, options: ConnectionOptions): ClusterApi {
+  const { timeoutMs, token, tls } = options;
+  const connecting = connectAdmin({ endpoints: [endpoint], timeoutMs, token, tls });
+  // An invalid advertised address is reported by the first call.
+  connecting.catch(() => undefined);
+  const fail = (error: unknown): never => {
+    throw commandErrorOf(error, endpoint);
+  };
+  const call = <T>(run: (admin: AdminConnection) => Promise<T>): Promise<T> =>
+    connecting.then(run).catch(fail);
+  const change = async (run: (admin: AdminConnection) => Promise<unknown>): Promise<void> => {
+    await call(run);
+  };
   return {
     ready: async () => {
       await someoneListens([endpoint]);
-      await connected(client, endpoint, timeoutMs);
+      await call((admin) => waitForConnection(admin, endpoint, timeoutMs));
     },
-    status: (nodeId) =>
-      call<StatusResponse>(false, (done) => client.status({ nodeId }, meta, options(), done)).then(
-        escaped,
-      ),
-    listMembers: () =>
-      call<ListMembersResponse>(false, (done) =>
-        client.listMembers({}, meta, options(), done),
-      ).then(escaped),
-    removeMember: async (nodeId, replace) => {
-      await call<RemoveMemberResponse>(true, (done) =>
-        client.removeMember({ nodeId, replace }, meta, options(), done),
-      );
+    status: (nodeId) => call((admin) => admin.status({ nodeId }, once)).then(escaped),
+    listMembers: () => call((admin) => admin.listMembers({}, once)).then(escaped),
+    removeMember: (nodeId, replace) =>
+      change((admin) => admin.removeMember({ nodeId, replace }, once)),
+    readmitMember: (nodeId) => change((admin) => admin.readmitMember({ nodeId }, once)),
+    cordonMember: (nodeId) => change((admin) => admin.cordonMember({ nodeId }, once)),
+    uncordonMember: (nodeId) => change((admin) => admin.uncordonMember({ nodeId }, once)),
+    moveReplica: (request) => change((admin) => admin.moveReplica(request, once)),
+    splitGroup: async (request) => (await call((admin) => admin.splitGroup(request, once))).groups,
+    transferLeadership: async (nodeId, group) =>
+      (await call((admin) => admin.transferLeadership({ group, nodeId }, once))).leader,
+    getAccess: async () => {
+      const { revision, policy } = await call((admin) => admin.getAccess({}, once));
+      return { revision, policy: policyOf(policy ?? emptyPolicy) };
     },
-    readmitMember: async (nodeId) => {
-      await call<ReadmitMemberResponse>(true, (done) =>
-        client.readmitMember({ nodeId }, meta, options(), done),
-      );
+    setAccess: async (policy, expectedRevision) => {
+      const request = { policy: policyMessage(policy), expectedRevision };
+      return (await call((admin) => admin.setAccess(request, once))).revision;
     },
-    cordonMember: async (nodeId) => {
-      await call<CordonMemberResponse>(true, (done) =>
-        client.cordonMember({ nodeId }, meta, options(), done),
-      );
+    getSettings: async () => {
+      const { revision, settings } = await call((admin) => admin.getSettings({}, once));
+      return { revision, settings: settingsOf(settings) };
     },
-    uncordonMember: async (nodeId) => {
-      await call<UncordonMemberResponse>(true, (done) =>
-        client.uncordonMember({ nodeId }, meta, options(), done),
-      );
+    changeSettings: async (changes) => {
+      const request = { changes: changesMessage(changes) };
+      const { revision, settings } = await call((admin) => admin.changeSettings(request, once));
+      return { revision, settings: settingsOf(settings) };
     },
-    moveReplica: async (request) => {
-      await call<MoveReplicaResponse>(true, (done) =>
-        client.moveReplica(request, meta, options(), done),
-      );
-    },
-    splitGroup: async (request) => {
-      const { groups } = await call<SplitGroupResponse>(true, (done) =>
-        client.splitGroup(request, meta, options(), done),
-      );
-      return groups;
-    },
-    transferLeadership: async (nodeId, group) => {
-      const answer = await call<TransferLeadershipResponse>(true, (done) =>
-        client.transferLeadership({ group, nodeId }, meta, options(), done),
-      );
-      return answer.leader;
-    },
+    configureNode: (request) => call((admin) => admin.configureNode(request, once)),
     watchTopology: (changed, ended) => {
-      const stream = client.watchTopology({}, meta);
-      stream.on('data', changed).on('error', nothing).once('status', ended);
-      return () => stream.cancel();
+      const stop = new AbortController();
+      call(async (admin) => {
+        const topologies = admin.watchTopology({}, { ...once, signal: stop.signal });
+        for await (const topology of topologies) changed(topology);
+      }).then(ended, ended);
+      return () => stop.abort();
     },
-    backup: (group) => parts(client.backup({ group }, meta), endpoint, timeoutMs),
-    ...accessCalls(asking),
-    ...settingsCalls(asking),
-    close: () => client.close(),
+    async *backup(group) {
+      try {
+        yield* (await connecting).backup({ group }, once);
+      } catch (error) {
+        fail(error);
+      }
+    },
+    close: () => void connecting.then((admin) => admin.close()).catch(() => undefined),
   };
+}
+
+/** Retries until the timeout, except after a TLS misconfiguration, which waiting cannot fix. */
+async function waitForConnection(
+  admin: AdminConnection,
+  endpoint: string,
+  timeoutMs: number,
+): Promise<void> {
+  const deadlineMs = performance.now() + timeoutMs;
+  try {
+    await admin.ready(once).catch((error: Error) => {
+      const remainingMs = deadlineMs - performance.now();
+      if (remainingMs < 1 || tlsHint(error.message) !== undefined) throw error;
+      return admin.ready({ timeoutMs: remainingMs });
+    });
+  } catch (error) {
+    if (!(error instanceof CasheError && error.cause instanceof RpcError)) throw error;
+    const reason = plainReason(error.cause.message);
+    const problem = tlsHint(reason) ? reason : `no connection within ${timeoutMs} ms: ${reason}`;
+    const message = `${endpoint}: ${withTlsHint(problem)}`;
+    throw new CommandError(exitCodes.unavailable, message, { cause: error });
+  }
 }
 
 /** Escapes the strings of a response in place: they end up in tables, one row per line. */
@@ -174,125 +163,17 @@ function escaped<T extends object>(response: T): T {
   return response;
 }
 
-async function* parts(
-  stream: ClientReadableStream<BackupResponse>,
-  endpoint: string,
-  silenceMs: number,
-): AsyncGenerator<BackupResponse> {
-  let timer: NodeJS.Timeout | undefined;
-  const heard = (): void => {
-    clearTimeout(timer);
-    timer = setTimeout(() => stream.cancel(), silenceMs);
-  };
-  heard();
-  try {
-    for await (const part of stream as AsyncIterable<BackupResponse>) {
-      heard();
-      yield part;
-    }
-  } catch (error) {
-    throw callError(error as ServiceError, endpoint, false);
-  } finally {
-    clearTimeout(timer);
-    stream.cancel();
-  }
-}
-
-/** `status` follows each error, and says the same. */
-function nothing(): void {}
-
-type AccessCalls = Pick<ClusterApi, 'getAccess' | 'setAccess'>;
-
-function accessCalls({ client, meta, options, call }: Asking): AccessCalls {
-  return {
-    getAccess: async () => {
-      const answer = await call<GetAccessResponse>(false, (done) =>
-        client.getAccess({}, meta, options(), done),
-      );
-      return { revision: answer.revision, policy: policyOf(answer.policy ?? noPolicy) };
-    },
-    setAccess: async (policy, expectedRevision) => {
-      const request = { policy: policyMessage(policy), expectedRevision };
-      const answer = await call<SetAccessResponse>(true, (done) =>
-        client.setAccess(request, meta, options(), done),
-      );
-      return answer.revision;
-    },
-  };
-}
-
-type SettingsCalls = Pick<ClusterApi, 'getSettings' | 'changeSettings' | 'configureNode'>;
-
-function settingsCalls({ client, meta, options, call }: Asking): SettingsCalls {
-  return {
-    getSettings: async () => {
-      const answer = await call<GetSettingsResponse>(false, (done) =>
-        client.getSettings({}, meta, options(), done),
-      );
-      return { revision: answer.revision, settings: settingsOf(answer.settings) };
-    },
-    changeSettings: async (changes) => {
-      const request = { changes: changesMessage(changes) };
-      const answer = await call<ChangeSettingsResponse>(true, (done) =>
-        client.changeSettings(request, meta, options(), done),
-      );
-      return { revision: answer.revision, settings: settingsOf(answer.settings) };
-    },
-    configureNode: (request) =>
-      call<ConfigureNodeResponse>(true, (done) =>
-        client.configureNode(request, meta, options(), done),
-      ),
-  };
-}
-
-/** An absent message is one without anything in it. */
-const noPolicy = { roles: [], bindings: [], tokens: [] };
-
-function clientOf(endpoint: string, tls: ConnectionOptions['tls']): ClusterClient {
-  const { credentials, options } = channelTls(endpoint, tls);
-  return new ClusterClient(endpoint, credentials, {
-    ...options,
-    'grpc.enable_http_proxy': 0,
-    // Its TXT look-up keeps the process for half a minute where no name server answers.
-    'grpc.service_config_disable_resolution': 1,
-    'grpc.initial_reconnect_backoff_ms': 100,
-    'grpc.min_reconnect_backoff_ms': 100,
-    'grpc.max_reconnect_backoff_ms': 1_000,
-  });
-}
-
-/** Time to be told by a call why there is no connection: waiting for one does not tell. */
-const REASON_MS = 200;
-
-/** Resolves when there is a connection; nothing was sent when it rejects. */
-function connected(client: ClusterClient, endpoint: string, timeoutMs: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    client.waitForReady(Date.now() + timeoutMs, (late) => {
-      if (!late) {
-        resolve();
-        return;
-      }
-      const options: CallOptions = { deadline: Date.now() + REASON_MS };
-      client.status({}, new Metadata(), options, (error) => {
-        const reason = error === null ? 'it came later' : plainReason(error.details);
-        const message = `${endpoint}: no connection within ${timeoutMs} ms: ${reason}`;
-        reject(new CommandError(exitCodes.unavailable, message, { cause: late }));
-      });
-    });
-  });
-}
-
-/** R29: a change without the trailer that names its outcome may have been made. */
-export function callError(error: ServiceError, endpoint: string, isWrite: boolean): CommandError {
-  const outcome = error.metadata?.get('cashe-outcome')[0]?.toString();
-  const unknown = isWrite && outcome !== 'not_committed';
-  const code = status[error.code] ?? String(error.code);
-  const hint = unknown ? '; it may have been done or still be going on, see cashe members' : '';
-  const exitCode = exitCodeOf(code, unknown);
-  const message = `${endpoint}: ${code}: ${printable(plainReason(error.details))}`;
-  return new CommandError(
-    exitCode,
-    exitCode === exitCodes.unknownOutcome ? message + hint : message,
-    { cause: error, code },
-  );
+function commandErrorOf(error: unknown, endpoint: string): unknown {
+  if (!(error instanceof CasheError)) return error;
+  const { cause } = error;
+  const isRpc = cause instanceof RpcError;
+  const code = isRpc ? cause.status : error.code;
+  const reason = isRpc ? `${code}: ${printable(plainReason(cause.message))}` : error.message;
+  const exitCode = exitCodeOf(code, error.outcome !== 'notCommitted');
+  const hint =
+    exitCode === exitCodes.unknownOutcome
+      ? '; the change may have been applied or may still be in progress, see cashe members'
+      : '';
+  const message = `${endpoint}: ${withTlsHint(reason)}${hint}`;
+  return new CommandError(exitCode, message, { cause: error, code });
 }

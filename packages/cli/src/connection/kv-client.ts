@@ -1,13 +1,18 @@
 /** The SDK as commands use it: one client per command, one deadline for everything. */
-import { CasheError, connect } from '@cashe/client';
+import { type Cashe, CasheError, connect } from '@cashe/client';
 import type { OpenKv } from '../commands/keys/kv-commands.js';
-import { CommandError, exitCodeOf } from '../program/exit-codes.js';
+import { CommandError, exitCodeOf, exitCodes } from '../program/exit-codes.js';
+import type { CallOptions } from './call-options.js';
 import { someoneListens } from './listening.js';
+import { tlsHint, withTlsHint } from './tls-hint.js';
+
+/** How long connecting may take before the endpoints are checked for a TLS misconfiguration. */
+const TLS_CHECK_AFTER_MS = 200;
 
 export const openKv: OpenKv = async ({ endpoints, timeoutMs, token, tls }) => {
   const deadlineMs = performance.now() + timeoutMs;
   await someoneListens(endpoints);
-  const cashe = await explained(
+  const connecting = explained(
     connect({
       endpoints,
       values: 'bytes',
@@ -18,6 +23,7 @@ export const openKv: OpenKv = async ({ endpoints, timeoutMs, token, tls }) => {
       clientName: 'cashe-cli',
     }),
   );
+  const cashe = await unlessTlsMismatch(connecting, { endpoints, timeoutMs, token, tls });
   return {
     call: (make) => {
       const leftMs = Math.ceil(deadlineMs - performance.now());
@@ -35,6 +41,47 @@ async function explained<T>(call: Promise<T>): Promise<T> {
   } catch (error) {
     if (!(error instanceof CasheError)) throw error;
     const exitCode = exitCodeOf(error.code, error.outcome === 'unknown');
-    throw new CommandError(exitCode, error.message, { cause: error });
+    throw new CommandError(exitCode, withTlsHint(error.message), { cause: error });
   }
+}
+
+/** The SDK retries until its timeout, which cannot help if the TLS flags fit none of the nodes. */
+function unlessTlsMismatch(
+  connecting: Promise<Cashe<'bytes'>>,
+  options: CallOptions,
+): Promise<Cashe<'bytes'>> {
+  return new Promise((resolve, reject) => {
+    const settled = new AbortController();
+    const check = async (): Promise<void> => {
+      const mismatch = await findTlsMismatch(options, settled.signal);
+      if (mismatch === undefined || settled.signal.aborted) return;
+      reject(new CommandError(exitCodes.unavailable, withTlsHint(mismatch)));
+      await (await connecting).close();
+    };
+    const timer = setTimeout(() => check().catch(() => undefined), TLS_CHECK_AFTER_MS);
+    void connecting.then(resolve, reject).finally(() => {
+      clearTimeout(timer);
+      settled.abort();
+    });
+  });
+}
+
+/** Returns a TLS error if some endpoint reports one and no endpoint can be used. */
+async function findTlsMismatch(
+  options: CallOptions,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { connectAdmin } = await import('@cashe/client/admin');
+  const admin = await connectAdmin(options);
+  const results = await Promise.all(
+    options.endpoints.map((endpoint) =>
+      admin.status({}, { endpoint, retry: false, signal }).then(
+        () => '',
+        (error: Error) => error.message,
+      ),
+    ),
+  );
+  admin.close();
+  const failures = results.filter((message) => !message.includes('ECONNREFUSED'));
+  return failures.every((message) => tlsHint(message) !== undefined) ? failures[0] : undefined;
 }

@@ -3,8 +3,8 @@ import { checkJson, decodeText, TextInputError } from '@cashe/codec';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 import type { Io } from './io.js';
 
-/** More than any call can send, whose values total 1 MiB or are sent one by one. */
-const jsonBytesMax = 8 * 1024 * 1024;
+/** Holds the largest value, 8 MiB, with room for base64 and escapes. */
+const jsonBytesMax = 16 * 1024 * 1024;
 
 /** Runs a reader and turns its TextInputError into a usage error that names the source. */
 export function reading<T>(source: string, read: () => T): T {

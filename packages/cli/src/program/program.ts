@@ -16,6 +16,7 @@ export async function runProgram(
   version: string,
 ): Promise<number> {
   let out = '';
+  let errorOutput = '';
   let exitCode: number = exitCodes.ok;
   const finish = async (run: Promise<number>): Promise<void> => {
     exitCode = await run;
@@ -27,7 +28,9 @@ export async function runProgram(
         writeOut: (text) => {
           out += text;
         },
-        writeErr: () => {}, // The thrown CommanderError has the text; one line is made of it below.
+        writeErr: (text) => {
+          errorOutput += text;
+        },
       })
       .configureHelp({ helpWidth: 100 })
       .showSuggestionAfterError(false)
@@ -36,6 +39,10 @@ export async function runProgram(
   try {
     await program.parseAsync([...argv], { from: 'user' });
   } catch (error) {
+    if (isMissingSubcommand(error)) {
+      for (const line of errorOutput.trimEnd().split('\n')) io.complain(line);
+      return exitCodes.usage;
+    }
     exitCode = complain(error, program, argv, io);
   }
   if (out !== '') await io.write(out);
@@ -71,13 +78,20 @@ async function addAllCommands(
   const { addConfig, addServe, describe } = await import('./node-commands.js');
   const { addRecoverCommand } = await import('../commands/offline/recover-command.js');
   const { addDevCommand } = await import('../dev-cluster/dev-command.js');
+  const { addCompletionCommand } = await import('./completion.js');
   describe(all);
   addServe(all, actions, finish);
   addDevCommand(all, actions, finish);
   addClientCommands(all, actions, finish);
   addConfig(all, actions, finish);
   addRecoverCommand(all, actions, finish);
+  addCompletionCommand(all);
   return all;
+}
+
+/** Commander has then written the help of the command, in place of an error message. */
+function isMissingSubcommand(error: unknown): boolean {
+  return error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0;
 }
 
 function complain(error: unknown, program: Command, argv: readonly string[], io: Io): number {

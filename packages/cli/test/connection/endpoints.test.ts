@@ -8,9 +8,12 @@ import { join } from 'node:path';
 import { connect } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { callOptions } from '../../src/connection/call-options.js';
 import { withNode } from '../../src/connection/with-node.js';
+import { runHere } from '../../src/main.js';
 import { CommandError, exitCodes } from '../../src/program/exit-codes.js';
 import { cashe } from '../support/command.js';
+import { fakeIo } from '../support/io.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'cashe-endpoints-'));
 const file = join(directory, 'backup');
@@ -82,6 +85,39 @@ describe('through a follower, with unreachable advertised addresses', () => {
       text: `${keyCount} entries restored\n`,
     });
   });
+});
+
+describe('a URL', () => {
+  it('is accepted by --endpoint', async () => {
+    expect((await via(`cashe://${follower}`, 'has', 'k1')).code).toBe(0);
+  });
+
+  it('in CASHE_URL gives endpoints, TLS and token, unless flags override it', () => {
+    const url = 'cashes://:secret@a:1,b';
+    expect(callOptions({}, url)).toMatchObject({
+      endpoints: ['a:1', 'b:3000'],
+      tls: true,
+      token: 'secret',
+    });
+    expect(callOptions({ token: 'own' }, url).token).toBe('own');
+    expect(callOptions({ endpoint: ['c:1'] }, url)).toMatchObject({
+      endpoints: ['c:1'],
+      tls: undefined,
+      token: undefined,
+    });
+  });
+
+  it('that is malformed is a usage error that does not show the token', async () => {
+    const { code, text } = await via('cashe://:secret@a:1/path', 'status');
+    expect([code, text]).toEqual([2, expect.stringContaining('--endpoint has a path')]);
+    expect(text).not.toContain('secret');
+  });
+});
+
+it('set names the value limit of the cluster for input above 8 MiB', async () => {
+  const io = fakeIo({ stdin: new Uint8Array(10 * 1024 * 1024) });
+  expect(await runHere(['set', 'k', `--endpoint=${follower}`, '--timeout=60000'], io)).toBe(5);
+  expect(io.complaints).toEqual([expect.stringContaining('(1048576 bytes)')]);
 });
 
 describe('restore', () => {

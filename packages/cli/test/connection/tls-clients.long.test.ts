@@ -12,6 +12,7 @@ import { TestCa, TestPairFiles } from '../../../server/test/support/certificates
 import { callOptions } from '../../src/connection/call-options.js';
 import { openCluster } from '../../src/connection/cluster-client.js';
 import { openKv } from '../../src/connection/kv-client.js';
+import { cashe } from '../support/command.js';
 
 const ca = new TestCa();
 const clients: Cashe<'string'>[] = [];
@@ -196,10 +197,20 @@ describe('the commands', () => {
   it('say why there is no connection', async () => {
     const { clientAddress } = tlsNode;
     const { tls } = callOptions({ tls: true });
-    const cluster = openCluster(clientAddress, { timeoutMs: 1_500, tls });
-    const reason = /no connection within 1500 ms: .*certificate/;
+    const cluster = openCluster(clientAddress, { timeoutMs: 600_000, tls });
+    const reason = /certificate .* does not verify.*; check --tls-ca/;
     await expect(cluster.ready()).rejects.toThrow(reason);
     cluster.close();
+  });
+
+  it.each([
+    [['get', 'k'], () => `cashe://${tlsNode.clientAddress}`, 3, 'pass --tls, or --tls-ca FILE'],
+    [['status'], () => tlsNode.clientAddress, 5, 'pass --tls, or --tls-ca FILE'],
+    [['get', 'k'], () => `cashes://${tlsNode.clientAddress}`, 3, 'check --tls-ca'],
+    [['get', 'k', '--tls'], () => plainNode.clientAddress, 3, 'remove --tls'],
+  ])('name the TLS flag for %j without waiting for the timeout', async (args, at, code, hint) => {
+    const result = await cashe([...args, `--endpoint=${at()}`, '--timeout=3600000']);
+    expect(result).toEqual({ code, text: expect.stringContaining(hint) });
   });
 
   it('refuse flags that do not belong together, and files that are of no use', () => {

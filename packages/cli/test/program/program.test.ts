@@ -42,6 +42,16 @@ async function run(argv: readonly string[], failure?: Error): Promise<Ran> {
   return { code, calls, io };
 }
 
+it.each(['access', 'config', 'access token', 'access role'])(
+  'cashe %s without a subcommand prints its help',
+  async (words) => {
+    const { code, io } = await run(words.split(' '));
+    expect(io.complaints[0]).toBe(`Usage: cashe ${words} [options] [command]`);
+    expect(io.complaints).toContain('Commands:');
+    expect(code).toBe(exitCodes.usage);
+  },
+);
+
 describe('dev', () => {
   it('starts three nodes unless --nodes says otherwise', async () => {
     expect((await run(['dev'])).calls).toMatchObject([['dev', { nodes: 3, basePort: 3000 }]]);

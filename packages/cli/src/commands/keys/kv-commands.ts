@@ -3,6 +3,7 @@
  * loaded by whoever opens it, when a command runs.
  */
 import type { Cashe } from '@cashe/client';
+import { VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { type Command, Option } from 'commander';
 import {
   type CallOptions,
@@ -12,7 +13,6 @@ import {
   withCallOptions,
 } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
-import { readStdin } from '../../io/text-input.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { entryJson, terminalText } from './entry-text.js';
 
@@ -57,9 +57,6 @@ interface DeleteFlags {
   readonly returnPrevious?: boolean;
 }
 
-/** No server takes more: the upper bound of the value limit (R20). */
-const valueBytesMax = 8 * 1024 * 1024;
-
 export function keyActions(open: OpenKv, io: Io) {
   return {
     get: (key: string, options: CallOptions & GetFlags): Promise<number> =>
@@ -86,6 +83,7 @@ export function keyActions(open: OpenKv, io: Io) {
       options: CallOptions & SetFlags,
     ): Promise<number> => {
       const value = text ?? (await valueFromStdin(options, io));
+      if (value === undefined) throw await valueTooLarge(open, options);
       const { ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision, returnPrevious, tags } = options;
       const given = { ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision, returnPrevious, tags };
       return withKv(open, options, async (kv) => {
@@ -199,11 +197,27 @@ function tagsOf(
   return { tags: [...tag, ...tags], isValueAmbiguous: true };
 }
 
-/** Standard input as bytes: a value is never decoded. */
-async function valueFromStdin({ isValueAmbiguous }: SetFlags, io: Io): Promise<Uint8Array> {
-  if (!isValueAmbiguous) return readStdin(io, valueBytesMax);
-  const value = io.stdinIsTerminal ? undefined : await readStdin(io, valueBytesMax);
-  if (value !== undefined && value.length > 0) return value;
+/** Names the limit of this cluster, if it can be found out. */
+async function valueTooLarge(open: OpenKv, options: CallOptions): Promise<CommandError> {
+  let limit = '1 MiB by default, 8 MiB at most';
+  await withKv(open, options, async (kv) => {
+    const { limits } = await kv.call((cashe, left) => cashe.admin.status({}, left));
+    if (limits !== undefined) limit = `${limits.valueBytesMax} bytes`;
+    return exitCodes.ok;
+  }).catch(() => undefined);
+  const message = `TOO_LARGE: standard input exceeds cache.max_value_bytes (${limit})`;
+  return new CommandError(exitCodes.refused, message);
+}
+
+/** Reads standard input as raw bytes. Returns undefined if no cluster accepts that many. */
+async function valueFromStdin(
+  { isValueAmbiguous }: SetFlags,
+  io: Io,
+): Promise<Uint8Array | undefined> {
+  if (!isValueAmbiguous || !io.stdinIsTerminal) {
+    const value = await io.readAll(VALUE_BYTES_MAX_LIMIT);
+    if (!isValueAmbiguous || value?.length !== 0) return value;
+  }
   const message =
     'no value: --tags takes all words that follow it. Put the value first ' +
     '(cashe set KEY VALUE --tags A B) or use --tag for each tag';

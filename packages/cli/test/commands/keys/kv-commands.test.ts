@@ -202,13 +202,14 @@ describe('set', () => {
     expect(kv.values).toEqual(new Map([['k', 'old']]));
   });
 
-  it('refuses endless input before it asks anybody', async () => {
+  it('rejects endless input without sending it', async () => {
     const kv = opened();
     const io = fakeIo({ stdin: new Uint8Array(8 * 1024 * 1024 + 1) });
     await expect(keyActions(kv.open, io).set('k', undefined, options)).rejects.toMatchObject({
       exitCode: exitCodes.refused,
+      message: expect.stringContaining('1 MiB by default'),
     });
-    expect(kv.log).toEqual([]);
+    expect(kv.values.has('k')).toBe(false);
   });
 
   it('closes the client also when it fails', async () => {

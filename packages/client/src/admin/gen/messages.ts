@@ -132,9 +132,9 @@ export interface StatusResponse {
   /** Members as this node knows them. */
   members: Member[];
   /** Current size limits. */
-  limits?: Limits | undefined;
+  limits: Limits | undefined;
   /** Current cache settings. */
-  cache?: CacheSettings | undefined;
+  cache: CacheSettings | undefined;
   /** Milliseconds since the process started serving. */
   uptimeMs: number;
 }
@@ -147,7 +147,7 @@ export interface GroupStatus {
   role: Role;
   term: number;
   /** The leader, as far as this replica knows. */
-  leader?: GroupLeader | undefined;
+  leader: GroupLeader | undefined;
   commitIndex: number;
   /** Last applied index. */
   appliedIndex: number;
@@ -184,7 +184,7 @@ export interface GroupStatus {
    * Set while a snapshot is being received from the leader. applied_index does not advance until it
    * is installed.
    */
-  arriving?: ArrivingSnapshot | undefined;
+  arriving: ArrivingSnapshot | undefined;
 }
 
 /** GroupLeader names a group's leader. It is only a hint; the one with the highest term wins. */
@@ -328,7 +328,7 @@ export interface ListMembersResponse {
   /** The group that is being split, if any. */
   splitting?: number | undefined;
   /** Progress of rebalancing; absent if nothing remains or it is not known yet. */
-  progress?: MoveProgress | undefined;
+  progress: MoveProgress | undefined;
 }
 
 /**
@@ -479,7 +479,7 @@ export interface TransferLeadershipRequest {
 /** TransferLeadershipResponse names the new leader. */
 export interface TransferLeadershipResponse {
   /** The new leader. */
-  leader?: GroupLeader | undefined;
+  leader: GroupLeader | undefined;
 }
 
 export interface GetAccessRequest {
@@ -490,7 +490,7 @@ export interface GetAccessResponse {
   /** 1 at bootstrap; every change adds 1. */
   revision: number;
   /** The policy, without the hashes of its tokens. */
-  policy?: AccessPolicy | undefined;
+  policy: AccessPolicy | undefined;
 }
 
 /**
@@ -548,7 +548,7 @@ export interface AccessToken {
 /** SetAccessRequest replaces the policy. */
 export interface SetAccessRequest {
   /** The complete new policy. */
-  policy?: AccessPolicy | undefined;
+  policy: AccessPolicy | undefined;
   /**
    * Revision of the policy to replace. If the current revision differs, the call fails with ABORTED
    * (not committed); read the policy again and retry.
@@ -569,12 +569,12 @@ export interface GetSettingsRequest {
 export interface GetSettingsResponse {
   /** 1 at bootstrap; every change adds 1. */
   revision: number;
-  settings?: ClusterSettings | undefined;
+  settings: ClusterSettings | undefined;
 }
 
 /** ClusterSettings are replicated to all nodes. */
 export interface ClusterSettings {
-  cache?: CacheSettings | undefined;
+  cache: CacheSettings | undefined;
   /**
    * Maximum value size in bytes. It is fixed at bootstrap, because all other size limits derive
    * from it.
@@ -593,7 +593,7 @@ export interface ClusterSettings {
 /** ChangeSettingsRequest changes one or more settings atomically. */
 export interface ChangeSettingsRequest {
   /** Must contain at least one change. */
-  changes?: SettingsChanges | undefined;
+  changes: SettingsChanges | undefined;
 }
 
 /** SettingsChanges lists the settings to change. Absent fields stay unchanged. */
@@ -652,7 +652,7 @@ export interface SettingsChanges {
 /** ChangeSettingsResponse is the settings after the change. */
 export interface ChangeSettingsResponse {
   revision: number;
-  settings?: ClusterSettings | undefined;
+  settings: ClusterSettings | undefined;
 }
 
 /** ConfigureNodeRequest changes the fields that are set. An empty request only reads the settings. */
@@ -703,7 +703,7 @@ export interface BackupRequest {
 
 /** BackupResponse is one message of a backup stream: one start, any number of entries, then one end. */
 export interface BackupResponse {
-  part?:
+  part:
     | { $case: 'start'; value: BackupStart }
     | { $case: 'entries'; value: BackupEntries }
     | { $case: 'end'; value: BackupEnd }
