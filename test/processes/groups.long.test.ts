@@ -82,7 +82,7 @@ describe('a cluster that starts with one group', () => {
     const via = `--endpoint=${cluster.endpoints[0]}`;
     expect(await command(['split', '0', `--into=${GROUPS}`, via])).toEqual({
       code: 0,
-      text: 'keys of group 0 move to groups 1, 2, 3, 4: cashe groups shows how far\n',
+      text: 'keys of group 0 move to groups 1, 2, 3, 4: see cashe groups for progress\n',
     });
     await waitUntil('no key in the group that was split', caseMs, async () => {
       const [old, ...others] = await held();

@@ -86,7 +86,7 @@ describe('a cluster of three, with several groups', () => {
 
   it('recovers from the third node after confirmation', async () => {
     const shown = await recover('--dry-run');
-    expect(shown).toMatchObject({ code: 0, text: expect.stringContaining('LOST FOR GOOD') });
+    expect(shown).toMatchObject({ code: 0, text: expect.stringContaining('PERMANENTLY') });
     // No confirmation is typed.
     expect(await recover()).toMatchObject({
       code: 1,
@@ -151,7 +151,7 @@ it('one group is recovered from one node, and replicated to the others', async (
   await Promise.all(['raft1', 'raft2'].map(kill));
   expect(await recover('--group=2', '--yes')).toMatchObject({
     code: 0,
-    text: expect.stringContaining('get replicas again by'),
+    text: expect.stringContaining('receive replicas again'),
   });
   survivor = start('raft0', file);
   await survivor.serves();

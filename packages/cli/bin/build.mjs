@@ -1,4 +1,4 @@
-// Makes the build when it is missing, in a checkout; an installed package brings its own.
+// Builds a checkout that has no build yet. Installed packages ship with `dist`.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const home = dirname(dirname(fileURLToPath(import.meta.url)));
 const entry = join(home, 'dist', 'main.js');
-// Written after all output: a build that another process is still making is not one yet.
+// The compiler writes this file last, so a build that is still running does not count as complete.
 const buildInfo = join(home, 'dist', '.tsbuildinfo');
 
 export function ensureBuild() {
@@ -15,7 +15,7 @@ export function ensureBuild() {
   if (existsSync(entry) && (!isCheckout || existsSync(buildInfo))) return;
   if (!isCheckout) fail('this installation has no dist/; install @cashe/cli again');
   process.stderr.write('cashe: building once…\n');
-  // Standard output belongs to the command: what the compiler says goes to standard error.
+  // Compiler output goes to standard error, because standard output belongs to the command.
   const build = spawnSync(process.execPath, [compiler(), '-b', home], {
     stdio: ['ignore', 2, 2],
   });

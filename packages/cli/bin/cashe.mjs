@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// The `cashe` command. In a fresh checkout it builds first; npm links a committed file only.
+// The `cashe` command. npm can only link a file that exists at install time, so this committed
+// script builds a fresh checkout first.
 import { ensureBuild } from './build.mjs';
 
 ensureBuild();

@@ -1,4 +1,6 @@
-/** Entry of the `cashe` binary: wires the commands to what they use, each loaded when needed. */
+/**
+ * The entry point of `cashe`. Wires the commands to their dependencies, which are loaded lazily.
+ */
 import { readFileSync } from 'node:fs';
 import type { Source } from '@cashe/server/config';
 import type { Command } from 'commander';
@@ -24,7 +26,7 @@ import type { Actions } from './program/actions.js';
 import { exitCodes } from './program/exit-codes.js';
 import { describeCommands, runProgram } from './program/program.js';
 
-/** Runs the command line and ends the process: what is still dialled would keep it for minutes. */
+/** Runs the command and exits, because pending connection attempts could keep the process alive. */
 export async function main(argv: readonly string[]): Promise<void> {
   const io = escapingIo(processIo());
   if (hasGarbledArgument(argv)) {
@@ -39,7 +41,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.exit(await runProgram(argv, { ...here, serve }, io, version()));
 }
 
-/** Resolves to the exit code of the command line; only `serve` ends the process. */
+/** Runs a command in this process and resolves to its exit code. Only `serve` exits the process. */
 export function runHere(argv: readonly string[], io: Io): Promise<number> {
   const escaping = escapingIo(io);
   return runProgram(argv, actions(escaping), escaping, version());
@@ -186,7 +188,7 @@ async function recoveryHere(io: Io): Promise<RecoverActions> {
   }, io);
 }
 
-/** Before anything that may use grpc-js, which is loaded no earlier than it is needed. */
+/** Call before any code that may use grpc-js. The import is dynamic to keep key commands fast. */
 async function silence(): Promise<void> {
   const { quietGrpc } = await import('./connection/quiet-grpc.js');
   quietGrpc(process.env);
@@ -207,7 +209,7 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const host = processHost();
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);
-    // Not before: what only the start needs is not worth it.
+    // Deferred until now, because optimizing code that runs only at startup would waste CPU time.
     void node.ready.then(() => optimizeEarly(process.versions.node));
     return node;
   };

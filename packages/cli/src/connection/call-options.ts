@@ -1,4 +1,4 @@
-/** How a client command reaches the cluster, and as whom: flags that all of them share. */
+/** The connection flags that all client commands share: endpoints, timeout, token and TLS. */
 import { parseConnectionUrl } from '@cashe/client/url';
 import { redactAddress } from '@cashe/codec';
 import { errorText, formatAddress, parseAddress, readTextFile } from '@cashe/server/calls';
@@ -10,9 +10,9 @@ import { type CallTls, callTls } from './call-tls.js';
 export interface CallOptions {
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
-  /** Bearer token; undefined: none. */
+  /** Bearer token, if any. */
   readonly token?: string | undefined;
-  /** undefined: plain text. */
+  /** Undefined for a plaintext connection. */
   readonly tls?: CallTls | undefined;
 }
 
@@ -40,23 +40,23 @@ export function withCallOptions(command: Command, timeoutMs: number): Command {
     .addOption(
       new Option(
         '--token <TOKEN>',
-        'bearer token; others on this machine can see it in the command line, unlike that in ' +
-          'the environment or in a file',
+        'bearer token; other users can see it in the process list, so prefer the environment ' +
+          'or --token-file',
       ).env('CASHE_TOKEN'),
     )
-    .option('--token-file <FILE>', 'file with the bearer token; wins over --token')
+    .option('--token-file <FILE>', 'file with the bearer token; overrides --token')
     .option('--tls', 'connect with TLS; the nodes need a certificate that Node.js trusts')
     .addOption(
-      new Option('--tls-ca <FILE>', 'TLS with nodes whose certificates this CA signed').env(
+      new Option('--tls-ca <FILE>', 'connect with TLS, and trust this CA certificate').env(
         'CASHE_TLS_CA',
       ),
     )
     .addOption(
-      new Option('--tls-cert <FILE>', 'certificate to show them, with --tls-key').env(
+      new Option('--tls-cert <FILE>', 'client certificate; requires --tls-key').env(
         'CASHE_TLS_CERT',
       ),
     )
-    .addOption(new Option('--tls-key <FILE>', 'its key').env('CASHE_TLS_KEY'));
+    .addOption(new Option('--tls-key <FILE>', 'private key for --tls-cert').env('CASHE_TLS_KEY'));
 }
 
 interface Parsed {
@@ -70,7 +70,7 @@ interface Parsed {
   readonly tlsKey?: string;
 }
 
-/** Commander's record of options with the names that the actions use. */
+/** Converts the parsed flags to CallOptions. `defaultUrl` applies if no endpoint was given. */
 export function callOptions<T extends object>(
   parsed: T,
   defaultUrl: string | undefined = process.env['CASHE_URL'],
@@ -106,17 +106,17 @@ function urlTarget(url: string, source: string): Target {
   }
 }
 
-/** RFC 6750; the message does not repeat what may be a secret. */
+/** Checks the RFC 6750 syntax. The error omits the token, which may be a mistyped secret. */
 function checkedToken(token: string | undefined): string | undefined {
   if (token === undefined || /^[A-Za-z0-9\-._~+/]+=*$/.test(token)) return token;
   throw new CommandError(
     exitCodes.usage,
-    'the token is empty or has characters that no bearer token has',
+    'the token is empty or contains characters that are invalid in a bearer token',
   );
 }
 
 function readToken(file: string): string {
-  // The token itself may have been given in place of its file.
+  // The argument may be the token itself, given by mistake, so a token-like name is not printed.
   const source = /^[\w+=-]{20,}$/.test(file) ? '--token-file' : `--token-file ${file}`;
   return reading(source, () => readTextFile(file, tokenFileBytesMax)).trim();
 }
@@ -129,7 +129,8 @@ function endpointWord(word: string, before: readonly string[] = []): readonly st
     if (redactAddress(word) === word) throw new InvalidArgumentError(parsed.problem);
     throw new CommandError(exitCodes.usage, `--endpoint: ${parsed.problem}`);
   }
-  if (before.length >= endpointsMax) throw new InvalidArgumentError(`at most ${endpointsMax}`);
+  if (before.length >= endpointsMax)
+    throw new InvalidArgumentError(`may be given at most ${endpointsMax} times`);
   const { host, port } = parsed.address;
   return [...before, formatAddress(host || 'localhost', port)];
 }

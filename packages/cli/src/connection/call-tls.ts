@@ -1,4 +1,4 @@
-/** TLS of the client commands: from flags to certificates. */
+/** Loads and validates the certificates that the TLS flags of client commands name. */
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { decodePem } from '@cashe/codec';
 import { errorText, readTextFile } from '@cashe/server/calls';
@@ -7,7 +7,7 @@ import { CommandError, exitCodes } from '../program/exit-codes.js';
 
 const pemBytesMax = 4 * 1024 * 1024;
 
-/** PEM; `true`: TLS with the authorities that Node.js trusts. */
+/** PEM contents, or `true` for TLS with the default CAs of Node.js. */
 export type CallTls =
   | true
   | {
@@ -23,11 +23,11 @@ interface TlsFlags {
   readonly tlsKey?: string;
 }
 
-/** Any of the files means TLS. Throws a CommandError for what cannot be used. */
+/** Any certificate flag implies TLS. Throws a CommandError for unusable files. */
 export function callTls(flags: TlsFlags): CallTls | undefined {
   const { tls, tlsCa, tlsCert, tlsKey } = flags;
   if ((tlsCert === undefined) !== (tlsKey === undefined)) {
-    throw new CommandError(exitCodes.usage, '--tls-cert and --tls-key belong together');
+    throw new CommandError(exitCodes.usage, '--tls-cert and --tls-key must be given together');
   }
   if (tlsCa === undefined && tlsCert === undefined) return tls === true ? true : undefined;
   const pem = { ca: read(tlsCa), cert: read(tlsCert), key: read(tlsKey) };
@@ -41,7 +41,7 @@ function contextOf(tls: CallTls): SecureContext {
     const given = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
     return createSecureContext({ ...given, minVersion: 'TLSv1.2' });
   } catch (error) {
-    throw new CommandError(exitCodes.usage, `the certificates are of no use: ${errorText(error)}`);
+    throw new CommandError(exitCodes.usage, `invalid TLS certificate or key: ${errorText(error)}`);
   }
 }
 

@@ -22,34 +22,34 @@ import { tlsHint, withTlsHint } from './tls-hint.js';
 
 /** Calls reject with CommandError. */
 export interface ClusterApi {
-  /** Resolves when a connection is there; nothing was sent when it rejects. */
+  /** Resolves once connected. If it rejects, no request was sent. */
   ready(): Promise<void>;
   /** With an id, the node fetches that member's status; an older release returns its own. */
   status(nodeId?: string): Promise<StatusResponse>;
-  /** Linearizable: it answers when the cluster serves. */
+  /** Linearizable, so it succeeds only if the meta group has a leader. */
   listMembers(): Promise<ListMembersResponse>;
-  /** `replace`: one new data directory may join under the id. */
+  /** With `replace`, one new data directory may join under the same node id. */
   removeMember(nodeId: string, replace: boolean): Promise<void>;
   readmitMember(nodeId: string): Promise<void>;
   cordonMember(nodeId: string): Promise<void>;
   uncordonMember(nodeId: string): Promise<void>;
   transferLeadership(nodeId: string, group: number): Promise<GroupLeader | undefined>;
   moveReplica(request: MoveReplicaRequest): Promise<void>;
-  /** Resolves to the new groups. */
+  /** Resolves to the numbers of the new groups. */
   splitGroup(request: SplitGroupRequest): Promise<readonly number[]>;
   getAccess(): Promise<{ readonly revision: number; readonly policy: AccessPolicy }>;
-  /** Resolves to the new revision. A token without a hash keeps the one it has. */
+  /** Resolves to the new revision. A token without a hash keeps its current hash. */
   setAccess(policy: AccessPolicy, expectedRevision: number): Promise<number>;
   getSettings(): Promise<RevisedSettings>;
   changeSettings(changes: SettingsChanges): Promise<RevisedSettings>;
   /**
-   * Calls `changed` at once and after each change of members, leaders and replicas; `ended` once
-   * when the node tells no more. Returns how to stop.
+   * Calls `changed` with the current topology and after each change, and `ended` once when the
+   * stream ends. Returns a function that cancels the stream.
    */
   watchTopology(changed: (topology: WatchTopologyResponse) => void, ended: () => void): () => void;
-  /** The entries of a group; ends when nothing comes for so long. */
+  /** Streams the entries of a group. Fails if no message arrives within the timeout. */
   backup(group: number): AsyncIterable<BackupResponse>;
-  /** Of the node that is connected to; without any field it only asks. */
+  /** Changes the settings of the connected node. An empty request only reads them. */
   configureNode(request: ConfigureNodeRequest): Promise<ConfigureNodeResponse>;
   close(): void;
 }

@@ -1,4 +1,4 @@
-/** The SDK as commands use it: one client per command, one deadline for everything. */
+/** Opens the SDK client for a key command, with one deadline for connecting and calling. */
 import { type Cashe, CasheError, connect } from '@cashe/client';
 import type { OpenKv } from '../commands/keys/kv-commands.js';
 import { CommandError, exitCodeOf, exitCodes } from '../program/exit-codes.js';
@@ -34,7 +34,7 @@ export const openKv: OpenKv = async ({ endpoints, timeoutMs, token, tls }) => {
   };
 };
 
-/** The SDK rejects with nothing but CasheError; anything else is a bug and stays what it is. */
+/** Converts a CasheError to a CommandError. Any other error is a bug and is rethrown unchanged. */
 async function explained<T>(call: Promise<T>): Promise<T> {
   try {
     return await call;

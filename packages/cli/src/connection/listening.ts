@@ -1,9 +1,9 @@
-/** Whether anybody listens at all: a refused connection is told at once. */
+/** Probes the endpoints, so that a command fails immediately if all of them refuse connections. */
 import { connect, type Socket } from 'node:net';
 import { errorCode, parseAddress } from '@cashe/server/calls';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 
-/** An endpoint that has neither accepted nor refused by then gets the time of the command. */
+/** If the probe is inconclusive after this time, the command proceeds with its normal timeout. */
 const PROBE_MS = 300;
 
 /** Rejects with a CommandError when every endpoint refuses connections. */

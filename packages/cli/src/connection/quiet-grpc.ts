@@ -1,10 +1,10 @@
 /**
- * grpc-js prints what it finds remarkable to the console; what matters of it comes back as an error
- * and is told by us. The setting holds for the whole process, so only the command line makes it.
+ * Silences the console output of grpc-js; the failures that matter are also returned as errors. The
+ * setting affects the whole process, so the CLI sets it and the embedding API does not.
  */
 import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 
-/** Leaves grpc-js alone when the environment asks for its output. */
+/** Does nothing if the environment sets a gRPC verbosity. */
 export function quietGrpc(environment: NodeJS.ProcessEnv): void {
   const asked = environment['GRPC_VERBOSITY'] ?? environment['GRPC_NODE_VERBOSITY'];
   if (asked === undefined) setLogVerbosity(logVerbosity.NONE);

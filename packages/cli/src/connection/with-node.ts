@@ -1,10 +1,10 @@
-/** Runs a command through whichever of the given endpoints can serve it. */
+/** Endpoint failover for the cluster commands. */
 
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 import type { CallOptions } from './call-options.js';
 import type { ClusterApi, OpenCluster } from './cluster-client.js';
 
-/** How long an endpoint may be silent before a later one that serves is preferred. */
+/** How long to wait for an unresponsive endpoint before using a later one that is serving. */
 const SILENCE_MS = 1_000;
 
 interface Probe {
@@ -15,8 +15,8 @@ interface Probe {
 }
 
 /**
- * Prefers endpoints in the given order, and those that serve over those that only respond. Moves
- * on after a failure only if the call is known to have had no effect.
+ * Tries endpoints in the given order, preferring nodes that know a leader. Fails over only if the
+ * failed call is known to have had no effect.
  */
 export async function withNode<T>(
   open: OpenCluster,
@@ -71,7 +71,7 @@ async function examine(probe: Probe, hasAlternatives: boolean): Promise<void> {
   }
 }
 
-/** Returns undefined while it is better to wait. */
+/** Returns undefined if the caller should wait for more probe results. */
 function choose(probes: readonly Probe[], isImpatient: boolean): Probe | undefined {
   for (const probe of probes) {
     if (probe.state === 'serving') return probe;

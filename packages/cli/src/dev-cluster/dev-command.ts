@@ -1,4 +1,4 @@
-/** `cashe dev`: the flags of the local cluster, which `npm start` runs too. */
+/** Flags and help of `cashe dev`, which `npm start` also runs. */
 import { groupsMax } from '@cashe/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { basePortMax, type LocalOptions, nodesMax } from './local-plan.js';

@@ -1,6 +1,6 @@
 import { StringDecoder } from 'node:string_decoder';
 
-/** Cuts a byte stream into lines; a line beyond the bound is cut there. */
+/** Splits a byte stream into lines. A line longer than the limit is split at the limit. */
 export class LineSplitter {
   readonly #onLine: (line: string) => void;
   readonly #lineCharactersMax: number;
@@ -22,7 +22,7 @@ export class LineSplitter {
     }
   }
 
-  /** The stream ended: what is left is a line too. */
+  /** Emits the unterminated last line, if there is one. */
   end(): void {
     if (this.#rest !== '') this.#onLine(this.#rest);
     this.#rest = '';

@@ -50,7 +50,7 @@ async function run(options: LocalOptions): Promise<number> {
   if (serving.kind === 'serving')
     print(welcome(serving.nodes, serving.leaderId, options, sdkName()));
   if (serving.kind === 'notServing') {
-    complain(`the cluster does not serve: ${serving.reason}`);
+    complain(`the cluster did not become ready: ${serving.reason}`);
     await cluster.stop();
     return 1;
   }

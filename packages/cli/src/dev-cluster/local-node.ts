@@ -18,8 +18,8 @@ export class LocalProcess {
   constructor(command: string, args: readonly string[], onLine: (line: string) => void) {
     const startedMs = performance.now();
     const { env, execArgv } = runtimeForNode();
-    // A group of its own: Ctrl-C in the terminal reaches the launcher alone, which decides the
-    // order. The IPC channel is how a node notices that the launcher was killed.
+    // With its own process group, the node does not receive the terminal's Ctrl-C, so the launcher
+    // controls the shutdown order. The IPC channel lets the node detect that the launcher died.
     this.#child = spawn(process.execPath, [...execArgv, command, ...args], {
       env,
       detached: true,
@@ -47,7 +47,7 @@ export class LocalProcess {
     return this.#isRunning;
   }
 
-  /** Asks for a graceful stop and kills after the bound; resolves when the process is gone. */
+  /** Sends SIGTERM, then SIGKILL after `withinMs`. Resolves when the process has exited. */
   async stop(withinMs: number): Promise<void> {
     if (!this.#isRunning) return;
     this.#child.kill('SIGTERM');
@@ -62,7 +62,7 @@ export class LocalProcess {
     try {
       process.kill(-pid, 'SIGKILL');
     } catch {
-      // The group is gone already, or the system has no groups: the child itself is enough.
+      // The process group has already exited, or the platform has no process groups.
       this.#child.kill('SIGKILL');
     }
   }

@@ -1,15 +1,15 @@
-/** What `cashe dev` runs: ids, ports, directories and command lines of its nodes. Pure. */
+/** Computes the ids, ports, directories and command lines of the nodes of `cashe dev`. No I/O. */
 import { join } from 'node:path';
 import type { Founder } from '@cashe/server/config';
 
 export interface LocalOptions {
   readonly basePort: number;
-  /** Founders; data that is there already keeps its members. */
+  /** The number of initial members. An existing cluster keeps its members. */
   readonly nodes: number;
   readonly groups: number;
   readonly dataDir: string;
   readonly logLevel: string;
-  /** What the nodes log is printed, and in no file. */
+  /** Prints the nodes' logs instead of writing them to files. */
   readonly verbose: boolean;
 }
 
@@ -28,9 +28,9 @@ export interface LocalPlan {
 }
 
 const raftPortOffset = 1000;
-/** More than one machine is good for, and fewer than the ports between clients and peers. */
+/** Enough for one machine, and small enough that client and peer ports cannot overlap. */
 export const nodesMax = 9;
-/** So that the last peer port is a port. */
+/** Keeps the last peer port at or below 65535. */
 export const basePortMax: number = 65535 - raftPortOffset - (nodesMax - 1);
 
 export function localPlan(options: LocalOptions): LocalPlan {
@@ -46,7 +46,7 @@ export function localPlan(options: LocalOptions): LocalPlan {
   const nodes = founders.map((founder, index): LocalNode => {
     const clientPort = options.basePort + index;
     const raftPort = clientPort + raftPortOffset;
-    // Data founded on other ports has the old addresses; routes let the nodes meet on these.
+    // Existing data may record other ports. Peer routes redirect the nodes to the current ones.
     const routes = founders
       .filter((other) => other.id !== founder.id)
       .map((other) => `--peer-route=${other.id}=${other.raft}`);
@@ -73,13 +73,13 @@ const logFile = ({ dataDir }: LocalOptions, id: string): string => join(dataDir,
 
 export const clientAddress = (node: LocalNode): string => `localhost:${node.clientPort}`;
 
-/** What a newcomer sees first. */
+/** The line printed at startup. */
 export function greeting(options: LocalOptions): string {
   const logs = options.verbose ? '' : `; they log into ${logFile(options, 'raft*')}`;
   return `starting ${options.nodes} nodes${logs}`;
 }
 
-/** What a newcomer sees once the cluster serves. */
+/** The text printed once the cluster is ready. */
 export function welcome(
   running: readonly LocalNode[],
   leaderId: string,

@@ -1,4 +1,6 @@
-/** Keeps the processes of the local cluster: start, restart, and stop in order. */
+/**
+ * Supervises the processes of the local cluster: start, restart after a crash, ordered shutdown.
+ */
 import type { StatusResponse } from '@cashe/proto';
 import { leaderOf } from '../commands/cluster/cluster-text.js';
 import { openCluster } from '../connection/cluster-client.js';
@@ -9,14 +11,14 @@ import { decideRestart, restartDefaults } from './restart-policy.js';
 type Serving =
   | { readonly kind: 'serving'; readonly leaderId: string; readonly nodes: readonly LocalNode[] }
   | { readonly kind: 'notServing'; readonly reason: string }
-  /** A signal came first. */
+  /** A signal arrived before the cluster was ready. */
   | { readonly kind: 'stopping' };
 
 const pollMs = 100;
-/** A start that takes longer says so this often why. */
+/** How often a slow startup prints what it is waiting for. */
 const progressMs = 3_000;
 const callTimeoutMs = 1_000;
-/** Above the nodes' own drain time of 10 s, so that they end by themselves. */
+/** Longer than the nodes' drain time of 10 s, so that they normally exit before being killed. */
 const stopTimeoutMs = 15_000;
 
 interface Slot {
@@ -26,7 +28,7 @@ interface Slot {
 }
 
 export class LocalCluster {
-  /** Resolves when no node runs, none will be restarted, and nobody asked for it. */
+  /** Resolves if all nodes have exited without a stop request, and none will be restarted. */
   readonly allEnded: Promise<void>;
   readonly #plan: LocalPlan;
   readonly #command: string;
@@ -89,10 +91,10 @@ export class LocalCluster {
     this.#restarts.add(timer);
   }
 
-  /** Serving: every running node serves, and the leader answers a linearizable call. */
+  /** Waits until every running node is ready, and the leader completes a linearizable read. */
   async waitUntilServing(timeoutMs: number): Promise<Serving> {
     const deadline = performance.now() + timeoutMs;
-    let reason = 'no node answers';
+    let reason = 'no node responds';
     let toldMs = performance.now();
     while (performance.now() < deadline) {
       if (this.#stopping !== undefined) return { kind: 'stopping' };
@@ -119,7 +121,7 @@ export class LocalCluster {
     return { kind: 'notServing', reason: `${reason} (waited ${timeoutMs} ms)` };
   }
 
-  /** Followers first, so that no election follows, then the leader. May be called twice. */
+  /** Stops the followers before the leader, to avoid an election. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stopInOrder();
     return this.#stopping;
@@ -152,7 +154,7 @@ function pause(ms: number): Promise<void> {
 
 interface Answered {
   readonly node: LocalNode;
-  /** Undefined: none in time. */
+  /** Undefined if the node did not respond in time. */
   readonly answer: StatusResponse | undefined;
 }
 
@@ -163,7 +165,7 @@ function statusOf(nodes: readonly LocalNode[]): Promise<Answered[]> {
       try {
         return { node, answer: await api.status() };
       } catch {
-        return { node, answer: undefined }; // Not up yet, or going: the caller asks again.
+        return { node, answer: undefined }; // The node is still starting, or is stopping.
       } finally {
         api.close();
       }

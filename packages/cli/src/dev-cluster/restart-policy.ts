@@ -1,8 +1,8 @@
-/** Whether a node that ended unasked is started again. Pure; one per node. */
+/** Decides whether to restart a node of the local cluster that exited unexpectedly. */
 interface RestartPolicy {
   readonly delayMs: number;
   readonly restartsMax: number;
-  /** A node that ran this long has earned its restarts back. */
+  /** A node that has run this long has its restart count reset. */
   readonly steadyMs: number;
 }
 
@@ -11,9 +11,8 @@ export const restartDefaults: RestartPolicy = { delayMs: 1_000, restartsMax: 5, 
 interface NodeEnd {
   readonly exitCode: number | null;
   readonly ranMs: number;
-  /** The cluster has served since the launcher started. */
+  /** True if the cluster has been ready at some point since the launcher started. */
   readonly hasServed: boolean;
-  /** Restarts so far. */
   readonly restarts: number;
 }
 
@@ -22,7 +21,7 @@ type RestartDecision =
   | { readonly kind: 'leave'; readonly text: string };
 
 export function decideRestart(end: NodeEnd, policy: RestartPolicy): RestartDecision {
-  // A stop or a removal was somebody's wish; what fails at the first start fails again.
+  // Exit code 0 means a deliberate stop or removal. A failure at first startup would only repeat.
   if (end.exitCode === 0) return { kind: 'leave', text: 'ended by itself' };
   if (!end.hasServed) return { kind: 'leave', text: 'could not start' };
   const before = end.ranMs >= policy.steadyMs ? 0 : end.restarts;

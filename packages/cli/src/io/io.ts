@@ -1,4 +1,4 @@
-/** Standard input and output of a command; tests put their own in their place. */
+/** The standard streams of a command, behind an interface that tests can replace. */
 import { createInterface } from 'node:readline';
 import { printable, redactSecrets } from '@cashe/codec';
 
@@ -6,17 +6,17 @@ export interface Io {
   readonly stdinIsTerminal: boolean;
   readonly stdoutIsTerminal: boolean;
   readonly stderrIsTerminal: boolean;
-  /** How large the terminal is now that standard output goes to; undefined: to none. */
+  /** The current terminal size; undefined if standard output is not a terminal. */
   readonly screen: { readonly rows: number; readonly columns: number } | undefined;
-  /** Whoever read standard output has left. */
+  /** True once the reader of standard output has closed the pipe. */
   readonly isUnread: boolean;
-  /** Resolves when the bytes are handed over, or when nobody reads any more. */
+  /** Resolves when the bytes are written, or when the reader has closed the pipe. */
   write(bytes: Uint8Array | string): Promise<void>;
-  /** One line on standard error. */
+  /** Writes one line to standard error. */
   complain(line: string): void;
-  /** All of standard input; undefined when it is more than the bound. */
+  /** Reads all of standard input. Resolves to undefined if it exceeds `bytesMax`. */
   readAll(bytesMax: number): Promise<Uint8Array | undefined>;
-  /** Asks on standard error; the line that is answered, empty when there is none. */
+  /** Prompts on standard error. Resolves to the line entered, or to '' at the end of input. */
   ask(question: string): Promise<string>;
 }
 
@@ -51,7 +51,8 @@ export function processIo(): Io {
     write: (bytes) =>
       new Promise((resolve, reject) => {
         const onError = (error: NodeJS.ErrnoException): void => {
-          // `cashe get k | head -c 1`: the reader has what it wants.
+          // The reader closed the pipe early, as in `cashe get k | head -c 1`. That is not an
+          // error.
           if (error.code === 'EPIPE') resolve();
           else reject(error);
         };

@@ -1,8 +1,8 @@
-/** One text in place of the one before it. */
+/** Redraws the terminal for `cashe status --watch`. */
 import { printable } from '@cashe/codec';
 import type { Io } from './io.js';
 
-/** Control sequences of ECMA-48, which every terminal has. */
+/** ANSI (ECMA-48) control sequences. */
 const CLEAR = '\x1b[2J';
 const HOME = '\x1b[H';
 const END_OF_LINE = '\x1b[K';
@@ -16,7 +16,7 @@ export class Screen {
     this.#io = io;
   }
 
-  /** On a terminal it is drawn over the last one; elsewhere it follows, if anything is new. */
+  /** Overwrites the previous text on a terminal, and appends elsewhere. Skips unchanged text. */
   async show(text: string): Promise<void> {
     if (text === this.#shown) return;
     const isFirst = this.#shown === '';
@@ -32,12 +32,12 @@ export class Screen {
   }
 }
 
-/** What is too much is left out at the end: it would push the beginning out of sight. */
+/** Drops the lines that do not fit, because they would scroll the first lines off the screen. */
 function fitting(
   lines: readonly string[],
   { columns, rows }: { readonly columns: number; readonly rows: number },
 ): readonly string[] {
-  // One row is for the cursor, one for what is said of the rest.
+  // Reserves one row for the cursor, and one for the count of omitted lines.
   let left = rows - 2;
   const shown = lines.findIndex((line) => {
     left -= Math.max(1, Math.ceil(line.length / columns));

@@ -1,4 +1,4 @@
-/** Lines of aligned columns; columns of numbers are aligned to the right. */
+/** Formats a table with aligned columns. Numeric columns are right-aligned. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const all = [head, ...rows];
   const widths = head.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0)));

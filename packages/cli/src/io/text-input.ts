@@ -1,4 +1,4 @@
-/** Text that a command reads from a file, standard input or an argument. */
+/** Reads command input from a file, standard input or an argument. */
 import { checkJson, decodeText, TextInputError } from '@cashe/codec';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 import type { Io } from './io.js';

@@ -1,4 +1,4 @@
-/** What the command line calls: between flags that were understood and what is done with them. */
+/** The interface between argument parsing and the implementations of the commands. */
 import type { Source } from '@cashe/server/config';
 import type { AccessActions } from '../commands/access/access-command.js';
 import type { BackupActions } from '../commands/backup/backup-command.js';
@@ -16,7 +16,7 @@ import type { RecoverActions } from '../commands/offline/recover-command.js';
 import type { CallOptions } from '../connection/call-options.js';
 import type { DevActions } from '../dev-cluster/dev-command.js';
 
-/** What the commands do; each resolves to the exit code. */
+/** Each method resolves to the command's exit code. */
 export interface Actions
   extends KeyActions,
     ManyActions,
@@ -35,7 +35,7 @@ export interface Actions
   status(options: CallOptions & StatusFlags): Promise<number>;
   groups(options: CallOptions & { readonly json: boolean }): Promise<number>;
   members(options: CallOptions & { readonly json: boolean }): Promise<number>;
-  /** An undefined id is the node at the endpoint. */
+  /** Without an id, removes the node at the endpoint. */
   leave(
     id: string | undefined,
     options: CallOptions & { readonly replace: boolean },
@@ -43,13 +43,13 @@ export interface Actions
   readmit(id: string, options: CallOptions): Promise<number>;
   cordon(id: string, options: CallOptions): Promise<number>;
   uncordon(id: string, options: CallOptions): Promise<number>;
-  /** An undefined id is the most up-to-date voter. */
+  /** Without an id, transfers leadership to the most up-to-date voter. */
   transfer(
     id: string | undefined,
     options: CallOptions & { readonly group: number },
   ): Promise<number>;
   move(group: number, from: string, to: string, options: CallOptions): Promise<number>;
-  /** `into`: 0: as many as make sense. */
+  /** If `into` is 0, the server chooses the number of shards. */
   split(group: number, into: number, options: CallOptions): Promise<number>;
   /** Checks a data directory that no node is using. */
   verify(directory: string): Promise<number>;

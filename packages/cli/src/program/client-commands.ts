@@ -1,4 +1,4 @@
-/** The commands that need no more than a cluster, or a directory: their flags and help. */
+/** Flags and help of the commands that do not need the server's option table. */
 import { type Command, Option } from 'commander';
 import { addAccessCommands } from '../commands/access/access-command.js';
 import { addBackupCommands } from '../commands/backup/backup-command.js';
@@ -22,7 +22,7 @@ import type { Actions } from './actions.js';
 type Finish = (run: Promise<number>) => Promise<void>;
 
 const leaveTimeoutMs = 60_000;
-/** More groups than a cluster can have. */
+/** An upper bound for group numbers, above the largest possible group count. */
 const groupMax = 1024;
 
 export function addClientCommands(program: Command, actions: Actions, finish: Finish): void {
@@ -42,36 +42,36 @@ export function addClientCommands(program: Command, actions: Actions, finish: Fi
 function addClusterCommands(program: Command, actions: Actions, finish: Finish): void {
   type Listing = CallOptions & { json: boolean };
   withCallOptions(program.command('status'), callTimeoutMs)
-    .description('show every member and what it holds; exit code 1 when one is missing')
-    .option('--replicas', 'a line per replica also where there are several groups', false)
-    .option('--watch', 'show it anew whenever it changes, until interrupted', false)
-    .option('--json', 'print JSON; with --watch a document on each line', false)
+    .description('show the state of every member; exit code 1 if the cluster is unhealthy')
+    .option('--replicas', 'print one line per replica, even in a sharded cluster', false)
+    .option('--watch', 'refresh on every change, until interrupted', false)
+    .option('--json', 'print JSON; with --watch, one document per line', false)
     .action((options: Listing & StatusFlags) => finish(actions.status(callOptions(options))));
   withCallOptions(program.command('groups'), callTimeoutMs)
     .description(
-      'list the groups of keys: slots, entries, leader, nodes, and what is still to move',
+      'list the shards with their slots, entries, leader and nodes, and rebalancing progress',
     )
     .option('--json', 'print JSON', false)
     .action((options: Listing) => finish(actions.groups(callOptions(options))));
   withCallOptions(program.command('members'), callTimeoutMs)
-    .description('list the members as the leader has them')
+    .description('list the members, as known to the leader')
     .option('--json', 'print JSON', false)
     .action((options: Listing) => finish(actions.members(callOptions(options))));
   withCallOptions(program.command('leave'), leaveTimeoutMs)
-    .description('remove a node from the cluster; it then exits by itself')
+    .description('remove a node from the cluster; the node then exits')
     .argument('[id]', 'node id (default: the node at the endpoint)')
-    .option('--replace', 'let one new data directory join under the id', false)
+    .option('--replace', 'allow a replacement node to join under the same id', false)
     .action((id: string | undefined, options: CallOptions & { replace: boolean }) =>
       finish(actions.leave(id, callOptions(options))),
     );
   withCallOptions(program.command('readmit'), callTimeoutMs)
-    .description('let one new data directory join under the id of a removed node')
+    .description('allow a removed node id to join again, with an empty data directory')
     .argument('<id>', 'node id')
     .action((id: string, options: CallOptions) =>
       finish(actions.readmit(id, callOptions(options))),
     );
   withCallOptions(program.command('cordon'), callTimeoutMs)
-    .description('keep leaders and new votes away from a node; it stays a member')
+    .description('move leaderships and votes away from a node, which stays a member')
     .argument('<id>', 'node id')
     .action((id: string, options: CallOptions) => finish(actions.cordon(id, callOptions(options))));
   withCallOptions(program.command('uncordon'), callTimeoutMs)
@@ -81,19 +81,19 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
       finish(actions.uncordon(id, callOptions(options))),
     );
   withCallOptions(program.command('move'), callTimeoutMs)
-    .description('move a replica of a group of keys to a node that has none')
-    .argument('<group>', 'its number', (word) => integerWord(word, 1, groupMax))
-    .argument('<from>', 'id of the node that has the replica')
-    .argument('<to>', 'id of the node that is to have it')
+    .description('move a replica of a shard to a node that has no replica of it')
+    .argument('<group>', 'group number', (word) => integerWord(word, 1, groupMax))
+    .argument('<from>', 'id of the source node')
+    .argument('<to>', 'id of the destination node')
     .action((group: number, from: string, to: string, options: CallOptions) =>
       finish(actions.move(group, from, to, callOptions(options))),
     );
   addSplit(program, actions, finish);
   withCallOptions(program.command('transfer'), callTimeoutMs)
-    .description('hand leadership to another voter')
+    .description('transfer leadership to another voter')
     .argument('[id]', 'node id (default: the most up-to-date voter)')
     .addOption(
-      new Option('--group <NUMBER>', 'of this group')
+      new Option('--group <NUMBER>', 'the group whose leadership is transferred')
         .argParser((word) => integerWord(word, 0, groupMax))
         .default(0),
     )
@@ -104,10 +104,13 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
 
 function addSplit(program: Command, actions: Actions, finish: Finish): void {
   withCallOptions(program.command('split'), callTimeoutMs)
-    .description("hand a part of a group's keys over to new groups, for good")
-    .argument('<group>', 'its number', (word) => integerWord(word, 0, groupMax))
+    .description('split a shard into several; cannot be undone')
+    .argument('<group>', 'group number', (word) => integerWord(word, 0, groupMax))
     .addOption(
-      new Option('--into <NUMBER>', 'groups that have its keys then (default: 2; of group 0 a few)')
+      new Option(
+        '--into <NUMBER>',
+        'number of resulting shards (default: 2, or automatic for group 0)',
+      )
         .argParser((word) => integerWord(word, 2, groupMax))
         .default(0),
     )

@@ -1,7 +1,7 @@
 /** `cashe completion`: shell completion scripts, generated from the command definitions. */
 import { Argument, type Command } from 'commander';
 
-/** What may follow a command. */
+/** The completions that are available after one command path. */
 interface Level {
   /** For example `cashe access token`. */
   readonly path: string;

@@ -1,24 +1,24 @@
 /** Exit codes of the client commands; `--help` lists them. */
 export const exitCodes = {
   ok: 0,
-  /** A miss, nothing deleted, a member that does not answer. */
+  /** A negative result: a cache miss, a failed condition, or an unresponsive member. */
   negative: 1,
   usage: 2,
-  /** Nobody answered in time; a write did not take effect. */
+  /** No node served the request in time. A write did not take effect. */
   unavailable: 3,
-  /** A write may or may not have taken effect (R29). */
+  /** A write may or may not have taken effect. */
   unknownOutcome: 4,
-  /** The cluster refused it: invalid, too large, full, not permitted. */
+  /** The cluster rejected the request: invalid, too large, out of space, or not permitted. */
   refused: 5,
   internal: 6,
 } as const;
 type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
-/** A command failed in a way that one line explains. */
+/** An expected failure, printed as one line without a stack trace. */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
   readonly exitCode: ExitCode;
-  /** What the cluster answered, where it did. */
+  /** The gRPC status name, if the failure has one. */
   readonly code: string | undefined;
 
   constructor(exitCode: ExitCode, message: string, options?: ErrorOptions & { code?: string }) {
@@ -28,7 +28,7 @@ export class CommandError extends Error {
   }
 }
 
-/** Codes, the SDK's or gRPC's, that say the cluster answered and refused. */
+/** The SDK error codes and gRPC status names which mean that the cluster rejected the request. */
 const rejections: ReadonlySet<string> = new Set([
   'INVALID_ARGUMENT',
   'TOO_LARGE',
@@ -44,7 +44,7 @@ const rejections: ReadonlySet<string> = new Set([
   'UNIMPLEMENTED',
 ]);
 
-/** What a failed call exits with; `unknown` says that it may have taken effect. */
+/** The exit code for a failed call. `unknown` means that the call may have taken effect. */
 export function exitCodeOf(code: string, unknown: boolean): ExitCode {
   if (rejections.has(code)) return exitCodes.refused;
   return unknown ? exitCodes.unknownOutcome : exitCodes.unavailable;

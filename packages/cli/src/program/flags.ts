@@ -1,4 +1,6 @@
-/** The flags of `serve`, made from the option table, and what was given as a source of values. */
+/**
+ * Generates the flags of `serve` from the option table, and reads them as a configuration source.
+ */
 
 import {
   defaultText,
@@ -25,7 +27,7 @@ export function addConfigFlags(command: Command): void {
       option.argParser((word: string, before: readonly string[] = []) => [...before, word]);
     }
     command.addOption(option);
-    // A flag outranks the file, so a switch that a file turns on can be turned off.
+    // Each switch gets a --no- form, so that a flag can turn off what the config file turns on.
     if (flag.argument === undefined) {
       command.addOption(new Option(flag.name.replace('--', '--no-')).hideHelp());
     }

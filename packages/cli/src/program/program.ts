@@ -1,4 +1,4 @@
-/** The command line: commands, flags, help, and one line for whatever is wrong with them. */
+/** Builds the command tree, runs a command line, and reports any error as one line. */
 
 import { didYouMean } from '@cashe/codec';
 import { ConfigError } from '@cashe/server/calls';
@@ -50,8 +50,8 @@ export async function runProgram(
 }
 
 /**
- * The commands that the first word is one of. What a client command does not need is not loaded:
- * the options of a node alone take longer than a call.
+ * Builds only the client commands if the first word is one of them, because loading the server's
+ * option table takes longer than a typical call.
  */
 async function programFor(
   argv: readonly string[],
@@ -89,7 +89,7 @@ async function addAllCommands(
   return all;
 }
 
-/** Commander has then written the help of the command, in place of an error message. */
+/** For this error, Commander writes the command's help instead of an error message. */
 function isMissingSubcommand(error: unknown): boolean {
   return error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0;
 }
@@ -118,7 +118,7 @@ function complain(error: unknown, program: Command, argv: readonly string[], io:
   return exitCodes.internal;
 }
 
-/** The nearest flag of the command that was called; commander's own hint counts the value too. */
+/** Suggests the closest flag. Commander's own suggestion fails on `--flag=value`. */
 function flagHint(text: string, program: Command, argv: readonly string[]): string {
   const flag = /^unknown option '([^'=]+)/.exec(text)?.[1];
   if (flag === undefined) return '';
@@ -129,7 +129,7 @@ function flagHint(text: string, program: Command, argv: readonly string[]): stri
   );
 }
 
-/** As far as the words name commands; the first one may be the default's argument. */
+/** The innermost command that the arguments name, or else the default command, `serve`. */
 function calledCommand(program: Command, argv: readonly string[]): Command {
   let called = program;
   for (const word of argv) {

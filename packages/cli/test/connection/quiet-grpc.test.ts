@@ -1,4 +1,4 @@
-// Goal: grpc-js prints nothing by itself, unless whoever runs the command asks it to.
+// grpc-js prints nothing unless the environment sets its verbosity.
 import { experimental, logVerbosity, setLogger, setLogVerbosity } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { quietGrpc } from '../../src/connection/quiet-grpc.js';
@@ -18,7 +18,7 @@ function printed(environment: NodeJS.ProcessEnv): number {
 }
 
 describe('grpc-js', () => {
-  it('is silent, also about what it takes for an error', () => {
+  it('is silent, even at error level', () => {
     expect(printed({})).toBe(0);
   });
 

@@ -1,5 +1,5 @@
-// Goal: the SDK and the commands reach a node with TLS, in every form certificates are given in,
-// and say what is wrong when they do not. Method: one real node, real files.
+// The SDK and the CLI connect to a real TLS node with certificates in every supported form, and
+// explain failures.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,7 +32,7 @@ beforeAll(async () => {
     dataDir: join(directory, 'tls'),
     tls: { cert, key, ca: caFile },
     log,
-    // Long enough for a handshake on a busy machine: else no connection would ever be of use.
+    // The connection age must allow for a handshake on a busy machine.
     tuning: { certificatePollMs: 10, api: { connectionAgeMs: 800, connectionAgeGraceMs: 10_000 } },
   });
   plainNode = await startNode({ ...ports, dataDir: join(directory, 'plain'), log });
@@ -59,7 +59,7 @@ async function sdk(
   return client;
 }
 
-/** Why there was no connection. */
+/** The message of the connection error. */
 function refusal(node: RunningNode, tls: ConnectOptions['tls']): Promise<string> {
   return sdk(node, tls, 1_500).then(
     () => 'connected',
@@ -67,7 +67,7 @@ function refusal(node: RunningNode, tls: ConnectOptions['tls']): Promise<string>
   );
 }
 
-/** Waits until the node uses what was changed. */
+/** Applies a change, and waits until the node has reloaded its certificates. */
 async function readAgain(change: () => void): Promise<void> {
   const count = (): number => log.lines.filter((line) => line.includes('read again')).length;
   const before = count();
@@ -92,7 +92,7 @@ describe('the SDK', () => {
     }
   });
 
-  it('reads its files again for new connections, and no call fails meanwhile', async () => {
+  it('reloads its files for new connections, without a failed call', async () => {
     const paths = new TestPairFiles(directory, 'renewed', ca.cert, ca.client('app'));
     const { caFile: caPath, certFile: cert, keyFile: key } = paths;
     const client = await sdk(tlsNode, { ca: caPath, cert, key });
@@ -106,7 +106,7 @@ describe('the SDK', () => {
       for (; !isOver; count++) await client.set('n', String(count));
     })();
     await until(() => disconnected >= 2, 'connections that are too old');
-    // The CA is replaced on both sides; in the end the node takes nothing of the old one.
+    // Rotates the CA on both sides, until the node no longer trusts the old one.
     const successor = new TestCa('the CA that follows');
     await readAgain(() => files.replaceCa(ca.cert + successor.cert));
     paths.replaceCa(ca.cert + successor.cert);
@@ -115,7 +115,7 @@ describe('the SDK', () => {
     await readAgain(() => files.replaceCa(successor.cert));
     const after = disconnected;
     await until(() => disconnected >= after + 3, 'further connections');
-    // Half of a pair: the certificate that was read before goes on.
+    // With a mismatched key and certificate, the client keeps using the previous pair.
     writeFileSync(key, successor.client('app').key);
     const half = disconnected;
     await until(() => disconnected >= half + 3, 'connections with half a pair');
@@ -126,7 +126,7 @@ describe('the SDK', () => {
     await readAgain(() => files.replace(ca.node('raft0')));
   });
 
-  it('says that the server speaks TLS, and the server says who came without', async () => {
+  it('explains plaintext on a TLS port, and the server logs the client', async () => {
     expect(await refusal(tlsNode, undefined)).toMatch(
       /the server at 127\.0\.0\.1:\d+ speaks TLS: connect with tls/,
     );
@@ -135,7 +135,7 @@ describe('the SDK', () => {
     );
   });
 
-  it('says that the server does not speak TLS, and the server says who tried', async () => {
+  it('explains TLS on a plaintext port, and the server logs the client', async () => {
     expect(await refusal(plainNode, { ca: ca.cert })).toMatch(
       /the server at 127\.0\.0\.1:\d+ does not speak TLS: connect without tls/,
     );
@@ -166,7 +166,7 @@ describe('the SDK', () => {
     ['a file that is not there', () => ({ ca: join(directory, 'none') }), /tls\.ca cannot be read/],
     ['a certificate without its key', () => ({ cert: ca.cert }), /belong together/],
     ['a key of another', () => ca.wrongKey('x'), /tls: tls\.cert, tls\.key cannot be used/],
-  ])('refuses %s at once', async (_what, tls, reason) => {
+  ])('rejects %s immediately', async (_what, tls, reason) => {
     await expect(sdk(tlsNode, tls())).rejects.toMatchObject({
       code: 'INVALID_ARGUMENT',
       message: expect.stringMatching(reason),
@@ -194,7 +194,7 @@ describe('the commands', () => {
     cluster.close();
   });
 
-  it('say why there is no connection', async () => {
+  it('explain a certificate that does not verify', async () => {
     const { clientAddress } = tlsNode;
     const { tls } = callOptions({ tls: true });
     const cluster = openCluster(clientAddress, { timeoutMs: 600_000, tls });
@@ -213,11 +213,11 @@ describe('the commands', () => {
     expect(result).toEqual({ code, text: expect.stringContaining(hint) });
   });
 
-  it('refuse flags that do not belong together, and files that are of no use', () => {
+  it('reject incomplete TLS flags and unusable files', () => {
     expect(() => callOptions({ tlsCert: 'x' })).toThrow(/--tls-cert and --tls-key/);
     expect(() => callOptions({ tlsCa: join(directory, 'none') })).toThrow(/ENOENT/);
     const { certFile: tlsCert } = files;
     const tlsKey = new TestPairFiles(directory, 'y', ca.cert, ca.client('y')).keyFile;
-    expect(() => callOptions({ tlsCert, tlsKey })).toThrow(/of no use/);
+    expect(() => callOptions({ tlsCert, tlsKey })).toThrow(/invalid TLS certificate or key/);
   });
 });

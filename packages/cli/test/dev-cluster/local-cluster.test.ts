@@ -39,12 +39,12 @@ describe('the plan of the local cluster', () => {
     ]);
   });
 
-  it('leaves the log to the terminal when asked to', () => {
+  it('logs to the terminal with --verbose', () => {
     const args = localPlan({ ...options, verbose: true }).nodes.flatMap((node) => node.args);
     expect(args.join(' ')).not.toContain('--log-file');
   });
 
-  it('writes a founders file that a node takes', () => {
+  it('writes a valid file of initial members', () => {
     const { foundersJson, foundersFile } = localPlan(options);
     const sources = [flags({ 'node.id': 'raft2' }), parseConfig(foundersJson, foundersFile)];
     expect(resolveOptions(sources, { terminal: false }).options).toMatchObject({
@@ -55,8 +55,8 @@ describe('the plan of the local cluster', () => {
   });
 });
 
-describe('the welcome', () => {
-  it('says where it listens, who leads, and what to try', () => {
+describe('the ready message', () => {
+  it('shows the addresses, the leader and commands to try', () => {
     const text = welcome(localPlan(options).nodes, 'raft1', options);
     expect(text).toContain('raft0   clients localhost:3100   peers localhost:4100\n');
     expect(text).toContain('raft1   clients localhost:3101   peers localhost:4101   leads\n');
@@ -65,7 +65,7 @@ describe('the welcome', () => {
     expect(text).toContain('grpcurl -plaintext');
   });
 
-  it('leaves out what is the default', () => {
+  it('omits --endpoint for the default port', () => {
     const plain = { ...options, basePort: 3000 };
     const { nodes } = localPlan(plain);
     expect(welcome(nodes, 'raft0', plain)).toContain('npx cashe get greeting\n');
@@ -92,7 +92,7 @@ describe('a port that is taken', () => {
   });
 });
 
-describe('a node that ended unasked', () => {
+describe('a node that exits unexpectedly', () => {
   const end = { exitCode: 1, ranMs: 5_000, hasServed: true, restarts: 0 };
 
   it('is restarted a bounded number of times', () => {
@@ -106,7 +106,7 @@ describe('a node that ended unasked', () => {
     expect(decision.text).toBe('ended 6 times; not restarted any more');
   });
 
-  it('has its restarts back after a steady time', () => {
+  it('has its restart count reset after a stable period', () => {
     const steady = { ...end, restarts: 5, ranMs: 60_000 };
     expect(decideRestart(steady, restartDefaults)).toMatchObject({ kind: 'restart', restarts: 1 });
   });
@@ -123,7 +123,7 @@ describe('a node that ended unasked', () => {
   });
 });
 
-describe('lines', () => {
+describe('LineSplitter', () => {
   const cut = (chunks: readonly Uint8Array[], max?: number): string[] => {
     const lines: string[] = [];
     const splitter = new LineSplitter((line) => lines.push(line), max);
@@ -133,14 +133,14 @@ describe('lines', () => {
   };
   const bytes = (text: string): Uint8Array => Buffer.from(text);
 
-  it('are whole however they arrive', () => {
+  it('reassembles lines across chunks', () => {
     const all = bytes('héllo\nwörld\n\nend');
     const single = [...all].map((byte) => Uint8Array.of(byte));
     expect(cut(single)).toEqual(['héllo', 'wörld', '', 'end']);
     expect(cut([all])).toEqual(['héllo', 'wörld', '', 'end']);
   });
 
-  it('beyond the bound are cut', () => {
+  it('splits a line that exceeds the limit', () => {
     expect(cut([bytes('abcdefgh\n')], 3)).toEqual(['abcdefgh']);
     expect(cut([bytes('abcdefgh'), bytes('\nx')], 3)).toEqual(['abc', 'def', 'gh', 'x']);
   });

@@ -1,4 +1,4 @@
-// Input as people save it, and output that stays text: whole commands against one real node.
+// Input encodings and output escaping of whole commands, against one real node.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -111,7 +111,7 @@ describe('multi-key commands', () => {
     [{ key: 'bad', value: 'v', ttl: 5 }, 'unknown field "ttl"'],
     [{ key: '', value: 'v' }, 'entry 2 (key ""): the key is empty'],
     [null, 'entry 2: expected'],
-  ])('set-many writes nothing beside the invalid entry %j', async (entry, message) => {
+  ])('set-many writes nothing if it includes the invalid entry %j', async (entry, message) => {
     const json = JSON.stringify([{ key: 'good', value: 'v' }, entry]);
     const { code, err } = await cashe(['set-many', json]);
     expect([code, err]).toEqual([5, expect.stringContaining(message)]);

@@ -1,4 +1,5 @@
-// Goal: the command line is understood, and whatever is wrong with it is one line and exit code 2.
+// Argument parsing: valid command lines reach their action, and errors are one line with exit code
+// 2.
 
 import { ConfigError } from '@cashe/server/calls';
 import {
@@ -33,7 +34,7 @@ async function run(argv: readonly string[], failure?: Error): Promise<Ran> {
     const { options } = resolveOptions([flags], { terminal: true });
     return action('serve')(options, file);
   };
-  // Every action there is tells its name and what it was given.
+  // Every action records its name and arguments.
   const actions = new Proxy({} as Actions, {
     get: (_, name) => (name === 'serve' ? serve : action(String(name))),
   });
@@ -140,7 +141,7 @@ describe('serve', () => {
   });
 });
 
-describe('a mistake is one line and exit code 2', () => {
+describe('a usage error is one line and exit code 2', () => {
   it.each([
     [['--capcity=3'], "unknown option '--capcity'; did you mean --capacity?"],
     [['--zzzzzzzzzz'], "unknown option '--zzzzzzzzzz' (see cashe --help)"],
@@ -330,7 +331,7 @@ describe('the client commands', () => {
     [['get', 'k', '--endpoint=h:1'], 'h:1'],
     [['access', 'get'], 'localhost:3001'],
     [['config', 'get'], 'localhost:3001'],
-  ])('%j goes where CASHE_ENDPOINT says when no flag does', async (argv, endpoint) => {
+  ])('%j uses CASHE_ENDPOINT if --endpoint is not given', async (argv, endpoint) => {
     const before = process.env['CASHE_ENDPOINT'];
     process.env['CASHE_ENDPOINT'] = ':3001';
     try {
@@ -347,13 +348,13 @@ describe('a failure', () => {
   it.each([
     [new CommandError(exitCodes.unknownOutcome, 'lost'), 'cashe: lost', 4],
     [new ConfigError({ key: '--id' }, 'no'), 'cashe: --id: no', 2],
-  ])('%s is told in one line', async (failure, line, exitCode) => {
+  ])('%s is reported in one line', async (failure, line, exitCode) => {
     const { code, io } = await run(['get', 'k'], failure);
     expect(io.complaints).toEqual([line]);
     expect(code).toBe(exitCode);
   });
 
-  it('that nobody foresaw is told with its trace', async () => {
+  it('that is unexpected is reported with its stack trace', async () => {
     const { code, io } = await run(['get', 'k'], new TypeError('x is not a function'));
     expect(io.complaints[0]).toContain('internal error: TypeError: x is not a function');
     expect(code).toBe(exitCodes.internal);
@@ -385,7 +386,7 @@ describe('--help', () => {
     expect(code).toBe(0);
   });
 
-  it('has the version beside it', async () => {
+  it('is complemented by --version', async () => {
     expect((await run(['--version'])).io.out).toEqual(['1.2.3\n']);
   });
 });

@@ -1,4 +1,4 @@
-/** One `cashe` command from its words to its exit code, in this process. */
+/** Runs a `cashe` command in this process, and captures its output and exit code. */
 import { runHere } from '../../src/main.js';
 import { fakeIo } from './io.js';
 

@@ -12,7 +12,7 @@ export function fakeIo(
     terminal?: boolean;
     line?: string;
     screen?: Io['screen'];
-    /** Whoever reads leaves after so many pieces. */
+    /** Simulates a reader that closes the pipe after this many writes. */
     reads?: number;
   } = {},
 ): FakeIo {

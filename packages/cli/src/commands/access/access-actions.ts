@@ -1,4 +1,6 @@
-/** `cashe access`: reads the policy, changes it, and replaces it if nobody else did meanwhile. */
+/**
+ * `cashe access`: reads, edits and writes the access policy, with optimistic concurrency control.
+ */
 import { type AccessPolicy, decodeText, isOpenPolicy, validateAccessPolicy } from '@cashe/codec';
 import { readTextFile } from '@cashe/server/calls';
 import { newToken, tokenSha256 } from '@cashe/server/operator';
@@ -46,7 +48,7 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
     addToken: async (name, roles, options) => {
       const token = newToken();
       const done = await edit(options, withToken(name, tokenSha256(token), roles));
-      // The token alone on standard output: `cashe access token add ci > token-file`.
+      // Only the token goes to standard output, so that it can be redirected to a file.
       io.complain(done.trimEnd());
       await io.write(`${token}\n`);
       return exitCodes.ok;
@@ -59,7 +61,7 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
   };
 }
 
-/** Files may be as large as a policy in any notation. */
+/** Large enough for the largest valid policy, in YAML or JSON. */
 const fileBytesMax = 4 * 1024 * 1024;
 
 async function loadPolicy(file: string, io: Io): Promise<PolicyFile> {
@@ -68,13 +70,13 @@ async function loadPolicy(file: string, io: Io): Promise<PolicyFile> {
   return reading('standard input', () => readPolicy(decodeText(bytes)));
 }
 
-/** A file without a revision replaces whatever is there. */
+/** A file without a revision overwrites the current policy, whatever its revision. */
 async function replace(api: ClusterApi, { policy, revision }: PolicyFile): Promise<number> {
   const expected = revision ?? (await api.getAccess()).revision;
   return api.setAccess(policy, expected);
 }
 
-/** Others may change the policy at the same time: so often the edit is made anew. */
+/** How often an edit is tried when it conflicts with concurrent policy changes. */
 const attemptsMax = 5;
 
 async function applyEdit(
@@ -98,13 +100,13 @@ async function applyEdit(
 
 function wouldRestrict(): CommandError {
   const message =
-    'the policy is open: everybody reads and writes. With this change only those have rights ' +
-    'whom it binds to a role; say --restrict if that is meant, or write the whole policy into ' +
+    'the policy is open: every client can read and write. After this change, only principals ' +
+    'bound to a role have access; pass --restrict to confirm, or write the whole policy to ' +
     'a file and use cashe access set';
   return new CommandError(exitCodes.refused, message);
 }
 
-/** The node checks it too; here the message has no address in front. */
+/** The server validates the policy too, but its error message would start with a node address. */
 function rejectInvalid(policy: AccessPolicy): void {
   const tokens = policy.tokens.map((token) =>
     token.sha256 === '' ? { ...token, sha256: tokenSha256(token.name) } : token,

@@ -1,4 +1,4 @@
-/** `cashe access`: the flags of its commands. */
+/** Flags and help of `cashe access` and its subcommands. */
 
 import type { AccessGrant } from '@cashe/codec';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -9,14 +9,14 @@ import {
   withCallOptions,
 } from '../../connection/call-options.js';
 
-/** Changes by flags apply to whatever is there; the first restriction has to be meant. */
+/** `restrict` confirms the first edit of an open policy, which locks out all unbound principals. */
 export interface EditOptions extends CallOptions {
   readonly restrict: boolean;
 }
 
 export interface AccessActions {
   getAccess(options: CallOptions & { readonly json: boolean }): Promise<number>;
-  /** `-`: standard input. */
+  /** The file `-` is standard input. */
   setAccess(file: string, options: CallOptions): Promise<number>;
   addToken(name: string, roles: readonly string[], options: EditOptions): Promise<number>;
   removeToken(name: string, options: CallOptions): Promise<number>;
@@ -31,13 +31,13 @@ type Finish = (run: Promise<number>) => Promise<void>;
 export function addAccessCommands(program: Command, actions: AccessActions, finish: Finish): void {
   const access = program
     .command('access')
-    .description('show and change who may do what: `cashe access --help`');
-  called(access, 'get', 'print the policy as a file that `cashe access set` takes')
+    .description('show and change the access policy (see `cashe access --help`)');
+  called(access, 'get', 'print the policy in the format that `cashe access set` reads')
     .option('--json', 'print JSON', false)
     .action((options: CallOptions & { json: boolean }) =>
       finish(actions.getAccess(callOptions(options))),
     );
-  called(access, 'set', 'replace the policy by that of a file (YAML or JSON; -: standard input)')
+  called(access, 'set', 'replace the policy with a YAML or JSON file (- for standard input)')
     .argument('<file>')
     .action((file: string, options: CallOptions) =>
       finish(actions.setAccess(file, callOptions(options))),
@@ -48,13 +48,13 @@ export function addAccessCommands(program: Command, actions: AccessActions, fini
 
 function addTokenCommands(access: Command, actions: AccessActions, finish: Finish): void {
   const token = access.command('token').description('add and remove bearer tokens');
-  editing(token, 'add', 'make a token and print it: only its hash is kept, so never again')
-    .argument('<name>', 'its principal is token/NAME; a token of that name is replaced')
-    .option('--role <NAME>', 'bind it to the role; may be repeated', appended, [])
+  editing(token, 'add', 'create a token and print it once; only its hash is stored')
+    .argument('<name>', 'the principal is token/NAME; replaces an existing token of that name')
+    .option('--role <NAME>', 'bind the token to this role; may be repeated', appended, [])
     .action((name: string, options: EditOptions & { role: readonly string[] }) =>
       finish(actions.addToken(name, options.role, callOptions(options))),
     );
-  called(token, 'remove', 'remove a token: at once nobody can use it any more')
+  called(token, 'remove', 'revoke a token, with immediate effect')
     .argument('<name>')
     .action((name: string, options: CallOptions) =>
       finish(actions.removeToken(name, callOptions(options))),
@@ -69,16 +69,21 @@ interface GrantFlags {
 
 function addRoleCommands(access: Command, actions: AccessActions, finish: Finish): void {
   const role = access.command('role').description('set and remove roles');
-  editing(role, 'set', 'make a role, or replace what it grants')
+  editing(role, 'set', 'create a role, or replace its grants')
     .argument('<name>')
     .option(
       '--read <PREFIX>',
-      'keys that may be read; "" is every key; may be repeated',
+      'allow reading keys with this prefix ("" for all keys); may be repeated',
       appended,
       [],
     )
-    .option('--write <PREFIX>', 'the same for writing', appended, [])
-    .option('--admin', 'members, settings, access, clear and backup', false)
+    .option(
+      '--write <PREFIX>',
+      'allow writing keys with this prefix; may be repeated',
+      appended,
+      [],
+    )
+    .option('--admin', 'allow managing members, settings and access, and clear and backup', false)
     .action((name: string, options: EditOptions & GrantFlags) =>
       finish(actions.setRole(name, grantsOf(options), callOptions(options))),
     );
@@ -87,13 +92,13 @@ function addRoleCommands(access: Command, actions: AccessActions, finish: Finish
     .action((name: string, options: CallOptions) =>
       finish(actions.removeRole(name, callOptions(options))),
     );
-  editing(access, 'bind', 'give a role to a principal')
-    .argument('<principal>', 'client/app, token/ci, anonymous; client/* is every client')
+  editing(access, 'bind', 'grant a role to a principal')
+    .argument('<principal>', 'such as client/app, token/ci, anonymous, or client/* for all clients')
     .argument('<role>')
     .action((principal: string, name: string, options: EditOptions) =>
       finish(actions.bind(principal, name, callOptions(options))),
     );
-  called(access, 'unbind', 'take a role from a principal')
+  called(access, 'unbind', 'revoke a role from a principal')
     .argument('<principal>')
     .argument('<role>')
     .action((principal: string, name: string, options: CallOptions) =>
@@ -108,7 +113,7 @@ function called(parent: Command, name: string, description: string): Command {
 function editing(parent: Command, name: string, description: string): Command {
   return called(parent, name, description).option(
     '--restrict',
-    'go on although the policy is open, and everybody who is not bound loses all rights',
+    'confirm restricting an open policy: principals without a role lose all access',
     false,
   );
 }
@@ -125,6 +130,7 @@ function grantsOf({ read, write, admin }: GrantFlags): readonly AccessGrant[] {
 const wordsMax = 64;
 
 function appended(word: string, before: readonly string[]): readonly string[] {
-  if (before.length >= wordsMax) throw new InvalidArgumentError(`at most ${wordsMax}`);
+  if (before.length >= wordsMax)
+    throw new InvalidArgumentError(`may be given at most ${wordsMax} times`);
   return [...before, word];
 }

@@ -1,10 +1,10 @@
-/** Small changes of an access policy, as `cashe access` makes them. Each returns the new policy. */
+/** The policy edits of `cashe access`, as pure functions from a policy to a new policy. */
 import type { AccessGrant, AccessPolicy } from '@cashe/codec';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 export type PolicyEdit = (policy: AccessPolicy) => AccessPolicy;
 
-/** Adds the token, or gives the one of that name a new secret; binds it to the roles. */
+/** Adds a token or replaces its secret, and binds it to the roles. */
 export function withToken(name: string, sha256: string, roles: readonly string[]): PolicyEdit {
   return (policy) => {
     const others = policy.tokens.filter((token) => token.name !== name);
@@ -16,7 +16,7 @@ export function withToken(name: string, sha256: string, roles: readonly string[]
   };
 }
 
-/** Removes the token and what it alone was bound to: a later one of that name starts anew. */
+/** Also removes the token's bindings, so that a later token of that name does not inherit them. */
 export function withoutToken(name: string): PolicyEdit {
   return (policy) => {
     const tokens = policy.tokens.filter((token) => token.name !== name);
@@ -26,7 +26,7 @@ export function withoutToken(name: string): PolicyEdit {
   };
 }
 
-/** Makes the role, or replaces what it grants. */
+/** Creates the role, or replaces its grants. */
 export function withRole(name: string, grants: readonly AccessGrant[]): PolicyEdit {
   return (policy) => {
     const others = policy.roles.filter((role) => role.name !== name);

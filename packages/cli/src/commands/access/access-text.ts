@@ -1,17 +1,17 @@
-/** An access policy as a file: the section `access` of a node's configuration, with a revision. */
+/** Reads and writes policy files: the `access` section of a node configuration, plus a revision. */
 import { type AccessPolicy, checkJson, lineAt, TextInputError, yamlError } from '@cashe/codec';
 import { parseYaml, printableYaml } from '@cashe/server/config';
 import { type Document, isNode } from 'yaml';
 import { z } from 'zod';
 
-/** A policy and the revision of the cluster's that it is, or is to replace. */
+/** `revision` is the revision of the cluster's policy that this file is meant to replace. */
 export interface PolicyFile {
   readonly revision: number | undefined;
   readonly policy: AccessPolicy;
 }
 
-const head = `# Who may do what: see docs/security.md. "cashe access set" takes this file
-# if the policy is then still at this revision. A token without a hash keeps the one it has.
+const head = `# Access policy; see docs/security.md. "cashe access set" accepts this file only
+# while the policy is still at this revision. A token without a hash keeps its current hash.
 `;
 
 export function policyYaml(revision: number, policy: AccessPolicy): string {
@@ -22,7 +22,7 @@ export function policyJson(revision: number, policy: AccessPolicy): string {
   return `${JSON.stringify(policyValue(revision, policy), null, 2)}\n`;
 }
 
-/** Hashes do not leave the cluster, so they are not shown as empty either. */
+/** The server never returns token hashes, so the field is omitted instead of shown empty. */
 function policyValue(revision: number, { roles, bindings, tokens }: AccessPolicy): object {
   return { revision, roles, bindings, tokens: tokens.map(({ name }) => ({ name })) };
 }
@@ -72,7 +72,7 @@ function plainValue(document: Document): unknown {
   }
 }
 
-/** Where the node at the path starts, or its nearest ancestor if it is missing. */
+/** The offset of the YAML node at the path, or of its nearest ancestor if the node is missing. */
 function offsetOf(document: Document, path: readonly PropertyKey[]): number {
   const node = document.getIn(path, true);
   if (isNode(node) && node.range) return node.range[0];

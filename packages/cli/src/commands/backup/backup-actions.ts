@@ -1,4 +1,4 @@
-/** backup and restore: the entries of a cluster in a file, and back into this or another one. */
+/** `cashe backup`: streams the entries of every shard into a file, with retries. */
 import { setTimeout } from 'node:timers/promises';
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
@@ -13,9 +13,9 @@ import { BackupWriter } from './backup-file.js';
 import { Progress } from './backup-progress.js';
 import { restore } from './restore.js';
 
-/** Of one group, as a leader may be lost on the way; and of all, as one may be split. */
+/** Limits the retries of one shard after a failover, and of the whole backup after a split. */
 const attemptsMax = 10;
-/** The pauses between attempts add up to more than an election takes. */
+/** With this linear backoff, the attempts together outlast a leader election. */
 const retryStepMs = 100;
 
 export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io): BackupActions {
@@ -46,13 +46,13 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
 
 interface SavedGroup {
   readonly group: number;
-  /** Empty: nobody is known to lead it. */
+  /** The leader's client address; empty if no leader is known. */
   readonly address: string;
 }
 
 /**
- * False when a group was split meanwhile: keys that went to a new one may be missing, or there
- * twice.
+ * Returns false if a shard was split during the backup, because the keys that moved may then be
+ * missing or duplicated.
  */
 async function saveAll(
   open: OpenCluster,
@@ -68,7 +68,7 @@ async function saveAll(
   return after.splitting === undefined && groupsOf(after).length === groups.length;
 }
 
-/** All that have keys, whichever nodes they are on. */
+/** The groups that hold keys: all except the meta group, unless it is the only group. */
 function groupsOf({ members, replicas }: ListMembersResponse): readonly SavedGroup[] {
   const groups = [...new Set(replicas.map(({ group }) => group))];
   return groups
@@ -81,7 +81,7 @@ function groupsOf({ members, replicas }: ListMembersResponse): readonly SavedGro
 }
 
 function splitAgain(): CommandError {
-  const message = `groups were split during ${attemptsMax} attempts: begin again later`;
+  const message = `shard splits interrupted ${attemptsMax} backup attempts; try again later`;
   return new CommandError(exitCodes.unavailable, message);
 }
 
@@ -92,7 +92,7 @@ interface Saving {
   readonly clusterId: string;
 }
 
-/** False when a group is being split. */
+/** Returns false if a split is in progress. */
 async function saveGroup(
   open: OpenCluster,
   options: CallOptions,

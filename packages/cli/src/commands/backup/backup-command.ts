@@ -1,4 +1,4 @@
-/** `backup` and `restore`: their flags and help. */
+/** Flags and help of `cashe backup` and `cashe restore`. */
 import type { Command } from 'commander';
 import { type CallOptions, callOptions, withCallOptions } from '../../connection/call-options.js';
 
@@ -8,11 +8,11 @@ export interface BackupActions {
 }
 
 interface RestoreFlags {
-  /** Entries live as long as they had left, however old the file is. */
+  /** Restores each TTL as it was at backup time, instead of subtracting the age of the backup. */
   readonly keepTtl: boolean;
 }
 
-/** Between two signs of life, not for the whole. */
+/** The default timeout applies to each response, not to the whole command. */
 const silenceMs = 60_000;
 export function addBackupCommands(
   program: Command,
@@ -20,15 +20,15 @@ export function addBackupCommands(
   finish: (run: Promise<number>) => Promise<void>,
 ): void {
   withCallOptions(program.command('backup'), silenceMs)
-    .description('save all entries to a file, of each group as they are at one moment')
-    .argument('<file>', 'appears when it is complete; one of that name is replaced')
+    .description('save all entries to a file, as a point-in-time snapshot of each shard')
+    .argument('<file>', 'created when the backup is complete; replaces an existing file')
     .action((file: string, options: CallOptions) =>
       finish(actions.backup(file, callOptions(options))),
     );
   withCallOptions(program.command('restore'), silenceMs)
-    .description('write the entries of a backup; keys that are not in it stay as they are')
+    .description('write the entries of a backup to the cluster; other keys are not changed')
     .argument('<file>')
-    .option('--keep-ttl', 'count the time since the backup as if it had not passed', false)
+    .option('--keep-ttl', 'do not subtract the age of the backup from TTLs', false)
     .action((file: string, options: CallOptions & RestoreFlags) =>
       finish(actions.restore(file, callOptions(options))),
     );

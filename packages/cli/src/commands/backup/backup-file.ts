@@ -1,7 +1,7 @@
 /**
- * The file that `cashe backup` writes: a first line that says what it is, then frames of length,
- * CRC and one BackupResponse, as each group's leader sent them, and an empty frame as the end. It
- * appears under its name only when it is whole and on the disk.
+ * The backup file format: a header line, then one frame (length, CRC-32, BackupResponse) per
+ * message from the shard leaders, then an empty frame. The file is written under a temporary name,
+ * and renamed after fsync.
  */
 import { createReadStream, type Stats } from 'node:fs';
 import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises';
@@ -12,7 +12,7 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 const FIRST_LINE = Buffer.from('cashe backup 1\n');
 const HEAD_BYTES = 8;
-/** More than any frame has: a larger length is damage, not a reason to take memory. */
+/** Larger than any valid frame. A greater length indicates corruption and is not allocated. */
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 export class BackupWriter {
@@ -37,7 +37,7 @@ export class BackupWriter {
     return writer;
   }
 
-  /** Where the next frame begins, for `goBack`. */
+  /** The offset of the next frame, which can be passed to `rewind`. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -46,7 +46,6 @@ export class BackupWriter {
     return this.#frame(BackupResponse.encode(part).finish());
   }
 
-  /** Forgets what was written from there on. */
   async goBack(bytes: number): Promise<void> {
     await this.#handle.truncate(bytes);
     this.#bytes = bytes;
@@ -72,7 +71,7 @@ export class BackupWriter {
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
-    // A write is short when the disk fills up.
+    // A write can be partial when the disk fills up.
     for (let at = 0; at < bytes.length; ) {
       const { bytesWritten } = await this.#handle.write(bytes, at, bytes.length - at, this.#bytes);
       at += bytesWritten;
@@ -81,7 +80,7 @@ export class BackupWriter {
   }
 }
 
-/** Every part in order; throws a CommandError that says where the file is damaged. */
+/** Yields the messages of a backup. Throws a CommandError with the offset of any corruption. */
 export async function* readBackup(file: string): AsyncGenerator<BackupResponse> {
   const cannotRead = (error: unknown): never => {
     throw new CommandError(exitCodes.usage, `${file} ${unreadable(error)}`);
@@ -138,7 +137,7 @@ function broken(file: string, why: string): CommandError {
   return new CommandError(exitCodes.refused, `${file}: ${why}`);
 }
 
-/** Bytes of a stream in pieces of the size that is asked for. */
+/** Reads exact numbers of bytes from a stream of chunks. */
 class ByteSource {
   readonly #chunks: AsyncIterator<Buffer>;
   #held: Buffer = Buffer.alloc(0);
@@ -148,7 +147,7 @@ class ByteSource {
     this.#chunks = chunks[Symbol.asyncIterator]();
   }
 
-  /** undefined: there are fewer. */
+  /** Returns undefined if the stream ends first. */
   async take(length: number): Promise<Buffer | undefined> {
     const pieces = [this.#held];
     let bytes = this.#held.length;

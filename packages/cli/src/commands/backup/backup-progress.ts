@@ -3,7 +3,7 @@ import type { Io } from '../../io/io.js';
 
 const progressEveryMs = 1_000;
 
-/** Counts entries, and tells a terminal now and then. */
+/** Counts entries, and prints the progress once per second if standard error is a terminal. */
 export class Progress {
   readonly #io: Io;
   readonly #what: string;

@@ -5,7 +5,7 @@ import type { BackupEntry } from '@cashe/proto';
 
 type Writer = Pick<Cashe<'bytes'>, 'set' | 'setMany'>;
 
-/** Shortens every TTL by `ageMs`. Resolves the number of entries written. */
+/** Shortens every TTL by `ageMs`. Resolves to the number of entries written. */
 export async function restoreEntries(
   cashe: Writer,
   entries: readonly BackupEntry[],
@@ -17,7 +17,7 @@ export async function restoreEntries(
   };
   const restoreLock = async (entry: BackupEntry): Promise<boolean> => {
     const { key, value, ttlMs, tags } = setEntryOf(entry);
-    // A lock from the past must not displace the current holder.
+    // A lock from the backup must not replace the lock of a current holder.
     const options = { ...call, ttlMs, tags, ifAbsent: true };
     const flagged = { ...options, [lockFlag]: true };
     const { applied } = await cashe.set(key, value, flagged).catch((error: unknown) => {

@@ -77,7 +77,7 @@ class Restore {
     const ageMs = this.#keepsTtl ? 0 : Math.max(0, Date.now() - savedAtMs);
     const alive = [...entries.entries()].filter(([, entry]) => !hasExpired(entry, ageMs));
     this.#expired += entries.length - alive.length;
-    // Locks are written one by one, on a condition; the other entries share one call.
+    // Each lock needs its own conditional write; the other entries share one call.
     const calls = [
       alive.filter(([, { lock }]) => !lock),
       ...alive.filter(([, { lock }]) => lock).map((one) => [one]),

@@ -1,4 +1,4 @@
-/** status, groups, members, leave, readmit, cordon, uncordon, move and transfer. */
+/** Implements the commands that show and change membership, leadership and shard placement. */
 import { Member } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -37,7 +37,7 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
     },
     leave: async (id, options) => {
       if (id === undefined && options.endpoints.length > 1) {
-        const message = 'leave: name the node, or give the one --endpoint that is to leave';
+        const message = 'leave: give a node id, or only the --endpoint of the node to remove';
         throw new CommandError(exitCodes.usage, message);
       }
       const left = await withNode(open, options, async (api) => {
@@ -59,7 +59,7 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
     },
     cordon: async (id, options) => {
       await withNode(open, options, (api) => api.cordonMember(id));
-      await io.write(`${id} is cordoned: it gives up what it leads, and its vote to a spare\n`);
+      await io.write(`${id} is cordoned: its leaderships and votes move to other nodes\n`);
       return exitCodes.ok;
     },
     uncordon: async (id, options) => {
@@ -69,7 +69,7 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
     },
     move: async (group, from, to, options) => {
       await withNode(open, options, (api) => api.moveReplica({ group, from, to }));
-      await io.write(`group ${group} moves from ${from} to ${to}: cashe groups shows how far\n`);
+      await io.write(`group ${group} moves from ${from} to ${to}: see cashe groups for progress\n`);
       return exitCodes.ok;
     },
     split: (group, into, options) => split(open, io, { group, into }, options),
@@ -77,7 +77,7 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       const leader = await withNode(open, options, (api) =>
         api.transferLeadership(id ?? '', options.group),
       );
-      const who = leader === undefined ? 'handed over' : `${leader.nodeId} leads`;
+      const who = leader === undefined ? 'leadership transferred' : `${leader.nodeId} leads`;
       await io.write(`${who}\n`);
       return exitCodes.ok;
     },
@@ -112,6 +112,6 @@ async function split(
 ): Promise<number> {
   const groups = await withNode(open, options, (api) => api.splitGroup(request));
   const to = groups.length === 1 ? `group ${groups[0]}` : `groups ${groups.join(', ')}`;
-  await io.write(`keys of group ${request.group} move to ${to}: cashe groups shows how far\n`);
+  await io.write(`keys of group ${request.group} move to ${to}: see cashe groups for progress\n`);
   return exitCodes.ok;
 }

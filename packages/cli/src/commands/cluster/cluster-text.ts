@@ -1,4 +1,4 @@
-/** Status and members as people read them. */
+/** Formats the output of `cashe status` and `cashe members`. */
 import {
   evictionToJSON,
   type GroupStatus,
@@ -13,7 +13,7 @@ import {
 import { table } from '../../io/table.js';
 import { heldSplits, heldSplitsText } from './split-hold-text.js';
 
-/** What a member answered, or why it did not. */
+/** A member's status response, or the error that prevented one. */
 export interface NodeReport {
   readonly nodeId: string;
   readonly clientAddress: string;
@@ -37,9 +37,9 @@ const statusHead = [
 const nodesHead = ['NODE', 'CLIENTS', 'STATE', 'GROUPS', 'LEADS', 'ENTRIES', 'BYTES'];
 
 interface Shown {
-  /** What is still to move, and how far it is; empty: nothing to say. */
+  /** Text about rebalancing progress or outages; may be empty. */
   readonly moves: string;
-  /** Of several groups a line for each replica in place of one for each node. */
+  /** In a sharded cluster, prints one line per replica instead of one per node. */
   readonly showsReplicas: boolean;
 }
 
@@ -56,7 +56,7 @@ export function responsesOf(reports: readonly NodeReport[]): readonly StatusResp
   return reports.flatMap(({ answer }) => ('error' in answer ? [] : [answer]));
 }
 
-/** Group 0 is on every node; there the others have the keys. */
+/** True for a sharded cluster, in which group 0 holds only metadata. */
 export function hasSeveralGroups(reports: readonly NodeReport[]): boolean {
   return reports.some((report) => groupsOf(report).some(({ group }) => group > 0));
 }
@@ -101,7 +101,7 @@ function groupsOf({ answer }: NodeReport): readonly GroupStatus[] {
   return 'error' in answer ? [] : answer.groups;
 }
 
-/** Of a node without a replica. */
+/** The STATE column for a node that reports no replica. */
 function idleState({ answer }: NodeReport): string {
   if ('error' in answer) return 'no answer';
   return answer.waitingFor === '' ? 'no replica' : 'waiting';
@@ -151,7 +151,7 @@ function summary(reports: readonly NodeReport[]): string {
   return lines.join('\n');
 }
 
-/** The leader of group 0 in the highest term anybody reports. */
+/** The leader of group 0 in the highest term that any node reports. */
 export function leaderOf(
   answers: readonly StatusResponse[],
 ): { readonly nodeId: string; readonly clientAddress: string } | undefined {
@@ -186,7 +186,7 @@ export function membersText(members: readonly Member[]): string {
   return table(hasZones ? [...head, 'ZONE'] : head, rows);
 }
 
-/** What counts now, and what a change under way makes of it. */
+/** The member's committed role, and its next role if a membership change is in progress. */
 function partText({ role, becomes }: Member): string {
   const now = word(memberRoleToJSON(role), 'MEMBER_ROLE_');
   if (becomes === undefined) return now;
@@ -194,7 +194,7 @@ function partText({ role, becomes }: Member): string {
   return `${now}, becoming ${word(memberRoleToJSON(becomes), 'MEMBER_ROLE_')}`;
 }
 
-/** ROLE_PRE_CANDIDATE → pre candidate */
+/** Formats an enum name for display: ROLE_PRE_CANDIDATE becomes "pre candidate". */
 function word(name: string, prefix: string): string {
   return name.replace(prefix, '').replaceAll('_', ' ').toLowerCase();
 }

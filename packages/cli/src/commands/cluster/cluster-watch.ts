@@ -1,27 +1,27 @@
 /**
- * For commands that look at a cluster again and again: over connections that stay, through the node
- * that answered last or else the next one that does, and at once when it tells of a change.
+ * Polls a cluster for long-running commands. It reuses connections, prefers the node that responded
+ * last, and polls immediately when that node reports a topology change.
  */
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
 import { messageOf } from '../../connection/with-node.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
-/** Not every change is told: how far a replica is, for instance. */
+/** Polling is needed because topology events do not cover everything, such as replica progress. */
 const LOOK_EVERY_MS = 1_000;
-/** A node that is silent holds up each look for as long. */
+/** Request timeout: the longest that an unresponsive node can delay a poll. */
 const RESPONSE_MS = 1_000;
 
 export class ClusterWatch {
   readonly #open: OpenCluster;
   readonly #options: CallOptions;
-  /** By endpoint; those that a look did not use are closed after it. */
+  /** By endpoint. Connections that a poll did not use are closed after it. */
   readonly #connections = new Map<string, ClusterApi>();
   readonly #used = new Set<string>();
-  /** Members, which may be asked when none of the given endpoints answers. */
+  /** Member addresses to try when none of the given endpoints responds. */
   #known: readonly string[] = [];
   #answering = '';
-  /** Which node tells of changes; empty: none does. */
+  /** The endpoint whose topology stream is open; empty if there is none. */
   #telling = '';
   #stopTelling: () => void = nothing;
   #isChanged = false;
@@ -37,7 +37,7 @@ export class ClusterWatch {
     return this.#isClosed;
   }
 
-  /** Rejects when nobody answers, or when somebody refuses. */
+  /** Runs one poll. Rejects if no node responds, or if a node rejects the request. */
   async look<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
     const timeoutMs = Math.min(this.#options.timeoutMs, RESPONSE_MS);
     const failures: string[] = [];
@@ -62,12 +62,12 @@ export class ClusterWatch {
     throw new CommandError(exitCodes.unavailable, failures.join('; '));
   }
 
-  /** Further nodes to ask. */
+  /** Sets the fallback endpoints. */
   learn(addresses: readonly string[]): void {
     this.#known = addresses;
   }
 
-  /** Resolves when something may have changed since the last look, or when this is closed. */
+  /** Resolves when the next poll is due, or when the watch is closed. */
   async changed(): Promise<void> {
     if (!this.#isChanged && !this.#isClosed) {
       await new Promise<void>((resolve) => {

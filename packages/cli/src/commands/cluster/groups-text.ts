@@ -1,4 +1,4 @@
-/** Groups of keys, who has them, and what is still to move, as people and programs read it. */
+/** Formats the output of `cashe groups`, as a table or as JSON. */
 import {
   type GroupStatus,
   type ListMembersResponse,
@@ -14,11 +14,11 @@ type Places = Pick<ListMembersResponse, 'replicas' | 'waitsFor' | 'slots' | 'pro
 
 interface GroupLine {
   readonly group: number;
-  /** Empty: nobody is known to lead it. */
+  /** Empty if no leader is known. */
   readonly leader: string;
-  /** The first and the last; absent: it has no keys, but the members. */
+  /** The first and last slot; absent for a meta group without keys. */
   readonly slots?: readonly [number, number];
-  /** Of its leader, or of whoever answered. */
+  /** From the group's leader, or else from its most up-to-date replica. */
   readonly status?: GroupStatus | undefined;
   readonly replicas: readonly ReplicaPlace[];
 }

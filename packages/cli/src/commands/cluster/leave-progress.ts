@@ -1,4 +1,4 @@
-/** How far a node is that leaves, and what it waits for. */
+/** Reports the progress of `cashe leave`, and what blocks the node's removal. */
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -14,7 +14,7 @@ interface Leaving {
   readonly nodeId: string;
 }
 
-/** Runs `leave`; when that ends before the node is known to have left, the cluster is asked. */
+/** Runs `leave`. If its outcome is unknown, checks the member list to find out. */
 export async function untilLeft(leaving: Leaving, leave: () => Promise<void>): Promise<void> {
   try {
     await (leaving.io.stderrIsTerminal ? withProgress(leaving, leave) : leave());
@@ -24,18 +24,21 @@ export async function untilLeft(leaving: Leaving, leave: () => Promise<void>): P
   }
 }
 
-/** Rejects when the node has yet to leave, with what it waits for; false: nobody knows. */
+/**
+ * Throws, naming the blockers, if the node is still leaving. Returns false if the member list is
+ * unavailable, or does not show the node as leaving.
+ */
 async function hasLeft({ open, options, nodeId }: Leaving): Promise<boolean> {
   const listed = await withNode(open, options, (api) => api.listMembers()).catch(() => undefined);
   const member = listed?.members.find((one) => one.nodeId === nodeId);
   if (listed === undefined || listed.members.length === 0) return false;
   if (member?.leaving !== true) return member === undefined;
   const why = listed.waitsFor.length === 0 ? '' : `: ${listed.waitsFor.join('; ')}`;
-  const message = `${nodeId} has yet to leave, which it does by itself once it can${why}`;
+  const message = `${nodeId} is still leaving; the removal continues in the background${why}`;
   throw new CommandError(exitCodes.unknownOutcome, message);
 }
 
-/** Tells meanwhile which replicas have moved and what the rest waits for. */
+/** Runs `leave` while printing how many replicas have moved and what blocks the rest. */
 async function withProgress(
   { open, io, options, nodeId }: Leaving,
   leave: () => Promise<void>,
@@ -54,7 +57,7 @@ async function tell(watch: ClusterWatch, nodeId: string, io: Io): Promise<void> 
   let last = '';
   let most = 0;
   while (!watch.isClosed) {
-    // Nobody may answer for a moment; whether the node could leave is told in the end anyway.
+    // Failed polls are ignored, because the result of `leave` is reported in any case.
     const members = await watch
       .look((open, via) => withNode(open, via, (api) => api.listMembers()))
       .catch(() => undefined);

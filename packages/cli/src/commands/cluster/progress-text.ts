@@ -1,4 +1,4 @@
-/** What is still to move, and how far that is, as people read it. */
+/** Formats the progress of rebalancing, splits and snapshot transfers. */
 import {
   type GroupStatus,
   type ListMembersResponse,
@@ -18,10 +18,10 @@ interface Bar {
 }
 
 const BAR_WIDTH = 20;
-/** Each node takes one in at a time; more would hide the rest. */
+/** Limits the bars for replicas that are catching up, so that they do not hide the other output. */
 const ARRIVALS_MAX = 16;
 
-/** One sentence: whether anything is still to move. Then a line for each count of it. */
+/** A summary line that says whether the cluster is balanced, followed by progress bars. */
 export function movesText(answers: readonly StatusResponse[], moves: Moves): string {
   const { replicas, waitsFor } = moves;
   const sentence =
@@ -31,22 +31,23 @@ export function movesText(answers: readonly StatusResponse[], moves: Moves): str
   return [sentence, ...barsText([...totals(moves), ...arrivals(answers, replicas)])].join('\n');
 }
 
-/** Where there is one group, whole on every node: those that are behind get a snapshot of it. */
+/** Progress bars for an unsharded cluster, in which only lagging nodes receive snapshots. */
 export function snapshotsText(answers: readonly StatusResponse[]): string {
   return barsText(arrivals(answers, [])).join('\n');
 }
 
-/** Has yet to get what its group holds, or to be taken in by it. */
+/** True if the replica is still catching up, or has not joined its Raft group yet. */
 export function isArriving(replica: ReplicaPlace, all: readonly ReplicaPlace[]): boolean {
   const { group, leaving, role } = replica;
   if (leaving || role === MemberRole.VOTER) return false;
   if (role === MemberRole.UNSPECIFIED) return true;
-  // Of an even number one stays a learner; group 0 has as many as there are spares.
+  // Some learners are permanent: one in a group with an even number of replicas, and all spare
+  // nodes in group 0.
   const staying = all.filter((other) => other.group === group && !other.leaving);
   return group !== 0 && staying.length % 2 === 1;
 }
 
-/** As its leader has it, or whoever has most of it. */
+/** The group's status from its leader, or else from the replica with the highest applied index. */
 export function newestOf(
   group: number,
   answers: readonly StatusResponse[],
@@ -66,7 +67,7 @@ function totals({ progress }: Moves): readonly Bar[] {
   ];
 }
 
-/** New replicas, and others that get a snapshot since they were away for long. */
+/** Bars for new replicas, and for lagging replicas that are receiving a snapshot. */
 function arrivals(
   answers: readonly StatusResponse[],
   replicas: readonly ReplicaPlace[],
@@ -82,7 +83,7 @@ function arrivals(
   return first.slice(0, ARRIVALS_MAX).map((one) => arrival(one, answers));
 }
 
-/** While a snapshot comes, its bytes tell; the log that follows is counted in entries. */
+/** Progress is measured in bytes during a snapshot transfer, and in log entries after it. */
 function arrival(
   { group, nodeId }: Pick<ReplicaPlace, 'group' | 'nodeId'>,
   answers: readonly StatusResponse[],
@@ -91,7 +92,7 @@ function arrival(
   const node = answers.find((one) => one.nodeId === nodeId);
   const here = node?.groups.find((one) => one.group === group);
   if (here === undefined) {
-    const text = node === undefined ? 'the node does not answer' : 'has yet to begin';
+    const text = node === undefined ? 'the node does not respond' : 'not started yet';
     return { what, done: 0, all: 1, text };
   }
   if (here.arriving !== undefined) {

@@ -1,4 +1,7 @@
-/** Says in `cashe status` that automatic splits are held, why, and how to release them. */
+/**
+ * The note in `cashe status` that explains why automatic splits are on hold, and how to resume
+ * them.
+ */
 import { describeSplitHolds } from '@cashe/codec';
 import { AutoSplit, type StatusResponse } from '@cashe/proto';
 

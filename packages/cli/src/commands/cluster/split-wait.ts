@@ -1,4 +1,4 @@
-/** For commands that cannot do their work while a group is being split: they wait for its end. */
+/** Waits for a shard split to finish, for commands that cannot run during one. */
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -8,8 +8,8 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { ClusterWatch } from './cluster-watch.js';
 
 /**
- * Who belongs to the cluster, once no group is being split. Gives up when for as long as a call may
- * take no slot has moved.
+ * Returns the member list once no split is in progress. Fails if no slot moves for
+ * `options.timeoutMs`.
  */
 export async function membersBetweenSplits(
   open: OpenCluster,
@@ -30,10 +30,10 @@ export async function membersBetweenSplits(
       const news = members === undefined ? told : lineOf(members);
       if (news !== told) {
         sinceMs = performance.now();
-        if (io.stderrIsTerminal) io.complain(`waits: ${news}`);
+        if (io.stderrIsTerminal) io.complain(`waiting: ${news}`);
         told = news;
       } else if (performance.now() - sinceMs > options.timeoutMs) {
-        const message = `${told || 'a group is being split'}, and that does not go on`;
+        const message = `${told || 'a group is being split'}, but the split has stalled`;
         throw new CommandError(exitCodes.unavailable, `${message}: see cashe groups`);
       }
       await watch.changed();
@@ -43,7 +43,7 @@ export async function membersBetweenSplits(
   }
 }
 
-/** Nobody may answer for a moment, as while another node takes the lead. */
+/** Ignores temporary unavailability, such as during a leader election. */
 function unlessRejected(error: unknown): undefined {
   if (error instanceof CommandError && error.exitCode === exitCodes.unavailable) return undefined;
   throw error;

@@ -1,4 +1,4 @@
-/** `cashe status`: once, or again and again with `--watch`. */
+/** `cashe status`: collects the status of all members, once or continuously with `--watch`. */
 import { Role, StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
@@ -20,9 +20,9 @@ import { heldSplits } from './split-hold-text.js';
 
 export interface StatusFlags {
   readonly json: boolean;
-  /** Each with a line of its own, also where there are several groups. */
+  /** Prints one line per replica, even in a sharded cluster. */
   readonly replicas: boolean;
-  /** Until it is interrupted. */
+  /** Refreshes the output until the process is interrupted. */
   readonly watch: boolean;
 }
 
@@ -41,7 +41,9 @@ export async function showStatus(
   return outages.length === 0 && isHealthy(reports) ? exitCodes.ok : exitCodes.negative;
 }
 
-/** Only what it finds at first ends it: later it waits for nodes that went away. */
+/**
+ * Only a failure of the first poll is fatal. Later failures are displayed, and polling continues.
+ */
 async function watchStatus(
   open: OpenCluster,
   io: Io,
@@ -85,10 +87,10 @@ type Seen =
 
 function textsTo(io: Io): (seen: Seen) => Promise<void> {
   const screen = new Screen(io);
-  return (seen) => screen.show('error' in seen ? `no node answers: ${seen.error}\n` : seen.text);
+  return (seen) => screen.show('error' in seen ? `no node responds: ${seen.error}\n` : seen.text);
 }
 
-/** One on each line, when more than the clocks is new. */
+/** Prints one JSON document per line, whenever something other than the clocks has changed. */
 function documentsTo(io: Io): (seen: Seen) => Promise<void> {
   let last = '';
   return async (seen) => {
@@ -104,7 +106,7 @@ function documentsTo(io: Io): (seen: Seen) => Promise<void> {
 
 const membersAskedMax = 256;
 
-/** Asks one node who belongs, then everybody. */
+/** Gets the member list from one node, then the status of every member. */
 export async function collectStatus(
   open: OpenCluster,
   options: CallOptions,
@@ -131,7 +133,7 @@ export async function collectStatus(
 }
 
 /**
- * Asks the member directly and through the endpoint at once. Behind a port mapping, its advertised
+ * Queries the member both directly and through the endpoint. Behind a port mapping, its advertised
  * address may be unreachable or lead to another node.
  */
 async function memberStatus(
@@ -186,18 +188,19 @@ async function textOf(
   return statusText(reports, { moves, showsReplicas: options.replicas });
 }
 
-/** Only a leader of group 0 knows; without one there is no use in waiting for an answer. */
+/** Only the leader of group 0 knows the rebalancing state, so no request is sent without one. */
 async function whatMoves(
   open: OpenCluster,
   options: CallOptions,
   reports: readonly NodeReport[],
 ): Promise<string> {
   const answers = responsesOf(reports);
-  if (leaderOf(answers) === undefined) return 'no leader tells what is still to move';
+  if (leaderOf(answers) === undefined)
+    return 'rebalancing state unknown: the meta group has no leader';
   try {
     return movesText(answers, await withNode(open, options, (api) => api.listMembers()));
   } catch (error) {
-    return `not known what is still to move: ${messageOf(error)}`;
+    return `rebalancing state unknown: ${messageOf(error)}`;
   }
 }
 

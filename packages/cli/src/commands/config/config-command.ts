@@ -1,4 +1,4 @@
-/** `cashe config`: what a node would be started with, and what it may be started with. */
+/** The offline subcommands of `cashe config`: print, check, example and reference. */
 
 import {
   configErrors,
@@ -29,7 +29,7 @@ export interface ConfigActions {
   configReference(): Promise<number>;
 }
 
-/** Returns the command, for further ones below it. */
+/** Returns the `config` command, so that more subcommands can be added. */
 export function addConfigCommands(
   program: Command,
   actions: ConfigActions,
@@ -37,14 +37,14 @@ export function addConfigCommands(
 ): Command {
   const config = program
     .command('config')
-    .description('show, check or change the configuration of nodes: `cashe config --help`');
+    .description('show, check or change the configuration (see `cashe config --help`)');
   const print = config
     .command('print')
     .description(
-      'print what a node started with these flags, this environment and this file would run ' +
-        'with, and where each value comes from; secrets are not shown',
+      'print the effective configuration for these flags, the environment and the config file, ' +
+        'with the source of each value; secrets are hidden',
     )
-    .option('--config <FILE>', 'the file (default: what CASHE_CONFIG names)')
+    .option('--config <FILE>', 'configuration file (default: CASHE_CONFIG)')
     .option('--json', 'print JSON', false);
   addConfigFlags(print);
   print.action((options: { config?: string; json: boolean }) =>
@@ -53,9 +53,9 @@ export function addConfigCommands(
   const check = config
     .command('check')
     .description(
-      'check a configuration file, for every founder that it names unless it says which node it ' +
-        'is for; one line per problem, exit code 2 when there is one. Flags that the node is ' +
-        'started with may be added; the environment does not count',
+      'validate a configuration file for its node id, or else for every initial member that it ' +
+        'lists; prints one line per problem and exits with 2 if there are any. Accepts the flags ' +
+        'of serve and ignores the environment',
     )
     .argument('<file>');
   addConfigFlags(check);
@@ -66,7 +66,7 @@ export function addConfigCommands(
     .action(() => finish(actions.configExample()));
   config
     .command('reference')
-    .description('print the tables of options of docs/configuration.md')
+    .description('print the option reference as Markdown')
     .action(() => finish(actions.configReference()));
   return config;
 }

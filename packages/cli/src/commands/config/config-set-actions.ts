@@ -12,7 +12,7 @@ import { type Settable, settableOf, settables } from './settable.js';
 interface Line {
   readonly key: string;
   readonly value: string | number;
-  /** `cluster`, or the node. */
+  /** The scope of the setting: `cluster`, or a node id. */
   readonly of: string;
 }
 
@@ -20,7 +20,7 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
   return {
     getConfig: async (key, options) => {
       const asked = key === undefined ? settables : [settableOf(key)];
-      if (asked.some(({ scope }) => scope === 'node')) requireOneNode(options, 'ask');
+      if (asked.some(({ scope }) => scope === 'node')) requireOneNode(options, 'query');
       const lines = await withNode(open, options, (api) => linesOf(api, asked));
       const [first] = lines;
       if (options.json) await io.write(`${JSON.stringify(lines, null, 2)}\n`);
@@ -51,14 +51,16 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
   };
 }
 
-/** Any member does for the cluster; these are of one node, and it must be clear which. */
+/** Per-node settings need exactly one endpoint, because failover would address another node. */
 function requireOneNode({ endpoints }: CallOptions, what: string): void {
   if (endpoints.length === 1) return;
-  const message = `config: give the one --endpoint of the node to ${what}`;
+  const message = `config: per-node settings need exactly one --endpoint: the node to ${what}`;
   throw new CommandError(exitCodes.usage, message);
 }
 
-/** A node of an older release would skip the setting, and then find that none is stated. */
+/**
+ * A node of an older release would ignore the unknown setting and report an empty change instead.
+ */
 async function requireKnown(api: ClusterApi, key: string, changes: SettingsChanges): Promise<void> {
   const format = formatVersionOf({ kind: 'changeSettings', changes, revision: 0 });
   if (format === 1) return;

@@ -1,4 +1,4 @@
-/** `cashe config get` and `cashe config set`: what can change while nodes run. */
+/** Flags and help of `cashe config get` and `cashe config set`, which work on a running cluster. */
 import type { Command } from 'commander';
 import {
   type CallOptions,
@@ -8,7 +8,7 @@ import {
 } from '../../connection/call-options.js';
 
 export interface ConfigSetActions {
-  /** An undefined key: all of them. */
+  /** Prints all settings if the key is undefined. */
   getConfig(
     key: string | undefined,
     options: CallOptions & { readonly json: boolean },
@@ -16,26 +16,25 @@ export interface ConfigSetActions {
   setConfig(key: string, value: string, options: CallOptions): Promise<number>;
 }
 
-/** `config`: the command that these are below. */
 export function addConfigSetCommands(
   config: Command,
   actions: ConfigSetActions,
   finish: (run: Promise<number>) => Promise<void>,
 ): void {
   withCallOptions(config.command('get'), callTimeoutMs)
-    .description('print what can be changed while nodes run, and what it is now')
-    .argument('[key]', 'only this, its value alone')
+    .description('print the current values of the settings that can change at runtime')
+    .argument('[key]', 'print only the value of this setting')
     .option('--json', 'print JSON', false)
     .action((key: string | undefined, options: CallOptions & { json: boolean }) =>
       finish(actions.getConfig(key, callOptions(options))),
     );
   withCallOptions(config.command('set'), callTimeoutMs)
     .description(
-      'change a setting of the cluster, on all nodes and for good (cache.…, cluster.…, ' +
-        'sessions.…), or one of the node at the endpoint, until it stops (logging.level, limits.…)',
+      'change a cluster-wide setting permanently (cache.*, cluster.*, sessions.*), or a setting ' +
+        'of the node at the endpoint until it restarts (logging.level, limits.*)',
     )
     .argument('<key>')
-    .argument('<value>', 'as in a configuration file')
+    .argument('<value>', 'in the same format as in a configuration file')
     .action((key: string, value: string, options: CallOptions) =>
       finish(actions.setConfig(key, value, callOptions(options))),
     );

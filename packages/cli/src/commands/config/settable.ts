@@ -1,4 +1,4 @@
-/** What `cashe config set` can change while nodes run, by the keys that configuration files use. */
+/** The settings that `cashe config set` can change at runtime, by their configuration file keys. */
 import {
   type ChangeableSetting,
   changeableSettings,
@@ -17,9 +17,9 @@ type NodeField = Exclude<keyof ConfigureNodeRequest, 'logLevel'>;
 
 interface Common {
   readonly key: string;
-  /** Of a word on the command line; throws CommandError. */
+  /** Parses a command-line value. Throws CommandError. */
   parse(word: string): Value;
-  /** As a file states it. */
+  /** Formats a value as it would appear in a configuration file. */
   format(value: Value): Value;
 }
 
@@ -30,7 +30,7 @@ interface ClusterSetting extends Common {
   changes(value: Value): SettingsChanges;
 }
 
-/** Of one node, until it stops. */
+/** Applies to one node, until it restarts. */
 interface NodeSetting extends Common {
   readonly scope: 'node';
   read(node: ConfigureNodeResponse): Value;
@@ -51,7 +51,7 @@ export const settables: readonly Settable[] = [
   ofNode('limits.total_bytes_max', 'totalBytesMax'),
 ];
 
-/** The setting with this key, or an alias of it. Throws CommandError. */
+/** Looks up a setting by its key or an alias. Throws CommandError. */
 export function settableOf(word: string): Settable {
   const key = optionNames.get(word)?.key ?? word;
   const found = settables.find((one) => one.key === key);
@@ -63,9 +63,9 @@ export function settableOf(word: string): Settable {
   const keys = settables.map((one) => one.key);
   const known = optionNames.has(word);
   const why = known
-    ? `${word} counts from the start of a node: change it there, and start the node anew`
+    ? `${word} cannot change at runtime: edit the node's configuration and restart it`
     : `unknown key ${JSON.stringify(word)}${didYouMean(word, keys)}`;
-  throw new CommandError(exitCodes.usage, `${why}; what can be changed: ${keys.join(', ')}`);
+  throw new CommandError(exitCodes.usage, `${why}; runtime settings: ${keys.join(', ')}`);
 }
 
 function common(key: string, { schema, format }: Kind): Common {

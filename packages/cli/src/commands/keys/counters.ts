@@ -1,4 +1,6 @@
-/** Counts as words and in JSON: who counts in 64 bits gives the client bigints, and gets them. */
+/**
+ * Parses and prints counter values. Those beyond 2^53 are passed to and from the SDK as bigints.
+ */
 import { type Count, countOfText } from '@cashe/codec';
 import { InvalidArgumentError } from 'commander';
 
@@ -16,7 +18,7 @@ export function countWord(word: string): Count {
   throw new InvalidArgumentError('must be an integer from -2^63 to 2^63 - 1');
 }
 
-/** Whether some are beyond what numbers are exact to. */
+/** True if any of the values is too large for a JavaScript number. */
 export function isBig(stated: CounterInput): boolean {
   return names.some((name) => typeof stated[name] === 'bigint');
 }
@@ -30,13 +32,15 @@ export function boundsAs<N>(
   return { initial: shown(initial), min: shown(min), max: shown(max) };
 }
 
-/** For `JSON.parse`: an increment of a transaction counts in 64 bits when it has counts in text. */
+/**
+ * Reviver for `JSON.parse`: converts an increment's values to bigints if any of them is a string.
+ */
 export function countsFromJson(_name: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !('increment' in value)) return value;
   const stated = new Map(names.map((name) => [name, Reflect.get(value, name) as unknown]));
   if (![...stated.values()].some((count) => typeof count === 'string')) return value;
   const counts = [...stated].flatMap(([name, given]) => {
-    // Rounded before it came here: it stays a number, which is refused beside others in text.
+    // This number has already lost precision. Left as a number, it makes the SDK reject the op.
     if (typeof given === 'number' && !Number.isSafeInteger(given)) return [];
     const count = countOfText(String(given));
     return count === undefined ? [] : [[name, BigInt(count)] as const];
@@ -44,7 +48,7 @@ export function countsFromJson(_name: string, value: unknown): unknown {
   return { ...value, by: stated.get('by') ?? 1n, ...Object.fromEntries(counts) };
 }
 
-/** For `JSON.stringify`: programs would round them as numbers. */
+/** Writes bigints as strings, because JSON parsers would round them. */
 export function countToJson(value: unknown): unknown {
   return typeof value === 'bigint' ? String(value) : value;
 }

@@ -1,14 +1,14 @@
-/** How keys and values stand on a line, for people and as JSON. */
+/** Formats keys and values for one line of output, as text or as JSON. */
 import { isUtf8 } from 'node:buffer';
 import type { Entry } from '@cashe/client';
 import { isPrintable, printable } from '@cashe/codec';
 
-/** As it is where it has no spaces. */
+/** Quotes a key that contains white space, quotes or control characters. */
 export function keyText(key: string): string {
   return /[\s"]/.test(key) || !isPrintable(key) ? JSON.stringify(key) : key;
 }
 
-/** A key alone on a line. Quoted only if it has control characters or looks like such a key. */
+/** A key on its own line. Quoted only if it has control characters, or looks like a quoted key. */
 export function keyLine(key: string): string {
   return `${isPrintable(key) && !/^".*\\.*"$/.test(key) ? key : JSON.stringify(key)}\n`;
 }
@@ -30,7 +30,7 @@ export function base64Of({ buffer, byteLength, byteOffset }: Uint8Array): string
   return Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 }
 
-/** As REST has it. */
+/** Uses the field names of the REST API. */
 export function entryJson(key: string, entry: Entry<Uint8Array>): string {
   const { revision, ttlMs, value, version } = entry;
   const shown = { key, value: base64Of(value), revision, version, ttl_ms: ttlMs };

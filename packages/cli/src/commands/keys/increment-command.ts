@@ -1,4 +1,4 @@
-/** `cashe increment`: counts in a key. */
+/** `cashe increment`: atomically adds to a counter. */
 import type { IncrementResult } from '@cashe/client';
 import { type Command, Option } from 'commander';
 import {
@@ -12,7 +12,6 @@ import { exitCodes } from '../../program/exit-codes.js';
 import { boundsAs, type CounterInput, countToJson, countWord, isBig } from './counters.js';
 import { type OpenKv, type TtlFlag, ttlMsOf, ttlOption, withKv } from './kv-commands.js';
 
-/** What the command does; resolves to the exit code. */
 export type IncrementActions = ReturnType<typeof incrementActions>;
 
 interface StepFlags extends CounterInput {
@@ -49,13 +48,15 @@ export function addIncrementCommand(
   withCallOptions(program.command('increment'), callTimeoutMs)
     .description('add to the integer in a key and print the sum; exit code 1 when out of bounds')
     .argument('<key>')
-    .addOption(countOption('--by <N>', 'what to add (default: 1)'))
-    .addOption(countOption('--initial <N>', 'the count of a key that does not exist (default: 0)'))
-    .addOption(countOption('--min <N>', 'change nothing when the sum is lower'))
-    .addOption(countOption('--max <N>', 'change nothing when the sum is higher'))
-    .addOption(ttlOption('forget a key that is made after so many ms, or none: never'))
-    .option('--renew-ttl', 'the same for a key that exists')
-    .option('--json', 'print JSON, with what is left of its time to live', false)
+    .addOption(countOption('--by <N>', 'amount to add (default: 1)'))
+    .addOption(
+      countOption('--initial <N>', 'starting value if the key does not exist (default: 0)'),
+    )
+    .addOption(countOption('--min <N>', 'do nothing if the result would be below N'))
+    .addOption(countOption('--max <N>', 'do nothing if the result would be above N'))
+    .addOption(ttlOption('TTL in ms if the key is created, or "none" for no expiry'))
+    .option('--renew-ttl', 'also apply the TTL to an existing key')
+    .option('--json', 'print JSON, including the remaining TTL', false)
     .action((key: string, options: CallOptions & TtlFlag & StepFlags) =>
       finish(
         actions.increment(key, { ...options, ...callOptions(options), ttlMs: ttlMsOf(options) }),

@@ -1,6 +1,6 @@
 /**
- * The commands for keys: the flags, the help and what is done, of each in one place. The SDK is
- * loaded by whoever opens it, when a command runs.
+ * `cashe get`, `has`, `set` and `delete`, and helpers for all key commands. Only types are imported
+ * from the SDK, which is loaded when a command runs.
  */
 import type { Cashe } from '@cashe/client';
 import { VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
@@ -16,11 +16,11 @@ import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { entryJson, terminalText } from './entry-text.js';
 
-/** The SDK for one command. */
+/** The SDK client of one command. */
 export interface KvApi {
-  /** One call, within the time that the command has left; rejects with CommandError. */
+  /** Runs a call within the command's remaining time. Rejects with CommandError. */
   call<T>(make: (cashe: Cashe<'bytes'>, left: TimeLeft) => Promise<T>): Promise<T>;
-  /** One of many calls, each with all the time that the command was given. */
+  /** Like `call`, but each call gets the full timeout. For commands that make many calls. */
   callEach<T>(make: (cashe: Cashe<'bytes'>, left: TimeLeft) => Promise<T>): Promise<T>;
   close(): Promise<void>;
 }
@@ -31,7 +31,6 @@ interface TimeLeft {
 
 export type OpenKv = (options: CallOptions) => Promise<KvApi>;
 
-/** What the commands do; each resolves to the exit code. */
 export type KeyActions = ReturnType<typeof keyActions>;
 
 interface GetFlags {
@@ -76,7 +75,7 @@ export function keyActions(open: OpenKv, io: Io) {
         const found = await kv.call((cashe, left) => cashe.has(key, { ...left, consistency }));
         return found ? exitCodes.ok : notFound(key, io);
       }),
-    /** An undefined value comes from standard input. */
+    /** Reads the value from standard input if `text` is undefined. */
     set: async (
       key: string,
       text: string | undefined,
@@ -110,7 +109,7 @@ export function keyActions(open: OpenKv, io: Io) {
   };
 }
 
-export const stale = 'read what the reached node has, without asking the leader';
+export const stale = 'read from the local replica without contacting the leader; may be stale';
 
 export function addKeyCommands(
   program: Command,
@@ -121,16 +120,16 @@ export function addKeyCommands(
   withCallOptions(program.command('get'), callTimeoutMs)
     .description(
       'print the value of a key, escaped on a terminal and byte for byte elsewhere; exit code 1 ' +
-        'when there is none',
+        'if the key does not exist',
     )
     .argument('<key>')
     .option('--stale', stale, false)
-    .option('--json', 'print JSON with its revision, and the value in base64', false)
+    .option('--json', 'print JSON with the revision and the base64-encoded value', false)
     .action((key: string, options: Call & GetFlags) =>
       finish(actions.get(key, callOptions(options))),
     );
   withCallOptions(program.command('has'), callTimeoutMs)
-    .description('exit code 0 when there is such a key, 1 when there is none')
+    .description('exit with 0 if the key exists, and with 1 otherwise')
     .argument('<key>')
     .option('--stale', stale, false)
     .action((key: string, options: Call & GetFlags) =>
@@ -141,22 +140,20 @@ export function addKeyCommands(
     .argument('<key>')
     .argument('[value]')
     .addOption(
-      ttlOption('forget the key after so many ms, or none: never (default: as set)').conflicts(
+      ttlOption('TTL in ms, or "none" for no expiry (default: cache.default_ttl_ms)').conflicts(
         'keepTtl',
       ),
     )
-    .option('--keep-ttl', 'keep the time to live that the key has', false)
+    .option('--keep-ttl', 'keep the current TTL of the key', false)
     .addOption(
       new Option(
         '--if-absent',
-        'only when there is no such key; exit code 1 when there is',
+        'write only if the key does not exist; exit code 1 if it does',
       ).conflicts(['ifPresent', 'ifRevision']),
     )
-    .addOption(new Option('--if-present', 'only when there is such a key').conflicts('ifRevision'))
-    .addOption(
-      revisionOption('only over the value that this revision wrote; 0: when there is none', 0),
-    )
-    .option('--return-previous', 'print the value that was there')
+    .addOption(new Option('--if-present', 'write only if the key exists').conflicts('ifRevision'))
+    .addOption(revisionOption('write only if the key is at this revision (0: does not exist)', 0))
+    .option('--return-previous', 'print the previous value')
     .option('--tag <TAG>', 'a tag for invalidate-tag; may be repeated', appended)
     .option('--tags <TAG...>', 'several tags; takes all words that follow, so put it last')
     .action(
@@ -172,8 +169,8 @@ export function addKeyCommands(
   withCallOptions(program.command('delete'), callTimeoutMs)
     .description('remove a key; exit code 1 when nothing was removed')
     .argument('<key>')
-    .addOption(revisionOption('only the value that this revision wrote'))
-    .option('--return-previous', 'print the value that was there: take it')
+    .addOption(revisionOption('delete only if the key is at this revision'))
+    .option('--return-previous', 'print the deleted value')
     .action((key: string, options: Call & DeleteFlags) =>
       finish(actions.delete(key, callOptions(options))),
     );
@@ -197,7 +194,7 @@ function tagsOf(
   return { tags: [...tag, ...tags], isValueAmbiguous: true };
 }
 
-/** Names the limit of this cluster, if it can be found out. */
+/** The error for oversized input. It names this cluster's value limit if a node reports it. */
 async function valueTooLarge(open: OpenKv, options: CallOptions): Promise<CommandError> {
   let limit = '1 MiB by default, 8 MiB at most';
   await withKv(open, options, async (kv) => {
@@ -249,14 +246,13 @@ function revisionOption(description: string, minimum = 1): Option {
 }
 
 function notApplied(revision: number, io: Io): number {
-  const there =
-    revision === 0 ? 'there is no such key' : `the value there has revision ${revision}`;
+  const there = revision === 0 ? 'the key does not exist' : `the key is at revision ${revision}`;
   io.complain(`cashe: nothing was written: ${there}`);
   return exitCodes.negative;
 }
 
 function notRemoved(key: string, io: Io): number {
-  io.complain(`cashe: nothing was removed: ${JSON.stringify(key)} has no value of that revision`);
+  io.complain(`cashe: nothing was removed: ${JSON.stringify(key)} is not at that revision`);
   return exitCodes.negative;
 }
 

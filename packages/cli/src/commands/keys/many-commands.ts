@@ -1,4 +1,4 @@
-/** The commands for many keys by their names. */
+/** `cashe get-many`, `set-many` and `delete-many`. */
 import type { DeleteEntry, SetEntries, SetResult } from '@cashe/client';
 import type { Command } from 'commander';
 import {
@@ -14,7 +14,6 @@ import { base64Of, keyText, valueText } from './entry-text.js';
 import { notFound, type OpenKv, stale, withKv } from './kv-commands.js';
 import { checkKeys, checkSetEntries, namingFailures } from './many-input.js';
 
-/** What the commands do; each resolves to the exit code. */
 export type ManyActions = ReturnType<typeof manyActions>;
 
 interface GetFlags {
@@ -28,7 +27,7 @@ interface DeleteFlags {
 }
 
 export function manyActions(open: OpenKv, io: Io) {
-  /** Resolves whether there was one. */
+  /** Prints one result. Resolves to whether the key had a value. */
   const print = async (
     key: string,
     value: Uint8Array | undefined,
@@ -54,7 +53,7 @@ export function manyActions(open: OpenKv, io: Io) {
         return found === keys.length ? exitCodes.ok : exitCodes.negative;
       });
     },
-    /** An undefined text comes from standard input. */
+    /** Reads the JSON from standard input if `text` is undefined. */
     setMany: async (text: string | undefined, options: CallOptions): Promise<number> => {
       const entries = (await readJson(text, io)) as SetEntries;
       const keys = checkSetEntries(entries, io);
@@ -65,7 +64,7 @@ export function manyActions(open: OpenKv, io: Io) {
         return results.every(({ applied }) => applied) ? exitCodes.ok : exitCodes.negative;
       });
     },
-    /** Without keys a list comes from standard input, of keys or of `{ key, ifRevision }`. */
+    /** Without keys, reads a JSON list of keys or `{ key, ifRevision }` from standard input. */
     deleteMany: async (
       given: readonly string[],
       options: CallOptions & DeleteFlags,
@@ -75,7 +74,7 @@ export function manyActions(open: OpenKv, io: Io) {
       if (isRead && given.length > 1) {
         throw new CommandError(
           exitCodes.usage,
-          'keys come as words or, with -, as a list: not both',
+          'give keys as arguments, or - to read them from standard input, but not both',
         );
       }
       const entries = isRead ? await readKeys(io) : given;
@@ -104,13 +103,13 @@ function shown({ previous, ...done }: SetResult<Uint8Array>): object {
 async function readKeys(io: Io): Promise<readonly (string | DeleteEntry)[]> {
   const keys = await readJson(undefined, io);
   if (Array.isArray(keys)) return keys as readonly (string | DeleteEntry)[];
-  throw new CommandError(exitCodes.usage, 'what is to be removed is a list of keys');
+  throw new CommandError(exitCodes.usage, 'standard input must be a JSON list of keys');
 }
 
 const examples = `
   cashe set-many '{ "a": "1", "b": "2" }'
 
-With options for each:
+With options per key:
   cashe set-many '[{ "key": "a", "value": "1", "ttlMs": 60000 },
     { "key": "b", "value": "2", "ifAbsent": true }]'`;
 
@@ -122,7 +121,7 @@ export function addManyCommands(
   type Call = CallOptions;
   const inJson = 'print JSON, with values in base64';
   withCallOptions(program.command('get-many'), callTimeoutMs)
-    .description('print the values of keys, one on a line; exit code 1 when one is missing')
+    .description('print the values of keys, one per line; exit code 1 if any key is missing')
     .argument('<key...>')
     .option('--stale', stale, false)
     .option('--json', inJson, false)
@@ -131,18 +130,18 @@ export function addManyCommands(
     );
   withCallOptions(program.command('set-many'), callTimeoutMs)
     .description(
-      'store many values, each for itself, and print what became of them; exit code 1 when a ' +
-        'condition does not hold',
+      'store several values (not atomically) and print the results; exit code 1 if any ' +
+        'condition fails',
     )
-    .argument('[json]', 'keys with their values; without it, or with -, standard input')
+    .argument('[json]', 'keys and values; read from standard input if omitted or -')
     .addHelpText('after', examples)
     .action((json: string | undefined, options: Call) =>
       finish(actions.setMany(json === '-' ? undefined : json, callOptions(options))),
     );
   withCallOptions(program.command('delete-many'), callTimeoutMs)
-    .description('remove keys, each for itself; exit code 1 when one was not there')
-    .argument('[key...]', 'without one, or with -, a list in JSON from standard input')
-    .option('--return-previous', 'print the values that were there: take them', false)
+    .description('delete several keys (not atomically); exit code 1 if any key is missing')
+    .argument('[key...]', 'if omitted or -, a JSON list is read from standard input')
+    .option('--return-previous', 'print the deleted values', false)
     .option('--json', inJson, false)
     .action((keys: readonly string[], options: Call & DeleteFlags) =>
       finish(actions.deleteMany(keys, callOptions(options))),

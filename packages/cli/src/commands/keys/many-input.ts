@@ -4,7 +4,7 @@ import { didYouMean, quoted, tagsError, validateKey } from '@cashe/codec';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
-/** Returns what is wrong with a field's value. */
+/** Returns an error message if a field's value is invalid. */
 type Check = (value: unknown) => string | undefined;
 
 const flag: Check = (value) =>
@@ -60,7 +60,7 @@ export function checkKeys(items: readonly unknown[], io: Io, action: string): re
   return checkAll(entries, io, action, (entry) => fieldsError(entry, deleteFields));
 }
 
-/** Awaits a multi-key call. If only some keys fail, lists them and says what the rest did. */
+/** Awaits a multi-key call. If only some keys fail, lists them and reports how many succeeded. */
 export async function namingFailures<T>(
   call: Promise<T>,
   keys: readonly string[],
@@ -112,10 +112,10 @@ function setError(entry: Fields): string | undefined {
   if (problem !== undefined) return problem;
   const { value, ttlMs, keepTtl, ifAbsent, ifPresent, ifRevision } = entry;
   if (typeof value !== 'string') return 'value must be a string in double quotes';
-  if (keepTtl === true && ttlMs !== undefined) return 'ttlMs and keepTtl exclude each other';
+  if (keepTtl === true && ttlMs !== undefined) return 'ttlMs and keepTtl cannot be combined';
   const conditions = [ifAbsent, ifPresent, ifRevision !== undefined].filter(Boolean);
   return conditions.length > 1
-    ? 'ifAbsent, ifPresent and ifRevision exclude each other'
+    ? 'ifAbsent, ifPresent and ifRevision cannot be combined'
     : undefined;
 }
 

@@ -1,4 +1,4 @@
-/** The commands for many keys that begin alike. */
+/** `cashe scan`, `count` and `clear`, which work on a key prefix or range. */
 import type { ScannedEntry } from '@cashe/client';
 import { type Command, Option } from 'commander';
 import {
@@ -13,7 +13,6 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { entryJson, keyLine } from './entry-text.js';
 import { type OpenKv, withKv } from './kv-commands.js';
 
-/** What the commands do; each resolves to the exit code. */
 export type RangeActions = ReturnType<typeof rangeActions>;
 
 interface RangeFlags {
@@ -31,12 +30,12 @@ interface ClearFlags {
   readonly all: boolean;
 }
 
-/** Removed keys between two lines of progress. */
+/** `clear` prints its progress each time this many keys have been deleted. */
 const keysPerLine = 100_000;
 
 export function rangeActions(open: OpenKv, io: Io) {
   return {
-    /** Each portion has the time of a call. */
+    /** The timeout applies to each batch of deletions. */
     clear: async (
       prefix: string | undefined,
       options: CallOptions & ClearFlags,
@@ -50,7 +49,7 @@ export function rangeActions(open: OpenKv, io: Io) {
       const onProgress = (removed: number): void => {
         if (!io.stderrIsTerminal || removed < told + keysPerLine) return;
         told = removed;
-        io.complain(`${removed} keys are removed so far`);
+        io.complain(`${removed} keys removed so far`);
       };
       return withKv(open, options, async (kv) => {
         const given = { prefix, all, onProgress, timeoutMs };
@@ -58,7 +57,7 @@ export function rangeActions(open: OpenKv, io: Io) {
         return exitCodes.ok;
       });
     },
-    /** Each page has the time of a call. */
+    /** The timeout applies to each page. */
     count: (prefix: string | undefined, options: CallOptions & RangeFlags): Promise<number> =>
       withKv(open, options, async (kv) => {
         const { end, start, timeoutMs } = options;
@@ -66,7 +65,7 @@ export function rangeActions(open: OpenKv, io: Io) {
         await io.write(`${await kv.callEach((cashe) => cashe.count(range))}\n`);
         return exitCodes.ok;
       }),
-    /** Each page has the time of a call. */
+    /** The timeout applies to each page. */
     scan: (prefix: string | undefined, options: CallOptions & ScanFlags): Promise<number> =>
       withKv(open, options, async (kv) => {
         const { delimiter, end, json, limit = Number.POSITIVE_INFINITY, start } = options;
@@ -96,13 +95,13 @@ export function addRangeCommands(
   const inRange = (command: Command): Command =>
     withCallOptions(command, callTimeoutMs)
       .argument('[prefix]')
-      .option('--start <KEY>', 'from this key on')
-      .option('--end <KEY>', 'only keys before this one');
+      .option('--start <KEY>', 'first key of the range (inclusive)')
+      .option('--end <KEY>', 'end of the range (exclusive)');
   inRange(program.command('scan'))
-    .description('print the keys that begin with a prefix, or all, in order, one on a line')
-    .option('--delimiter <TEXT>', 'print keys that have it behind the prefix as one folder')
+    .description('list all keys, or those with a prefix, in order and one per line')
+    .option('--delimiter <TEXT>', 'group keys into folders at the first delimiter after the prefix')
     .addOption(
-      new Option('--limit <N>', 'end after so many').argParser((word) =>
+      new Option('--limit <N>', 'stop after N keys').argParser((word) =>
         integerWord(word, 1, Number.MAX_SAFE_INTEGER),
       ),
     )
@@ -111,14 +110,14 @@ export function addRangeCommands(
       finish(actions.scan(prefix, callOptions(options))),
     );
   inRange(program.command('count'))
-    .description('print how many keys begin with a prefix, or how many there are')
+    .description('count all keys, or those with a prefix')
     .action((prefix: string | undefined, options: CallOptions & RangeFlags) =>
       finish(actions.count(prefix, callOptions(options))),
     );
   withCallOptions(program.command('clear'), callTimeoutMs)
     .description('remove all keys that begin with a prefix, and print how many')
     .argument('[prefix]')
-    .option('--all', 'every key there is, instead of a prefix', false)
+    .option('--all', 'remove all keys, instead of those with a prefix', false)
     .action((prefix: string | undefined, options: CallOptions & ClearFlags) =>
       finish(actions.clear(prefix, { ...callOptions(options), all: options.all })),
     );

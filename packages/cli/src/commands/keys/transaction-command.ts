@@ -1,4 +1,4 @@
-/** `cashe transaction`: several ops as one; `cashe invalidate-tag`: many keys at once. */
+/** `cashe transaction` and `cashe invalidate-tag`. */
 import type { TransactionRequest } from '@cashe/client';
 import type { Command } from 'commander';
 import {
@@ -13,7 +13,6 @@ import { exitCodes } from '../../program/exit-codes.js';
 import { countsFromJson, countToJson } from './counters.js';
 import { type OpenKv, withKv } from './kv-commands.js';
 
-/** What the commands do; each resolves to the exit code. */
 export type TransactionActions = ReturnType<typeof transactionActions>;
 
 const example = `{ "if": [{ "key": "{7}lock", "exists": false }],
@@ -22,7 +21,7 @@ const example = `{ "if": [{ "key": "{7}lock", "exists": false }],
 
 export function transactionActions(open: OpenKv, io: Io) {
   return {
-    /** An undefined text comes from standard input. */
+    /** Reads the JSON from standard input if `text` is undefined. */
     transaction: async (text: string | undefined, options: CallOptions): Promise<number> => {
       const read = await readJson(text, io, countsFromJson);
       const asked = read as TransactionRequest;
@@ -30,7 +29,7 @@ export function transactionActions(open: OpenKv, io: Io) {
         const done = await kv.call((cashe, left) => {
           return cashe.transaction(asked, { ...left, as: 'string' });
         });
-        // JSON has no word for what is not there but null.
+        // Prints undefined as null, which JSON.stringify would otherwise omit.
         const shown = JSON.stringify(done, (_name, value: unknown) => countToJson(value) ?? null);
         await io.write(`${shown}\n`);
         return done.succeeded ? exitCodes.ok : exitCodes.negative;
@@ -51,16 +50,19 @@ export function addTransactionCommands(
 ): void {
   withCallOptions(program.command('transaction'), callTimeoutMs)
     .description(
-      'do several ops as one, if conditions hold, and print what became of them; ' +
-        'exit code 1 when one does not',
+      'run several operations atomically if all conditions hold, and print the results; ' +
+        'exit code 1 if a condition fails',
     )
-    .argument('[json]', 'what to do; without it, or with -, standard input')
-    .addHelpText('after', `\nAll keys have the same {tag}:\n  cashe transaction '${example}'`)
+    .argument('[json]', 'the transaction; read from standard input if omitted or -')
+    .addHelpText(
+      'after',
+      `\nAll keys must have the same {hash tag}:\n  cashe transaction '${example}'`,
+    )
     .action((json: string | undefined, options: CallOptions) =>
       finish(actions.transaction(json === '-' ? undefined : json, callOptions(options))),
     );
   withCallOptions(program.command('invalidate-tag'), callTimeoutMs)
-    .description('let all keys go that have a tag now, however many they are')
+    .description('invalidate all keys that currently have the tag')
     .argument('<tag>')
     .action((tag: string, options: CallOptions) =>
       finish(actions.invalidateTag(tag, callOptions(options))),

@@ -1,4 +1,4 @@
-/** The commands for how long keys live. */
+/** `cashe ttl`, `touch` and `get-and-touch`. */
 import type { Command } from 'commander';
 import {
   type CallOptions,
@@ -19,7 +19,6 @@ import {
   withKv,
 } from './kv-commands.js';
 
-/** What the commands do; each resolves to the exit code. */
 export type TtlActions = ReturnType<typeof ttlActions>;
 
 interface TtlFlags {
@@ -65,27 +64,23 @@ export function addTtlCommands(
 ): void {
   type Call = CallOptions;
   withCallOptions(program.command('ttl'), callTimeoutMs)
-    .description('print how many ms a key has left, or none: it does not expire')
+    .description('print the remaining TTL of a key in ms, or "none" if it does not expire')
     .argument('<key>')
     .option('--stale', stale, false)
     .action((key: string, options: Call & TtlFlags) =>
       finish(actions.ttl(key, callOptions(options))),
     );
   withCallOptions(program.command('touch'), callTimeoutMs)
-    .description('give a key a new time to live, or none; exit code 1 when there is no such key')
+    .description('set or remove the TTL of a key; exit code 1 if the key does not exist')
     .argument('<key>')
-    .addOption(
-      ttlOption('forget the key after so many ms from now, or none: never').makeOptionMandatory(),
-    )
+    .addOption(ttlOption('new TTL in ms, or "none" for no expiry').makeOptionMandatory())
     .action((key: string, options: Call & TtlFlag) =>
       finish(actions.touch(key, { ...callOptions(options), ttlMs: ttlMsOf(options) ?? null })),
     );
   withCallOptions(program.command('get-and-touch'), callTimeoutMs)
-    .description('print the value of a key, and give it a new time to live, or none')
+    .description('print the value of a key, and set or remove its TTL')
     .argument('<key>')
-    .addOption(
-      ttlOption('forget the key after so many ms from now, or none: never').makeOptionMandatory(),
-    )
+    .addOption(ttlOption('new TTL in ms, or "none" for no expiry').makeOptionMandatory())
     .action((key: string, options: Call & TtlFlag) =>
       finish(
         actions.getAndTouch(key, { ...callOptions(options), ttlMs: ttlMsOf(options) ?? null }),

@@ -1,4 +1,4 @@
-/** `cashe watch`: what changes, one line for each event. */
+/** `cashe watch`: prints key changes, one line per event. */
 import type { WatchEvent } from '@cashe/client';
 import { type Command, Option } from 'commander';
 import {
@@ -27,7 +27,7 @@ interface WatchFlags {
 
 export function watchActions(open: OpenKv, io: Io) {
   return {
-    /** `timeoutMs` is the time to reach a node. */
+    /** `timeoutMs` limits only the time to connect. */
     watch: (key: string | undefined, options: CallOptions & WatchFlags): Promise<number> =>
       withKv(open, options, async (kv) => {
         const { json, limit = Number.POSITIVE_INFINITY, previous: previousValues } = options;
@@ -53,15 +53,15 @@ export function addWatchCommand(
   finish: (run: Promise<number>) => Promise<void>,
 ): void {
   withCallOptions(program.command('watch'), callTimeoutMs)
-    .description('print what changes in a key, a prefix or all keys, one event on a line')
+    .description('print changes to a key, a prefix or all keys, one event per line')
     .argument('[key]')
-    .option('--prefix <TEXT>', 'all keys that begin with it')
-    .option('--start <KEY>', 'from this key on')
-    .option('--end <KEY>', 'only keys before this one')
-    .option('--previous', 'also the values that were there before', false)
-    .option('--after <POSITION>', 'go on behind an event; --json prints its position')
+    .option('--prefix <TEXT>', 'watch all keys with this prefix')
+    .option('--start <KEY>', 'first key of the range (inclusive)')
+    .option('--end <KEY>', 'end of the range (exclusive)')
+    .option('--previous', 'also print previous values', false)
+    .option('--after <POSITION>', 'resume after the event at this position, as printed by --json')
     .addOption(
-      new Option('--limit <N>', 'end after so many events').argParser((word) =>
+      new Option('--limit <N>', 'stop after N events').argParser((word) =>
         integerWord(word, 1, Number.MAX_SAFE_INTEGER),
       ),
     )
@@ -81,7 +81,7 @@ function lineOf(event: WatchEvent<Uint8Array>): string {
   return `${kind} ${keyText(key)}${kind === 'set' ? ` ${valueText(event.value)}` : ''}${before}\n`;
 }
 
-/** As the events of REST have it. */
+/** Uses the field names of the REST API's watch events. */
 function jsonOf(event: WatchEvent<Uint8Array>, position: string): object {
   if (event.kind === 'gap') return { ...event, position };
   const { key, kind, previousRevision, previousValue, revision } = event;

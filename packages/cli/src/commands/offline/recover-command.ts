@@ -1,4 +1,4 @@
-/** recover: a cluster that has lost its majority for good goes on from one node (R47). */
+/** `cashe recover`: restarts a cluster from one surviving node after a permanent loss of quorum. */
 import type { Source } from '@cashe/server/config';
 import type { Recovery } from '@cashe/server/process';
 import { type Command, Option } from 'commander';
@@ -10,7 +10,7 @@ import { afterText, consequencesText, surveyText } from './recover-text.js';
 
 export interface RecoverOptions {
   readonly config?: string;
-  /** undefined: all. */
+  /** The groups to recover; undefined means all. */
   readonly group?: readonly number[];
   readonly from?: readonly string[];
   readonly lostGroups?: 'empty';
@@ -23,7 +23,7 @@ export interface RecoverActions {
   recover(flags: Source, options: RecoverOptions): Promise<number>;
 }
 
-/** More groups than a cluster can have. */
+/** An upper bound for group numbers, above the largest possible group count. */
 const groupMax = 1024;
 
 export function addRecoverCommand(
@@ -34,29 +34,29 @@ export function addRecoverCommand(
   const recover = program
     .command('recover')
     .description(
-      'make a stopped node the only voter, when the majority of its cluster is lost for good; ' +
-        'shows what may be lost and asks first. Takes the flags, environment and file of the node',
+      'make a stopped node the only voter after a permanent loss of quorum; shows what may be ' +
+        "lost and asks for confirmation. Takes the node's flags, environment and config file",
     )
-    .option('--config <FILE>', "the node's file (default: what CASHE_CONFIG names)")
+    .option('--config <FILE>', "the node's configuration file (default: CASHE_CONFIG)")
     .option(
       '--group <NUMBER>',
-      'only this group; may be repeated (default: all)',
+      'recover only this group; may be repeated (default: all)',
       (word: string, before: readonly number[] = []) => [...before, integerWord(word, 0, groupMax)],
     )
     .option(
       '--from <DIR>',
-      'data directory of another stopped node, or a copy: for groups that this node does not ' +
-        'have, or has less of; may be repeated',
+      'data directory of another stopped node, or a copy of one; used for groups that this node ' +
+        'lacks or has an older log of; may be repeated',
       (word: string, before: readonly string[] = []) => [...before, word],
     )
     .addOption(
       new Option(
         '--lost-groups <HOW>',
-        'groups that no directory has begin anew, without the keys they had',
+        'recreate groups that no directory holds as empty; their keys are lost',
       ).choices(['empty']),
     )
-    .option('--dry-run', 'only show what this node has', false)
-    .option('--yes', 'do not ask', false)
+    .option('--dry-run', 'show the report without changing anything', false)
+    .option('--yes', 'do not ask for confirmation', false)
     .option('--json', 'print JSON; needs --yes or --dry-run', false);
   addConfigFlags(recover);
   recover.action((options: RecoverOptions) =>
@@ -64,7 +64,7 @@ export function addRecoverCommand(
   );
 }
 
-/** `open` rejects for a directory that nothing can be recovered from. */
+/** `open` rejects if the data directory cannot be used for recovery. */
 export function recoverActions(
   open: (flags: Source, options: RecoverOptions) => Promise<Recovery>,
   io: Io,
@@ -73,7 +73,10 @@ export function recoverActions(
     recover: async (flags, options) => {
       const { dryRun, yes, json } = options;
       if (json && !dryRun && !yes) {
-        throw new CommandError(exitCodes.usage, '--json asks nothing: add --yes or --dry-run');
+        throw new CommandError(
+          exitCodes.usage,
+          '--json cannot prompt for confirmation: add --yes or --dry-run',
+        );
       }
       const recovery = await told(exitCodes.usage, open(flags, options));
       const { report } = recovery;
@@ -85,7 +88,7 @@ export function recoverActions(
   };
 }
 
-/** True once the node is the only voter; rejects when it was refused. */
+/** Confirms and runs the recovery. Returns true if the node is then the only voter. */
 async function decide(recovery: Recovery, options: RecoverOptions, io: Io): Promise<boolean> {
   const { report } = recovery;
   const { dryRun, yes, json } = options;
@@ -96,13 +99,13 @@ async function decide(recovery: Recovery, options: RecoverOptions, io: Io): Prom
   if (!json) await io.write(`\n${consequencesText(report)}`);
   if (dryRun) {
     if (!json && report.refusal !== undefined) {
-      await io.write(`\nAs things are this is refused: ${report.refusal}\n`);
+      await io.write(`\nRecovery would currently be rejected: ${report.refusal}\n`);
     }
     return false;
   }
   if (report.refusal !== undefined) throw new CommandError(exitCodes.refused, report.refusal);
   if (!yes) {
-    const answer = await io.ask(`\nType ${report.nodeId} to go on: `);
+    const answer = await io.ask(`\nType ${report.nodeId} to continue: `);
     if (answer.trim() !== report.nodeId) {
       throw new CommandError(exitCodes.negative, 'not confirmed: nothing was changed');
     }
@@ -112,7 +115,7 @@ async function decide(recovery: Recovery, options: RecoverOptions, io: Io): Prom
   return true;
 }
 
-/** One line for what an operator can do something about. */
+/** Converts storage errors and rejected recoveries into one-line errors with an exit code. */
 async function told<T>(
   exitCode: typeof exitCodes.usage | typeof exitCodes.unavailable,
   doing: Promise<T>,

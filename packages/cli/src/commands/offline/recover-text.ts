@@ -1,4 +1,4 @@
-/** What `cashe recover` says to people. */
+/** Formats the report, the warnings and the next steps that `cashe recover` prints. */
 import type { RecoveryReport } from '@cashe/server/process';
 import { table } from '../../io/table.js';
 
@@ -19,8 +19,8 @@ export function surveyText({ groups, lostGroups, members, ...node }: RecoveryRep
   return [
     `directory  ${node.directory}\nnode       ${node.nodeId}\ncluster    ${node.clusterId}\n`,
     table(head, rows),
-    ...(lostGroups.length === 0 ? [] : [table(['NOT HERE', 'WAS ON'], lost)]),
-    ...(others.length === 0 ? [] : [table(['MEMBER', 'CLIENTS', 'ASKED NOW'], others)]),
+    ...(lostGroups.length === 0 ? [] : [table(['MISSING', 'WAS ON'], lost)]),
+    ...(others.length === 0 ? [] : [table(['MEMBER', 'CLIENTS', 'STATE'], others)]),
   ].join('\n');
 }
 
@@ -30,41 +30,43 @@ const units = [
   ['minutes', 60_000],
 ] as const;
 
-/** In the largest unit of which there are two or more. */
+/** Uses the largest unit in which the age is at least 2. */
 function ageText(ageMs: number): string {
   const [unit, unitMs] = units.find(([, ms]) => ageMs >= 2 * ms) ?? (['seconds', 1_000] as const);
   return `${Math.floor(ageMs / unitMs)} ${unit} ago`;
 }
 
-/** Before it is done: what may be lost, and what becomes of the others. */
+/**
+ * The warning before the confirmation: which data may be lost, and what happens to other members.
+ */
 export function consequencesText(report: RecoveryReport): string {
   const { nodeId, groups, lostGroups, members } = report;
   const others = members.map((member) => member.nodeId).join(', ') || 'all others';
   const unsure = groups.filter(({ committedIndex, lastIndex }) => lastIndex > committedIndex);
   return [
-    `cashe recover makes ${nodeId} the only voter of ${namesOf(report)}, with what it has:`,
-    '- LOST FOR GOOD is every write that was acknowledged by other voters and is not in this',
-    '  log. There may be any number after the last entry above; nobody can count them any more.',
-    '  So may be changes of permissions and settings: a right taken away lately may be back.',
+    `cashe recover makes ${nodeId} the only voter of ${namesOf(report)}, using its log:`,
+    '- Every write that other voters acknowledged and that is not in this log is PERMANENTLY',
+    '  LOST. There is no way to tell how many such writes follow the last entry above.',
+    '  This includes access and settings changes: a recently revoked permission may return.',
     ...unsure.flatMap(({ group, committedIndex }) => [
-      `- What follows entry ${committedIndex} of group ${group} here may never have been`,
-      '  committed. It counts now.',
+      `- The entries after ${committedIndex} in group ${group} may never have been`,
+      '  committed. They will be committed now.',
     ]),
     ...lostGroups.map(({ group }) => {
-      return `- EVERY KEY of group ${group} is lost, if it begins anew: no log of it was given.`;
+      return `- EVERY KEY of group ${group} is lost if it is recreated: no directory has its log.`;
     }),
     ...(report.isWhole
       ? [
-          `- ${others}: out for good. Never start them on the data directories they had; on`,
+          `- ${others}: removed permanently. Never start them on their old data directories; on`,
           `  empty ones, with --leaderaddr set to ${nodeId}, they join again.`,
         ]
-      : [`- ${others}: out of ${namesOf(report)} for good, but not of the others.`]),
-    '- If another node survived, too, recover only one: the one with the highest LAST TERM, among',
-    '  equals the highest LAST. --dry-run shows both.',
+      : [`- ${others}: removed permanently from ${namesOf(report)}, but not from other groups.`]),
+    '- If several nodes survived, recover only the one with the highest LAST TERM, and on a tie',
+    '  the highest LAST. --dry-run shows both.',
     ...(report.isWhole && groups.length + lostGroups.length > 1
       ? [
-          '  That is for group 0. Name the data directories of the others with --from=DIR: each',
-          '  group of keys goes on from the log that has most of it.',
+          '  That rule is for group 0. Pass the other data directories with --from=DIR: each',
+          '  shard continues from its most up-to-date log.',
         ]
       : []),
     '',
@@ -81,8 +83,8 @@ export function afterText(report: RecoveryReport): string {
         'bootstrap a second, empty cluster.',
       ]
     : [
-        'Start it with its usual command. The other nodes that are left get replicas again by',
-        'themselves; remove those that are lost: cashe leave ID --replace.',
+        'Start it with its usual command. The other surviving nodes receive replicas again',
+        'automatically; remove the lost nodes with: cashe leave ID --replace.',
       ];
   return [`${nodeId} is the only voter of ${namesOf(report)}.`, ...next, ''].join('\n');
 }

@@ -1,14 +1,14 @@
-/** verify: what an offline check of a data directory found, and the exit code for it. */
+/** `cashe verify`: prints the result of an offline check of a data directory. */
 import type { Verification } from '@cashe/server/process';
 import type { Io } from '../../io/io.js';
 import type { Actions } from '../../program/actions.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { verificationText } from './verify-text.js';
 
-/** Damage of a hopeless disk is not listed to the end. */
+/** Limits the output for a badly corrupted disk. */
 const ERROR_LINES_MAX = 100;
 
-/** `verify` throws when the directory cannot be judged: in use, not a node's, not readable. */
+/** `verify` throws if the directory is in use, unreadable, or not a Cashe data directory. */
 export function verifyActions(
   verify: (path: string) => Promise<Verification>,
   io: Io,

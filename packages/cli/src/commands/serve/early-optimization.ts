@@ -1,19 +1,18 @@
 /**
- * V8 optimises a function after thousands of calls. With few callers most of a node's code runs
- * once per batch, and a set cost twice as much until then: here hundreds are enough
- * (docs/performance.md, "Few callers"). It holds for the whole process, so only the command line
- * asks for it.
+ * Lowers V8's optimization threshold from thousands of calls to hundreds. At low concurrency most
+ * server code runs only once per batch, and a set costs twice the CPU time until it is optimized.
+ * The flag affects the whole process, so the CLI sets it and the embedding API does not.
  */
 import { setFlagsFromString } from 'node:v8';
 
-/** By major version of Node.js: each counts otherwise. */
+/** By major version of Node.js, because the flag differs between V8 versions. */
 export const earlyFlags: ReadonlyMap<string, string> = new Map([
   ['20', '--interrupt-budget=7000'],
   ['22', '--invocation-count-for-turbofan=300'],
   ['24', '--invocation-count-for-turbofan=300'],
 ]);
 
-/** Holds for functions that are compiled from now on. */
+/** Affects only functions that are compiled after this call. */
 export function optimizeEarly(nodeVersion: string): void {
   const flag = earlyFlags.get(nodeVersion.split('.', 1)[0] ?? '');
   if (flag !== undefined) setFlagsFromString(flag);

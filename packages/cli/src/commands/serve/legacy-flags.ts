@@ -1,4 +1,6 @@
-/** Accepts the flags of the replaced systems, and Go's single-dash spelling of any flag. */
+/**
+ * Accepts the flags of the Go servers that Cashe replaces, and Go's single-dash form of any flag.
+ */
 import { type Given, GO_CONFIG_FLAG, legacyFlags } from '@cashe/server/config';
 import { type Command, Option } from 'commander';
 

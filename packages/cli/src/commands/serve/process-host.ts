@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import type { ServeHost } from './serve.js';
 
-/** ServeHost over this process. */
+/** Implements ServeHost with the current process. */
 export function processHost(): ServeHost {
   return {
     onSignal: (handle) => {
@@ -14,8 +14,8 @@ export function processHost(): ServeHost {
     onUncaught: (handle) => {
       process.on('uncaughtException', handle);
       process.on('unhandledRejection', handle);
-      // A launcher that dies takes the reading ends with it. There is nobody left to tell, and an
-      // error that nothing handles would end a graceful stop.
+      // If the launcher dies, writes to its pipes fail. An unhandled stream error would abort the
+      // graceful shutdown, and there is nowhere left to report it.
       for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
     },
     nowMs: () => performance.now(),

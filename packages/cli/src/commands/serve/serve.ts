@@ -1,6 +1,6 @@
 /**
- * Runs one node as a process: start, graceful stop on a signal or when the launcher is gone, and
- * the exit code. What belongs to the process (signals, timers, exit) comes in through ServeHost.
+ * Runs one node as a process: startup, graceful shutdown on a signal or when the launcher exits,
+ * and the exit code. Signals, timers and exit are injected through ServeHost.
  */
 
 import type { Logger } from '@cashe/host';
@@ -18,22 +18,22 @@ export type StartNode = (options: NodeOptions, logger: Logger) => Promise<Runnin
 export interface ServeHost {
   /** SIGTERM and SIGINT. */
   onSignal(handle: (signal: string) => void): void;
-  /** The IPC channel to the launcher closed; never called without a launcher. */
+  /** Called when the IPC channel to the launcher closes. Never called if there is no launcher. */
   onLauncherGone(handle: () => void): void;
-  /** An exception or rejection that nothing caught. */
+  /** Called for an uncaught exception or an unhandled rejection. */
   onUncaught(handle: (error: unknown) => void): void;
   nowMs(): number;
-  /** Returns a function that cancels. */
+  /** Starts a timer and returns a function that cancels it. */
   after(ms: number, run: () => void): () => void;
-  /** Ends the process at once. */
+  /** Exits the process immediately. */
   exit(code: number): void;
 }
 
-/** A later signal is meant as a second one; npm and a terminal may each send the first. */
+/** Signals within this time count as one, because npm and the terminal may both forward Ctrl-C. */
 const secondSignalMs = 500;
-/** A stop that takes this much longer than the drain time is given up. */
+/** The process exits anyway if shutdown exceeds the drain time by this much. */
 const stopGraceMs = 5_000;
-/** With --leave-on-exit the node leaves first: another member may have to catch up for it. */
+/** Extra shutdown time with --leave-on-exit, during which other members may have to catch up. */
 const leaveMsMax = 60_000;
 const secondSignalExitCode = 130;
 
@@ -44,7 +44,7 @@ type Started =
   | { readonly kind: 'started'; readonly node: RunningNode }
   | { readonly kind: 'notStarted'; readonly error: unknown };
 
-/** Resolves to the exit code when the node has ended. */
+/** Resolves to the exit code when the node has stopped. */
 export async function serve(
   loaded: Loaded,
   startNode: StartNode,
@@ -79,7 +79,7 @@ export async function serve(
   return stopWithin(node, options, ended, logger, host);
 }
 
-/** Resolves with the first request to stop; a second signal ends the process. */
+/** Resolves on the first shutdown request. A second signal exits the process immediately. */
 function stopAsked(host: ServeHost, logger: Logger): Promise<Asked> {
   return new Promise((resolve) => {
     let firstSignalMs: number | undefined;
@@ -97,7 +97,7 @@ function stopAsked(host: ServeHost, logger: Logger): Promise<Asked> {
   });
 }
 
-/** A start that waits for founders or for admission must not outlive a request to stop. */
+/** Startup can wait indefinitely for other members, so a shutdown request must interrupt it. */
 async function startOrStop(
   starting: Promise<Started>,
   asked: Promise<Asked>,
@@ -133,7 +133,7 @@ async function stopWithin(
   return 1;
 }
 
-/** The node has logged how it ended. */
+/** Logs nothing, because the node has already logged its exit reason. */
 function endCode(reason: ExitReason): number {
   switch (reason.kind) {
     case 'stopped':

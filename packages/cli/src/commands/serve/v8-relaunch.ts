@@ -1,15 +1,17 @@
 /**
- * Nobody should have to know the options of V8 to run a node well. So `cashe` starts Node.js once
- * more with them, in its own place: process id, standard streams and signals stay what they were.
+ * Re-executes Node.js with the V8 options that suit a server, so that operators need not set them.
+ * `execve` keeps the process id, the standard streams and signal delivery.
  */
 import { runtimeForNode } from '@cashe/server/runtime';
 
-/** Node.js has it since 22.15; where it cannot be, as on Windows, it throws. */
+/** `execve` exists since Node.js 22.15, and throws on unsupported platforms such as Windows. */
 interface Replaceable {
   execve?(file: string, args: readonly string[], env: NodeJS.ProcessEnv): never;
 }
 
-/** Returns only when the process stays as it is. Nothing may have been read or opened before. */
+/**
+ * Returns only if the process is not replaced. Must run before any input is read or file opened.
+ */
 export function enterOwnRuntime(): void {
   const { argv, execPath, platform } = process;
   const { env, execArgv } = runtimeForNode(process.execArgv);
@@ -18,7 +20,7 @@ export function enterOwnRuntime(): void {
   (process as Replaceable).execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], env);
 }
 
-/** All other descriptors are closed: to a parent, to a debugger, of `--config <(…)`. */
+/** `execve` closes all other file descriptors: an IPC channel, a debugger, or `--config <(…)`. */
 function wouldLoseSomething(): boolean {
   const { argv, env, execArgv, permission, send } = process;
   if (send !== undefined || permission !== undefined) return true;

@@ -1,4 +1,4 @@
-// `cashe access` against a real node: from the command line to the policy in force.
+// Runs `cashe access` against a real node, and checks the resulting policy.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,8 +11,6 @@ import { openCluster } from '../../../src/connection/cluster-client.js';
 import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
 import { fakeIo } from '../../support/io.js';
-
-// Real nodes: seconds on a busy machine.
 
 const roles = { root: everything, app: grants('app:', 'read', 'write') };
 const place = new Place();
@@ -44,13 +42,13 @@ async function cashe(words: readonly string[], at = node, stdin = ''): Promise<R
     `--endpoint=${at.clientAddress}`,
     `--token-file=${join(directory, 'root')}`,
   ];
-  // Only the actions of `access` are asked for here.
+  // These tests run only `access` commands.
   const code = await runProgram(argv, accessActions(openCluster, io) as Actions, io, '1.2.3');
   return { code, out: io.out.join(''), complaints: io.complaints.join('\n') };
 }
 
 describe('cashe access', () => {
-  it('prints the policy as a file that it takes again, without hashes', async () => {
+  it('prints the policy without hashes, in a form that set accepts', async () => {
     const { code, out } = await cashe(['get']);
     expect(code).toBe(0);
     expect(out).toMatch(/^revision: \d+$/m);
@@ -63,14 +61,14 @@ describe('cashe access', () => {
     expect(await place.policy(node)).toEqual(before);
     const json = await cashe(['get', '--json']);
     await cashe(['set', '-'], node, json.out.replaceAll('"app:"', '"other:"'));
-    // The tokens kept their hashes: root still may ask.
+    // The tokens kept their hashes, so root still has access.
     expect((await place.policy(node)).roles[1]).toEqual({
       name: 'app',
       grants: grants('other:', 'read', 'write'),
     });
   });
 
-  it('refuses a file of a revision that is not in force any more', async () => {
+  it('rejects a file with an outdated revision', async () => {
     const { out } = await cashe(['get', '--json']);
     await cashe(['bind', 'client/x', 'app']);
     const late = await cashe(['set', '-'], node, out);
@@ -84,12 +82,12 @@ describe('cashe access', () => {
     ['no YAML', '{', 'standard input, line 1, is not YAML or JSON'],
     ['an unknown key', 'rolls: []', 'Unrecognized key'],
     ['an unknown verb', 'roles: [{name: a, grants: [{verb: fly, prefix: ""}]}]', 'roles.0.grants'],
-  ])('refuses a file with %s as a mistake of usage', async (_what, text, message) => {
+  ])('rejects a file with %s as a usage error', async (_what, text, message) => {
     const { code, complaints } = await cashe(['set', '-'], node, text);
     expect([code, complaints]).toEqual([2, expect.stringContaining(message)]);
   });
 
-  it('makes a token that works at once, prints it once, and removes it for good', async () => {
+  it('creates a working token, prints it once, and revokes it', async () => {
     await cashe(['role', 'set', 'ci', '--read=', '--write=ci:']);
     const added = await cashe(['token', 'add', 'ci', '--role=ci']);
     expect(added.code).toBe(0);
@@ -137,12 +135,12 @@ describe('cashe access', () => {
     [['bind', 'somebody', 'app'], 'it must be anonymous, or client/'],
     [['token', 'add', 'a b'], 'it must be 1 to 64 of'],
     [['role', 'remove', 'root'], 'would take admin away from token/root'],
-  ])('refuses %j and says why', async (words, message) => {
+  ])('rejects %j with the reason', async (words, message) => {
     const { code, complaints } = await cashe(words);
     expect([code, complaints]).toEqual([5, expect.stringContaining(message)]);
   });
 
-  it('asks before the first restriction, which takes the rights of everybody else', async () => {
+  it('requires --restrict for the first edit of an open policy', async () => {
     const { clientAddress } = await place.node({ id: 'open' });
     const open = { ...node, clientAddress } as RunningNode;
     const io = fakeIo();
@@ -155,7 +153,7 @@ describe('cashe access', () => {
       );
     expect(await run(['role', 'set', 'ops', '--admin'])).toBe(5);
     expect(io.complaints.join()).toContain('--restrict');
-    // A file is meant as it is; here it leaves admin to whoever asks, as without TLS it must.
+    // A file needs no --restrict. Without TLS, it must leave the caller its admin permission.
     const file = join(directory, 'first.json');
     const first = {
       ...openPolicy,
@@ -169,7 +167,7 @@ describe('cashe access', () => {
 });
 
 describe('flags', () => {
-  it('name a token file that must be there, and a token that is one', async () => {
+  it('reject a missing token file and a malformed token', async () => {
     const io = fakeIo();
     const actions = accessActions(openCluster, io) as Actions;
     const run = (flag: string): Promise<number> =>

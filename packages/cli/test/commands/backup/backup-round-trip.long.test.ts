@@ -42,7 +42,7 @@ const clearBoth = () =>
 
 beforeAll(async () => {
   [source, target] = await Promise.all([start('source'), start('target')]);
-  // An entry without a TTL must not get this one.
+  // A restored entry without a TTL must not get this default.
   await command(target, 'config', 'set', 'cache.default_ttl_ms', String(100 * HOUR_MS));
   await command(target, 'config', 'set', 'cache.capacity', String(CAPACITY));
 });
@@ -94,7 +94,7 @@ it('restores values, TTLs, tags and counters, and no invalidated entry', async (
       await command(source, 'backup', file);
       await command(target, 'restore', file);
       expect(await contents(target)).toEqual(await contents(source));
-      // Tags are visible only in what an invalidation removes.
+      // Tags can be observed only through the keys that an invalidation removes.
       for (const tag of tags) {
         await Promise.all([source, target].map(({ cashe }) => cashe.invalidateTag(tag)));
         expect(await contents(target)).toEqual(await contents(source));

@@ -1,5 +1,5 @@
-// Goal: a backup has every key once though a group is split before it or meanwhile. Method: a
-// cluster that is played by an object, which is asked again when it tells of a change.
+// A backup contains every key exactly once, even if a shard splits before or during it. The cluster
+// is a fake.
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 const members = [Member.create({ nodeId: 'a', clientAddress: 'a' })];
 const noKv: OpenKv = () => Promise.reject(new Error('not part of this test'));
 
-/** `groups` of keys; with `moved` one of them is being split. */
+/** A member list with `groups` shards. If `moved` is given, one of them is being split. */
 function listing(groups: number, moved?: number): ListMembersResponse {
   const replicas = Array.from({ length: groups + 1 }, (_, group) => {
     return ReplicaPlace.create({ group, nodeId: 'a', leader: true });
@@ -42,7 +42,7 @@ async function* keysOf(group: number): AsyncGenerator<BackupResponse> {
   yield { part: { $case: 'end', value: { entries: 1 } } };
 }
 
-/** Answers with one after the other, the last one for ever. */
+/** A fake cluster that returns the listings in order, and then repeats the last one. */
 function played(listings: readonly ListMembersResponse[], timeoutMs = 60_000) {
   let asked = 0;
   const open: OpenCluster = () => {
@@ -77,31 +77,31 @@ async function savedKeys(file: string): Promise<readonly string[]> {
 }
 
 describe('a backup', () => {
-  it('waits for the end of a split, and says how far that is', async () => {
+  it('waits for a split to finish, and prints its progress', async () => {
     const { io, file, run } = played([listing(2, 0), listing(2, 64), listing(2, 512), listing(2)]);
     expect(await run()).toBe(0);
     expect(await savedKeys(file)).toEqual(['of 1', 'of 2']);
     expect(io.complaints).toEqual([
-      'waits: group 1 is being split, 64 of 512 slots have moved',
-      'waits: group 1 is being split, 512 of 512 slots have moved',
+      'waiting: group 1 is being split, 64 of 512 slots have moved',
+      'waiting: group 1 is being split, 512 of 512 slots have moved',
     ]);
   });
 
   it.each([
     ['begins', [listing(1), listing(1), listing(2, 0), listing(2)]],
     ['begins and ends', [listing(1), listing(1), listing(2)]],
-  ])('begins anew when a split %s meanwhile', async (_what, listings) => {
+  ])('starts over if a split %s meanwhile', async (_what, listings) => {
     const { file, run } = played(listings);
     expect(await run()).toBe(0);
     expect(await savedKeys(file)).toEqual(['of 1', 'of 2']);
   });
 
-  it('gives up when a split does not go on, and leaves no file', async () => {
+  it('fails if a split stalls, and leaves no file', async () => {
     const { run } = played([listing(2, 64)], 20);
     rmSync(join(directory, 'saved'), { force: true });
     await expect(run()).rejects.toMatchObject({
       exitCode: 3,
-      message: expect.stringContaining('64 of 512 slots have moved, and that does not go on'),
+      message: expect.stringContaining('64 of 512 slots have moved, but the split has stalled'),
     });
     expect(readdirSync(directory)).toEqual([]);
   });

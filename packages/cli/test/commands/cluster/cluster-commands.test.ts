@@ -1,4 +1,4 @@
-// Goal: status, members, leave and transfer over real gRPC, against a server that plays the nodes.
+// Runs the cluster commands over real gRPC against fake nodes.
 
 import {
   type ClusterServer,
@@ -26,14 +26,14 @@ afterEach(() => {
 interface Play {
   readonly status?: () => StatusResponse;
   readonly members?: readonly Member[];
-  /** Undefined: done. */
+  /** The error that changes fail with; they succeed if it is undefined. */
   readonly refusal?: { readonly code: status; readonly details: string; readonly outcome?: string };
   readonly removed?: string[];
   readonly readmitted?: string[];
   readonly moved?: object[];
-  /** What was asked, with a sign for what it does. */
+  /** The requested node ids, prefixed with + for cordon and - for uncordon. */
   readonly cordoned?: string[];
-  /** Streams of changes that began and ended. */
+  /** Records the start and end of each topology stream. */
   readonly watches?: string[];
 }
 
@@ -171,7 +171,7 @@ describe('status', () => {
     expect(code).toBe(0);
   });
 
-  it('is exit code 1 with the reason when a member does not answer', async () => {
+  it('exits with 1 and the reason if a member does not respond', async () => {
     const io = fakeIo();
     const endpoint = await pair(false);
     const code = await clusterActions(openCluster, io).status(shown(endpoint));
@@ -180,7 +180,7 @@ describe('status', () => {
     expect(code).toBe(1);
   });
 
-  it('looks again when the node tells of a change, over a stream that it ends', async () => {
+  it('refreshes on a topology event, and cancels the stream at the end', async () => {
     const watches: string[] = [];
     let entries = 0;
     const answer = (): StatusResponse => {
@@ -199,7 +199,7 @@ describe('status', () => {
     expect(watches).toEqual(['began', 'ended']);
   });
 
-  it('is JSON when asked for', async () => {
+  it('prints JSON with --json', async () => {
     const io = fakeIo();
     const endpoint = await pair(true);
     await clusterActions(openCluster, io).status({ ...shown(endpoint), json: true });
@@ -209,7 +209,7 @@ describe('status', () => {
     ]);
   });
 
-  it('says what a node waits for', async () => {
+  it('shows what a node is waiting for', async () => {
     const io = fakeIo();
     const waiting = StatusResponse.create({ nodeId: 'a', waitingFor: 'founders b, c' });
     const endpoint = await play({ status: () => waiting });
@@ -218,11 +218,11 @@ describe('status', () => {
     expect(code).toBe(1);
   });
 
-  it('asks the next endpoint if one is down; exit code 3 if all are', async () => {
+  it('tries the next endpoint if one is down, and exits with 3 if all are', async () => {
     const io = fakeIo();
     const { status: show } = clusterActions(openCluster, io);
     const endpoint = await pair(true);
-    // Longer than the test may take: what is refused is told at once.
+    // Longer than the test timeout: a refused connection must fail immediately.
     const options = {
       endpoints: ['127.0.0.1:1', endpoint],
       timeoutMs: 600_000,
@@ -237,7 +237,7 @@ describe('status', () => {
 });
 
 describe('members', () => {
-  it('lists them', async () => {
+  it('lists the members', async () => {
     const io = fakeIo();
     const member = Member.create({
       nodeId: 'a',
@@ -252,7 +252,7 @@ describe('members', () => {
     expect(io.out.join('')).toMatch(/^a +h:1 +h:2 +7 +learner, leaving +0$/m);
   });
 
-  it('shows who is cordoned, and where they stand if anybody told', async () => {
+  it('shows cordoned members, and zones if any are set', async () => {
     const io = fakeIo();
     const voter = { clientAddress: 'h:1', raftAddress: 'h:2', role: MemberRole.VOTER };
     const members = [
@@ -264,7 +264,7 @@ describe('members', () => {
     expect(io.out.join('')).toMatch(/ ZONE *\na .* voter, cordoned +0 +west *\nb .* leader +0 *$/m);
   });
 
-  it('tells what is committed from what is under way', async () => {
+  it('distinguishes committed roles from pending changes', async () => {
     const io = fakeIo();
     const members = [MemberRole.VOTER, MemberRole.UNSPECIFIED].map((becomes, replicaId) =>
       Member.create({ nodeId: 'a', replicaId, role: MemberRole.LEARNER, becomes }),
@@ -291,7 +291,7 @@ describe('readmit', () => {
 });
 
 describe('cordon and uncordon', () => {
-  it('ask for it by the id', async () => {
+  it('send the node id', async () => {
     const cordoned: string[] = [];
     const io = fakeIo();
     const endpoint = await play({ cordoned });
@@ -335,7 +335,7 @@ describe('leave', () => {
     [status.DEADLINE_EXCEEDED, 'slow', undefined, 4],
     [status.ABORTED, 'leader lost', 'unknown', 4],
   ])(
-    'refused with %s "%s" and outcome %s is exit code %i',
+    'maps status %s "%s" with outcome %s to exit code %i',
     async (code, details, outcome, exit) => {
       const refusal = { code, details, ...(outcome !== undefined && { outcome }) };
       const endpoint = await play({ refusal });
@@ -349,7 +349,7 @@ describe('leave', () => {
 });
 
 describe('transfer', () => {
-  it('says who leads', async () => {
+  it('prints the new leader', async () => {
     const io = fakeIo();
     const endpoint = await play({});
     const options = { ...call(endpoint), group: 0 };
@@ -359,25 +359,25 @@ describe('transfer', () => {
 });
 
 describe('move', () => {
-  it('asks for it, and says where to look', async () => {
+  it('requests the move, and points to cashe groups', async () => {
     const moved: object[] = [];
     const io = fakeIo();
     const endpoint = await play({ moved });
     expect(await clusterActions(openCluster, io).move(3, 'a', 'b', call(endpoint))).toBe(0);
     expect(moved).toEqual([{ group: 3, from: 'a', to: 'b' }]);
-    expect(io.out.join('')).toBe('group 3 moves from a to b: cashe groups shows how far\n');
+    expect(io.out.join('')).toBe('group 3 moves from a to b: see cashe groups for progress\n');
   });
 });
 
 describe('split', () => {
-  it('asks for it, and says what begins and where to look', async () => {
+  it('requests the split, and prints the new groups', async () => {
     const io = fakeIo();
     const endpoint = await play({});
     expect(await clusterActions(openCluster, io).split(0, 3, call(endpoint))).toBe(0);
     expect(await clusterActions(openCluster, io).split(2, 0, call(endpoint))).toBe(0);
     expect(io.out).toEqual([
-      'keys of group 0 move to groups 1, 2, 3: cashe groups shows how far\n',
-      'keys of group 2 move to group 3: cashe groups shows how far\n',
+      'keys of group 0 move to groups 1, 2, 3: see cashe groups for progress\n',
+      'keys of group 2 move to group 3: see cashe groups for progress\n',
     ]);
   });
 });

@@ -1,5 +1,4 @@
-// Goal: a cluster of several groups as `groups` and `status` show it. Method: nodes that are played
-// by objects, two that answer and one that does not.
+// The output of `groups` and `status` for a sharded cluster of three fake nodes, one of them down.
 
 import {
   GroupStatus,
@@ -85,7 +84,7 @@ async function groups(open: OpenCluster, json = false): Promise<string> {
 }
 
 describe('groups', () => {
-  it('says of each its slots, what it holds, who leads it, and where it is', async () => {
+  it('shows the slots, size, leader and nodes of each shard', async () => {
     expect(await groups(moving)).toBe(
       [
         'GROUP  SLOTS     ENTRIES  BYTES  LEADER      ON',
@@ -96,7 +95,7 @@ describe('groups', () => {
         'still moving: b is busy; c is down',
         'replicas in place  [#############-------]  4 of 6',
         'slots moved        [##------------------]  64 of 512',
-        'group 2 on b       [--------------------]  has yet to begin',
+        'group 2 on b       [--------------------]  not started yet',
         '',
       ].join('\n'),
     );
@@ -105,7 +104,7 @@ describe('groups', () => {
     );
   });
 
-  it('is JSON when asked for', async () => {
+  it('prints JSON with --json', async () => {
     expect(JSON.parse(await groups(moving, true))).toMatchObject({
       groups: [
         { group: 0, leader: 'a' },
@@ -125,7 +124,7 @@ describe('status of several groups', () => {
     return io.out.join('');
   };
 
-  it('has a line for each node, and says what is still to move', async () => {
+  it('prints a line per node, and the rebalancing state', async () => {
     const text = await status(moving, false);
     expect(text).toContain('\nstill moving: b is busy; c is down\n');
     expect(text).toMatch(/^NODE +CLIENTS +STATE +GROUPS +LEADS +ENTRIES +BYTES$/m);
@@ -134,7 +133,7 @@ describe('status of several groups', () => {
     expect(text).toMatch(/^c +c +no answer$/m);
   });
 
-  it('says of a new replica how far it is: of a snapshot by bytes, then by the log', async () => {
+  it('shows the progress of a new replica in bytes, then in log entries', async () => {
     const { groups: own } = b;
     const withReplica = async (more: Partial<GroupStatus>): Promise<string> => {
       const arriving = GroupStatus.create({ group: 2, role: Role.FOLLOWER, ...more });
@@ -151,16 +150,16 @@ describe('status of several groups', () => {
     );
   });
 
-  it('has one for each replica when asked for', async () => {
+  it('prints a line per replica with --replicas', async () => {
     expect(await status(moving, true)).toMatch(/^a\/2 +a +leader +0 +7 +7 +7 +70 /m);
   });
 
-  it('is there also when nobody can say what moves', async () => {
+  it('still prints the nodes if the rebalancing state is unknown', async () => {
     const text = await status(
       opened(() => Promise.reject(new Error('no leader is known'))),
       false,
     );
-    expect(text).toContain('not known what is still to move: no leader is known\n');
+    expect(text).toContain('rebalancing state unknown: no leader is known\n');
     expect(text).toMatch(/^a +a +serving /m);
   });
 });

@@ -1,5 +1,4 @@
-// Goal: whoever waits for a node to leave sees how far it is, and what the rest waits for. Method:
-// a cluster that is played by an object, whose replicas move when a line was read.
+// `cashe leave` reports its progress and its blockers. The fake cluster advances after each line.
 import { ListMembersResponse, Member, MemberRole, ReplicaPlace } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
@@ -9,7 +8,7 @@ import { fakeIo } from '../../support/io.js';
 
 const stuck = 'group 2 needs its replica on a until another can take it, as d is cordoned';
 
-/** What is listed after each line on standard error; behind the last the node has left. */
+/** The member list after each line on standard error. After the last one, the node has left. */
 const listings = [
   { left: [0, 1, 2], waitsFor: ['d is taking in a replica'] },
   { left: [0, 2], waitsFor: [stuck] },
@@ -54,7 +53,7 @@ async function leave(terminal: boolean): Promise<readonly string[]> {
   return io.complaints;
 }
 
-/** What comes of it when the call that asks for it ends too early. */
+/** The result of `leave` if the RemoveMember call ends with an unknown outcome. */
 async function late(member: Partial<Member> | undefined): Promise<unknown> {
   const others = [Member.create({ nodeId: 'b' })];
   const members = member === undefined ? others : [...others, Member.create(member)];
@@ -74,17 +73,17 @@ async function late(member: Partial<Member> | undefined): Promise<unknown> {
 }
 
 describe('leave', () => {
-  it('says what the node waits for when it takes too long', async () => {
-    const why = `a has yet to leave, which it does by itself once it can: ${stuck}`;
+  it('names the blockers after a timeout', async () => {
+    const why = `a is still leaving; the removal continues in the background: ${stuck}`;
     expect(await late({ nodeId: 'a', leaving: true })).toEqual([4, why]);
   });
 
-  it('finds out whether the node has left when the answer was lost', async () => {
+  it('checks whether the node has left if the response was lost', async () => {
     expect(await late(undefined)).toBe(0);
     expect(await late({ nodeId: 'a' })).toEqual([4, 'timed out']);
   });
 
-  it('tells a terminal how many replicas have moved, and what the rest waits for', async () => {
+  it('prints moved replicas and blockers on a terminal', async () => {
     expect(await leave(true)).toEqual([
       '0 of 2 replicas have moved; d is taking in a replica',
       `1 of 2 replicas have moved; ${stuck}`,
@@ -92,7 +91,7 @@ describe('leave', () => {
     ]);
   });
 
-  it('says nothing meanwhile where no terminal reads it', async () => {
+  it('prints no progress without a terminal', async () => {
     expect(await leave(false)).toEqual([]);
   });
 });

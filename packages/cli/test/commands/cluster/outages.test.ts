@@ -3,7 +3,10 @@ import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
 import { fakeIo } from '../../support/io.js';
 
-/** `voters`: node ids by group; the first one led. `roles`: by group, per responding node. */
+/**
+ * `voters` has the node ids of each group, last leader first. `roles` has, for each responding
+ * node, its role in each group.
+ */
 function cluster({ voters, roles, cache = {}, leadersAreHeard = false }) {
   const replicas = voters.flatMap((nodeIds, group) =>
     [...nodeIds].map((nodeId, at) => {

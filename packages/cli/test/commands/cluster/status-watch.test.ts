@@ -1,5 +1,4 @@
-// Goal: `status --watch` shows what changes, and goes on with another node when one goes away.
-// Method: nodes that are played by objects, which tell of changes when the test says so.
+// `status --watch` shows changes and fails over. The fake nodes emit topology events on demand.
 import { GroupStatus, Member, Role, StatusResponse } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
@@ -9,10 +8,10 @@ import { type FakeIo, fakeIo } from '../../support/io.js';
 const leader = { group: 0, term: 2, nodeId: 'a', clientAddress: 'a' };
 const members = ['a', 'b'].map((nodeId) => Member.create({ nodeId, clientAddress: nodeId }));
 
-/** Two nodes; what they hold grows when they are told so. */
+/** Two fake nodes whose entry counts the test can raise. */
 class Played {
   readonly silent = new Set<string>();
-  /** Who follows changes, by node. */
+  /** The topology listener of each node. */
   readonly told = new Map<string, () => void>();
   connections = 0;
   entries = 1;
@@ -51,7 +50,7 @@ class Played {
   }
 }
 
-/** Does something after each piece that was written. */
+/** Runs the next step after each write to standard output. */
 function stepping(io: FakeIo, steps: readonly (() => void)[]): FakeIo {
   const { write } = io;
   io.write = async (text) => {
@@ -62,7 +61,7 @@ function stepping(io: FakeIo, steps: readonly (() => void)[]): FakeIo {
 }
 
 describe('status --watch', () => {
-  it('prints a block for each change, until nobody reads any more', async () => {
+  it('prints a block for each change, until the pipe is closed', async () => {
     const nodes = new Played();
     const grow = (): void => {
       nodes.entries += 1;
@@ -80,7 +79,7 @@ describe('status --watch', () => {
     expect(nodes.told.size).toBe(0);
   });
 
-  it('asks another member when the node it was given goes away, and waits for all', async () => {
+  it('fails over to another member, and outlasts an outage of all', async () => {
     const nodes = new Played();
     const steps = [
       () => nodes.silent.add('a'),
@@ -97,18 +96,18 @@ describe('status --watch', () => {
     expect(await nodes.watch(io)).toBe(0);
     expect(io.out[1]).toMatch(/^a \(a\): a is silent$/m);
     expect(io.out[1]).toMatch(/^b +b +leader /m);
-    expect(io.out[2]).toBe('\nno node answers: b is silent; a is silent\n');
+    expect(io.out[2]).toBe('\nno node responds: b is silent; a is silent\n');
     expect(io.out[3]).toMatch(/^a +a +leader /m);
   });
 
-  it('ends at once when nobody answers at first', async () => {
+  it('exits if no node responds to the first poll', async () => {
     const nodes = new Played();
     nodes.silent.add('a');
     await expect(nodes.watch(fakeIo())).rejects.toMatchObject({ exitCode: 3 });
     expect(nodes.connections).toBe(0);
   });
 
-  it('is one JSON document on each line; a clock that goes on is no change', async () => {
+  it('prints one JSON document per line, ignoring clock-only changes', async () => {
     const nodes = new Played();
     const io = stepping(fakeIo({ reads: 2 }), [
       () => {
@@ -125,7 +124,7 @@ describe('status --watch', () => {
     ]);
   });
 
-  it('is drawn in place on a terminal, as much as there is room for, also untold', async () => {
+  it('redraws a terminal within its size, also without topology events', async () => {
     const nodes = new Played();
     const screen = { rows: 6, columns: 40 };
     const grow = (): void => {

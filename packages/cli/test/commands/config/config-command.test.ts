@@ -1,4 +1,4 @@
-// Goal: `cashe config` shows what a node would run with, and finds all that is wrong with a file.
+// `cashe config` prints the effective configuration, and reports every error in a file.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ function written(content: string, name = 'x.yaml'): string {
 }
 
 describe('config print', () => {
-  it('takes flags over the environment over the file', async () => {
+  it('prefers flags to the environment, and the environment to the file', async () => {
     const file = written('cache: { capacity: 1, max_bytes: 1MiB }\nnode: { id: c }\n');
     const variables = { CASHE_CACHE_CAPACITY: '2', CASHE_NODE_ID: 'b', CASHE_CONFIG: file };
     const { code, out, complaints } = await run(['print', '--id=a'], variables);
@@ -47,13 +47,13 @@ describe('config print', () => {
     expect(out).toMatch(/^ {2}drain_ms: 10000 +# default$/m);
   });
 
-  it('prints what `config check` takes', async () => {
+  it('prints a file that `config check` accepts', async () => {
     const config = `--config=${join(configs, 'local-3-nodes.yaml')}`;
     const { out } = await run(['print', config, '--id=raft1', '--restaddr=:8080']);
     expect(await run(['check', written(out)])).toMatchObject({ code: 0, complaints: [] });
   });
 
-  it('tells of variables that may be mistakes, and of those that are', async () => {
+  it('warns of suspicious variables, and rejects invalid ones', async () => {
     const warned = await run(['print', '--json'], { CASHE_NODE_IDD: 'x' });
     expect(warned.complaints).toEqual([
       'cashe: warning: CASHE_NODE_IDD in the environment is not an option; ' +
@@ -67,7 +67,7 @@ describe('config print', () => {
 });
 
 describe('config check', () => {
-  it('tells every problem on a line of its own', async () => {
+  it('prints each problem on its own line', async () => {
     const file = written(`cache:
   capcity: 3
   eviction: LRU
@@ -88,14 +88,14 @@ cluster:
     ]);
   });
 
-  it('tells every rule that the options break', async () => {
+  it('reports every violated rule between options', async () => {
     const file = written('tls: { cert: c }\nraft: { heartbeat_ms: 45, stickiness_ms: 60 }\n');
     const { complaints } = await run(['check', file]);
     expect(complaints).toHaveLength(3);
     expect(complaints[0]).toContain('tls.cert: needs tls.key and tls.ca too');
   });
 
-  it('looks at a file of founders as each of them', async () => {
+  it('validates the file for each initial member', async () => {
     const file = written(`cluster:
   genesis:
     - { id: a, client: "10.0.0.1:1", raft: "10.0.0.1:2" }
@@ -115,7 +115,7 @@ cluster:
     expect((await run(['check', file, '--id=b'])).out).toBe(`${file}: no problems\n`);
   });
 
-  it('finds nothing wrong with the examples, whatever the environment says', async () => {
+  it('accepts the example files, regardless of the environment', async () => {
     for (const name of ['every-option.yaml', 'local-3-nodes.yaml', 'founders.json']) {
       const file = join(configs, name);
       const { code, complaints } = await run(['check', file], { CASHE_NODE_ID: 'a b' });
@@ -132,7 +132,7 @@ cluster:
     expect(complaints.join('\n')).toMatch(message);
   });
 
-  it('of a file that is not there is one line', async () => {
+  it('reports a missing file in one line', async () => {
     expect(await run(['check', '/nowhere'])).toEqual({
       code: 2,
       out: '',

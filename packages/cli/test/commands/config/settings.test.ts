@@ -1,5 +1,4 @@
-// Settings that change while a real node serves (R11, R25): through gRPC as it is on the wire, and
-// through `cashe config get` and `set` as an operator types them.
+// Runtime settings of a real node, changed through raw gRPC and through `cashe config`.
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -25,8 +24,6 @@ import { type ClusterApi, openCluster } from '../../../src/connection/cluster-cl
 import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
 import { fakeIo } from '../../support/io.js';
-
-// A real node is founded and started again: seconds on a busy machine.
 
 let directory = '';
 let node: RunningNode;
@@ -59,7 +56,7 @@ async function config(...argv: readonly string[]): Promise<Ran> {
   return { code, out: io.out.join(''), complaints: io.complaints };
 }
 
-/** The status and the details of a call that is refused. */
+/** The status and details of a rejected call. */
 async function refusal(call: Promise<unknown>): Promise<readonly [string | undefined, string]> {
   const error = await call.then(
     () => undefined,
@@ -80,7 +77,7 @@ function configure(request: object): Promise<ConfigureNodeResponse> {
 }
 
 describe('ChangeSettings', () => {
-  it('changes what is stated and answers with all, as GetSettings does', async () => {
+  it('changes the given settings and returns all, like GetSettings', async () => {
     const before = await answer<GetSettingsResponse>((done) => cluster.getSettings({}, done));
     const changed = await change({ sessionsMax: 77, eviction: Eviction.NOEVICTION });
     expect(changed.revision).toBe(before.revision + 1);
@@ -93,7 +90,7 @@ describe('ChangeSettings', () => {
     await change({ eviction: Eviction.LRU });
   });
 
-  it('says what is allowed when something is not', async () => {
+  it('names the allowed range for an invalid value', async () => {
     expect(await refusal(change({ replicationFactor: 10 }))).toEqual([
       'INVALID_ARGUMENT',
       'replicationFactor is 10; it must be an integer from 1 to 9',
@@ -107,7 +104,7 @@ describe('ChangeSettings', () => {
     expect(await refusal(missing)).toEqual(['INVALID_ARGUMENT', 'changes is missing']);
   });
 
-  it('shrinks an idle cache to a lowered limit, and Status tells it', async () => {
+  it('shrinks an idle cache to a lowered limit, which Status reports', async () => {
     const client = await connect({ endpoints: [node.clientAddress], timeoutMs: 100_000 });
     for (let at = 0; at < 50; at++) await client.set(`k${at}`, 'v');
     await change({ entriesMax: 10 });
@@ -125,7 +122,7 @@ describe('ChangeSettings', () => {
 });
 
 describe('SetAccess', () => {
-  it('refuses what is no policy, naming the place', async () => {
+  it('rejects an invalid policy, naming the field', async () => {
     const set = (policy: object | undefined, expectedRevision: number): Promise<unknown> => {
       const empty = { roles: [], bindings: [], tokens: [] };
       const whole = policy && { ...empty, ...policy };
@@ -151,7 +148,7 @@ describe('SetAccess', () => {
 });
 
 describe('ConfigureNode', () => {
-  it('changes limits that count from the next call on, and tells those in force', async () => {
+  it('applies new limits from the next call, and returns them', async () => {
     const before = await configure({});
     expect(before).toMatchObject({ nodeId: 'one', logLevel: LogLevel.INFO });
     const changed = await configure({ watchStreamsMax: 1 });
@@ -167,7 +164,7 @@ describe('ConfigureNode', () => {
     await configure({ watchStreamsMax: before.watchStreamsMax });
   });
 
-  it('refuses as a whole what is out of range', async () => {
+  it('rejects the whole request if one value is out of range', async () => {
     const before = await configure({});
     const wrong = configure({ unaryCallsMax: 5, totalBytesMax: 1 });
     expect((await refusal(wrong))[1]).toMatch(/^total_bytes_max is 1; 16777216 to /);
@@ -177,7 +174,7 @@ describe('ConfigureNode', () => {
 });
 
 describe('cashe config', () => {
-  it('sets what the cluster has, by the key and the value of a file', async () => {
+  it('sets a cluster setting by its configuration file key', async () => {
     const set = await config('set', 'cache.max_bytes', '64MiB');
     expect(set).toMatchObject({ code: 0, complaints: [] });
     expect(set.out).toMatch(/^cache\.max_bytes = 64MiB on all nodes \(settings at revision \d+\)/);
@@ -186,7 +183,7 @@ describe('cashe config', () => {
     expect((await config('get', 'cache.capacity')).out).toBe('none\n');
   });
 
-  it('sets what confirms reads (R57)', async () => {
+  it('sets the read mode', async () => {
     const set = await config('set', 'cache.reads', 'lease');
     expect(set.out).toMatch(/^cache\.reads = lease on all nodes/);
     expect((await config('get')).out).toMatch(/cache\.reads +lease/);
@@ -204,7 +201,7 @@ describe('cashe config', () => {
     expect((await config('set', 'cache.reads', 'quorum')).code).toBe(0);
   });
 
-  it('sets how long entries live that are set without a time to live', async () => {
+  it('sets the default TTL', async () => {
     const set = await config('set', 'cache.default_ttl_ms', '60000');
     expect(set.out).toMatch(/^cache\.default_ttl_ms = 60000 on all nodes/);
     const client = await connect({ endpoints: [node.clientAddress], timeoutMs: 100_000 });
@@ -228,13 +225,13 @@ describe('cashe config', () => {
     expect(io.complaints[0]).toContain('node old runs a release that does not know cache.default');
   });
 
-  it('sets what one node has', async () => {
+  it('sets a per-node setting', async () => {
     const set = await config('set', 'limits.unary_calls_max', '500');
     expect(set.out).toBe('limits.unary_calls_max = 500 on one, until it stops\n');
     expect((await config('get', 'limits.unary_calls_max')).out).toBe('500\n');
   });
 
-  it('lists everything that can be changed, of whom it is and what it is now', async () => {
+  it('lists every runtime setting with its scope and value', async () => {
     const { out } = await config('get');
     expect(out).toMatch(/^KEY +VALUE +OF$/m);
     expect(out).toMatch(/^cluster\.replication_factor +3 +cluster$/m);
@@ -243,15 +240,15 @@ describe('cashe config', () => {
     expect(lines).toContainEqual({ key: 'cache.eviction', value: 'lru', of: 'cluster' });
   });
 
-  it('says what is wrong with a key or a value', async () => {
+  it('explains an invalid key or value', async () => {
     const unknown = await config('set', 'cache.capacty', '5');
     expect(unknown.code).toBe(2);
     expect(unknown.complaints[0]).toMatch(/unknown key "cache\.capacty"; did you mean cache\.cap/);
     const fixed = await config('set', 'listen.client', ':1');
-    expect(fixed.complaints[0]).toMatch(/listen\.client counts from the start of a node/);
+    expect(fixed.complaints[0]).toMatch(/listen\.client cannot change at runtime/);
     const bad = await config('set', 'cache.eviction', 'fifo');
     expect(bad.complaints[0]).toMatch(/cache\.eviction must be one of lru, noeviction/);
-    // The log belongs to this test's process.
+    // The node logs in the process of this test.
     const level = await config('set', 'log.level', 'debug');
     expect([level.code, level.complaints[0]]).toEqual([
       5,
@@ -260,8 +257,8 @@ describe('cashe config', () => {
   });
 });
 
-describe('a start that states other settings than the cluster has (R25)', () => {
-  it('serves with what was set last, and warns with both values', async () => {
+describe('a restart with settings that differ from the stored ones', () => {
+  it('keeps the stored setting, and warns with both values', async () => {
     await config('set', 'cache.capacity', '123');
     await node.stop();
     const quiet = (): void => undefined;

@@ -1,6 +1,5 @@
-// Goal: every verb is on every surface, by its name and with the same options. Method: the methods
-// of cashe.v1.KV against the SDK, a namespace, the document of REST and the help of the command
-// line; the SDK says itself which options a call takes, when it is given another one.
+// Every method of cashe.v1.KV has the same name and options in the SDK, namespaces, the OpenAPI
+// document and the CLI help. The SDK's options are read from its error for an unknown option.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cashe, connect } from '@cashe/client';
@@ -13,9 +12,9 @@ import { fakeIo } from '../../support/io.js';
 type Verb = Exclude<keyof typeof KVService, 'session'>;
 
 const verbs = Object.keys(KVService).filter((name) => name !== 'session') as Verb[];
-/** What only a client in the same process can have. */
+/** Options that exist only in the SDK. */
 const local = ['as', 'failOpen', 'onProgress', 'signal', 'timeoutMs'];
-/** What stands before the options. */
+/** The arguments that precede the options. */
 const given: Partial<Record<Verb, readonly unknown[]>> = {
   scan: [],
   count: [],
@@ -51,7 +50,7 @@ async function optionsOf(verb: Verb): Promise<string[]> {
 const joined = (name: string, by: string): string =>
   name.replace(/[A-Z]/g, (letter) => by + letter.toLowerCase());
 
-/** The options of the SDK that a text does not have, under their names there or their own. */
+/** The SDK options that `text` mentions neither by their own name nor by an alias. */
 async function missing(
   verb: Verb,
   text: string,
@@ -68,11 +67,11 @@ async function missing(
   });
 }
 
-describe('a verb', () => {
-  it('is called the same in the SDK and in its namespaces', () => {
+describe('a command', () => {
+  it('has the same name in the SDK and in namespaces', () => {
     const space = Object.getOwnPropertyNames(cashe.namespace('n').constructor.prototype);
     expect(verbs.filter((verb) => !(verb in cashe))).toEqual([]);
-    // A namespace shows its keys, with their values or without.
+    // A namespace has `keys` and `entries` instead of `scan`.
     expect(verbs.filter((verb) => !space.includes(verb))).toEqual(['scan']);
     expect(space).toEqual(expect.arrayContaining(['keys', 'entries', 'getEntry', 'getOrSet']));
   });
@@ -94,7 +93,7 @@ describe('a verb', () => {
       readonly paths: Readonly<Record<string, Readonly<Record<string, { operationId: string }>>>>;
     };
     const operations = Object.values(paths).flatMap((methods) => Object.values(methods));
-    // HEAD tells whether there is a key, and a batch has many.
+    // In REST, `has` is a HEAD request, and the multi-key commands share the batch route.
     const id = verb === 'has' ? 'get-head' : verb.endsWith('Many') ? 'batch' : verb;
     const text = JSON.stringify(operations.find(({ operationId }) => operationId === id) ?? '');
     const conditions = {
@@ -112,7 +111,7 @@ describe('a verb', () => {
     const text = io.out.join('');
     expect([code, text.startsWith(`Usage: cashe ${joined(verb, '-')} `)]).toEqual([0, true]);
     const names = { consistency: '--stale', previousValues: '--previous', ttlMs: '--ttl' };
-    // Without values unless it prints JSON; and in JSON each of many has its own options.
+    // `scan` includes values only with --json, and `set-many` takes its options in the JSON input.
     const isInJson = verb === 'setMany';
     expect(isInJson ? [] : await missing(verb, text, { ...names, keysOnly: '--json' })).toEqual([]);
   });

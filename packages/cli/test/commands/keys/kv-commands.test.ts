@@ -21,7 +21,7 @@ interface Opened {
   open(): Promise<KvApi>;
 }
 
-/** The calls for many keys of the cache that `opened` makes. */
+/** The multi-key methods of the fake client that `opened` creates. */
 function manyKeys(kept: ReadonlyMap<string, Uint8Array | string>, log: string[]): object {
   return {
     getMany: async (keys: readonly string[]) =>
@@ -105,7 +105,7 @@ function opened(values: ReadonlyMap<string, Uint8Array | string> = new Map()): O
 }
 
 describe('transaction', () => {
-  it('does what its JSON says and prints what became of it', async () => {
+  it('runs the JSON request and prints the results', async () => {
     const io = fakeIo({ stdin: Buffer.from('{"else":[]}') });
     const kv = opened();
     const { transaction } = transactionActions(kv.open, io);
@@ -120,7 +120,7 @@ describe('transaction', () => {
     });
   });
 
-  it('has a command beside it that lets the keys of a tag go', async () => {
+  it('invalidate-tag invalidates the given tag', async () => {
     const kv = opened();
     expect(await transactionActions(kv.open, fakeIo()).invalidateTag('news', call)).toBe(0);
     expect(kv.log).toEqual(['invalidate news', 'close']);
@@ -136,14 +136,14 @@ describe('get', () => {
     expect(kv.log).toEqual(['close']);
   });
 
-  it('ends the line for people only', async () => {
+  it('appends a newline only on a terminal', async () => {
     const io = fakeIo({ terminal: true });
     const kv = opened(new Map([['k', 'v']]));
     await keyActions(kv.open, io).get('k', { ...call, stale: false });
     expect(io.out.join('')).toBe('v\n');
   });
 
-  it('tells the revision for a condition in JSON', async () => {
+  it('includes the revision with --json', async () => {
     const io = fakeIo();
     const kv = opened(new Map([['k', raw]]));
     const options = { ...call, stale: true, json: true };
@@ -152,7 +152,7 @@ describe('get', () => {
     expect(kv.log).toEqual(['stale', 'close']);
   });
 
-  it('has a question beside it that prints nothing', async () => {
+  it('has checks for the key and prints no value', async () => {
     const io = fakeIo();
     const { has } = keyActions(opened(new Map([['k', 'v']])).open, io);
     const codes = [
@@ -162,7 +162,7 @@ describe('get', () => {
     expect([codes, io.out]).toEqual([[0, 1], []]);
   });
 
-  it('of a missing key is exit code 1, one line on stderr and nothing on stdout', async () => {
+  it('exits with 1 for a missing key, and writes only to stderr', async () => {
     const io = fakeIo();
     const code = await keyActions(opened().open, io).get('k\n', { ...call, stale: false });
     expect(code).toBe(1);
@@ -193,7 +193,7 @@ describe('set', () => {
     expect(kv.values).toEqual(new Map([['k', raw]]));
   });
 
-  it('is exit code 1 when its condition does not hold', async () => {
+  it('exits with 1 if its condition fails', async () => {
     const kv = opened(new Map([['k', 'old']]));
     const io = fakeIo();
     const code = await keyActions(kv.open, io).set('k', 'v', { ...options, ifAbsent: true });
@@ -212,7 +212,7 @@ describe('set', () => {
     expect(kv.values.has('k')).toBe(false);
   });
 
-  it('closes the client also when it fails', async () => {
+  it('closes the client after a failure', async () => {
     const kv = opened();
     await expect(keyActions(kv.open, fakeIo()).set('bad', 'v', options)).rejects.toThrow('bad');
     expect(kv.log).toEqual(['close']);
@@ -220,7 +220,7 @@ describe('set', () => {
 });
 
 describe('delete', () => {
-  it('is exit code 1 when there was nothing', async () => {
+  it('exits with 1 if the key does not exist', async () => {
     const kv = opened(new Map([['k', 'v']]));
     const io = fakeIo();
     expect(await keyActions(kv.open, io).delete('k', call)).toBe(0);
@@ -230,7 +230,7 @@ describe('delete', () => {
 });
 
 describe('touch', () => {
-  it('passes on what it is given, and is exit code 1 when there was no key', async () => {
+  it('passes the TTL on, and exits with 1 for a missing key', async () => {
     const kv = opened(new Map([['k', 'v']]));
     const io = fakeIo();
     expect(await ttlActions(kv.open, io).touch('k', { ...call, ttlMs: null })).toBe(0);
@@ -241,7 +241,7 @@ describe('touch', () => {
 });
 
 describe('delete', () => {
-  it('prints what it took', async () => {
+  it('prints the deleted value with --return-previous', async () => {
     const io = fakeIo();
     const kv = opened(new Map([['k', raw]]));
     const take = { ...call, returnPrevious: true };
@@ -252,7 +252,7 @@ describe('delete', () => {
 });
 
 describe('clear', () => {
-  it('removes everything only when that is said', async () => {
+  it('removes all keys only with --all', async () => {
     const io = fakeIo();
     const kv = opened();
     await expect(
@@ -269,7 +269,7 @@ describe('clear', () => {
 describe('scan and count', () => {
   const range = { start: 'a', end: 'z' };
 
-  it('prints each key on a line, and ends where it is told to', async () => {
+  it('prints one key per line, and stops at the limit', async () => {
     const kv = opened(new Map(['a', 'b', 'c'].map((key) => [key, 'v'])));
     const io = fakeIo();
     const options = { ...call, ...range, delimiter: '/', limit: 2, json: false };
@@ -287,7 +287,7 @@ describe('scan and count', () => {
     expect(io.out).toEqual(['{"key":"a","value":"dg==","revision":7,"version":2}\n']);
   });
 
-  it('tells how many there are in a range', async () => {
+  it('counts the keys in a range', async () => {
     const io = fakeIo();
     const kv = opened();
     expect(await rangeActions(kv.open, io).count('p', { ...call, ...range })).toBe(0);
@@ -298,7 +298,7 @@ describe('scan and count', () => {
 });
 
 describe('increment', () => {
-  it('prints the sum, and what is left of its time to live where that is asked for', async () => {
+  it('prints the result, and the remaining TTL with --json', async () => {
     const io = fakeIo();
     const { increment } = incrementActions(opened().open, io);
     expect(await increment('n', { ...call, by: 3 })).toBe(0);
@@ -306,7 +306,7 @@ describe('increment', () => {
     expect(io.out).toEqual(['3\n', '{"count":3,"applied":true,"ttl_ms":5}\n']);
   });
 
-  it('counts in 64 bits when a number needs that', async () => {
+  it('uses 64-bit integers when a value needs them', async () => {
     const io = fakeIo();
     const { increment } = incrementActions(opened().open, io);
     const [by, max] = ['-9223372036854775808', '7'].map(countWord);
@@ -330,7 +330,7 @@ describe('the commands for many keys', () => {
     ['b b', raw],
   ]);
 
-  it('print each value on a line, and are exit code 1 when one is missing', async () => {
+  it('print one value per line, and exit with 1 if any is missing', async () => {
     const io = fakeIo();
     const { getMany } = manyActions(opened(kept).open, io);
     expect(await getMany(['b b', 'a'], plain)).toBe(0);
@@ -343,7 +343,7 @@ describe('the commands for many keys', () => {
     ]);
   });
 
-  it('write what is given as JSON', async () => {
+  it('write entries given as JSON', async () => {
     const io = fakeIo({ stdin: Buffer.from('[{"key":"k","value":"v","ttlMs":5}]') });
     const kv = opened();
     const { setMany } = manyActions(kv.open, io);
@@ -356,7 +356,7 @@ describe('the commands for many keys', () => {
     expect(io.out.at(-1)).toBe('[{"revision":9,"applied":true,"previous":{"value":"MQ=="}}]\n');
   });
 
-  it('remove keys that are named, or listed with conditions', async () => {
+  it('delete keys given as arguments, or as a list with conditions', async () => {
     const list = '["a",{"key":"none","ifRevision":7}]';
     const io = fakeIo({ stdin: Buffer.from(list) });
     const kv = opened(kept);
@@ -367,7 +367,7 @@ describe('the commands for many keys', () => {
     expect(io.out).toEqual(['a "1"\n']);
     await expect(deleteMany(['-', 'a'], plain)).rejects.toThrow('not both');
     const wrong = manyActions(kv.open, fakeIo({ stdin: Buffer.from('{}') })).deleteMany([], plain);
-    await expect(wrong).rejects.toThrow('a list of keys');
+    await expect(wrong).rejects.toThrow('a JSON list of keys');
   });
 });
 
@@ -390,9 +390,9 @@ describe('the exit code of a failed call', () => {
   });
 });
 
-describe('a cluster where nobody listens', () => {
-  it('is told at once, with all addresses', async () => {
-    // Longer than the test may take.
+describe('a cluster that refuses all connections', () => {
+  it('fails immediately, naming all addresses', async () => {
+    // Longer than the test timeout.
     const options = { endpoints: ['127.0.0.1:1', '127.0.0.1:2'], timeoutMs: 600_000 };
     await expect(openKv(options)).rejects.toMatchObject({
       exitCode: exitCodes.unavailable,
@@ -424,7 +424,7 @@ describe('watch', () => {
     return io.out;
   }
 
-  it('prints an event on a line', async () => {
+  it('prints one event per line', async () => {
     expect(await printed(false)).toEqual([
       'set "a b" "x\\n"\n',
       'evict c was (5 bytes)\n',
@@ -432,7 +432,7 @@ describe('watch', () => {
     ]);
   });
 
-  it('prints JSON, with the position behind each event', async () => {
+  it('prints JSON with the resume position of each event', async () => {
     const [first, , last] = (await printed(true)).map((line) => JSON.parse(line));
     expect(first).toEqual({
       kind: 'set',

@@ -1,5 +1,4 @@
-// Goal: `cashe recover` says what is lost before it does anything, does it only when that was
-// confirmed, and its exit code says what came of it (R47).
+// `cashe recover` shows what may be lost, requires confirmation, and reports through its exit code.
 
 import type { Recovery, RecoveryReport } from '@cashe/server/process';
 import { RecoveryRefusal } from '@cashe/server/process';
@@ -48,9 +47,9 @@ const none: RecoverOptions = { dryRun: false, yes: false, json: false };
 interface Ran {
   readonly text: string;
   readonly questions: readonly string[];
-  /** How often the node was made the only voter. */
+  /** How often the recovery ran. */
   readonly runs: number;
-  /** The exit code, or the error that has it. */
+  /** The exit code, or the error that was thrown. */
   readonly result: unknown;
 }
 
@@ -77,10 +76,10 @@ async function recover(
 }
 
 describe('recover', () => {
-  it('shows what the node has and what may be lost, and does it once the id is typed', async () => {
+  it('shows the log and the possible loss, and runs once the id is typed', async () => {
     const { text, questions, runs, result } = await recover({}, { line: 'n1' });
     expect([runs, result]).toEqual([1, exitCodes.ok]);
-    expect(questions).toEqual(['\nType n1 to go on: ']);
+    expect(questions).toEqual(['\nType n1 to continue: ']);
     expect(text).toContain(
       [
         'GROUP  LOG OF  VOTERS    COMMITTED  LAST TERM  LAST  NEWEST ENTRY',
@@ -88,24 +87,28 @@ describe('recover', () => {
       ].join('\n'),
     );
     expect(text).toContain('n2      n2:3000  no answer: connection refused');
-    expect(text).toContain('LOST FOR GOOD is every write that was acknowledged by other voters');
-    expect(text).toContain('What follows entry 40 of group 0 here may never have been');
-    expect(text).toContain('n2, n3: out for good. Never start them on the data directories');
+    expect(text).toContain(
+      'Every write that other voters acknowledged and that is not in this log',
+    );
+    expect(text).toContain('The entries after 40 in group 0 may never have been');
+    expect(text).toContain(
+      'n2, n3: removed permanently. Never start them on their old data directories',
+    );
     expect(text).toMatch(/n1 is the only voter of group 0\.\nStart it with its usual command/);
     expect(text).toContain('directory with --leaderaddr=n1:3000');
   });
 
-  it('says of a part of the groups that the others keep the rest', async () => {
+  it('explains that a partial recovery leaves other groups unchanged', async () => {
     const { text } = await recover({ yes: true }, { report: { ...lost, isWhole: false } });
-    expect(text).toContain('n2, n3: out of group 0 for good, but not of the others');
+    expect(text).toContain('n2, n3: removed permanently from group 0, but not from other');
     expect(text).not.toContain('Never start them');
-    expect(text).toMatch(/get replicas again by.* cashe leave ID --replace/s);
+    expect(text).toMatch(/receive replicas again.* cashe leave ID --replace/s);
   });
 
-  it('names the groups that are nowhere, and says that their keys are lost', async () => {
+  it('names the missing groups, and warns that their keys are lost', async () => {
     const lostGroups = [{ group: 2, nodes: ['n2', 'n3'] }];
     const { text } = await recover({ yes: true }, { report: { ...lost, lostGroups } });
-    expect(text).toMatch(/NOT HERE +WAS ON\ngroup 2 +n2 n3/);
+    expect(text).toMatch(/MISSING +WAS ON\ngroup 2 +n2 n3/);
     expect(text).toContain('EVERY KEY of group 2 is lost');
     expect(text).toContain('n1 is the only voter of groups 0, 2.');
   });
@@ -116,15 +119,15 @@ describe('recover', () => {
     expect(result).toMatchObject({ exitCode: exitCodes.negative });
   });
 
-  it('asks nothing with --yes, and changes nothing with --dry-run', async () => {
+  it('does not prompt with --yes, and changes nothing with --dry-run', async () => {
     const yes = await recover({ yes: true }, {});
     expect([yes.runs, yes.questions, yes.result]).toEqual([1, [], exitCodes.ok]);
     const dry = await recover({ dryRun: true, yes: true }, {});
     expect([dry.runs, dry.questions, dry.result]).toEqual([0, [], exitCodes.ok]);
-    expect(dry.text).toContain('LOST FOR GOOD');
+    expect(dry.text).toContain('PERMANENTLY');
   });
 
-  it('prints JSON alone for programs, which it does not ask', async () => {
+  it('prints only JSON with --json, and never prompts', async () => {
     const { text, runs } = await recover({ json: true, yes: true }, {});
     expect(JSON.parse(text)).toMatchObject({ nodeId: 'n1', isDone: true, groups: [{ group: 0 }] });
     expect(runs).toBe(1);
@@ -133,23 +136,23 @@ describe('recover', () => {
     expect(asked.result).toMatchObject({ exitCode: exitCodes.usage });
   });
 
-  it('is refused while others live, whatever is confirmed', async () => {
+  it('is rejected while other members are running, even if confirmed', async () => {
     const report = { ...lost, refusal: 'n2 still runs' };
     const { runs, questions, result } = await recover({ yes: true }, { report });
     expect([runs, questions]).toEqual([0, []]);
     expect(result).toMatchObject({ message: 'n2 still runs', exitCode: exitCodes.refused });
     const dry = await recover({ dryRun: true }, { report });
     expect(dry.result).toBe(exitCodes.ok);
-    expect(dry.text).toContain('As things are this is refused: n2 still runs');
+    expect(dry.text).toContain('Recovery would currently be rejected: n2 still runs');
   });
 
-  it('has nothing to do for the only voter, so that it can be called again', async () => {
+  it('does nothing if the node is already the only voter', async () => {
     const { text, runs, result } = await recover({}, { report: { ...lost, isAlone: true } });
     expect([runs, result]).toEqual([0, exitCodes.ok]);
     expect(text).toContain('n1 is the only voter already: nothing to do');
   });
 
-  it('tells in one line why it could not be done', async () => {
+  it('reports a failure in one line', async () => {
     const full = new StorageError('noSpace', 'the disk is full', { file: '/d' });
     const one = await recover({ yes: true }, { failure: full });
     expect(one.result).toMatchObject({

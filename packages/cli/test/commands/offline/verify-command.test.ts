@@ -1,4 +1,4 @@
-// Goal: `cashe verify` prints what it found, and its exit code says sound, damaged or not checked.
+// The report and the exit code of `cashe verify` for intact, damaged and uncheckable directories.
 
 import type { Verification } from '@cashe/server/process';
 import { StorageError } from '@cashe/server/simulation';
@@ -62,7 +62,7 @@ async function verify(
 }
 
 describe('verify', () => {
-  it('reports a sound directory and exits 0', async () => {
+  it('reports an intact directory and exits 0', async () => {
     const { code, text, complaints } = await verify(sound);
     expect([code, complaints]).toEqual([exitCodes.ok, []]);
     expect(text).toBe(
@@ -88,7 +88,7 @@ describe('verify', () => {
     );
   });
 
-  it('counts what the next start drops, and exits 0', async () => {
+  it('reports the size of an unsynced tail, and exits 0', async () => {
     const droppedTails = [{ file: '/d/wal/s1.wal', offset: 8192, bytes: 4096 }];
     const { code, text } = await verify({ ...sound, droppedTails, unfinished: ['/d/x.tmp'] });
     expect(code).toBe(exitCodes.ok);
@@ -97,7 +97,7 @@ describe('verify', () => {
     expect(text).toMatch(/\nsound, 4096 bytes of unsynced tail will be dropped\n$/);
   });
 
-  it('names damage one line each, up to a bound, and exits 1', async () => {
+  it('lists problems one per line, up to a limit, and exits 1', async () => {
     const two = await verify({ ...sound, problems: ['a is damaged', 'b is damaged'] });
     expect(two.code).toBe(exitCodes.negative);
     expect(two.complaints).toEqual(['cashe: a is damaged', 'cashe: b is damaged']);
@@ -131,7 +131,7 @@ describe('verify', () => {
     });
   });
 
-  it('hands on an error that is a bug', async () => {
+  it('rethrows an unexpected error', async () => {
     const failed = verify(new TypeError('bug'));
     await expect(failed).rejects.toThrow(TypeError);
     await expect(failed).rejects.not.toBeInstanceOf(CommandError);

@@ -1,7 +1,6 @@
 /**
- * Goal: a node's code is optimised after fewer calls than V8 would wait for. Method: a child counts
- * the calls until V8 says that a function is optimised; it compiles at once instead of beside it,
- * so that the count does not depend on time.
+ * A child process counts the calls until V8 optimizes a function. It compiles synchronously, so
+ * that the count does not depend on timing.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -13,7 +12,7 @@ const BUILT = pathToFileURL(
   join(__dirname, '../../../dist/commands/serve/early-optimization.js'),
 ).href;
 const CALLS_MAX = 1_000_000;
-/** %GetOptimizationStatus: the function runs what V8's last compiler, Turbofan, made of it. */
+/** The bit of %GetOptimizationStatus that means the function runs TurboFan code. */
 const OPTIMIZED = 64;
 
 const COUNT = `
@@ -31,7 +30,7 @@ function callsUntilOptimized(before: string): number {
   return Number(execFileSync(process.execPath, [...flags, ...code], { encoding: 'utf8' }));
 }
 
-it('has functions optimised after a fraction of the calls', () => {
+it('makes V8 optimize a function after a fraction of the default calls', () => {
   const [major = ''] = process.versions.node.split('.');
   const early = callsUntilOptimized(
     `const { optimizeEarly } = await import('${BUILT}'); optimizeEarly(process.versions.node);`,

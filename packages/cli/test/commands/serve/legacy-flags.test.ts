@@ -1,4 +1,4 @@
-// The command lines of the replaced systems, up to the options that a node would start with.
+// Checks the node options that result from the command lines of the servers that Cashe replaces.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';

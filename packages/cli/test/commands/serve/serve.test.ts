@@ -1,5 +1,4 @@
-// Goal: when and how a node process ends, and with which exit code.
-// Method: the process is a double with a clock of its own; the node is a double that a test ends.
+// Shutdown and exit codes of a node process, with a fake process, clock and node.
 import { InvariantError } from '@cashe/raft';
 import { AddressInUseError, BindError, ConfigError } from '@cashe/server/calls';
 import type { ExitReason, RunningNode } from '@cashe/server/config';
@@ -94,11 +93,11 @@ function served(
   return { host, node, logger, code };
 }
 
-/** Lets everything that only waits for promises run. */
+/** Lets all pending promise callbacks run. */
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('a node process', () => {
-  it('logs its effective settings first, and what may be a mistake', async () => {
+  it('logs its effective settings first, then configuration warnings', async () => {
     const { logger, node, code } = served(undefined, {}, ['CASHE_X is no option']);
     expect(logger.lines[0]).toMatch(/^info effective settings \{"node.id":"raft0"/);
     expect(logger.lines[1]).toBe('warn CASHE_X is no option {}');
@@ -146,7 +145,7 @@ describe('a node process', () => {
     expect(host.exits).toEqual([130]);
   });
 
-  it('gives up a stop that never ends', async () => {
+  it('exits anyway if the shutdown hangs', async () => {
     const { host, node, code, logger } = served(undefined, { 'node.drain_ms': '1000' });
     node.isStuck = true;
     await settle();
@@ -159,7 +158,7 @@ describe('a node process', () => {
 });
 
 describe('with --leave-on-exit', () => {
-  it('a stop may take the time that leaving takes', async () => {
+  it('the shutdown gets extra time for leaving the cluster', async () => {
     const flags = { 'node.drain_ms': '1000', 'node.leave_on_exit': true };
     const { host, node, code } = served(undefined, flags);
     node.isStuck = true;
@@ -204,7 +203,7 @@ describe('a start', () => {
     },
   );
 
-  it('that waits for others ends with the drain time after a signal', async () => {
+  it('that waits for other nodes is abandoned after a signal and the drain time', async () => {
     const { host, code } = served(() => new Promise(() => {}));
     host.signal('SIGINT');
     await settle();
@@ -226,8 +225,8 @@ describe('a start', () => {
   });
 });
 
-describe('an error that nothing caught', () => {
-  it('is one line in the log and ends the process with 1', async () => {
+describe('an uncaught error', () => {
+  it('is logged once and exits the process with 1', async () => {
     const { host, node, logger, code } = served();
     host.uncaught(new TypeError('x is undefined'));
     expect(host.exits).toEqual([1]);

@@ -1,5 +1,4 @@
-// Goal: `cashe` gets the options for a node, as the same process, unless it would lose something.
-// Method: a child that says what it runs with.
+// Runs a child process that prints its V8 options after the relaunch.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -21,11 +20,11 @@ function options(argument: string, before = ''): unknown {
   return told.options;
 }
 
-it('goes on with the options for a node', () => {
+it('relaunches with the V8 options for a node', () => {
   expect(options('two words')).toEqual(runtimeForNode().execArgv);
 });
 
-it('stays as it is with a channel to its parent, or a file that is a descriptor', () => {
+it('does not relaunch with an IPC channel or a /dev/fd argument', () => {
   expect(options('plain', 'process.send = () => true;')).toEqual([]);
   expect(options('/dev/fd/63')).toEqual([]);
 });
