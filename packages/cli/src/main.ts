@@ -30,12 +30,12 @@ import { describeCommands, runProgram } from './program/program.js';
 export async function main(argv: readonly string[]): Promise<void> {
   const io = escapingIo(processIo());
   if (hasGarbledArgument(argv)) {
-    io.complain('cashe: an argument is not UTF-8 (probably Latin-1 or Windows-1252); convert it');
+    io.printError('cashe: an argument is not UTF-8 (probably Latin-1 or Windows-1252); convert it');
     process.exit(exitCodes.usage);
   }
   const here = actions(io);
   const serve: Actions['serve'] = async (...args) => {
-    (await import('./commands/serve/v8-relaunch.js')).enterOwnRuntime();
+    (await import('./commands/serve/v8-relaunch.js')).relaunchWithV8Options();
     return here.serve(...args);
   };
   process.exit(await runProgram(argv, { ...here, serve }, io, version()));

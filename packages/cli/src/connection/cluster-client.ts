@@ -17,7 +17,7 @@ import { plainReason } from '@cashe/server/calls';
 import { changesMessage, policyMessage, policyOf, settingsOf } from '@cashe/server/operator';
 import { CommandError, exitCodeOf, exitCodes } from '../program/exit-codes.js';
 import type { CallOptions } from './call-options.js';
-import { someoneListens } from './listening.js';
+import { requireListener } from './listening.js';
 import { tlsHint, withTlsHint } from './tls-hint.js';
 
 /** Calls reject with CommandError. */
@@ -81,7 +81,7 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
   };
   return {
     ready: async () => {
-      await someoneListens([endpoint]);
+      await requireListener([endpoint]);
       await call((admin) => waitForConnection(admin, endpoint, timeoutMs));
     },
     status: (nodeId) => call((admin) => admin.status({ nodeId }, once)).then(escaped),

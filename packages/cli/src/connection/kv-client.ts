@@ -3,7 +3,7 @@ import { type Cashe, CasheError, connect } from '@cashe/client';
 import type { OpenKv } from '../commands/keys/kv-commands.js';
 import { CommandError, exitCodeOf, exitCodes } from '../program/exit-codes.js';
 import type { CallOptions } from './call-options.js';
-import { someoneListens } from './listening.js';
+import { requireListener } from './listening.js';
 import { tlsHint, withTlsHint } from './tls-hint.js';
 
 /** How long connecting may take before the endpoints are checked for a TLS misconfiguration. */
@@ -11,7 +11,7 @@ const TLS_CHECK_AFTER_MS = 200;
 
 export const openKv: OpenKv = async ({ endpoints, timeoutMs, token, tls }) => {
   const deadlineMs = performance.now() + timeoutMs;
-  await someoneListens(endpoints);
+  await requireListener(endpoints);
   const connecting = explained(
     connect({
       endpoints,

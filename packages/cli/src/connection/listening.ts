@@ -7,7 +7,7 @@ import { CommandError, exitCodes } from '../program/exit-codes.js';
 const PROBE_MS = 300;
 
 /** Rejects with a CommandError when every endpoint refuses connections. */
-export function someoneListens(endpoints: readonly string[]): Promise<void> {
+export function requireListener(endpoints: readonly string[]): Promise<void> {
   return new Promise((resolve, reject) => {
     const sockets: Socket[] = [];
     const end = (settle: () => void): void => {
@@ -19,7 +19,7 @@ export function someoneListens(endpoints: readonly string[]): Promise<void> {
     let refused = 0;
     const onError = (error: Error): void => {
       if (errorCode(error) !== 'ECONNREFUSED') end(resolve);
-      else if (++refused === endpoints.length) end(() => reject(nobody(endpoints)));
+      else if (++refused === endpoints.length) end(() => reject(allRefusedError(endpoints)));
     };
     for (const endpoint of endpoints) {
       const parsed = parseAddress(endpoint, 'dial');
@@ -32,7 +32,7 @@ export function someoneListens(endpoints: readonly string[]): Promise<void> {
   });
 }
 
-function nobody(endpoints: readonly string[]): CommandError {
+function allRefusedError(endpoints: readonly string[]): CommandError {
   const where = endpoints.join(', ');
   const message = `${where}: connection refused; no node listens there`;
   return new CommandError(exitCodes.unavailable, message);

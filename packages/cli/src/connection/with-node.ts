@@ -27,16 +27,16 @@ export async function withNode<T>(
   const probes = endpoints.map((endpoint): Probe => {
     return { api: open(endpoint, options), state: 'pending', problem: '' };
   });
-  let isImpatient = false;
+  let isWaitOver = false;
   let wake = (): void => undefined;
   const timer = setTimeout(() => {
-    isImpatient = true;
+    isWaitOver = true;
     wake();
   }, SILENCE_MS);
   for (const probe of probes) void examine(probe, probes.length > 1).then(() => wake());
   try {
     while (probes.some(({ state }) => state !== 'failed')) {
-      const probe = choose(probes, isImpatient);
+      const probe = choose(probes, isWaitOver);
       if (probe === undefined) {
         await new Promise<void>((resolve) => {
           wake = resolve;
@@ -72,10 +72,10 @@ async function examine(probe: Probe, hasAlternatives: boolean): Promise<void> {
 }
 
 /** Returns undefined if the caller should wait for more probe results. */
-function choose(probes: readonly Probe[], isImpatient: boolean): Probe | undefined {
+function choose(probes: readonly Probe[], isWaitOver: boolean): Probe | undefined {
   for (const probe of probes) {
     if (probe.state === 'serving') return probe;
-    if (probe.state === 'pending' && !isImpatient) return undefined;
+    if (probe.state === 'pending' && !isWaitOver) return undefined;
   }
   return probes.find(({ state }) => state === 'waiting');
 }

@@ -17,12 +17,12 @@ export async function runLocalCluster(options: LocalOptions): Promise<number> {
   try {
     return await run(options);
   } catch (error) {
-    complain(describeFailure(error).line);
+    printError(describeFailure(error).line);
     return 1;
   }
 }
 
-const complain = (line: string): void => {
+const printError = (line: string): void => {
   process.stderr.write(`local cluster: ${line}\n`);
 };
 
@@ -33,7 +33,7 @@ async function run(options: LocalOptions): Promise<number> {
   if (taken !== undefined) {
     const other = options.basePort === 3100 ? 3200 : 3100;
     const launcher = process.env['npm_lifecycle_event'] === 'start' ? 'npm start --' : 'cashe dev';
-    complain(`port ${taken} is in use; free it or run: ${launcher} --base-port ${other}`);
+    printError(`port ${taken} is in use; free it or run: ${launcher} --base-port ${other}`);
     return 1;
   }
   mkdirSync(options.dataDir, { recursive: true });
@@ -50,7 +50,7 @@ async function run(options: LocalOptions): Promise<number> {
   if (serving.kind === 'serving')
     print(welcome(serving.nodes, serving.leaderId, options, sdkName()));
   if (serving.kind === 'notServing') {
-    complain(`the cluster did not become ready: ${serving.reason}`);
+    printError(`the cluster did not become ready: ${serving.reason}`);
     await cluster.stop();
     return 1;
   }

@@ -95,7 +95,7 @@ export class LocalCluster {
   async waitUntilServing(timeoutMs: number): Promise<Serving> {
     const deadline = performance.now() + timeoutMs;
     let reason = 'no node responds';
-    let toldMs = performance.now();
+    let printedAtMs = performance.now();
     while (performance.now() < deadline) {
       if (this.#stopping !== undefined) return { kind: 'stopping' };
       const running = this.#slots.filter((slot) => slot.process.isRunning);
@@ -112,9 +112,9 @@ export class LocalCluster {
         return { ...state, nodes };
       }
       reason = state.reason;
-      if (performance.now() - toldMs > progressMs) {
+      if (performance.now() - printedAtMs > progressMs) {
         this.#print(`still starting: ${reason}`);
-        toldMs = performance.now();
+        printedAtMs = performance.now();
       }
       await pause(pollMs);
     }
@@ -131,8 +131,8 @@ export class LocalCluster {
     for (const timer of this.#restarts) clearTimeout(timer);
     this.#restarts.clear();
     const running = this.#slots.filter((slot) => slot.process.isRunning);
-    const answers = await statusOf(running.map((slot) => slot.node));
-    const leaderId = leaderOf(answers.flatMap(({ answer }) => answer ?? []))?.nodeId;
+    const responses = await statusOf(running.map((slot) => slot.node));
+    const leaderId = leaderOf(responses.flatMap(({ response }) => response ?? []))?.nodeId;
     const stopAll = async (slots: readonly Slot[]): Promise<void> => {
       await Promise.all(slots.map((slot) => slot.process.stop(stopTimeoutMs)));
     };
@@ -152,20 +152,20 @@ function pause(ms: number): Promise<void> {
   });
 }
 
-interface Answered {
+interface NodeStatus {
   readonly node: LocalNode;
   /** Undefined if the node did not respond in time. */
-  readonly answer: StatusResponse | undefined;
+  readonly response: StatusResponse | undefined;
 }
 
-function statusOf(nodes: readonly LocalNode[]): Promise<Answered[]> {
+function statusOf(nodes: readonly LocalNode[]): Promise<NodeStatus[]> {
   return Promise.all(
-    nodes.map(async (node): Promise<Answered> => {
+    nodes.map(async (node): Promise<NodeStatus> => {
       const api = openCluster(clientAddress(node), { timeoutMs: callTimeoutMs });
       try {
-        return { node, answer: await api.status() };
+        return { node, response: await api.status() };
       } catch {
-        return { node, answer: undefined }; // The node is still starting, or is stopping.
+        return { node, response: undefined }; // The node is still starting, or is stopping.
       } finally {
         api.close();
       }
@@ -180,13 +180,14 @@ type Probe =
 async function probe(nodes: readonly LocalNode[]): Promise<Probe> {
   const notYet = (reason: string): Probe => ({ kind: 'notYet', reason });
   const reports = await statusOf(nodes);
-  const answers: StatusResponse[] = [];
-  for (const { node, answer } of reports) {
-    if (answer === undefined) return notYet(`${node.id} is not listening yet`);
-    if (answer.waitingFor !== '') return notYet(`${node.id} is waiting for ${answer.waitingFor}`);
-    answers.push(answer);
+  const responses: StatusResponse[] = [];
+  for (const { node, response } of reports) {
+    if (response === undefined) return notYet(`${node.id} is not listening yet`);
+    if (response.waitingFor !== '')
+      return notYet(`${node.id} is waiting for ${response.waitingFor}`);
+    responses.push(response);
   }
-  const leader = leaderOf(answers);
+  const leader = leaderOf(responses);
   const leading = nodes.find((node) => node.id === leader?.nodeId);
   if (leading === undefined) return notYet('no leader is known');
   const api = openCluster(clientAddress(leading), { timeoutMs: callTimeoutMs });

@@ -9,11 +9,11 @@ export interface Io {
   /** The current terminal size; undefined if standard output is not a terminal. */
   readonly screen: { readonly rows: number; readonly columns: number } | undefined;
   /** True once the reader of standard output has closed the pipe. */
-  readonly isUnread: boolean;
+  readonly isStdoutClosed: boolean;
   /** Resolves when the bytes are written, or when the reader has closed the pipe. */
   write(bytes: Uint8Array | string): Promise<void>;
   /** Writes one line to standard error. */
-  complain(line: string): void;
+  printError(line: string): void;
   /** Reads all of standard input. Resolves to undefined if it exceeds `bytesMax`. */
   readAll(bytesMax: number): Promise<Uint8Array | undefined>;
   /** Prompts on standard error. Resolves to the line entered, or to '' at the end of input. */
@@ -25,9 +25,9 @@ export interface Io {
  * Bytes pass unchanged: they are stored values or the CLI's own terminal sequences.
  */
 export function escapingIo(io: Io): Io {
-  const overrides: Pick<Io, 'write' | 'complain' | 'ask'> = {
+  const overrides: Pick<Io, 'write' | 'printError' | 'ask'> = {
     write: (data) => io.write(typeof data === 'string' ? printable(data, '\n\t') : data),
-    complain: (line) => io.complain(printable(redactSecrets(line).replaceAll('\n', ' '))),
+    printError: (line) => io.printError(printable(redactSecrets(line).replaceAll('\n', ' '))),
     ask: (question) => io.ask(printable(question, '\n')),
   };
   // Inherits from `io` so that its getters stay live.
@@ -45,7 +45,7 @@ export function processIo(): Io {
     get screen() {
       return stdout.isTTY ? { rows: stdout.rows, columns: stdout.columns } : undefined;
     },
-    get isUnread() {
+    get isStdoutClosed() {
       return stdout.destroyed;
     },
     write: (bytes) =>
@@ -63,7 +63,7 @@ export function processIo(): Io {
           resolve();
         });
       }),
-    complain: (line) => {
+    printError: (line) => {
       stderr.write(`${line}\n`);
     },
     readAll: async (bytesMax) => {

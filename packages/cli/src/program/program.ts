@@ -40,10 +40,10 @@ export async function runProgram(
     await program.parseAsync([...argv], { from: 'user' });
   } catch (error) {
     if (isMissingSubcommand(error)) {
-      for (const line of errorOutput.trimEnd().split('\n')) io.complain(line);
+      for (const line of errorOutput.trimEnd().split('\n')) io.printError(line);
       return exitCodes.usage;
     }
-    exitCode = complain(error, program, argv, io);
+    exitCode = reportError(error, program, argv, io);
   }
   if (out !== '') await io.write(out);
   return exitCode;
@@ -94,7 +94,7 @@ function isMissingSubcommand(error: unknown): boolean {
   return error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0;
 }
 
-function complain(error: unknown, program: Command, argv: readonly string[], io: Io): number {
+function reportError(error: unknown, program: Command, argv: readonly string[], io: Io): number {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return exitCodes.ok;
     const text = error.message
@@ -103,18 +103,18 @@ function complain(error: unknown, program: Command, argv: readonly string[], io:
       // What follows a short option may be a password, as in `-pSECRET`.
       .replace(/^(unknown option '-[^-']).*'/s, "$1'")
       .replaceAll('\n', ' ');
-    io.complain(`cashe: ${text}${flagHint(text, program, argv)} (see cashe --help)`);
+    io.printError(`cashe: ${text}${flagHint(text, program, argv)} (see cashe --help)`);
     return exitCodes.usage;
   }
   if (error instanceof ConfigError) {
-    io.complain(`cashe: ${error.message}`);
+    io.printError(`cashe: ${error.message}`);
     return exitCodes.usage;
   }
   if (error instanceof CommandError) {
-    io.complain(`cashe: ${error.message}`);
+    io.printError(`cashe: ${error.message}`);
     return error.exitCode;
   }
-  io.complain(`cashe: internal error: ${error instanceof Error ? error.stack : String(error)}`);
+  io.printError(`cashe: internal error: ${error instanceof Error ? error.stack : String(error)}`);
   return exitCodes.internal;
 }
 

@@ -25,7 +25,7 @@ afterAll(async () => {
 async function local(args, options) {
   const io = fakeIo(options);
   const code = await runHere(args, io);
-  return { code, out: io.out.join(''), err: io.complaints.join('\n') };
+  return { code, out: io.out.join(''), err: io.errorLines.join('\n') };
 }
 
 function cashe([command, ...args], options) {

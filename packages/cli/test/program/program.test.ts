@@ -47,8 +47,8 @@ it.each(['access', 'config', 'access token', 'access role'])(
   'cashe %s without a subcommand prints its help',
   async (words) => {
     const { code, io } = await run(words.split(' '));
-    expect(io.complaints[0]).toBe(`Usage: cashe ${words} [options] [command]`);
-    expect(io.complaints).toContain('Commands:');
+    expect(io.errorLines[0]).toBe(`Usage: cashe ${words} [options] [command]`);
+    expect(io.errorLines).toContain('Commands:');
     expect(code).toBe(exitCodes.usage);
   },
 );
@@ -61,7 +61,7 @@ describe('dev', () => {
 
   it.each(['0', '10', '1.5', 'many'])('rejects --nodes %s', async (nodes) => {
     const { calls, code, io } = await run(['dev', '--nodes', nodes]);
-    expect(io.complaints).toEqual([expect.stringContaining('must be a number from 1 to 9')]);
+    expect(io.errorLines).toEqual([expect.stringContaining('must be a number from 1 to 9')]);
     expect({ calls, code }).toEqual({ calls: [], code: exitCodes.usage });
   });
 });
@@ -86,7 +86,7 @@ describe('serve', () => {
     ];
     const defaults = resolveOptions([], { terminal: true }).options;
     const { calls, io } = await run(argv);
-    expect(io.complaints).toEqual([]);
+    expect(io.errorLines).toEqual([]);
     expect(calls).toEqual([
       [
         'serve',
@@ -167,8 +167,8 @@ describe('a usage error is one line and exit code 2', () => {
     [['config', 'check'], "missing required argument 'file'"],
   ])('%j', async (argv, message) => {
     const { code, io, calls } = await run(argv);
-    expect(io.complaints).toEqual([expect.stringContaining(message)]);
-    expect(io.complaints[0]).toMatch(/^cashe: (?!error)[^\n]+$/);
+    expect(io.errorLines).toEqual([expect.stringContaining(message)]);
+    expect(io.errorLines[0]).toMatch(/^cashe: (?!error)[^\n]+$/);
     expect(code).toBe(2);
     expect(calls).toEqual([]);
     expect(io.out).toEqual([]);
@@ -321,7 +321,7 @@ describe('the client commands', () => {
     ],
   ])('%j', async (argv, expected) => {
     const { code, calls, io } = await run(argv);
-    expect(io.complaints).toEqual([]);
+    expect(io.errorLines).toEqual([]);
     expect(calls).toMatchObject([expected]);
     expect(code).toBe(0);
   });
@@ -350,13 +350,13 @@ describe('a failure', () => {
     [new ConfigError({ key: '--id' }, 'no'), 'cashe: --id: no', 2],
   ])('%s is reported in one line', async (failure, line, exitCode) => {
     const { code, io } = await run(['get', 'k'], failure);
-    expect(io.complaints).toEqual([line]);
+    expect(io.errorLines).toEqual([line]);
     expect(code).toBe(exitCode);
   });
 
   it('that is unexpected is reported with its stack trace', async () => {
     const { code, io } = await run(['get', 'k'], new TypeError('x is not a function'));
-    expect(io.complaints[0]).toContain('internal error: TypeError: x is not a function');
+    expect(io.errorLines[0]).toContain('internal error: TypeError: x is not a function');
     expect(code).toBe(exitCodes.internal);
   });
 });

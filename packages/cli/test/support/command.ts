@@ -11,5 +11,5 @@ export interface Ran {
 export async function cashe(args: readonly string[]): Promise<Ran> {
   const io = fakeIo();
   const code = await runHere(args, io);
-  return { code, text: [...io.out, ...io.complaints.map((line) => `${line}\n`)].join('') };
+  return { code, text: [...io.out, ...io.errorLines.map((line) => `${line}\n`)].join('') };
 }

@@ -2,7 +2,7 @@ import type { Io } from '../../src/io/io.js';
 
 export interface FakeIo extends Io {
   readonly out: string[];
-  readonly complaints: string[];
+  readonly errorLines: string[];
   readonly questions: string[];
 }
 
@@ -17,25 +17,25 @@ export function fakeIo(
   } = {},
 ): FakeIo {
   const out: string[] = [];
-  const complaints: string[] = [];
+  const errorLines: string[] = [];
   const questions: string[] = [];
   const terminal = options.terminal ?? false;
   return {
     out,
-    complaints,
+    errorLines,
     questions,
     stdinIsTerminal: terminal && options.stdin === undefined,
     stdoutIsTerminal: terminal,
     stderrIsTerminal: terminal,
     screen: options.screen,
-    get isUnread() {
+    get isStdoutClosed() {
       return out.length >= (options.reads ?? Number.POSITIVE_INFINITY);
     },
     write: async (bytes) => {
       out.push(typeof bytes === 'string' ? bytes : Buffer.from(bytes).toString('latin1'));
     },
-    complain: (line) => {
-      complaints.push(line);
+    printError: (line) => {
+      errorLines.push(line);
     },
     readAll: async (bytesMax) => {
       const stdin = options.stdin ?? new Uint8Array();

@@ -29,7 +29,7 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
     );
     return `policy at revision ${revision}\n`;
   };
-  const editAndTell = async (options: CallOptions & Partial<EditOptions>, change: PolicyEdit) => {
+  const editAndPrint = async (options: CallOptions & Partial<EditOptions>, change: PolicyEdit) => {
     await io.write(await edit(options, change));
     return exitCodes.ok;
   };
@@ -49,15 +49,15 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
       const token = newToken();
       const done = await edit(options, withToken(name, tokenSha256(token), roles));
       // Only the token goes to standard output, so that it can be redirected to a file.
-      io.complain(done.trimEnd());
+      io.printError(done.trimEnd());
       await io.write(`${token}\n`);
       return exitCodes.ok;
     },
-    removeToken: (name, options) => editAndTell(options, withoutToken(name)),
-    setRole: (name, grants, options) => editAndTell(options, withRole(name, grants)),
-    removeRole: (name, options) => editAndTell(options, withoutRole(name)),
-    bind: (principal, role, options) => editAndTell(options, withBinding(principal, role)),
-    unbind: (principal, role, options) => editAndTell(options, withoutBinding(principal, role)),
+    removeToken: (name, options) => editAndPrint(options, withoutToken(name)),
+    setRole: (name, grants, options) => editAndPrint(options, withRole(name, grants)),
+    removeRole: (name, options) => editAndPrint(options, withoutRole(name)),
+    bind: (principal, role, options) => editAndPrint(options, withBinding(principal, role)),
+    unbind: (principal, role, options) => editAndPrint(options, withoutBinding(principal, role)),
   };
 }
 

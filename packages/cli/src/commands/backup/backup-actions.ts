@@ -29,7 +29,7 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
         const { bytes } = writer;
         for (let attempt = 1; !(await saveAll(openCluster, options, io, saving)); attempt += 1) {
           if (attempt === attemptsMax) throw splitAgain();
-          await writer.goBack(bytes);
+          await writer.rewind(bytes);
           progress.entries = 0;
         }
         await writer.finish().catch(cannotWrite);
@@ -101,7 +101,7 @@ async function saveGroup(
 ): Promise<boolean> {
   const [bytes, entries] = [writer.bytes, progress.entries];
   const save = async (api: ClusterApi): Promise<void> => {
-    await writer.goBack(bytes).catch(cannotWrite);
+    await writer.rewind(bytes).catch(cannotWrite);
     progress.entries = entries;
     let isComplete = false;
     for await (const response of api.backup(group)) {

@@ -46,7 +46,7 @@ export class BackupWriter {
     return this.#frame(BackupResponse.encode(part).finish());
   }
 
-  async goBack(bytes: number): Promise<void> {
+  async rewind(bytes: number): Promise<void> {
     await this.#handle.truncate(bytes);
     this.#bytes = bytes;
   }

@@ -7,7 +7,7 @@ const progressEveryMs = 1_000;
 export class Progress {
   readonly #io: Io;
   readonly #what: string;
-  #toldAtMs: number = performance.now();
+  #printedAtMs: number = performance.now();
   entries = 0;
   expected = 0;
 
@@ -24,8 +24,8 @@ export class Progress {
   add(entries: number): void {
     this.entries += entries;
     const nowMs = performance.now();
-    if (!this.#io.stderrIsTerminal || nowMs - this.#toldAtMs < progressEveryMs) return;
-    this.#toldAtMs = nowMs;
-    this.#io.complain(`${this.entries} of ${this.expected} entries ${this.#what}`);
+    if (!this.#io.stderrIsTerminal || nowMs - this.#printedAtMs < progressEveryMs) return;
+    this.#printedAtMs = nowMs;
+    this.#io.printError(`${this.entries} of ${this.expected} entries ${this.#what}`);
   }
 }

@@ -40,7 +40,9 @@ export async function restore(
     });
     await forEachBatch(file, (batch) => run.verify(batch)).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
-      io.complain(`cashe: warning: cannot check which entries the cluster kept: ${error.message}`);
+      io.printError(
+        `cashe: warning: cannot check which entries the cluster kept: ${error.message}`,
+      );
     });
     return run.report();
   });
@@ -105,7 +107,7 @@ class Restore {
         this.#held += 1;
         this.#progress.add(1);
       } else if (++this.#rejected <= listedMax) {
-        this.#io.complain(`cashe: key ${quoted(key)} was rejected: ${error.message}`);
+        this.#io.printError(`cashe: key ${quoted(key)} was rejected: ${error.message}`);
       }
     }
   }
@@ -133,7 +135,7 @@ class Restore {
     await this.#io.write(`${counts.join(', ')}\n`);
     if (this.#evicted > 0) {
       const limits = 'cache.capacity and cache.max_bytes';
-      this.#io.complain(`cashe: warning: the cluster did not keep every entry; check ${limits}`);
+      this.#io.printError(`cashe: warning: the cluster did not keep every entry; check ${limits}`);
     }
     return this.#rejected > 0 ? exitCodes.refused : exitCodes.ok;
   }

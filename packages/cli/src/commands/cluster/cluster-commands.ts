@@ -89,14 +89,14 @@ async function showGroups(
   io: Io,
   options: CallOptions & { readonly json: boolean },
 ): Promise<number> {
-  const answers = responsesOf(await collectStatus(open, options));
+  const responses = responsesOf(await collectStatus(open, options));
   // ListMembers needs the meta group's leader.
-  const isMetaDown = findOutages(answers, metaLayout(answers)).length > 0;
+  const isMetaDown = findOutages(responses, metaLayout(responses)).length > 0;
   const places = isMetaDown
     ? { ...(await localLayout(open, options)), waitsFor: [], progress: undefined }
     : await withNode(open, options, (api) => api.listMembers());
-  const outages = findOutages(answers, places);
-  await io.write((options.json ? groupsJson : groupsText)(answers, places, outages));
+  const outages = findOutages(responses, places);
+  await io.write((options.json ? groupsJson : groupsText)(responses, places, outages));
   return outages.length > 0 ? exitCodes.unavailable : exitCodes.ok;
 }
 

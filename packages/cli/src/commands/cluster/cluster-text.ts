@@ -126,11 +126,11 @@ function groupCells(report: NodeReport, group: GroupStatus): string[] {
 }
 
 function summary(reports: readonly NodeReport[]): string {
-  const answers = responsesOf(reports);
-  const best = answers.find((one) => one.waitingFor === '') ?? answers[0];
+  const responses = responsesOf(reports);
+  const best = responses.find((one) => one.waitingFor === '') ?? responses[0];
   const lines: string[] = [];
   if (best !== undefined) {
-    const leader = leaderOf(answers);
+    const leader = leaderOf(responses);
     const who = leader === undefined ? 'no leader known' : `leader ${leader.nodeId}`;
     lines.push(`cluster ${best.clusterId || '(none yet)'}, ${who}, ${reports.length} nodes`);
     lines.push(settingsText(best));
@@ -153,9 +153,9 @@ function summary(reports: readonly NodeReport[]): string {
 
 /** The leader of group 0 in the highest term that any node reports. */
 export function leaderOf(
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
 ): { readonly nodeId: string; readonly clientAddress: string } | undefined {
-  const known = answers
+  const known = responses
     .flatMap((answer) => answer.groups.filter((one) => one.group === 0))
     .flatMap(({ leader }) => (leader === undefined || leader.nodeId === '' ? [] : [leader]));
   return known.toSorted((a, b) => b.term - a.term)[0];

@@ -8,7 +8,7 @@ import { messageOf } from '../../connection/with-node.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 /** Polling is needed because topology events do not cover everything, such as replica progress. */
-const LOOK_EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 /** Request timeout: the longest that an unresponsive node can delay a poll. */
 const RESPONSE_MS = 1_000;
 
@@ -20,10 +20,10 @@ export class ClusterWatch {
   readonly #used = new Set<string>();
   /** Member addresses to try when none of the given endpoints responds. */
   #known: readonly string[] = [];
-  #answering = '';
+  #lastEndpoint = '';
   /** The endpoint whose topology stream is open; empty if there is none. */
-  #telling = '';
-  #stopTelling: () => void = nothing;
+  #streamEndpoint = '';
+  #cancelStream: () => void = nothing;
   #isChanged = false;
   #isClosed = false;
   #wake: () => void = nothing;
@@ -38,11 +38,11 @@ export class ClusterWatch {
   }
 
   /** Runs one poll. Rejects if no node responds, or if a node rejects the request. */
-  async look<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
+  async poll<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
     const timeoutMs = Math.min(this.#options.timeoutMs, RESPONSE_MS);
     const failures: string[] = [];
     const { endpoints } = this.#options;
-    for (const endpoint of new Set([this.#answering, ...endpoints, ...this.#known])) {
+    for (const endpoint of new Set([this.#lastEndpoint, ...endpoints, ...this.#known])) {
       if (endpoint === '') continue;
       try {
         const seen = await run(this.#connected, {
@@ -50,7 +50,7 @@ export class ClusterWatch {
           endpoints: [endpoint],
           timeoutMs,
         });
-        this.#answering = endpoint;
+        this.#lastEndpoint = endpoint;
         this.#follow(endpoint);
         this.#closeUnused();
         return seen;
@@ -71,7 +71,7 @@ export class ClusterWatch {
   async changed(): Promise<void> {
     if (!this.#isChanged && !this.#isClosed) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, LOOK_EVERY_MS);
+        const timer = setTimeout(resolve, POLL_INTERVAL_MS);
         this.#wake = () => {
           clearTimeout(timer);
           resolve();
@@ -85,7 +85,7 @@ export class ClusterWatch {
   close(): void {
     this.#isClosed = true;
     this.#wake();
-    this.#stopTelling();
+    this.#cancelStream();
     for (const api of this.#connections.values()) api.close();
     this.#connections.clear();
   }
@@ -107,19 +107,19 @@ export class ClusterWatch {
   }
 
   #follow(endpoint: string): void {
-    if (this.#telling === endpoint) return;
-    this.#stopTelling();
-    this.#telling = endpoint;
+    if (this.#streamEndpoint === endpoint) return;
+    this.#cancelStream();
+    this.#streamEndpoint = endpoint;
     let isOver = false;
     const changed = (): void => {
       this.#isChanged = true;
       this.#wake();
     };
     const ended = (): void => {
-      if (!isOver) this.#telling = '';
+      if (!isOver) this.#streamEndpoint = '';
     };
     const stop = this.#connected(endpoint, this.#options).watchTopology(changed, ended);
-    this.#stopTelling = () => {
+    this.#cancelStream = () => {
       isOver = true;
       stop();
     };

@@ -24,11 +24,11 @@ interface GroupLine {
 }
 
 export function groupsText(
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
   places: Places,
   outages: readonly Outage[],
 ): string {
-  const rows = groupLines(answers, places, outages).map(
+  const rows = groupLines(responses, places, outages).map(
     ({ group, leader, slots, status, replicas }) => [
       String(group),
       slots?.join('-') ?? 'none',
@@ -39,16 +39,16 @@ export function groupsText(
     ],
   );
   const head = ['GROUP', 'SLOTS', 'ENTRIES', 'BYTES', 'LEADER', 'ON'];
-  const state = outages.length > 0 ? outagesText(outages) : movesText(answers, places);
+  const state = outages.length > 0 ? outagesText(outages) : movesText(responses, places);
   return `${table(head, rows)}\n${state}\n`;
 }
 
 export function groupsJson(
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
   places: Places,
   outages: readonly Outage[],
 ): string {
-  const groups = groupLines(answers, places, outages).map(({ status, replicas, ...line }) => ({
+  const groups = groupLines(responses, places, outages).map(({ status, replicas, ...line }) => ({
     ...line,
     entries: status?.entries,
     bytes: status?.bytes,
@@ -59,7 +59,7 @@ export function groupsJson(
 }
 
 function groupLines(
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
   places: Places,
   outages: readonly Outage[],
 ): GroupLine[] {
@@ -72,7 +72,7 @@ function groupLines(
       group,
       leader: own.find((replica) => replica.leader)?.nodeId ?? '',
       ...(slots && { slots }),
-      status: newestOf(group, answers),
+      status: newestOf(group, responses),
       replicas: own,
     };
   });

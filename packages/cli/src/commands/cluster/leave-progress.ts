@@ -44,28 +44,28 @@ async function withProgress(
   leave: () => Promise<void>,
 ): Promise<void> {
   const watch = new ClusterWatch(open, options);
-  const telling = tell(watch, nodeId, io);
+  const printing = printProgress(watch, nodeId, io);
   try {
     await leave();
   } finally {
     watch.close();
-    await telling;
+    await printing;
   }
 }
 
-async function tell(watch: ClusterWatch, nodeId: string, io: Io): Promise<void> {
+async function printProgress(watch: ClusterWatch, nodeId: string, io: Io): Promise<void> {
   let last = '';
   let most = 0;
   while (!watch.isClosed) {
     // Failed polls are ignored, because the result of `leave` is reported in any case.
     const members = await watch
-      .look((open, via) => withNode(open, via, (api) => api.listMembers()))
+      .poll((open, via) => withNode(open, via, (api) => api.listMembers()))
       .catch(() => undefined);
     if (members !== undefined && !watch.isClosed) {
       const left = replicasOn(nodeId, members);
       most = Math.max(most, left);
       const line = lineOf(most - left, most, members);
-      if (line !== last) io.complain(line);
+      if (line !== last) io.printError(line);
       last = line;
     }
     await watch.changed();

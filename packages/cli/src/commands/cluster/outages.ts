@@ -21,10 +21,10 @@ export interface Outage {
 }
 
 /** The layout of a cluster with one group follows from its members. */
-export function metaLayout(answers: readonly StatusResponse[]): Layout {
-  const members = answers.find((answer) => answer.members.length > 0)?.members ?? [];
+export function metaLayout(responses: readonly StatusResponse[]): Layout {
+  const members = responses.find((answer) => answer.members.length > 0)?.members ?? [];
   const replicas = members.map(({ nodeId, role }) => {
-    const leader = answers.some(({ groups }) => {
+    const leader = responses.some(({ groups }) => {
       return groups.some((one) => one.group === 0 && one.leader?.nodeId === nodeId);
     });
     return ReplicaPlace.create({ group: 0, nodeId, role, leader });
@@ -58,16 +58,16 @@ export function slotRanges(layout: Layout): (readonly [number, number] | undefin
   });
 }
 
-export function findOutages(answers: readonly StatusResponse[], layout: Layout): Outage[] {
+export function findOutages(responses: readonly StatusResponse[], layout: Layout): Outage[] {
   return slotRanges(layout).flatMap((slots, group) => {
     const places = layout.replicas.filter((place) => place.group === group);
     const roleAt = (nodeId: string): Role | undefined => {
-      const answer = answers.find((one) => one.nodeId === nodeId);
+      const answer = responses.find((one) => one.nodeId === nodeId);
       return answer?.groups.find((one) => one.group === group)?.role;
     };
     // A leader that this command cannot reach may still serve, if the other nodes hear from it.
     const hasLeader = places.some(({ leader, nodeId }) => {
-      const responds = answers.some((one) => one.nodeId === nodeId);
+      const responds = responses.some((one) => one.nodeId === nodeId);
       return responds ? roleAt(nodeId) === Role.LEADER : leader;
     });
     if (hasLeader) return [];

@@ -22,18 +22,18 @@ const BAR_WIDTH = 20;
 const ARRIVALS_MAX = 16;
 
 /** A summary line that says whether the cluster is balanced, followed by progress bars. */
-export function movesText(answers: readonly StatusResponse[], moves: Moves): string {
+export function movesText(responses: readonly StatusResponse[], moves: Moves): string {
   const { replicas, waitsFor } = moves;
   const sentence =
     waitsFor.length === 0
       ? 'balanced: every node has its share of the groups'
       : `still moving: ${waitsFor.join('; ')}`;
-  return [sentence, ...barsText([...totals(moves), ...arrivals(answers, replicas)])].join('\n');
+  return [sentence, ...barsText([...totals(moves), ...arrivals(responses, replicas)])].join('\n');
 }
 
 /** Progress bars for an unsharded cluster, in which only lagging nodes receive snapshots. */
-export function snapshotsText(answers: readonly StatusResponse[]): string {
-  return barsText(arrivals(answers, [])).join('\n');
+export function snapshotsText(responses: readonly StatusResponse[]): string {
+  return barsText(arrivals(responses, [])).join('\n');
 }
 
 /** True if the replica is still catching up, or has not joined its Raft group yet. */
@@ -50,9 +50,9 @@ export function isArriving(replica: ReplicaPlace, all: readonly ReplicaPlace[]):
 /** The group's status from its leader, or else from the replica with the highest applied index. */
 export function newestOf(
   group: number,
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
 ): GroupStatus | undefined {
-  const replicas = answers.flatMap((one) => one.groups.filter((its) => its.group === group));
+  const replicas = responses.flatMap((one) => one.groups.filter((its) => its.group === group));
   const leader = replicas.find(({ role }) => role === Role.LEADER);
   return leader ?? replicas.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
@@ -69,10 +69,10 @@ function totals({ progress }: Moves): readonly Bar[] {
 
 /** Bars for new replicas, and for lagging replicas that are receiving a snapshot. */
 function arrivals(
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
   replicas: readonly ReplicaPlace[],
 ): readonly Bar[] {
-  const behind = answers.flatMap(({ groups, nodeId }) => {
+  const behind = responses.flatMap(({ groups, nodeId }) => {
     const own = groups.filter(({ arriving }) => arriving !== undefined);
     return own.map(({ group }) => ({ group, nodeId }));
   });
@@ -80,16 +80,16 @@ function arrivals(
   const first = all.filter(({ group, nodeId }, at) => {
     return all.findIndex((one) => one.group === group && one.nodeId === nodeId) === at;
   });
-  return first.slice(0, ARRIVALS_MAX).map((one) => arrival(one, answers));
+  return first.slice(0, ARRIVALS_MAX).map((one) => arrival(one, responses));
 }
 
 /** Progress is measured in bytes during a snapshot transfer, and in log entries after it. */
 function arrival(
   { group, nodeId }: Pick<ReplicaPlace, 'group' | 'nodeId'>,
-  answers: readonly StatusResponse[],
+  responses: readonly StatusResponse[],
 ): Bar {
   const what = `group ${group} on ${nodeId}`;
-  const node = answers.find((one) => one.nodeId === nodeId);
+  const node = responses.find((one) => one.nodeId === nodeId);
   const here = node?.groups.find((one) => one.group === group);
   if (here === undefined) {
     const text = node === undefined ? 'the node does not respond' : 'not started yet';
@@ -99,7 +99,7 @@ function arrival(
     const { receivedBytes: done, sizeBytes: all } = here.arriving;
     return { what, done, all, text: `${done} of ${all} bytes received` };
   }
-  const all = newestOf(group, answers)?.commitIndex ?? 0;
+  const all = newestOf(group, responses)?.commitIndex ?? 0;
   const done = Math.min(here.appliedIndex, all);
   return { what, done, all, text: `${done} of ${all} log entries applied` };
 }

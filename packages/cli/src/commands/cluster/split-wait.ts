@@ -19,21 +19,21 @@ export async function membersBetweenSplits(
   const first = await withNode(open, options, (api) => api.listMembers());
   if (first.splitting === undefined) return first;
   const watch = new ClusterWatch(open, options);
-  let told = '';
+  let lastLine = '';
   let sinceMs = performance.now();
   try {
     for (;;) {
       const members = await watch
-        .look((through, via) => withNode(through, via, (api) => api.listMembers()))
+        .poll((through, via) => withNode(through, via, (api) => api.listMembers()))
         .catch(unlessRejected);
       if (members !== undefined && members.splitting === undefined) return members;
-      const news = members === undefined ? told : lineOf(members);
-      if (news !== told) {
+      const news = members === undefined ? lastLine : lineOf(members);
+      if (news !== lastLine) {
         sinceMs = performance.now();
-        if (io.stderrIsTerminal) io.complain(`waiting: ${news}`);
-        told = news;
+        if (io.stderrIsTerminal) io.printError(`waiting: ${news}`);
+        lastLine = news;
       } else if (performance.now() - sinceMs > options.timeoutMs) {
-        const message = `${told || 'a group is being split'}, but the split has stalled`;
+        const message = `${lastLine || 'a group is being split'}, but the split has stalled`;
         throw new CommandError(exitCodes.unavailable, `${message}: see cashe groups`);
       }
       await watch.changed();

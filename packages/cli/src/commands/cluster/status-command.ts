@@ -55,10 +55,10 @@ async function watchStatus(
   try {
     for (;;) {
       const seen = await watch
-        .look(async (through, asked) => {
-          const reports = await collectStatus(through, asked);
-          const outages = await outagesOf(through, asked, reports);
-          const shown = { ...options, ...asked };
+        .poll(async (through, via) => {
+          const reports = await collectStatus(through, via);
+          const outages = await outagesOf(through, via, reports);
+          const shown = { ...options, ...via };
           const text = options.json ? '' : await textOf(through, shown, reports, outages);
           return { reports, outages, text };
         })
@@ -69,7 +69,7 @@ async function watchStatus(
       isFirst = false;
       if ('reports' in seen) watch.learn(seen.reports.map(({ clientAddress }) => clientAddress));
       await show(seen);
-      if (io.isUnread) return exitCodes.ok;
+      if (io.isStdoutClosed) return exitCodes.ok;
       await watch.changed();
     }
   } finally {
@@ -104,7 +104,7 @@ function documentsTo(io: Io): (seen: Seen) => Promise<void> {
   };
 }
 
-const membersAskedMax = 256;
+const membersQueriedMax = 256;
 
 /** Gets the member list from one node, then the status of every member. */
 export async function collectStatus(
@@ -114,7 +114,7 @@ export async function collectStatus(
   return withNode(open, options, async (entry) => {
     const first = await entry.status();
     const others = first.members.filter(({ nodeId }) => nodeId !== first.nodeId);
-    const asked = others.slice(0, membersAskedMax).map(async (member): Promise<NodeReport> => {
+    const queries = others.slice(0, membersQueriedMax).map(async (member): Promise<NodeReport> => {
       const { nodeId, clientAddress } = member;
       const api = open(clientAddress, options);
       try {
@@ -127,7 +127,7 @@ export async function collectStatus(
       }
     });
     const own = { nodeId: first.nodeId, clientAddress: first.clientAddress, answer: first };
-    const reports = [own, ...(await Promise.all(asked))];
+    const reports = [own, ...(await Promise.all(queries))];
     return reports.toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   });
 }
@@ -157,18 +157,18 @@ async function outagesOf(
   options: CallOptions,
   reports: readonly NodeReport[],
 ): Promise<Outage[]> {
-  const answers = responsesOf(reports);
-  if (!hasSeveralGroups(reports)) return findOutages(answers, metaLayout(answers));
-  const replicas = answers.flatMap(({ groups }) => groups);
+  const responses = responsesOf(reports);
+  if (!hasSeveralGroups(reports)) return findOutages(responses, metaLayout(responses));
+  const replicas = responses.flatMap(({ groups }) => groups);
   const led = new Set(
     replicas.filter(({ role }) => role === Role.LEADER).map(({ group }) => group),
   );
   const allServe =
-    answers.length === reports.length && replicas.every(({ group }) => led.has(group));
+    responses.length === reports.length && replicas.every(({ group }) => led.has(group));
   if (allServe) return [];
   // Without the layout, the table of nodes is still worth showing.
   const layout = await localLayout(open, options).catch(() => undefined);
-  return layout === undefined ? [] : findOutages(answers, layout);
+  return layout === undefined ? [] : findOutages(responses, layout);
 }
 
 async function textOf(
@@ -183,31 +183,31 @@ async function textOf(
   const isLeaving = responsesOf(reports).some(({ members }) => members.some((one) => one.leaving));
   const moves =
     hasSeveralGroups(reports) || isLeaving
-      ? await whatMoves(open, options, reports)
+      ? await rebalancingText(open, options, reports)
       : snapshotsText(responsesOf(reports));
   return statusText(reports, { moves, showsReplicas: options.replicas });
 }
 
 /** Only the leader of group 0 knows the rebalancing state, so no request is sent without one. */
-async function whatMoves(
+async function rebalancingText(
   open: OpenCluster,
   options: CallOptions,
   reports: readonly NodeReport[],
 ): Promise<string> {
-  const answers = responsesOf(reports);
-  if (leaderOf(answers) === undefined)
+  const responses = responsesOf(reports);
+  if (leaderOf(responses) === undefined)
     return 'rebalancing state unknown: the meta group has no leader';
   try {
-    return movesText(answers, await withNode(open, options, (api) => api.listMembers()));
+    return movesText(responses, await withNode(open, options, (api) => api.listMembers()));
   } catch (error) {
     return `rebalancing state unknown: ${messageOf(error)}`;
   }
 }
 
 function isHealthy(reports: readonly NodeReport[]): boolean {
-  const answers = responsesOf(reports);
-  const serving = answers.filter((answer) => answer.waitingFor === '');
-  return serving.length === reports.length && leaderOf(answers) !== undefined;
+  const responses = responsesOf(reports);
+  const serving = responses.filter((answer) => answer.waitingFor === '');
+  return serving.length === reports.length && leaderOf(responses) !== undefined;
 }
 
 /** The document is an array of nodes, so each responding node carries the cluster's state. */

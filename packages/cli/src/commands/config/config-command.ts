@@ -76,7 +76,7 @@ export function configActions(variables: Variables, io: Io): ConfigActions {
     printConfig: async (flags, { config: configFile, json }) => {
       const terminal = io.stderrIsTerminal;
       const loaded = loadConfig({ flags, configFile, variables, terminal });
-      for (const warning of loaded.warnings) io.complain(`cashe: warning: ${warning}`);
+      for (const warning of loaded.warnings) io.printError(`cashe: warning: ${warning}`);
       const values = effectiveValues(loaded);
       await io.write(json ? effectiveJson(values) : effectiveYaml(values));
       return exitCodes.ok;
@@ -85,7 +85,7 @@ export function configActions(variables: Variables, io: Io): ConfigActions {
       const { source, errors } = examineConfig(readConfigText(file), file);
       const { sources } = translateLegacy({ flags, environment: new Map(), file: source });
       const all = [...errors, ...configErrors(sources)];
-      for (const { message } of all) io.complain(message);
+      for (const { message } of all) io.printError(message);
       if (all.length > 0) return exitCodes.usage;
       await io.write(`${file}: no problems\n`);
       return exitCodes.ok;

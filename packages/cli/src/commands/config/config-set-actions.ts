@@ -19,9 +19,9 @@ interface Line {
 export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
   return {
     getConfig: async (key, options) => {
-      const asked = key === undefined ? settables : [settableOf(key)];
-      if (asked.some(({ scope }) => scope === 'node')) requireOneNode(options, 'query');
-      const lines = await withNode(open, options, (api) => linesOf(api, asked));
+      const selected = key === undefined ? settables : [settableOf(key)];
+      if (selected.some(({ scope }) => scope === 'node')) requireOneNode(options, 'query');
+      const lines = await withNode(open, options, (api) => linesOf(api, selected));
       const [first] = lines;
       if (options.json) await io.write(`${JSON.stringify(lines, null, 2)}\n`);
       else if (key !== undefined) await io.write(`${first?.value}\n`);
@@ -70,11 +70,11 @@ async function requireKnown(api: ClusterApi, key: string, changes: SettingsChang
   throw new CommandError(exitCodes.refused, `${message}: upgrade it first`);
 }
 
-async function linesOf(api: ClusterApi, asked: readonly Settable[]): Promise<readonly Line[]> {
+async function linesOf(api: ClusterApi, selected: readonly Settable[]): Promise<readonly Line[]> {
   let settings: Settings | undefined;
   let node: ConfigureNodeResponse | undefined;
   const lines: Line[] = [];
-  for (const one of asked) {
+  for (const one of selected) {
     if (one.scope === 'cluster') {
       settings ??= (await api.getSettings()).settings;
       lines.push({ key: one.key, value: one.format(one.read(settings)), of: 'cluster' });

@@ -19,8 +19,8 @@ export function countWord(word: string): Count {
 }
 
 /** True if any of the values is too large for a JavaScript number. */
-export function isBig(stated: CounterInput): boolean {
-  return names.some((name) => typeof stated[name] === 'bigint');
+export function isBig(input: CounterInput): boolean {
+  return names.some((name) => typeof input[name] === 'bigint');
 }
 
 export function boundsAs<N>(
@@ -37,15 +37,15 @@ export function boundsAs<N>(
  */
 export function countsFromJson(_name: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !('increment' in value)) return value;
-  const stated = new Map(names.map((name) => [name, Reflect.get(value, name) as unknown]));
-  if (![...stated.values()].some((count) => typeof count === 'string')) return value;
-  const counts = [...stated].flatMap(([name, given]) => {
+  const input = new Map(names.map((name) => [name, Reflect.get(value, name) as unknown]));
+  if (![...input.values()].some((count) => typeof count === 'string')) return value;
+  const counts = [...input].flatMap(([name, given]) => {
     // This number has already lost precision. Left as a number, it makes the SDK reject the op.
     if (typeof given === 'number' && !Number.isSafeInteger(given)) return [];
     const count = countOfText(String(given));
     return count === undefined ? [] : [[name, BigInt(count)] as const];
   });
-  return { ...value, by: stated.get('by') ?? 1n, ...Object.fromEntries(counts) };
+  return { ...value, by: input.get('by') ?? 1n, ...Object.fromEntries(counts) };
 }
 
 /** Writes bigints as strings, because JSON parsers would round them. */

@@ -14,7 +14,7 @@ import { type OpenKv, type TtlFlag, ttlMsOf, ttlOption, withKv } from './kv-comm
 
 export type IncrementActions = ReturnType<typeof incrementActions>;
 
-interface StepFlags extends CounterInput {
+interface IncrementFlags extends CounterInput {
   readonly renewTtl?: boolean;
   readonly ttlMs?: number | null | undefined;
   readonly json?: boolean;
@@ -22,7 +22,7 @@ interface StepFlags extends CounterInput {
 
 export function incrementActions(open: OpenKv, io: Io) {
   return {
-    increment: (key: string, options: CallOptions & StepFlags): Promise<number> =>
+    increment: (key: string, options: CallOptions & IncrementFlags): Promise<number> =>
       withKv(open, options, async (kv) => {
         const { by = 1, json, renewTtl, ttlMs } = options;
         const counted = await kv.call<IncrementResult<number | bigint>>((cashe, left) => {
@@ -33,8 +33,8 @@ export function incrementActions(open: OpenKv, io: Io) {
         });
         const { applied, count, ttlMs: leftMs } = counted;
         const shown = { count: countToJson(count), applied, ttl_ms: leftMs };
-        const told = json ? JSON.stringify(shown) : String(count);
-        await io.write(`${told}\n`);
+        const output = json ? JSON.stringify(shown) : String(count);
+        await io.write(`${output}\n`);
         return applied ? exitCodes.ok : exitCodes.negative;
       }),
   };
@@ -57,7 +57,7 @@ export function addIncrementCommand(
     .addOption(ttlOption('TTL in ms if the key is created, or "none" for no expiry'))
     .option('--renew-ttl', 'also apply the TTL to an existing key')
     .option('--json', 'print JSON, including the remaining TTL', false)
-    .action((key: string, options: CallOptions & TtlFlag & StepFlags) =>
+    .action((key: string, options: CallOptions & TtlFlag & IncrementFlags) =>
       finish(
         actions.increment(key, { ...options, ...callOptions(options), ttlMs: ttlMsOf(options) }),
       ),

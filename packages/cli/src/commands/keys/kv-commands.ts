@@ -247,17 +247,17 @@ function revisionOption(description: string, minimum = 1): Option {
 
 function notApplied(revision: number, io: Io): number {
   const there = revision === 0 ? 'the key does not exist' : `the key is at revision ${revision}`;
-  io.complain(`cashe: nothing was written: ${there}`);
+  io.printError(`cashe: nothing was written: ${there}`);
   return exitCodes.negative;
 }
 
 function notRemoved(key: string, io: Io): number {
-  io.complain(`cashe: nothing was removed: ${JSON.stringify(key)} is not at that revision`);
+  io.printError(`cashe: nothing was removed: ${JSON.stringify(key)} is not at that revision`);
   return exitCodes.negative;
 }
 
 export function notFound(key: string, io: Io): number {
-  io.complain(`cashe: no key ${JSON.stringify(key)}`);
+  io.printError(`cashe: no key ${JSON.stringify(key)}`);
   return exitCodes.negative;
 }
 

@@ -152,6 +152,6 @@ function entryName(index: number, key: unknown): string {
 }
 
 function list(failures: readonly string[], io: Io): void {
-  for (const failure of failures.slice(0, listedMax)) io.complain(`cashe: ${failure}`);
-  if (failures.length > listedMax) io.complain(`cashe: and ${failures.length - listedMax} more`);
+  for (const failure of failures.slice(0, listedMax)) io.printError(`cashe: ${failure}`);
+  if (failures.length > listedMax) io.printError(`cashe: and ${failures.length - listedMax} more`);
 }

@@ -45,11 +45,11 @@ export function rangeActions(open: OpenKv, io: Io) {
         const message = 'clear takes a prefix, or --all to remove every key';
         throw new CommandError(exitCodes.usage, message);
       }
-      let told = 0;
+      let reported = 0;
       const onProgress = (removed: number): void => {
-        if (!io.stderrIsTerminal || removed < told + keysPerLine) return;
-        told = removed;
-        io.complain(`${removed} keys removed so far`);
+        if (!io.stderrIsTerminal || removed < reported + keysPerLine) return;
+        reported = removed;
+        io.printError(`${removed} keys removed so far`);
       };
       return withKv(open, options, async (kv) => {
         const given = { prefix, all, onProgress, timeoutMs };
@@ -75,7 +75,7 @@ export function rangeActions(open: OpenKv, io: Io) {
           for await (const entry of cashe.scan({ ...range, timeoutMs: options.timeoutMs })) {
             await io.write(json ? scannedJson(entry) : keyLine(entry.key));
             left -= 1;
-            if (left === 0 || io.isUnread) break;
+            if (left === 0 || io.isStdoutClosed) break;
           }
         });
         return exitCodes.ok;

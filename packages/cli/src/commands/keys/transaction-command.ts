@@ -24,10 +24,10 @@ export function transactionActions(open: OpenKv, io: Io) {
     /** Reads the JSON from standard input if `text` is undefined. */
     transaction: async (text: string | undefined, options: CallOptions): Promise<number> => {
       const read = await readJson(text, io, countsFromJson);
-      const asked = read as TransactionRequest;
+      const request = read as TransactionRequest;
       return withKv(open, options, async (kv) => {
         const done = await kv.call((cashe, left) => {
-          return cashe.transaction(asked, { ...left, as: 'string' });
+          return cashe.transaction(request, { ...left, as: 'string' });
         });
         // Prints undefined as null, which JSON.stringify would otherwise omit.
         const shown = JSON.stringify(done, (_name, value: unknown) => countToJson(value) ?? null);

@@ -39,7 +39,7 @@ export function watchActions(open: OpenKv, io: Io) {
             const { position } = watch;
             await io.write(json ? `${JSON.stringify(jsonOf(event, position))}\n` : lineOf(event));
             left -= 1;
-            if (left === 0 || io.isUnread) break;
+            if (left === 0 || io.isStdoutClosed) break;
           }
         });
         return exitCodes.ok;

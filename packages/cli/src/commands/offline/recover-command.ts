@@ -6,7 +6,7 @@ import { integerWord } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { addConfigFlags, flagSource } from '../../program/flags.js';
-import { afterText, consequencesText, surveyText } from './recover-text.js';
+import { afterText, consequencesText, reportText } from './recover-text.js';
 
 export interface RecoverOptions {
   readonly config?: string;
@@ -78,9 +78,9 @@ export function recoverActions(
           '--json cannot prompt for confirmation: add --yes or --dry-run',
         );
       }
-      const recovery = await told(exitCodes.usage, open(flags, options));
+      const recovery = await withExitCode(exitCodes.usage, open(flags, options));
       const { report } = recovery;
-      if (!json) await io.write(surveyText(report));
+      if (!json) await io.write(reportText(report));
       const isDone = await decide(recovery, options, io);
       if (json) await io.write(`${JSON.stringify({ ...report, isDone }, undefined, 2)}\n`);
       return exitCodes.ok;
@@ -105,18 +105,18 @@ async function decide(recovery: Recovery, options: RecoverOptions, io: Io): Prom
   }
   if (report.refusal !== undefined) throw new CommandError(exitCodes.refused, report.refusal);
   if (!yes) {
-    const answer = await io.ask(`\nType ${report.nodeId} to continue: `);
-    if (answer.trim() !== report.nodeId) {
+    const typed = await io.ask(`\nType ${report.nodeId} to continue: `);
+    if (typed.trim() !== report.nodeId) {
       throw new CommandError(exitCodes.negative, 'not confirmed: nothing was changed');
     }
   }
-  await told(exitCodes.unavailable, recovery.run());
+  await withExitCode(exitCodes.unavailable, recovery.run());
   if (!json) await io.write(`\n${afterText(report)}`);
   return true;
 }
 
 /** Converts storage errors and rejected recoveries into one-line errors with an exit code. */
-async function told<T>(
+async function withExitCode<T>(
   exitCode: typeof exitCodes.usage | typeof exitCodes.unavailable,
   doing: Promise<T>,
 ): Promise<T> {

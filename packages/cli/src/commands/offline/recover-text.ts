@@ -2,7 +2,7 @@
 import type { RecoveryReport } from '@cashe/server/process';
 import { table } from '../../io/table.js';
 
-export function surveyText({ groups, lostGroups, members, ...node }: RecoveryReport): string {
+export function reportText({ groups, lostGroups, members, ...node }: RecoveryReport): string {
   const rows = groups.map((one) => [
     `${one.group}`,
     one.from,

@@ -22,9 +22,9 @@ export function verifyActions(
       });
       await io.write(verificationText(found));
       const { problems } = found;
-      for (const problem of problems.slice(0, ERROR_LINES_MAX)) io.complain(`cashe: ${problem}`);
-      const untold = problems.length - ERROR_LINES_MAX;
-      if (untold > 0) io.complain(`cashe: and ${untold} more`);
+      for (const problem of problems.slice(0, ERROR_LINES_MAX)) io.printError(`cashe: ${problem}`);
+      const unlisted = problems.length - ERROR_LINES_MAX;
+      if (unlisted > 0) io.printError(`cashe: and ${unlisted} more`);
       return problems.length === 0 ? exitCodes.ok : exitCodes.negative;
     },
   };

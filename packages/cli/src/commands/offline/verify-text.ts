@@ -16,7 +16,7 @@ export function verificationText(found: Verification): string {
     noteLines(found)
       .map((line) => `${line}\n`)
       .join(''),
-    verdictOf(found),
+    summaryLine(found),
   ];
   return parts.filter((part) => part !== '').join('\n');
 }
@@ -86,7 +86,7 @@ function noteLines({ unfinished, droppedTails }: Verification): string[] {
   ];
 }
 
-function verdictOf({ droppedTails, problems }: Verification): string {
+function summaryLine({ droppedTails, problems }: Verification): string {
   if (problems.length > 0) {
     return `damaged: ${problems.length} ${problems.length === 1 ? 'problem' : 'problems'}\n`;
   }

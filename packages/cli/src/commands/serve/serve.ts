@@ -38,7 +38,7 @@ const leaveMsMax = 60_000;
 const secondSignalExitCode = 130;
 
 type Ended = { readonly kind: 'ended'; readonly reason: ExitReason };
-type Asked = { readonly kind: 'asked'; readonly by: string };
+type StopRequest = { readonly kind: 'asked'; readonly by: string };
 type Late = { readonly kind: 'late' };
 type Started =
   | { readonly kind: 'started'; readonly node: RunningNode }
@@ -52,7 +52,7 @@ export async function serve(
   host: ServeHost,
 ): Promise<number> {
   const { options } = loaded;
-  const asked = stopAsked(host, logger);
+  const stopRequest = stopRequested(host, logger);
   host.onUncaught((error) => {
     const { line, trace } = describeFailure(error);
     logger.error('stopping at once: an error was not caught', { error: line, trace });
@@ -64,7 +64,7 @@ export async function serve(
     (node): Started => ({ kind: 'started', node }),
     (error: unknown): Started => ({ kind: 'notStarted', error }),
   );
-  const start = await startOrStop(starting, asked, options, logger, host);
+  const start = await startOrStop(starting, stopRequest, options, logger, host);
   if (start.kind === 'late') return 0;
   if (start.kind === 'notStarted') {
     const { line, exitCode, trace } = describeFailure(start.error);
@@ -73,14 +73,14 @@ export async function serve(
   }
   const { node } = start;
   const ended = node.closed.then((reason): Ended => ({ kind: 'ended', reason }));
-  const first = await Promise.race([ended, asked]);
+  const first = await Promise.race([ended, stopRequest]);
   if (first.kind === 'ended') return endCode(first.reason);
   logger.info('stopping', { by: first.by, drainMs: options.drainMs });
   return stopWithin(node, options, ended, logger, host);
 }
 
 /** Resolves on the first shutdown request. A second signal exits the process immediately. */
-function stopAsked(host: ServeHost, logger: Logger): Promise<Asked> {
+function stopRequested(host: ServeHost, logger: Logger): Promise<StopRequest> {
   return new Promise((resolve) => {
     let firstSignalMs: number | undefined;
     host.onSignal((signal) => {
@@ -100,12 +100,12 @@ function stopAsked(host: ServeHost, logger: Logger): Promise<Asked> {
 /** Startup can wait indefinitely for other members, so a shutdown request must interrupt it. */
 async function startOrStop(
   starting: Promise<Started>,
-  asked: Promise<Asked>,
+  stopRequest: Promise<StopRequest>,
   options: NodeOptions,
   logger: Logger,
   host: ServeHost,
 ): Promise<Started | Late> {
-  const first = await Promise.race([starting, asked]);
+  const first = await Promise.race([starting, stopRequest]);
   if (first.kind !== 'asked') return first;
   logger.info('asked to stop before the start was complete', { by: first.by });
   return within(starting, options.drainMs, host);

@@ -12,7 +12,7 @@ interface Replaceable {
 /**
  * Returns only if the process is not replaced. Must run before any input is read or file opened.
  */
-export function enterOwnRuntime(): void {
+export function relaunchWithV8Options(): void {
   const { argv, execPath, platform } = process;
   const { env, execArgv } = runtimeForNode(process.execArgv);
   if (execArgv.length === process.execArgv.length) return;

@@ -31,7 +31,7 @@ afterAll(() => rm(directory, { recursive: true }));
 interface Ran {
   readonly code: number;
   readonly out: string;
-  readonly complaints: string;
+  readonly errorLines: string;
 }
 
 async function cashe(words: readonly string[], at = node, stdin = ''): Promise<Ran> {
@@ -44,7 +44,7 @@ async function cashe(words: readonly string[], at = node, stdin = ''): Promise<R
   ];
   // These tests run only `access` commands.
   const code = await runProgram(argv, accessActions(openCluster, io) as Actions, io, '1.2.3');
-  return { code, out: io.out.join(''), complaints: io.complaints.join('\n') };
+  return { code, out: io.out.join(''), errorLines: io.errorLines.join('\n') };
 }
 
 describe('cashe access', () => {
@@ -73,7 +73,7 @@ describe('cashe access', () => {
     await cashe(['bind', 'client/x', 'app']);
     const late = await cashe(['set', '-'], node, out);
     expect(late.code).toBe(3);
-    expect(late.complaints).toContain('ABORTED');
+    expect(late.errorLines).toContain('ABORTED');
     const { revision: _, ...anyRevision } = JSON.parse(out) as { revision: number };
     expect((await cashe(['set', '-'], node, JSON.stringify(anyRevision))).code).toBe(0);
   });
@@ -83,8 +83,8 @@ describe('cashe access', () => {
     ['an unknown key', 'rolls: []', 'Unrecognized key'],
     ['an unknown verb', 'roles: [{name: a, grants: [{verb: fly, prefix: ""}]}]', 'roles.0.grants'],
   ])('rejects a file with %s as a usage error', async (_what, text, message) => {
-    const { code, complaints } = await cashe(['set', '-'], node, text);
-    expect([code, complaints]).toEqual([2, expect.stringContaining(message)]);
+    const { code, errorLines } = await cashe(['set', '-'], node, text);
+    expect([code, errorLines]).toEqual([2, expect.stringContaining(message)]);
   });
 
   it('creates a working token, prints it once, and revokes it', async () => {
@@ -136,8 +136,8 @@ describe('cashe access', () => {
     [['token', 'add', 'a b'], 'it must be 1 to 64 of'],
     [['role', 'remove', 'root'], 'would take admin away from token/root'],
   ])('rejects %j with the reason', async (words, message) => {
-    const { code, complaints } = await cashe(words);
-    expect([code, complaints]).toEqual([5, expect.stringContaining(message)]);
+    const { code, errorLines } = await cashe(words);
+    expect([code, errorLines]).toEqual([5, expect.stringContaining(message)]);
   });
 
   it('requires --restrict for the first edit of an open policy', async () => {
@@ -152,7 +152,7 @@ describe('cashe access', () => {
         '1.2.3',
       );
     expect(await run(['role', 'set', 'ops', '--admin'])).toBe(5);
-    expect(io.complaints.join()).toContain('--restrict');
+    expect(io.errorLines.join()).toContain('--restrict');
     // A file needs no --restrict. Without TLS, it must leave the caller its admin permission.
     const file = join(directory, 'first.json');
     const first = {
@@ -174,6 +174,6 @@ describe('flags', () => {
       runProgram(['access', 'get', flag], actions, io, '1.2.3');
     expect(await run('--token-file=/nowhere')).toBe(2);
     expect(await run('--token=a b')).toBe(2);
-    expect(io.complaints.join()).not.toContain('a b');
+    expect(io.errorLines.join()).not.toContain('a b');
   });
 });

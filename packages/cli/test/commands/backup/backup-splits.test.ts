@@ -43,7 +43,7 @@ async function* keysOf(group: number): AsyncGenerator<BackupResponse> {
 }
 
 /** A fake cluster that returns the listings in order, and then repeats the last one. */
-function played(listings: readonly ListMembersResponse[], timeoutMs = 60_000) {
+function fakeCluster(listings: readonly ListMembersResponse[], timeoutMs = 60_000) {
   let asked = 0;
   const open: OpenCluster = () => {
     const api: Partial<ClusterApi> = {
@@ -78,10 +78,15 @@ async function savedKeys(file: string): Promise<readonly string[]> {
 
 describe('a backup', () => {
   it('waits for a split to finish, and prints its progress', async () => {
-    const { io, file, run } = played([listing(2, 0), listing(2, 64), listing(2, 512), listing(2)]);
+    const { io, file, run } = fakeCluster([
+      listing(2, 0),
+      listing(2, 64),
+      listing(2, 512),
+      listing(2),
+    ]);
     expect(await run()).toBe(0);
     expect(await savedKeys(file)).toEqual(['of 1', 'of 2']);
-    expect(io.complaints).toEqual([
+    expect(io.errorLines).toEqual([
       'waiting: group 1 is being split, 64 of 512 slots have moved',
       'waiting: group 1 is being split, 512 of 512 slots have moved',
     ]);
@@ -91,13 +96,13 @@ describe('a backup', () => {
     ['begins', [listing(1), listing(1), listing(2, 0), listing(2)]],
     ['begins and ends', [listing(1), listing(1), listing(2)]],
   ])('starts over if a split %s meanwhile', async (_what, listings) => {
-    const { file, run } = played(listings);
+    const { file, run } = fakeCluster(listings);
     expect(await run()).toBe(0);
     expect(await savedKeys(file)).toEqual(['of 1', 'of 2']);
   });
 
   it('fails if a split stalls, and leaves no file', async () => {
-    const { run } = played([listing(2, 64)], 20);
+    const { run } = fakeCluster([listing(2, 64)], 20);
     rmSync(join(directory, 'saved'), { force: true });
     await expect(run()).rejects.toMatchObject({
       exitCode: 3,

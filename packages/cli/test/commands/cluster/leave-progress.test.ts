@@ -22,17 +22,17 @@ async function leave(terminal: boolean): Promise<readonly string[]> {
   const hasLeft = new Promise<void>((resolve) => {
     leftNow = resolve;
   });
-  const { complain } = io;
-  io.complain = (line) => {
-    complain(line);
-    if (io.complaints.length === listings.length) leftNow();
+  const { printError } = io;
+  io.printError = (line) => {
+    printError(line);
+    if (io.errorLines.length === listings.length) leftNow();
     else change();
   };
   const open: OpenCluster = () => {
     const api: Partial<ClusterApi> = {
       ready: async () => undefined,
       listMembers: async () => {
-        const { left, waitsFor } = listings[io.complaints.length] ?? listings[2]!;
+        const { left, waitsFor } = listings[io.errorLines.length] ?? listings[2]!;
         const replicas = left.map((group) => {
           return ReplicaPlace.create({ group, nodeId: 'a', role: MemberRole.VOTER });
         });
@@ -50,7 +50,7 @@ async function leave(terminal: boolean): Promise<readonly string[]> {
   const options = { endpoints: ['b'], timeoutMs: 1_000, replace: false };
   expect(await clusterActions(open, io).leave('a', options)).toBe(0);
   expect(io.out.join('')).toMatch(/^a left the cluster: /);
-  return io.complaints;
+  return io.errorLines;
 }
 
 /** The result of `leave` if the RemoveMember call ends with an unknown outcome. */

@@ -9,7 +9,7 @@ const leader = { group: 0, term: 2, nodeId: 'a', clientAddress: 'a' };
 const members = ['a', 'b'].map((nodeId) => Member.create({ nodeId, clientAddress: nodeId }));
 
 /** Two fake nodes whose entry counts the test can raise. */
-class Played {
+class FakeCluster {
   readonly silent = new Set<string>();
   /** The topology listener of each node. */
   readonly told = new Map<string, () => void>();
@@ -62,7 +62,7 @@ function stepping(io: FakeIo, steps: readonly (() => void)[]): FakeIo {
 
 describe('status --watch', () => {
   it('prints a block for each change, until the pipe is closed', async () => {
-    const nodes = new Played();
+    const nodes = new FakeCluster();
     const grow = (): void => {
       nodes.entries += 1;
       nodes.tell();
@@ -80,7 +80,7 @@ describe('status --watch', () => {
   });
 
   it('fails over to another member, and outlasts an outage of all', async () => {
-    const nodes = new Played();
+    const nodes = new FakeCluster();
     const steps = [
       () => nodes.silent.add('a'),
       () => nodes.silent.add('b'),
@@ -101,14 +101,14 @@ describe('status --watch', () => {
   });
 
   it('exits if no node responds to the first poll', async () => {
-    const nodes = new Played();
+    const nodes = new FakeCluster();
     nodes.silent.add('a');
     await expect(nodes.watch(fakeIo())).rejects.toMatchObject({ exitCode: 3 });
     expect(nodes.connections).toBe(0);
   });
 
   it('prints one JSON document per line, ignoring clock-only changes', async () => {
-    const nodes = new Played();
+    const nodes = new FakeCluster();
     const io = stepping(fakeIo({ reads: 2 }), [
       () => {
         nodes.tell();
@@ -125,7 +125,7 @@ describe('status --watch', () => {
   });
 
   it('redraws a terminal within its size, also without topology events', async () => {
-    const nodes = new Played();
+    const nodes = new FakeCluster();
     const screen = { rows: 6, columns: 40 };
     const grow = (): void => {
       nodes.entries += 1;

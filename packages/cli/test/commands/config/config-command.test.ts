@@ -19,14 +19,14 @@ afterAll(() => rmSync(directory, { recursive: true }));
 interface Ran {
   readonly code: number;
   readonly out: string;
-  readonly complaints: FakeIo['complaints'];
+  readonly errorLines: FakeIo['errorLines'];
 }
 
 async function run(argv: readonly string[], variables: Variables = {}): Promise<Ran> {
   const io = fakeIo();
   const actions = configActions(variables, io) as Actions;
   const code = await runProgram(['config', ...argv], actions, io, '1.2.3');
-  return { code, out: io.out.join(''), complaints: io.complaints };
+  return { code, out: io.out.join(''), errorLines: io.errorLines };
 }
 
 function written(content: string, name = 'x.yaml'): string {
@@ -39,8 +39,8 @@ describe('config print', () => {
   it('prefers flags to the environment, and the environment to the file', async () => {
     const file = written('cache: { capacity: 1, max_bytes: 1MiB }\nnode: { id: c }\n');
     const variables = { CASHE_CACHE_CAPACITY: '2', CASHE_NODE_ID: 'b', CASHE_CONFIG: file };
-    const { code, out, complaints } = await run(['print', '--id=a'], variables);
-    expect([code, complaints]).toEqual([0, []]);
+    const { code, out, errorLines } = await run(['print', '--id=a'], variables);
+    expect([code, errorLines]).toEqual([0, []]);
     expect(out).toMatch(/^ {2}id: a +# flag --id$/m);
     expect(out).toMatch(/^ {2}capacity: 2 +# environment CASHE_CACHE_CAPACITY$/m);
     expect(out).toMatch(/^ {2}max_bytes: 1MiB +# .*x\.yaml:1$/m);
@@ -50,19 +50,19 @@ describe('config print', () => {
   it('prints a file that `config check` accepts', async () => {
     const config = `--config=${join(configs, 'local-3-nodes.yaml')}`;
     const { out } = await run(['print', config, '--id=raft1', '--restaddr=:8080']);
-    expect(await run(['check', written(out)])).toMatchObject({ code: 0, complaints: [] });
+    expect(await run(['check', written(out)])).toMatchObject({ code: 0, errorLines: [] });
   });
 
   it('warns of suspicious variables, and rejects invalid ones', async () => {
     const warned = await run(['print', '--json'], { CASHE_NODE_IDD: 'x' });
-    expect(warned.complaints).toEqual([
+    expect(warned.errorLines).toEqual([
       'cashe: warning: CASHE_NODE_IDD in the environment is not an option; ' +
         'did you mean CASHE_NODE_ID?',
     ]);
     expect(JSON.parse(warned.out)).toHaveProperty(['node.id', 'value'], 'raft0');
     const refused = await run(['print'], { CASHE_NODE_ID: 'a b' });
     expect([refused.code, refused.out]).toEqual([2, '']);
-    expect(refused.complaints[0]).toMatch(/^cashe: CASHE_NODE_ID: must be 1 to 64/);
+    expect(refused.errorLines[0]).toMatch(/^cashe: CASHE_NODE_ID: must be 1 to 64/);
   });
 });
 
@@ -76,9 +76,9 @@ log: { level: loud, format: json }
 cluster:
   genesis: [{ id: a, client: "h:1" }, { id: "a b", client: "h:2", raft: "h:3" }]
 `);
-    const { code, out, complaints } = await run(['check', file]);
+    const { code, out, errorLines } = await run(['check', file]);
     expect([code, out]).toEqual([2, '']);
-    expect(complaints.map((line) => line.replace(`${file}:`, ''))).toEqual([
+    expect(errorLines.map((line) => line.replace(`${file}:`, ''))).toEqual([
       '2: cache.capcity: unknown key; did you mean cache.capacity?',
       '4: nod: unknown section; did you mean node?',
       '7: cluster.genesis[0].raft: is missing: must be HOST:PORT',
@@ -90,9 +90,9 @@ cluster:
 
   it('reports every violated rule between options', async () => {
     const file = written('tls: { cert: c }\nraft: { heartbeat_ms: 45, stickiness_ms: 60 }\n');
-    const { complaints } = await run(['check', file]);
-    expect(complaints).toHaveLength(3);
-    expect(complaints[0]).toContain('tls.cert: needs tls.key and tls.ca too');
+    const { errorLines } = await run(['check', file]);
+    expect(errorLines).toHaveLength(3);
+    expect(errorLines[0]).toContain('tls.cert: needs tls.key and tls.ca too');
   });
 
   it('validates the file for each initial member', async () => {
@@ -102,9 +102,9 @@ cluster:
     - { id: b, client: "127.0.0.1:1", raft: "127.0.0.1:2" }
     - { id: c, client: "10.0.0.3:1", raft: "10.0.0.3:2" }
 `);
-    const { code, complaints } = await run(['check', file]);
+    const { code, errorLines } = await run(['check', file]);
     expect(code).toBe(2);
-    const lines = complaints.map((line) => /:(\d): cluster\.genesis\[\d\]\.(\w+): /.exec(line));
+    const lines = errorLines.map((line) => /:(\d): cluster\.genesis\[\d\]\.(\w+): /.exec(line));
     expect(lines.map((found) => found?.slice(1).join(' '))).toEqual([
       '3 client',
       '3 raft',
@@ -118,8 +118,8 @@ cluster:
   it('accepts the example files, regardless of the environment', async () => {
     for (const name of ['every-option.yaml', 'local-3-nodes.yaml', 'founders.json']) {
       const file = join(configs, name);
-      const { code, complaints } = await run(['check', file], { CASHE_NODE_ID: 'a b' });
-      expect([name, code, complaints]).toEqual([name, 0, []]);
+      const { code, errorLines } = await run(['check', file], { CASHE_NODE_ID: 'a b' });
+      expect([name, code, errorLines]).toEqual([name, 0, []]);
     }
   });
 
@@ -128,15 +128,15 @@ cluster:
     ['a: 1\na: 2\n', /:2: Map keys must be unique/],
     ['# nothing yet', /^$/],
   ])('reads %j', async (content, message) => {
-    const { complaints } = await run(['check', written(content)]);
-    expect(complaints.join('\n')).toMatch(message);
+    const { errorLines } = await run(['check', written(content)]);
+    expect(errorLines.join('\n')).toMatch(message);
   });
 
   it('reports a missing file in one line', async () => {
     expect(await run(['check', '/nowhere'])).toEqual({
       code: 2,
       out: '',
-      complaints: ['cashe: /nowhere: cannot be read (ENOENT): no such file'],
+      errorLines: ['cashe: /nowhere: cannot be read (ENOENT): no such file'],
     });
   });
 });

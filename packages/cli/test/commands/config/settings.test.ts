@@ -46,14 +46,14 @@ afterAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true }));
 
-type Ran = { readonly code: number; readonly out: string; readonly complaints: readonly string[] };
+type Ran = { readonly code: number; readonly out: string; readonly errorLines: readonly string[] };
 
 async function config(...argv: readonly string[]): Promise<Ran> {
   const io = fakeIo();
   const actions = configSetActions(openCluster, io) as Actions;
   const endpoint = `--endpoint=${node.clientAddress}`;
   const code = await runProgram(['config', ...argv, endpoint], actions, io, '1.2.3');
-  return { code, out: io.out.join(''), complaints: io.complaints };
+  return { code, out: io.out.join(''), errorLines: io.errorLines };
 }
 
 /** The status and details of a rejected call. */
@@ -176,7 +176,7 @@ describe('ConfigureNode', () => {
 describe('cashe config', () => {
   it('sets a cluster setting by its configuration file key', async () => {
     const set = await config('set', 'cache.max_bytes', '64MiB');
-    expect(set).toMatchObject({ code: 0, complaints: [] });
+    expect(set).toMatchObject({ code: 0, errorLines: [] });
     expect(set.out).toMatch(/^cache\.max_bytes = 64MiB on all nodes \(settings at revision \d+\)/);
     expect(await config('get', 'cache.max_bytes')).toMatchObject({ code: 0, out: '64MiB\n' });
     expect((await config('set', 'cache.capacity', 'none')).code).toBe(0);
@@ -222,7 +222,7 @@ describe('cashe config', () => {
     const actions = configSetActions(() => api as ClusterApi, io) as Actions;
     const argv = ['config', 'set', 'cache.default_ttl_ms', '5'];
     expect(await runProgram(argv, actions, io, '1.2.3')).toBe(5);
-    expect(io.complaints[0]).toContain('node old runs a release that does not know cache.default');
+    expect(io.errorLines[0]).toContain('node old runs a release that does not know cache.default');
   });
 
   it('sets a per-node setting', async () => {
@@ -243,14 +243,14 @@ describe('cashe config', () => {
   it('explains an invalid key or value', async () => {
     const unknown = await config('set', 'cache.capacty', '5');
     expect(unknown.code).toBe(2);
-    expect(unknown.complaints[0]).toMatch(/unknown key "cache\.capacty"; did you mean cache\.cap/);
+    expect(unknown.errorLines[0]).toMatch(/unknown key "cache\.capacty"; did you mean cache\.cap/);
     const fixed = await config('set', 'listen.client', ':1');
-    expect(fixed.complaints[0]).toMatch(/listen\.client cannot change at runtime/);
+    expect(fixed.errorLines[0]).toMatch(/listen\.client cannot change at runtime/);
     const bad = await config('set', 'cache.eviction', 'fifo');
-    expect(bad.complaints[0]).toMatch(/cache\.eviction must be one of lru, noeviction/);
+    expect(bad.errorLines[0]).toMatch(/cache\.eviction must be one of lru, noeviction/);
     // The node logs in the process of this test.
     const level = await config('set', 'log.level', 'debug');
-    expect([level.code, level.complaints[0]]).toEqual([
+    expect([level.code, level.errorLines[0]]).toEqual([
       5,
       expect.stringContaining('the embedding application owns the logger'),
     ]);

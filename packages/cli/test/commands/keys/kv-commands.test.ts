@@ -167,7 +167,7 @@ describe('get', () => {
     const code = await keyActions(opened().open, io).get('k\n', { ...call, stale: false });
     expect(code).toBe(1);
     expect(io.out).toEqual([]);
-    expect(io.complaints).toEqual(['cashe: no key "k\\n"']);
+    expect(io.errorLines).toEqual(['cashe: no key "k\\n"']);
   });
 });
 
@@ -198,7 +198,7 @@ describe('set', () => {
     const io = fakeIo();
     const code = await keyActions(kv.open, io).set('k', 'v', { ...options, ifAbsent: true });
     expect(code).toBe(1);
-    expect(io.complaints).toEqual([expect.stringContaining('revision 7')]);
+    expect(io.errorLines).toEqual([expect.stringContaining('revision 7')]);
     expect(kv.values).toEqual(new Map([['k', 'old']]));
   });
 
@@ -225,7 +225,7 @@ describe('delete', () => {
     const io = fakeIo();
     expect(await keyActions(kv.open, io).delete('k', call)).toBe(0);
     expect(await keyActions(kv.open, io).delete('k', call)).toBe(1);
-    expect(io.complaints).toEqual(['cashe: no key "k"']);
+    expect(io.errorLines).toEqual(['cashe: no key "k"']);
   });
 });
 
@@ -236,7 +236,7 @@ describe('touch', () => {
     expect(await ttlActions(kv.open, io).touch('k', { ...call, ttlMs: null })).toBe(0);
     expect(await ttlActions(kv.open, io).touch('none', { ...call, ttlMs: 5 })).toBe(1);
     expect(kv.log).toEqual(['touch null', 'close', 'touch 5', 'close']);
-    expect(io.complaints).toEqual(['cashe: no key "none"']);
+    expect(io.errorLines).toEqual(['cashe: no key "none"']);
   });
 });
 

@@ -38,7 +38,7 @@ const stop = () => Promise.all(nodes.map((node) => node.stop()));
 async function cli(node, args, stdin) {
   const io = fakeIo({ stdin });
   const code = await runHere([...args, `--endpoint=${node.clientAddress}`, '--timeout=60000'], io);
-  return { code, out: Buffer.from(io.out.join(''), 'latin1'), error: io.complaints.join('\n') };
+  return { code, out: Buffer.from(io.out.join(''), 'latin1'), error: io.errorLines.join('\n') };
 }
 
 beforeAll(async () => {

@@ -50,7 +50,7 @@ const sound: Verification = {
 
 async function verify(
   found: Verification | Error,
-): Promise<{ readonly code: number; readonly text: string; readonly complaints: string[] }> {
+): Promise<{ readonly code: number; readonly text: string; readonly errorLines: string[] }> {
   const io = fakeIo();
   const check = async (path: string): Promise<Verification> => {
     expect(path).toBe('/d');
@@ -58,13 +58,13 @@ async function verify(
     return found;
   };
   const code = await verifyActions(check, io).verify('/d');
-  return { code, text: io.out.join(''), complaints: io.complaints };
+  return { code, text: io.out.join(''), errorLines: io.errorLines };
 }
 
 describe('verify', () => {
   it('reports an intact directory and exits 0', async () => {
-    const { code, text, complaints } = await verify(sound);
-    expect([code, complaints]).toEqual([exitCodes.ok, []]);
+    const { code, text, errorLines } = await verify(sound);
+    expect([code, errorLines]).toEqual([exitCodes.ok, []]);
     expect(text).toBe(
       [
         'directory  /d',
@@ -100,11 +100,11 @@ describe('verify', () => {
   it('lists problems one per line, up to a limit, and exits 1', async () => {
     const two = await verify({ ...sound, problems: ['a is damaged', 'b is damaged'] });
     expect(two.code).toBe(exitCodes.negative);
-    expect(two.complaints).toEqual(['cashe: a is damaged', 'cashe: b is damaged']);
+    expect(two.errorLines).toEqual(['cashe: a is damaged', 'cashe: b is damaged']);
     expect(two.text).toMatch(/\ndamaged: 2 problems\n$/);
     const many = await verify({ ...sound, problems: Array.from({ length: 150 }, () => 'x') });
-    expect(many.complaints).toHaveLength(101);
-    expect(many.complaints.at(-1)).toBe('cashe: and 50 more');
+    expect(many.errorLines).toHaveLength(101);
+    expect(many.errorLines.at(-1)).toBe('cashe: and 50 more');
   });
 
   it('prints a question mark for what could not be read', async () => {
