@@ -111,7 +111,7 @@ function checkedToken(token: string | undefined): string | undefined {
   if (token === undefined || /^[A-Za-z0-9\-._~+/]+=*$/.test(token)) return token;
   throw new CommandError(
     exitCodes.usage,
-    'the token is empty or contains characters that are invalid in a bearer token',
+    'the token is empty or contains characters that are invalid in bearer tokens',
   );
 }
 
