@@ -2,17 +2,13 @@
  * `npm run sim -- mutants`: mutation testing. Reports whether and how quickly the checks detect
  * each deliberate bug.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Mutant } from './mutant.js';
 import { type MutantsCommand, parseMutantsCommand, usage } from './options.js';
 import { mutants } from './registry.js';
-import { withTrials } from './table.js';
 import { type Trial, Trials } from './trial.js';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
-const DOCUMENT = join(ROOT, 'docs', 'testing.md');
 
 const say = (line: string): void => console.log(line);
 
@@ -24,7 +20,7 @@ export async function main(args: readonly string[]): Promise<number> {
 }
 
 async function run(command: MutantsCommand): Promise<number> {
-  const { mutants: chosen, jobs, writes } = command;
+  const { mutants: chosen, jobs } = command;
   const trials = new Trials(ROOT, command, say);
   const done: Trial[] = [];
   const left = [...chosen];
@@ -33,9 +29,6 @@ async function run(command: MutantsCommand): Promise<number> {
       const trial = await trials.run(next);
       done.push(trial);
       printResult(trial);
-      // Write after each trial, so that an interrupted run keeps its results.
-      if (writes)
-        writeFileSync(DOCUMENT, withTrials(readFileSync(DOCUMENT, 'utf8'), mutants, [trial]));
     }
   };
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {

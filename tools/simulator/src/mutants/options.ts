@@ -3,16 +3,14 @@ import { parseArgs } from 'node:util';
 import { UsageError } from '../cli/options.js';
 import type { Mutant } from './mutant.js';
 
-export const usage = `usage: sim mutants [NAME...] [--tests] [--minutes M] [--jobs J]
-                   [--from N] [--write]
+export const usage = `usage: sim mutants [NAME...] [--tests] [--minutes M] [--jobs J] [--from N]
        sim mutants --list
   Applies each named mutant (default: all) to a copy of the code, then runs seeds until one fails
   only with the mutant. If no seed does, runs the test that the mutant names.
   --tests       run only the mutants' tests, no seeds
   --from N      first seed (default 1)
   --minutes M   CPU minutes per mutant before it counts as surviving (default 5)
-  --jobs J      mutants to run in parallel (default 1)
-  --write       write the results to the table in docs/testing.md`;
+  --jobs J      mutants to run in parallel (default 1)`;
 
 const MINUTES = 5;
 const MINUTES_MAX = 24 * 60;
@@ -26,14 +24,12 @@ export interface MutantsCommand {
   readonly minutes: number;
   readonly jobs: number;
   readonly testsOnly: boolean;
-  readonly writes: boolean;
 }
 
 const OPTIONS = {
   list: { type: 'boolean', default: false },
   help: { type: 'boolean', default: false },
   tests: { type: 'boolean', default: false },
-  write: { type: 'boolean', default: false },
   from: { type: 'string', default: '1' },
   minutes: { type: 'string', default: String(MINUTES) },
   jobs: { type: 'string', default: '1' },
@@ -58,7 +54,6 @@ export function parseMutantsCommand(
     minutes: minutesOf(values.minutes),
     jobs: whole('jobs', values.jobs, JOBS_MAX),
     testsOnly: values.tests,
-    writes: values.write,
   };
 }
 

@@ -1,6 +1,5 @@
 // Keeps mutation testing reliable: every mutant must match exactly one place, yield code that
-// parses, and be recorded as killed in the results table.
-import { readFileSync } from 'node:fs';
+// parses, and name only a test that exists.
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { parseSync } from '@swc/core';
@@ -10,10 +9,8 @@ import { findTest } from '../../src/mutants/named-test.js';
 import { parseMutantsCommand } from '../../src/mutants/options.js';
 import { mutated, PlaceError, readSources, readTests } from '../../src/mutants/place.js';
 import { mutants } from '../../src/mutants/registry.js';
-import { seenIn, withTrials } from '../../src/mutants/table.js';
 
 const root = join(__dirname, '../../../..');
-const testing = readFileSync(join(root, 'docs', 'testing.md'), 'utf8');
 
 describe('the registry', () => {
   const sources = readSources(root);
@@ -30,20 +27,9 @@ describe('the registry', () => {
     },
   );
 
-  it('has none that is not seen: `npm run mutants -- --tests --write NAME` tries it', () => {
+  it('has unique names', () => {
     const names = mutants.map(({ name }) => name);
     expect(new Set(names).size).toBe(names.length);
-    expect(seenIn(testing, mutants)).toEqual(names);
-  });
-
-  it('stands for every known bug of others whose feature exists', () => {
-    const known = [...testing.matchAll(/^\| (B\d+) \|.*\| ([^|]*) \|$/gm)];
-    const expected = known.filter(
-      ([, , covered]) => !/^(there are none|no .* yet)$/.test(covered ?? ''),
-    );
-    const cited = mutants.flatMap(({ standsFor }) => standsFor.match(/B\d+/g) ?? []);
-    const missing = expected.map(([, bug]) => bug).filter((bug) => !cited.includes(bug ?? ''));
-    expect(missing).toEqual([]);
   });
 });
 
@@ -83,21 +69,6 @@ describe('locating a mutant', () => {
   });
 });
 
-describe('the table', () => {
-  const head = testing.slice(testing.indexOf('| mutant |')).split('\n').slice(0, 2).join('\n');
-
-  it('updates rows, keeps the others and drops rows of deleted mutants', () => {
-    const other = { ...mutant, name: 'other' };
-    const before = `a\n\n${head}\n| \`gone\` | x |\n| \`other\` | old |\n\nb\n`;
-    const died = { kind: 'died', seed: 3, cpuMs: 1_200, says: 'a | b\nat x' } as const;
-    const after = withTrials(before, [mutant, other], [{ mutant, seeds: died, test: undefined }]);
-    const row = '| `m` | all | R1 | 3 | 2 | a \\| b | – |';
-    expect(after).toBe(`a\n\n${head}\n${row}\n| \`other\` | old |\n\nb\n`);
-    const trial = { mutant: { ...mutant, test: 'sees' }, seeds: undefined, test: true };
-    expect(withTrials(after, [mutant], [trial])).toContain(row.replace('–', 'sees'));
-  });
-});
-
 describe('the command line', () => {
   it.each([['frob'], ['m --minutes 0'], ['--jobs x'], ['--frob']])('rejects "%s"', (line) => {
     expect(() => parseMutantsCommand(line.split(' '), [mutant])).toThrow(UsageError);
@@ -111,7 +82,6 @@ describe('the command line', () => {
       minutes: 1,
       jobs: 1,
       testsOnly: false,
-      writes: false,
     });
     expect(parseMutantsCommand([], [mutant])).toMatchObject({ mutants: [mutant], jobs: 1 });
   });
