@@ -1,10 +1,11 @@
 // Every method of cashe.v1.KV has the same name and options in the SDK, namespaces, the OpenAPI
-// document and the CLI help. The SDK's options are read from its error for an unknown option.
+// document and the CLI help.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cashe, connect } from '@cashe/client';
 import { CountRange, DeleteRequest, KVService, ScanRange, SetRequest, Step } from '@cashe/proto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { optionTables } from '../../../../client/test/support/option-tables.js';
 import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
 import { fakeIo } from '../../support/io.js';
@@ -14,19 +15,6 @@ type Verb = Exclude<keyof typeof KVService, 'session'>;
 const verbs = Object.keys(KVService).filter((name) => name !== 'session') as Verb[];
 /** Options that exist only in the SDK. */
 const local = ['as', 'failOpen', 'onProgress', 'signal', 'timeoutMs'];
-/** The arguments that precede the options. */
-const given: Partial<Record<Verb, readonly unknown[]>> = {
-  scan: [],
-  count: [],
-  clear: [],
-  watch: [],
-  set: ['k', 'v'],
-  increment: ['k', 1],
-  setMany: [[]],
-  getMany: [[]],
-  deleteMany: [[]],
-  transaction: [{ then: [{ get: 'k' }] }],
-};
 let cashe: Cashe;
 
 beforeAll(async () => {
@@ -34,29 +22,16 @@ beforeAll(async () => {
 });
 afterAll(() => cashe.close());
 
-async function optionsOf(verb: Verb): Promise<string[]> {
-  const call = async (): Promise<unknown> => {
-    const made: unknown = Reflect.apply(cashe[verb], cashe, [
-      ...(given[verb] ?? ['k']),
-      { quux: true },
-    ]);
-    return verb === 'scan' ? (made as AsyncIterator<unknown>).next() : made;
-  };
-  const refusal = await call().then(String, (error: Error) => error.message);
-  const [, names = refusal] = /"quux"; it takes (.*)$/.exec(refusal) ?? [];
-  return names.split(', ').filter((option) => !local.includes(option));
+function optionsOf(verb: Verb): string[] {
+  return Object.keys(optionTables[verb].rules).filter((option) => !local.includes(option));
 }
 
 const joined = (name: string, by: string): string =>
   name.replace(/[A-Z]/g, (letter) => by + letter.toLowerCase());
 
 /** The SDK options that `text` mentions neither by their own name nor by an alias. */
-async function missing(
-  verb: Verb,
-  text: string,
-  names: Readonly<Record<string, string>>,
-): Promise<string[]> {
-  return (await optionsOf(verb)).filter((option) => {
+function missing(verb: Verb, text: string, names: Readonly<Record<string, string>>): string[] {
+  return optionsOf(verb).filter((option) => {
     const known = [
       option,
       joined(option, '_'),
@@ -76,7 +51,7 @@ describe('a command', () => {
     expect(space).toEqual(expect.arrayContaining(['keys', 'entries', 'getEntry', 'getOrSet']));
   });
 
-  it.each(verbs)('has the same options over gRPC: %s', async (verb) => {
+  it.each(verbs)('has the same options over gRPC: %s', (verb) => {
     const request = KVService[verb].requestDeserialize(Buffer.alloc(0));
     const nested = { step: Step, range: verb === 'count' ? CountRange : ScanRange };
     const entry = verb === 'setMany' ? SetRequest : DeleteRequest;
@@ -84,10 +59,10 @@ describe('a command', () => {
       name in request ? Object.keys(part.fromPartial({})) : [],
     );
     const text = [...Object.keys(request), ...parts].join(' ');
-    expect(await missing(verb, text, { after: 'positions' })).toEqual([]);
+    expect(missing(verb, text, { after: 'positions' })).toEqual([]);
   });
 
-  it.each(verbs)('has the same options over REST: %s', async (verb) => {
+  it.each(verbs)('has the same options over REST: %s', (verb) => {
     const file = join(__dirname, '../../../../../docs/openapi.json');
     const { paths } = JSON.parse(readFileSync(file, 'utf8')) as {
       readonly paths: Readonly<Record<string, Readonly<Record<string, { operationId: string }>>>>;
@@ -102,7 +77,7 @@ describe('a command', () => {
       ifRevision: 'If-Match',
     };
     const names = { ...conditions, tags: 'Cashe-Tags', ttlMs: '"ttl"' };
-    expect([text.length > 2, await missing(verb, text, names)]).toEqual([true, []]);
+    expect([text.length > 2, missing(verb, text, names)]).toEqual([true, []]);
   });
 
   it.each(verbs)('has the same options on the command line: %s', async (verb) => {
@@ -113,6 +88,6 @@ describe('a command', () => {
     const names = { consistency: '--stale', previousValues: '--previous', ttlMs: '--ttl' };
     // `scan` includes values only with --json, and `set-many` takes its options in the JSON input.
     const isInJson = verb === 'setMany';
-    expect(isInJson ? [] : await missing(verb, text, { ...names, keysOnly: '--json' })).toEqual([]);
+    expect(isInJson ? [] : missing(verb, text, { ...names, keysOnly: '--json' })).toEqual([]);
   });
 });

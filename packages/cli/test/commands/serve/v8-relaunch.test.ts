@@ -9,7 +9,7 @@ const BUILT = pathToFileURL(join(__dirname, '../../../dist/commands/serve/v8-rel
 
 function options(argument: string, before = ''): unknown {
   const code = `${before}
-    (await import('${BUILT}')).enterOwnRuntime();
+    (await import('${BUILT}')).relaunchWithV8Options();
     const { argv, execArgv, pid } = process;
     console.log(JSON.stringify({ args: argv.slice(1), options: execArgv.slice(0, -3), pid }));`;
   const args = ['--input-type=module', '--eval', code, argument];
