@@ -2,15 +2,12 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts, nodeStatus, waitUntil } from '@cashe/bench';
+import { freePorts, type NodePlace, nodePlaces, nodeStatus, waitUntil } from '@cashe/bench';
 import { type Member, MemberRole, type StatusResponse } from '@cashe/proto';
 import { ServerProcess } from './server-process.js';
 
 /** A node's ports and directory, which stay the same across restarts. */
-export interface Place {
-  readonly id: string;
-  readonly client: string;
-  readonly raft: string;
+export interface Place extends NodePlace {
   readonly dataDir: string;
 }
 
@@ -26,10 +23,8 @@ export class ByHand {
   static async plan(...ids: readonly string[]): Promise<ByHand> {
     const hand = new ByHand();
     const ports = await freePorts(ids.length * 2);
-    for (const [i, id] of ids.entries()) {
-      const dataDir = join(hand.directory, id);
-      const [client, raft] = [`127.0.0.1:${ports[2 * i]}`, `127.0.0.1:${ports[2 * i + 1]}`];
-      hand.#places.set(id, { id, client, raft, dataDir });
+    for (const place of nodePlaces(ids, ports)) {
+      hand.#places.set(place.id, { ...place, dataDir: join(hand.directory, place.id) });
     }
     return hand;
   }

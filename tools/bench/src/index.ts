@@ -21,6 +21,7 @@ export {
   type MemberRoute,
   type MemberRoutes,
   type NodePlace,
+  nodePlaces,
 } from './cluster/cluster-process.js';
 export { freePorts } from './cluster/free-ports.js';
 export type { ProcessUsage } from './cluster/node-probe.js';

@@ -53,6 +53,15 @@ export interface NodePlace {
   readonly raft: string;
 }
 
+/** Gives each node two of the loopback `ports`: one for clients and one for peers. */
+export function nodePlaces(ids: readonly string[], ports: readonly number[]): NodePlace[] {
+  return ids.map((id, index) => ({
+    id,
+    client: `127.0.0.1:${ports[2 * index]}`,
+    raft: `127.0.0.1:${ports[2 * index + 1]}`,
+  }));
+}
+
 export interface MemberRoutes {
   /** Number of free ports needed in addition to the nodes' own. */
   readonly portCount: (initialNodes: number) => number;
@@ -229,11 +238,8 @@ export class ClusterProcess {
   }
 
   #placesAt(ports: readonly number[], count: number): NodePlace[] {
-    return Array.from({ length: count }, (_, index) => ({
-      id: `n${this.#nodes.length + index}`,
-      client: `127.0.0.1:${ports[2 * index]}`,
-      raft: `127.0.0.1:${ports[2 * index + 1]}`,
-    }));
+    const ids = Array.from({ length: count }, (_, index) => `n${this.#nodes.length + index}`);
+    return nodePlaces(ids, ports);
   }
 
   #add({ id, client, raft }: NodePlace, args: readonly string[]): NodeProcess {

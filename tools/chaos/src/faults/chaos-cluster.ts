@@ -1,7 +1,8 @@
 /**
  * A cluster of real server processes behind fault-injecting proxies. Records unexpected node exits.
  */
-import { ClusterProcess, changeSettings, type NodeProcess } from '@cashe/bench';
+import { ClusterProcess, changeSettings } from '@cashe/bench';
+import { ExitWatcher } from '../check/exit-watcher.js';
 import type { Network } from '../proxy/network.js';
 import { ProxiedMembers } from '../proxy/proxied-members.js';
 
@@ -33,14 +34,12 @@ const settingsTimeoutMs = 10_000;
 export class ChaosCluster {
   readonly processes: ClusterProcess;
   readonly network: Network;
-  /** Unexpected node exits, for example after a failed invariant, digest mismatch or disk error. */
-  readonly deaths: string[] = [];
-  readonly #killed: Set<NodeProcess> = new Set();
+  readonly #exits = new ExitWatcher();
 
   private constructor(processes: ClusterProcess, network: Network) {
     this.processes = processes;
     this.network = network;
-    for (const node of processes.nodes) this.#watch(node);
+    for (const node of processes.nodes) this.#exits.watch(node);
   }
 
   /** Cleans up all processes and proxies if startup fails. */
@@ -68,6 +67,11 @@ export class ChaosCluster {
     }
   }
 
+  /** Unexpected node exits, for example after a failed invariant or a disk error. */
+  get deaths(): readonly string[] {
+    return this.#exits.unexpected;
+  }
+
   get size(): number {
     return this.processes.nodes.length;
   }
@@ -88,7 +92,7 @@ export class ChaosCluster {
 
   async kill(node: number): Promise<void> {
     const found = this.processes.node(node);
-    this.#killed.add(found);
+    this.#exits.expectExit(found);
     await found.kill();
     await this.network.setDown(node, true);
   }
@@ -96,10 +100,9 @@ export class ChaosCluster {
   async start(node: number): Promise<void> {
     const found = this.processes.node(node);
     if (found.isRunning) return;
-    this.#killed.delete(found);
     await this.network.setDown(node, false);
     found.start();
-    this.#watch(found);
+    this.#exits.watch(found);
   }
 
   /** Does nothing if the node is not running. */
@@ -114,15 +117,8 @@ export class ChaosCluster {
   }
 
   async stop(): Promise<void> {
-    for (const node of this.processes.nodes) this.#killed.add(node);
+    this.#exits.expectExit(...this.processes.nodes);
     await this.processes.stop('kill');
     await this.network.close();
-  }
-
-  #watch(node: NodeProcess): void {
-    void node.exited.then(({ exitCode, signal }) => {
-      if (this.#killed.has(node)) return;
-      this.deaths.push(`${node.id} exited unexpectedly (${signal ?? exitCode})\n${node.logTail()}`);
-    });
   }
 }

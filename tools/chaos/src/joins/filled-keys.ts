@@ -1,9 +1,28 @@
 /** Fills a cluster with keys whose values derive from their index, and verifies them later. */
+import { mkdirSync } from 'node:fs';
+import { ClusterProcess } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
 
 const perCall = 1_000;
 const callsInFlight = 8;
 const valueBytes = 300;
+/** Accounted size per key: key, value and per-entry overhead. */
+const bytesPerKey = 512;
+const bytesMin = 256 * 2 ** 20;
+
+interface SizedOptions {
+  readonly keys: number;
+  readonly dir: string;
+  readonly command: string | undefined;
+}
+
+/** Starts `size` nodes with a memory limit that holds all `keys` without eviction. */
+export function startClusterFor(options: SizedOptions, size: number): Promise<ClusterProcess> {
+  const { keys, dir, command } = options;
+  mkdirSync(dir, { recursive: true });
+  const args = [`--max-bytes=${bytesMin + keys * bytesPerKey}`];
+  return ClusterProcess.start({ size, dir, logLevel: 'info', args, command });
+}
 
 export function fillKeys(cashe: Cashe<'string'>, count: number): Promise<void> {
   return eachCall(count, async (numbers) => {

@@ -3,11 +3,9 @@
  * transferred to the most lagging voter as soon as they are promoted. No node may be removed or
  * crash, writes must continue, and none may be lost.
  */
-import { mkdirSync } from 'node:fs';
 import {
-  ClusterProcess,
+  type ClusterProcess,
   listMembers,
-  type NodeProcess,
   nodeStatus,
   transferLeadership,
   waitUntil,
@@ -15,12 +13,13 @@ import {
 import { type Cashe, connect } from '@cashe/client';
 import { MemberRole } from '@cashe/proto';
 import { Availability } from '../check/availability.js';
+import { ExitWatcher } from '../check/exit-watcher.js';
 import { readEverything } from '../check/final-reads.js';
 import { Recorder } from '../check/recorder.js';
 import { judge, type Verdict } from '../check/verdict.js';
 import type { ChaosOptions } from '../run/options.js';
 import { Workload } from '../workload/workload.js';
-import { countDamaged, fillKeys } from './filled-keys.js';
+import { countDamaged, fillKeys, startClusterFor } from './filled-keys.js';
 
 type JoinsOptions = Pick<
   ChaosOptions,
@@ -48,32 +47,20 @@ const serveMsMax = 120_000;
 const callTimeoutMs = 5_000;
 const fillTimeoutMs = 60_000;
 const opsMax = 300_000;
-/** Accounted size per key: key, value and per-entry overhead. */
-const bytesPerKey = 512;
-const bytesMin = 256 * 2 ** 20;
 
 export async function runJoins(options: JoinsOptions): Promise<JoinsResult> {
-  const { keys, dir, command } = options;
-  mkdirSync(dir, { recursive: true });
-  const bytes = bytesMin + keys * bytesPerKey;
-  const args = [`--max-bytes=${bytes}`];
-  const cluster = await ClusterProcess.start({ size: 1, dir, logLevel: 'info', args, command });
-  const ends: string[] = [];
-  let isOver = false;
-  const watch = (node: NodeProcess): void => {
-    void node.exited.then(({ exitCode, signal }) => {
-      if (!isOver) ends.push(`${node.id} exited unexpectedly (${signal ?? exitCode})`);
-    });
-  };
+  const { keys } = options;
+  const cluster = await startClusterFor(options, 1);
+  const exits = new ExitWatcher();
   let filler: Cashe<'string'> | undefined;
   try {
-    watch(cluster.node(0));
+    exits.watch(cluster.node(0));
     filler = await connect({ endpoints: cluster.endpoints, timeoutMs: fillTimeoutMs });
     await fillKeys(filler, keys);
     options.say(`${keys} keys are set; ${joiners} nodes join`);
-    return await joinAndTransfer(options, { cluster, filler, watch, ends });
+    return await joinAndTransfer(options, { cluster, filler, exits });
   } finally {
-    isOver = true;
+    exits.expectExit(...cluster.nodes);
     await filler?.close();
     await cluster.stop('kill');
   }
@@ -82,14 +69,12 @@ export async function runJoins(options: JoinsOptions): Promise<JoinsResult> {
 interface FilledCluster {
   readonly cluster: ClusterProcess;
   readonly filler: Cashe<'string'>;
-  readonly watch: (node: NodeProcess) => void;
-  /** Unexpected node exits. */
-  readonly ends: readonly string[];
+  readonly exits: ExitWatcher;
 }
 
 async function joinAndTransfer(
   options: JoinsOptions,
-  { cluster, filler, watch, ends }: FilledCluster,
+  { cluster, filler, exits }: FilledCluster,
 ): Promise<JoinsResult> {
   const { keys, noWriteMsMax, say } = options;
   const availability = new Availability('joins', performance.now());
@@ -100,8 +85,8 @@ async function joinAndTransfer(
   workload.start();
   const problems: string[] = [];
   try {
-    for (const node of await cluster.startJoiners(joiners)) watch(node);
-    await waitUntil('all nodes to vote', joinMsMax, () => allVote(cluster, ends));
+    for (const node of await cluster.startJoiners(joiners)) exits.watch(node);
+    await waitUntil('all nodes to vote', joinMsMax, () => allVote(cluster, exits.unexpected));
     joinedMs = performance.now() - startMs;
     say(`all vote after ${Math.round(joinedMs)} ms; transferring leadership to laggards`);
     availability.enter('leader transfers');
@@ -125,7 +110,7 @@ async function joinAndTransfer(
     if (ms > noWriteMsMax) problems.push(`no write for ${Math.round(ms)} ms during ${name}`);
   }
   const { ops } = recorder.history;
-  const verdict = judge(ops, [...problems, ...ends, ...recorder.anomalies]);
+  const verdict = judge(ops, [...problems, ...exits.unexpected, ...recorder.anomalies]);
   return { keys, joinedMs, ops: ops.length, longestMs: availability.longestMs, verdict };
 }
 

@@ -2,11 +2,10 @@
  * The `moves` part: a cluster grows, splits automatically and shrinks under load, with nodes killed
  * along the way. Slots and replicas migrate throughout. No data may be lost.
  */
-import { mkdirSync } from 'node:fs';
 import {
   balanced,
   balanceMsMax,
-  ClusterProcess,
+  type ClusterProcess,
   type NodeProcess,
   pause,
   removeMember,
@@ -14,10 +13,11 @@ import {
 import { connect } from '@cashe/client';
 import { SeededRandom } from '@cashe/simulator';
 import { Availability } from '../check/availability.js';
+import { ExitWatcher } from '../check/exit-watcher.js';
 import { readEverything } from '../check/final-reads.js';
 import { Recorder } from '../check/recorder.js';
 import { judge, type Verdict } from '../check/verdict.js';
-import { countDamaged, fillKeys } from '../joins/filled-keys.js';
+import { countDamaged, fillKeys, startClusterFor } from '../joins/filled-keys.js';
 import type { ChaosOptions } from '../run/options.js';
 import { Workload } from '../workload/workload.js';
 import { type Phase, percentile } from './phases.js';
@@ -41,21 +41,9 @@ const initialNodes = 3;
 const serveMsMax = 120_000;
 const fillTimeoutMs = 60_000;
 const opsMax = 600_000;
-/** Accounted size per key: key, value and per-entry overhead. */
-const bytesPerKey = 512;
-const bytesMin = 256 * 2 ** 20;
 
 export async function runMoves(options: MovesOptions): Promise<MovesResult> {
-  const { keys, dir, command } = options;
-  mkdirSync(dir, { recursive: true });
-  const args = [`--max-bytes=${bytesMin + keys * bytesPerKey}`];
-  const cluster = await ClusterProcess.start({
-    size: initialNodes,
-    dir,
-    logLevel: 'info',
-    args,
-    command,
-  });
+  const cluster = await startClusterFor(options, initialNodes);
   try {
     return await new MovesRun(options, cluster).run();
   } finally {
@@ -71,15 +59,13 @@ class MovesRun {
   readonly #recorder: Recorder = new Recorder(this.#availability, opsMax);
   readonly #begun: { readonly name: string; readonly fromMs: number }[] = [];
   readonly #problems: string[] = [];
-  /** Nodes that are expected to exit because they were killed or removed. */
-  readonly #mayEnd: Set<NodeProcess> = new Set();
-  #isOver = false;
+  readonly #exits = new ExitWatcher();
 
   constructor(options: MovesOptions, cluster: ClusterProcess) {
     this.#options = options;
     this.#cluster = cluster;
     this.#random = new SeededRandom(options.seed);
-    for (const node of cluster.nodes) this.#watch(node);
+    for (const node of cluster.nodes) this.#exits.watch(node);
   }
 
   async run(): Promise<MovesResult> {
@@ -99,11 +85,15 @@ class MovesRun {
     } catch (error) {
       this.#problems.push(`liveness: ${error instanceof Error ? error.message : String(error)}`);
     }
-    this.#isOver = true;
+    this.#exits.expectExit(...cluster.nodes);
     await workload.close();
     await filler.close();
     const { ops } = this.#recorder.history;
-    const verdict = judge(ops, [...this.#problems, ...this.#recorder.anomalies]);
+    const verdict = judge(ops, [
+      ...this.#problems,
+      ...this.#exits.unexpected,
+      ...this.#recorder.anomalies,
+    ]);
     return { keys, ops: ops.length, phases: this.#phases(), verdict };
   }
 
@@ -113,7 +103,7 @@ class MovesRun {
     this.#enter('three nodes');
     await pause(calmMs);
     this.#enter('growing');
-    for (const node of await cluster.startJoiners(joiners)) this.#watch(node);
+    for (const node of await cluster.startJoiners(joiners)) this.#exits.watch(node);
     await balanced(cluster, initialNodes + joiners);
     this.#enter(`${initialNodes + joiners} nodes`);
     await pause(calmMs);
@@ -123,7 +113,7 @@ class MovesRun {
     // A node killed during rebalancing restarts with an outdated view of the placement.
     this.#enter('growing, with kills');
     const [again] = await cluster.startJoiners(1);
-    if (again !== undefined) this.#watch(again);
+    if (again !== undefined) this.#exits.watch(again);
     const first = this.#random.below(initialNodes);
     for (const at of [first, (first + 1) % initialNodes])
       await this.#killAndStart(cluster.node(at));
@@ -139,7 +129,7 @@ class MovesRun {
   /** Removes the nodes one at a time. Each exits by itself once its replicas have moved. */
   async #leave(nodes: readonly NodeProcess[]): Promise<void> {
     for (const node of nodes) {
-      this.#mayEnd.add(node);
+      this.#exits.expectExit(node);
       const { exited } = node;
       await removeMember(this.#cluster.node(0).clientAddress, node.id, balanceMsMax);
       const { exitCode } = await exited;
@@ -148,21 +138,11 @@ class MovesRun {
   }
 
   async #killAndStart(node: NodeProcess): Promise<void> {
-    this.#mayEnd.add(node);
+    this.#exits.expectExit(node);
     await node.kill();
     node.start();
-    this.#mayEnd.delete(node);
-    this.#watch(node);
+    this.#exits.watch(node);
     await this.#cluster.waitUntilServing(serveMsMax);
-  }
-
-  #watch(node: NodeProcess): void {
-    void node.exited.then(({ exitCode, signal }) => {
-      if (this.#isOver || this.#mayEnd.has(node)) return;
-      this.#problems.push(
-        `${node.id} exited unexpectedly (${signal ?? exitCode})\n${node.logTail()}`,
-      );
-    });
   }
 
   #phases(): Phase[] {
