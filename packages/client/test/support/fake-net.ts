@@ -5,7 +5,7 @@ import {
   type SessionResponse,
 } from '@cashe/codec';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../../src/core/index.js';
-import type { VirtualTime } from './virtual-time.js';
+import type { ManualTime } from './virtual-time.js';
 
 export const testLimits = { ...deriveLimits(64 * 1024), sessionWindow: 4 };
 
@@ -30,10 +30,10 @@ export type Request<K extends SessionRequest['kind']> = Extract<SessionRequest, 
 
 /** Nodes by address; messages arrive at the end of the turn, in order. */
 export class FakeNet implements Connector {
-  readonly time: VirtualTime;
+  readonly time: ManualTime;
   readonly nodes = new Map<string, FakeNode>();
 
-  constructor(time: VirtualTime) {
+  constructor(time: ManualTime) {
     this.time = time;
   }
 
@@ -104,13 +104,13 @@ export class FakeNode {
 
 export class FakeLink implements Link {
   writable = true;
-  readonly #time: VirtualTime;
+  readonly #time: ManualTime;
   readonly #node: FakeNode | undefined;
   readonly #handler: LinkHandler;
   #isOver = false;
   watches = 0;
 
-  constructor(time: VirtualTime, node: FakeNode | undefined, handler: LinkHandler) {
+  constructor(time: ManualTime, node: FakeNode | undefined, handler: LinkHandler) {
     this.#time = time;
     this.#node = node;
     this.#handler = handler;

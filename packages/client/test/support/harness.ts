@@ -20,7 +20,7 @@ import {
 } from '../../src/core/index.js';
 import { type FakeLink, FakeNet, type FakeNode, type Request } from './fake-net.js';
 import { decodedOps, type ModelGroup } from './model-group.js';
-import { SeededRandom, VirtualTime } from './virtual-time.js';
+import { ManualTime, SeededRandom } from './virtual-time.js';
 
 export const timeoutMs = 5_000;
 
@@ -36,9 +36,9 @@ export class Recorder implements Caller {
   readonly settled: Settled[] = [];
   settledAtMs = 0;
   call: OpCall | undefined;
-  readonly #time: VirtualTime;
+  readonly #time: ManualTime;
 
-  constructor(time: VirtualTime, waitMs: number, isStale: boolean) {
+  constructor(time: ManualTime, waitMs: number, isStale: boolean) {
     this.#time = time;
     this.deadlineMs = time.nowMs() + waitMs;
     this.isStale = isStale;
@@ -82,7 +82,7 @@ interface SubmitOptions {
 }
 
 export class Harness {
-  readonly time = new VirtualTime();
+  readonly time = new ManualTime();
   readonly net: FakeNet = new FakeNet(this.time);
   readonly events: StatusEvent[] = [];
   #core: Core | undefined;

@@ -1,20 +1,17 @@
+import { type Timer, VirtualTime } from '../../../../tools/simulator/test/support/time.js';
 import type { Clock, Random, Scheduler, TimerHandle } from '../../src/core/index.js';
 
-interface Timer {
-  readonly dueMs: number;
-  readonly order: number;
-  readonly run: () => void;
-}
-
-/** Clock and scheduler that move only when a test says so. */
-export class VirtualTime implements Clock, Scheduler {
-  #nowMs = 1_000;
-  #order = 0;
-  #timers = new Set<Timer>();
+/** The SDK's clock and scheduler on the simulator's virtual time, advanced only by the test. */
+export class ManualTime implements Clock, Scheduler {
+  readonly #time = new VirtualTime();
   #deferred: (() => void)[] = [];
 
+  constructor() {
+    this.#time.nowMs = 1_000;
+  }
+
   nowMs(): number {
-    return this.#nowMs;
+    return this.#time.nowMs;
   }
 
   defer(run: () => void): void {
@@ -22,14 +19,11 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   schedule(delayMs: number, run: () => void): TimerHandle {
-    this.#order += 1;
-    const timer = { dueMs: this.#nowMs + Math.max(0, delayMs), order: this.#order, run };
-    this.#timers.add(timer);
-    return timer;
+    return this.#time.after(delayMs, run);
   }
 
   cancel(timer: TimerHandle): void {
-    this.#timers.delete(timer as Timer);
+    (timer as Timer).cancel();
   }
 
   after(delayMs: number, run: () => void): () => void {
@@ -38,30 +32,27 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   get timerCount(): number {
-    return this.#timers.size;
+    return this.#time.pendingCount;
   }
 
-  /** Runs what is due now until nothing is left. */
+  /** Runs everything that is due now, without advancing time. */
   settle(): void {
     this.advance(0);
   }
 
   advance(ms: number): void {
-    const endMs = this.#nowMs + ms;
-    for (;;) {
+    const endMs = this.#time.nowMs + ms;
+    this.#runDeferred();
+    while (this.#time.nextAtMs <= endMs) {
+      this.#time.step();
       this.#runDeferred();
-      const next = this.#next(endMs);
-      if (next === undefined) break;
-      this.#timers.delete(next);
-      this.#nowMs = Math.max(this.#nowMs, next.dueMs);
-      next.run();
     }
-    this.#nowMs = endMs;
+    this.#time.nowMs = endMs;
   }
 
   /**
-   * The process stands still; `arrive` is what its sockets hold when it goes on. As in Node, timers
-   * come before sockets, and what was deferred after them.
+   * Pauses the process for `ms`. When it resumes, timers run first, then `arrive` delivers pending
+   * socket data, then deferred callbacks run, as in Node.js.
    */
   standStill(ms: number, arrive: () => void): void {
     this.settle();
@@ -70,13 +61,10 @@ export class VirtualTime implements Clock, Scheduler {
     this.settle();
   }
 
-  /** A callback takes so long; then timers run, and nothing yet that was deferred. */
+  /** Models a callback that takes `ms`, then runs the due timers but no deferred callbacks. */
   runTimersAfter(ms: number): void {
-    this.#nowMs += ms;
-    for (let next = this.#next(this.#nowMs); next !== undefined; next = this.#next(this.#nowMs)) {
-      this.#timers.delete(next);
-      next.run();
-    }
+    this.#time.nowMs += ms;
+    while (this.#time.nextAtMs <= this.#time.nowMs) this.#time.step();
   }
 
   #runDeferred(): void {
@@ -85,19 +73,6 @@ export class VirtualTime implements Clock, Scheduler {
       this.#deferred = [];
       for (const run of deferred) run();
     }
-  }
-
-  #next(endMs: number): Timer | undefined {
-    let best: Timer | undefined;
-    for (const timer of this.#timers) {
-      if (timer.dueMs > endMs) continue;
-      const isEarlier =
-        best === undefined ||
-        timer.dueMs < best.dueMs ||
-        (timer.dueMs === best.dueMs && timer.order < best.order);
-      if (isEarlier) best = timer;
-    }
-    return best;
   }
 }
 

@@ -6,15 +6,15 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { GrpcCall } from '../../src/transport/call.js';
 import { Connection } from '../../src/transport/connection.js';
-import { VirtualTime } from '../support/virtual-time.js';
+import { ManualTime } from '../support/virtual-time.js';
 
 const lookMs = 5_000;
 let server: Server;
 let connection: Connection;
-let time: VirtualTime;
+let time: ManualTime;
 
 beforeEach(() => {
-  time = new VirtualTime();
+  time = new ManualTime();
 });
 afterEach(() => {
   connection.close();

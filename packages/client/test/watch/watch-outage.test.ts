@@ -6,11 +6,11 @@ import { expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { GrpcWatchConnector } from '../../src/transport/watch-connector.js';
 import { Watches } from '../../src/watch/watch.js';
-import { VirtualTime } from '../support/virtual-time.js';
+import { ManualTime } from '../support/virtual-time.js';
 
 /** Plays both the client core and the watch connector. */
 class Cluster {
-  time = new VirtualTime();
+  time = new ManualTime();
   streams = new Set();
   waiters = new Set();
   /** up, down, silent (accepts streams and sends nothing) or rejecting (ends every stream). */

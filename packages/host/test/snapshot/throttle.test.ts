@@ -3,7 +3,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type SnapshotFiles, throttled } from '../../src/snapshot/throttle.js';
 import { verifySnapshot, writeChunks } from '../../src/snapshot/write.js';
-import { VirtualTime } from '../support/virtual-time.js';
+import { AsyncTime } from '../support/virtual-time.js';
 
 const CHUNKS = 100;
 const CHUNK_BYTES = 10;
@@ -16,7 +16,7 @@ interface Case {
   readonly pacedUntilMs?: number;
 }
 
-function slowFiles(time: VirtualTime, { chunkMs, pacedUntilMs = Infinity }: Case): SnapshotFiles {
+function slowFiles(time: AsyncTime, { chunkMs, pacedUntilMs = Infinity }: Case): SnapshotFiles {
   const after = (ms: number, run: () => void) => time.at(time.nowMs + ms, run);
   let left = CHUNKS;
   const files: SnapshotFiles = {
@@ -59,7 +59,7 @@ const passes = {
 
 describe.each(['read', 'written'] as const)('a snapshot that is %s with throttling', (pass) => {
   async function lasts(given: Case): Promise<number> {
-    const time = new VirtualTime();
+    const time = new AsyncTime();
     const startMs = time.nowMs;
     const pacedUntilMs = startMs + (given.pacedUntilMs ?? Infinity);
     const ends: number[] = [];

@@ -18,7 +18,7 @@ import type { HostConfig } from '../../src/loop/host-config.js';
 import type { AdminResponse, ReplicaAddress } from '../../src/ports.js';
 import { byNode } from '../../src/requests/calls.js';
 import { LATENCY_MS, SimNode } from './sim-node.js';
-import { VirtualTime } from './virtual-time.js';
+import { AsyncTime } from './virtual-time.js';
 
 export interface HostClusterOptions {
   /** The number of initial members. */
@@ -40,7 +40,7 @@ export interface HostClusterOptions {
 }
 
 export class HostCluster {
-  readonly time: VirtualTime = new VirtualTime();
+  readonly time: AsyncTime = new AsyncTime();
   readonly nodes: SimNode[];
   readonly random: () => number;
   readonly config: HostConfig;

@@ -22,7 +22,7 @@ import type {
 import { Replica } from '../../src/replica/replica.js';
 import { notServed } from '../../src/requests/forward-rejections.js';
 import type { SnapshotStore, Wal } from '../../src/storage-ports.js';
-import type { VirtualTime } from './virtual-time.js';
+import type { AsyncTime } from './virtual-time.js';
 
 /** How long a message between two nodes takes. */
 export const LATENCY_MS = 1;
@@ -33,7 +33,7 @@ const WALL_START_MS = 1_700_000_000_000;
 
 /** What all nodes share: time, randomness, configuration, genesis and network. */
 interface Surroundings {
-  readonly time: VirtualTime;
+  readonly time: AsyncTime;
   readonly random: () => number;
   readonly config: HostConfig;
   nodeOf(replica: ReplicaAddress): SimNode | undefined;

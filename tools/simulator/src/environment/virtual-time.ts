@@ -39,9 +39,24 @@ export class VirtualTime {
     this.#hash ^= this.#hash >>> 15;
   }
 
+  /** Time of the next queued event, which may be a cancelled one. Infinity if there is none. */
+  get nextAtMs(): number {
+    return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Number of queued events that have not been cancelled. */
+  get pendingCount(): number {
+    return this.#heap.filter(({ run }) => run !== undefined).length;
+  }
+
   after(ms: number, run: () => void): Timer {
+    return this.at(this.nowMs + Math.max(0, ms), run);
+  }
+
+  /** An event in the past runs next, without moving time backwards. */
+  at(atMs: number, run: () => void): Timer {
     this.#order += 1;
-    const event: Event = { atMs: this.nowMs + Math.max(0, ms), order: this.#order, run };
+    const event: Event = { atMs, order: this.#order, run };
     this.#push(event);
     return {
       cancel: () => {
@@ -55,7 +70,7 @@ export class VirtualTime {
     const event = this.#pop();
     if (event === undefined) return false;
     if (Math.floor(event.atMs) > Math.floor(this.nowMs)) this.#spins = 0;
-    this.nowMs = event.atMs;
+    this.nowMs = Math.max(this.nowMs, event.atMs);
     const { run } = event;
     if (run === undefined) return true;
     this.#spins += 1;
