@@ -1,6 +1,6 @@
 // Group commit keeps one write in flight, and everything queued meanwhile joins the next write.
 import { describe, expect, it } from '@jest/globals';
-import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -119,7 +119,7 @@ describe('group commit', () => {
   });
 
   it('never commits replaced entries after a restart between two chunks', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await openTestWal(disk.root);
     await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
     await append(wal, records(0, { entries: entries(1, 10) }));

@@ -2,7 +2,7 @@
 
 import { Code, Outcome, type WriteAnswer } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import { anonymous } from '../../../server/test/support/origins.js';
 import type { AdminCall, AdminResponse } from '../../src/ports.js';
 import { HostClient, set } from '../support/host-client.js';
@@ -79,7 +79,7 @@ describe('a leader that is still applying entries of earlier terms', () => {
     await sim.time.until(() => answers.length > 0, 5_000, 'the removal');
     expect(answers).toMatchObject([{ result: 'removed' }]);
     guest.crash();
-    guest.disk = new MemoryDisk();
+    guest.disk = new SteppedDisk();
     await sim.join(guest);
     await sim.time.run(1_000);
     leader.replica.raft.transferLeadership(late.replicaId);

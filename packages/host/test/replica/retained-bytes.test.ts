@@ -12,7 +12,7 @@ import { ENTRY_OVERHEAD_BYTES, type Entry } from '@cashe/raft';
 import { configurationCodec, decodeFrame, encodeFrame } from '@cashe/server/simulation';
 import { createStore, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
-import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import {
   append,
   hardState,
@@ -72,7 +72,7 @@ function entriesOfFollower(): Entry[] {
 }
 
 async function entriesOfBoot(): Promise<readonly Entry[]> {
-  const wal = await openTestWal(new MemoryDisk().root, { segmentBytes: 1 << 21 });
+  const wal = await openTestWal(new SteppedDisk().root, { segmentBytes: 1 << 21 });
   await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
   for (const entry of entriesOfLeader()) await append(wal, records(0, { entries: [entry] }));
   const log = wal.groupLog(0);

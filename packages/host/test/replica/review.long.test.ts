@@ -4,7 +4,7 @@ import { Code, Consistency, FORMAT_VERSION, type WriteAnswer } from '@cashe/code
 import { FileWal, openSnapshotStore } from '@cashe/server/simulation';
 import type { NodeRecord } from '@cashe/store';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import { anonymous } from '../../../server/test/support/origins.js';
 import { randomBytes } from '../../../server/test/support/wal.js';
 import { GroupCommit } from '../../src/loop/group-commit.js';
@@ -185,7 +185,7 @@ async function writeMany(client: HostClient, node: SimNode, count: number): Prom
 /** The prototype shared by all nodes' snapshot stores. */
 async function snapshotStores(): Promise<SnapshotStore> {
   const bytes = randomBytes(() => 0);
-  return Object.getPrototypeOf(await openSnapshotStore(new MemoryDisk().root, bytes));
+  return Object.getPrototypeOf(await openSnapshotStore(new SteppedDisk().root, bytes));
 }
 
 /**

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { Code } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import { configurationCodec, type FileWal, openSnapshotStore } from '@cashe/server/simulation';
-import { MemoryDisk } from '../../../server/test/support/memory-disk.js';
+import { SteppedDisk } from '../../../server/test/support/memory-disk.js';
 import { append, openTestWal, randomBytes } from '../../../server/test/support/wal.js';
 import { Cluster, NodeCalls, noAudit } from '../../src/index.js';
 import type { HostConfig } from '../../src/loop/host-config.js';
@@ -51,7 +51,7 @@ export class SimNode {
   readonly sim: Surroundings;
   /** Set from the start on an initial member. 0 on a joining node until it is admitted. */
   replicaId: ReplicaId;
-  disk: MemoryDisk = new MemoryDisk();
+  disk: SteppedDisk = new SteppedDisk();
   /** Added to wall time at the next start. */
   wallOffsetMs = 0;
   /** The latency of every WAL append. */

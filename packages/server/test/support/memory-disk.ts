@@ -1,212 +1,135 @@
 /**
- * An in-memory disk that loses unsynced data. It counts every mutating step and can halt before any
- * of them. `crash` then returns the disk as a reboot would find it: synced pages and directory
- * entries always survive, and each unsynced 4-KiB page or entry survives at random.
+ * The simulator's in-memory disk, driven by microtasks for crash tests. It counts every step that
+ * modifies the disk and can hang permanently before any of them. `crash` then returns the disk as a
+ * reboot would find it.
  */
 import type { StorageDone, WalError } from '@cashe/host';
-import type { Directory, DiskFile, FileDone } from '../../src/wal/disk.js';
+import {
+  type DiskStep,
+  Folder,
+  Inode,
+  MemoryDisk,
+  type OpenFile,
+  type Write,
+} from '../../../../tools/simulator/test/support/disk.js';
 import { systemError } from '../../src/wal/errors.js';
 
-const PAGE_BYTES = 4096;
+/** The steps that modify the disk. */
+export type Step = Exclude<DiskStep, 'open' | 'list' | 'read' | 'size' | 'close'>;
 
-export type Step = 'create' | 'write' | 'datasync' | 'rename' | 'unlink' | 'sync' | 'mkdir';
+const readOnlySteps: ReadonlySet<DiskStep> = new Set(['open', 'list', 'read', 'size', 'close']);
 
-/** One file: its contents in the page cache, and how they differ from the durable contents. */
-class Inode {
-  /** Has spare capacity, which is zero-filled. */
-  #bytes: Uint8Array<ArrayBuffer>;
-  #length: number;
-  #durableLength: number;
-  /** The durable contents of each page written since the last sync. */
-  readonly #before = new Map<number, Uint8Array>();
-
-  /** Takes ownership of `bytes`, all of which count as durable. */
-  constructor(bytes: Uint8Array<ArrayBuffer> = new Uint8Array(0)) {
-    this.#bytes = bytes;
-    this.#length = bytes.length;
-    this.#durableLength = bytes.length;
-  }
-
-  get current(): Uint8Array<ArrayBuffer> {
-    return this.#bytes.subarray(0, this.#length);
-  }
-
-  write(data: Uint8Array, offset: number): void {
-    const end = offset + data.length;
-    const last = Math.floor(Math.max(offset, end - 1) / PAGE_BYTES);
-    for (let page = Math.floor(offset / PAGE_BYTES); page <= last; page += 1) {
-      if (this.#before.has(page)) continue;
-      this.#before.set(page, this.#bytes.slice(page * PAGE_BYTES, (page + 1) * PAGE_BYTES));
-    }
-    if (end > this.#bytes.length)
-      this.#bytes = resized(this.#bytes, Math.max(end, 2 * this.#length));
-    this.#bytes.set(data, offset);
-    this.#length = Math.max(this.#length, end);
-  }
-
-  sync(): void {
-    this.#durableLength = this.#length;
-    this.#before.clear();
-  }
-
-  afterCrash(survives: () => boolean): Inode {
-    const isLonger = this.#length > this.#durableLength && survives();
-    const bytes = resized(this.#bytes, isLonger ? this.#length : this.#durableLength);
-    for (const [page, before] of this.#before) {
-      const from = page * PAGE_BYTES;
-      if (survives() || from >= bytes.length) continue;
-      bytes.fill(0, from, from + PAGE_BYTES);
-      bytes.set(before.subarray(0, bytes.length - from), from);
-    }
-    return new Inode(bytes);
-  }
-}
-
-type Node = Inode | Folder;
-
-class Folder {
-  durable = new Map<string, Node>();
-  current = new Map<string, Node>();
-
-  put(name: string, node: Node): void {
-    this.current.set(name, node);
-    this.durable.set(name, node);
-  }
-
-  afterCrash(survives: () => boolean): Folder {
-    const folder = new Folder();
-    const copies = new Map<Node, Node>();
-    const names = new Set([...this.durable.keys(), ...this.current.keys()]);
-    for (const name of names) {
-      const before = this.durable.get(name);
-      const after = this.current.get(name);
-      const node = before === after || !survives() ? before : after;
-      if (node === undefined) continue;
-      const copy = copies.get(node) ?? node.afterCrash(survives);
-      copies.set(node, copy);
-      folder.current.set(name, copy);
-    }
-    folder.durable = new Map(folder.current);
-    return folder;
-  }
-}
-
-export class MemoryDisk {
-  readonly root: Directory;
-  readonly #folder: Folder;
-  /** Number of steps completed so far. */
+export class SteppedDisk extends MemoryDisk {
+  /** Number of modifying steps so far. */
   steps = 0;
-  /** The disk halts permanently before this step. */
+  /** The disk hangs permanently before this step. */
   stopAtStep: number = Number.POSITIVE_INFINITY;
-  /** Fault injection: return an error code to fail the step. */
+  /** Returns the code of an error to inject. All read-only steps are reported as `read`. */
   fault: (step: Step | 'read', path: string) => string | undefined = () => undefined;
   #onStopped: () => void = () => undefined;
-  /** Resolves when the disk halts. */
-  readonly stopped: Promise<void>;
+  /** Resolves when the disk has reached `stopAtStep`. */
+  readonly stopped: Promise<void> = new Promise((resolve) => {
+    this.#onStopped = resolve;
+  });
 
-  constructor(folder: Folder = new Folder()) {
-    this.#folder = folder;
-    this.root = new MemoryDirectory(this, folder, '/data');
-    this.stopped = new Promise((resolve) => {
-      this.#onStopped = resolve;
+  /** A disk with these files, all durable. */
+  static of(files: ReadonlyMap<string, Uint8Array>): SteppedDisk {
+    const disk = new SteppedDisk();
+    for (const [path, bytes] of files) {
+      let folder = disk.folder;
+      for (const part of path.split('/').slice(0, -1)) {
+        const found = folder.current.get(part);
+        const next = found instanceof Folder ? found : new Folder();
+        link(folder, part, next);
+        folder = next;
+      }
+      disk.put(path, bytes);
+    }
+    return disk;
+  }
+
+  /** `survives` decides the fate of each unsynced page and directory entry. */
+  override crash(survives: () => boolean): SteppedDisk {
+    return new SteppedDisk(this.folder.afterCrash(survives));
+  }
+
+  override step(
+    step: DiskStep,
+    path: string,
+    effect: () => WalError | undefined,
+    done: StorageDone,
+  ): void {
+    queueMicrotask(() => {
+      if (this.steps >= this.stopAtStep) return this.#onStopped();
+      const kind = readOnlySteps.has(step) ? 'read' : (step as Step);
+      if (kind !== 'read') this.steps += 1;
+      const code = this.fault(kind, path);
+      done(code === undefined ? effect() : systemError(kind, path, { code, message: code }));
     });
   }
 
-  /**
-   * Returns the disk after a reboot. `survives` decides for each unsynced page and directory entry.
-   */
-  crash(survives: () => boolean): MemoryDisk {
-    return new MemoryDisk(this.#folder.afterCrash(survives));
+  override write(file: OpenFile, { data, offset, isDurable }: Write, done: StorageDone): void {
+    const effect = (): undefined => void file.inode.write(data, offset);
+    this.step('write', file.path, effect, (error) => {
+      if (isDurable && error === undefined) this.datasync(file, done);
+      else done(error);
+    });
   }
 
-  /**
-   * A live view of a file's bytes; modify it to corrupt the file. `path` is relative to the root.
-   */
+  override datasync({ path, inode }: OpenFile, done: StorageDone): void {
+    this.step('datasync', path, () => void inode.sync(), done);
+  }
+
+  /** A file's live bytes: modify them to corrupt it. `path` is relative to the root. */
   bytesOf(path: string): Uint8Array {
     const node = this.#find(path);
     if (!(node instanceof Inode)) throw new Error(`no file ${path}`);
-    return node.current;
+    return node.contents();
   }
 
-  /** Replaces a file's bytes, or creates it. */
+  /** Durably creates or replaces a file. */
   put(path: string, bytes: Uint8Array): void {
-    const parts = path.split('/');
-    const name = parts.pop() ?? '';
-    const folder = parts.length === 0 ? this.#folder : this.#find(parts.join('/'));
-    if (!(folder instanceof Folder)) throw new Error(`no directory for ${path}`);
-    folder.put(name, new Inode(new Uint8Array(bytes)));
-  }
-
-  names(path: string): string[] {
-    const node = path === '' ? this.#folder : this.#find(path);
-    if (!(node instanceof Folder)) throw new Error(`no directory ${path}`);
-    return [...node.current.keys()].sort();
-  }
-
-  /** A disk with these files, all durable. */
-  static of(files: ReadonlyMap<string, Uint8Array>): MemoryDisk {
-    const root = new Folder();
-    for (const [path, bytes] of files) {
-      const parts = path.split('/');
-      const name = parts.pop() ?? '';
-      let folder = root;
-      for (const part of parts) {
-        const found = folder.current.get(part);
-        const next = found instanceof Folder ? found : new Folder();
-        folder.put(part, next);
-        folder = next;
-      }
-      folder.put(name, new Inode(new Uint8Array(bytes)));
-    }
-    return new MemoryDisk(root);
-  }
-
-  /** A copy of every file, keyed by its path relative to the root. */
-  image(): Map<string, Uint8Array> {
-    const files = new Map<string, Uint8Array>();
-    const collect = (folder: Folder, prefix: string): void => {
-      for (const [name, node] of folder.current) {
-        if (node instanceof Folder) collect(node, `${prefix}${name}/`);
-        else files.set(prefix + name, node.current.slice());
-      }
-    };
-    collect(this.#folder, '');
-    return files;
+    const inode = new Inode();
+    inode.write(bytes, 0);
+    inode.sync();
+    link(...this.#parentOf(path), inode);
   }
 
   remove(path: string): void {
-    const parts = path.split('/');
-    const name = parts.pop() ?? '';
-    const folder = parts.length === 0 ? this.#folder : this.#find(parts.join('/'));
-    if (!(folder instanceof Folder)) throw new Error(`no directory for ${path}`);
+    const [folder, name] = this.#parentOf(path);
     folder.current.delete(name);
     folder.durable.delete(name);
   }
 
-  /**
-   * Runs a mutating step asynchronously. It takes effect, fails with a fault, or never completes.
-   */
-  run(step: Step, path: string, effect: () => WalError | undefined, done: StorageDone): void {
-    queueMicrotask(() => {
-      if (this.steps >= this.stopAtStep) return this.#onStopped();
-      this.steps += 1;
-      const code = this.fault(step, path);
-      if (code !== undefined) done(systemError(step, path, { code, message: code }));
-      else done(effect());
-    });
+  names(path: string): string[] {
+    return [...this.#directory(path).current.keys()].sort();
   }
 
-  /** Runs a read-only operation, which never completes once the disk has halted. */
-  look(path: string, effect: (error: WalError | undefined) => void): void {
-    queueMicrotask(() => {
-      if (this.steps >= this.stopAtStep) return this.#onStopped();
-      const code = this.fault('read', path);
-      effect(code === undefined ? undefined : systemError('read', path, { code, message: code }));
-    });
+  /** A copy of every file, by its path relative to the root. */
+  image(): Map<string, Uint8Array> {
+    return new Map(
+      this.files().map(({ path, inode }) => {
+        const bytes = new Uint8Array(inode.bytes);
+        inode.read(bytes, 0);
+        return [path.slice(this.root.path.length + 1), bytes];
+      }),
+    );
   }
 
-  #find(path: string): Node | undefined {
-    let node: Node | undefined = this.#folder;
+  #parentOf(path: string): [Folder, string] {
+    const parts = path.split('/');
+    const name = parts.pop() ?? '';
+    return [this.#directory(parts.join('/')), name];
+  }
+
+  #directory(path: string): Folder {
+    const node = path === '' ? this.folder : this.#find(path);
+    if (!(node instanceof Folder)) throw new Error(`no directory ${path}`);
+    return node;
+  }
+
+  #find(path: string): Folder | Inode | undefined {
+    let node: Folder | Inode | undefined = this.folder;
     for (const part of path.split('/')) {
       node = node instanceof Folder ? node.current.get(part) : undefined;
     }
@@ -214,147 +137,7 @@ export class MemoryDisk {
   }
 }
 
-class MemoryDirectory implements Directory {
-  readonly path: string;
-  readonly #disk: MemoryDisk;
-  readonly #folder: Folder;
-
-  constructor(disk: MemoryDisk, folder: Folder, path: string) {
-    this.#disk = disk;
-    this.#folder = folder;
-    this.path = path;
-  }
-
-  create(name: string, done: FileDone): void {
-    const inode = new Inode();
-    const effect = (): undefined => {
-      this.#folder.current.set(name, inode);
-    };
-    this.#disk.run('create', `${this.path}/${name}`, effect, (error) => {
-      done(error, error === undefined ? this.#file(name, inode) : undefined);
-    });
-  }
-
-  open(name: string, done: FileDone): void {
-    const path = `${this.path}/${name}`;
-    this.#disk.look(path, (error) => {
-      const inode = this.#folder.current.get(name);
-      if (error === undefined && inode instanceof Inode) {
-        return done(undefined, this.#file(name, inode));
-      }
-      const missing = systemError('open', path, { code: 'ENOENT', message: 'no such file' });
-      done(error ?? missing, undefined);
-    });
-  }
-
-  rename(from: string, to: string, done: StorageDone): void {
-    const effect = (): WalError | undefined => {
-      const node = this.#folder.current.get(from);
-      if (node === undefined) return systemError('rename', from, { code: 'ENOENT' });
-      this.#folder.current.delete(from);
-      this.#folder.current.set(to, node);
-      return undefined;
-    };
-    this.#disk.run('rename', `${this.path}/${to}`, effect, done);
-  }
-
-  unlink(name: string, done: StorageDone): void {
-    const effect = (): undefined => {
-      this.#folder.current.delete(name);
-    };
-    this.#disk.run('unlink', `${this.path}/${name}`, effect, done);
-  }
-
-  list(done: (error: WalError | undefined, names: readonly string[]) => void): void {
-    this.#disk.look(this.path, (error) => done(error, [...this.#folder.current.keys()]));
-  }
-
-  sync(done: StorageDone): void {
-    const effect = (): undefined => {
-      this.#folder.durable = new Map(this.#folder.current);
-    };
-    this.#disk.run('sync', this.path, effect, done);
-  }
-
-  directory(
-    name: string,
-    done: (error: WalError | undefined, directory: Directory | undefined) => void,
-  ): void {
-    const effect = (): undefined => {
-      if (!this.#folder.current.has(name)) this.#folder.current.set(name, new Folder());
-    };
-    this.#disk.run('mkdir', `${this.path}/${name}`, effect, (mkdirError) => {
-      if (mkdirError !== undefined) return done(mkdirError, undefined);
-      this.sync((error) => {
-        const folder = this.#folder.current.get(name);
-        if (error !== undefined || !(folder instanceof Folder)) return done(error, undefined);
-        done(undefined, new MemoryDirectory(this.#disk, folder, `${this.path}/${name}`));
-      });
-    });
-  }
-
-  allocate(bytes: number): Uint8Array {
-    return new Uint8Array(bytes);
-  }
-
-  #file(name: string, inode: Inode): DiskFile {
-    return new MemoryFile(this.#disk, inode, `${this.path}/${name}`);
-  }
-}
-
-class MemoryFile implements DiskFile {
-  readonly path: string;
-  readonly #disk: MemoryDisk;
-  readonly #inode: Inode;
-
-  constructor(disk: MemoryDisk, inode: Inode, path: string) {
-    this.#disk = disk;
-    this.#inode = inode;
-    this.path = path;
-  }
-
-  /** The data is written before the step counts as done, so a crash can tear the write. */
-  write(data: Uint8Array, offset: number, done: StorageDone): void {
-    const effect = (): undefined => this.#inode.write(data, offset) as undefined;
-    this.#disk.run('write', this.path, effect, done);
-  }
-
-  datasync(done: StorageDone): void {
-    const effect = (): undefined => this.#inode.sync() as undefined;
-    this.#disk.run('datasync', this.path, effect, done);
-  }
-
-  writeDurably(data: Uint8Array, offset: number, done: StorageDone): void {
-    this.write(data, offset, (error) => {
-      if (error === undefined) this.datasync(done);
-      else done(error);
-    });
-  }
-
-  read(
-    into: Uint8Array,
-    offset: number,
-    done: (error: WalError | undefined, bytesRead: number) => void,
-  ): void {
-    this.#disk.look(this.path, (error) => {
-      if (error !== undefined) return done(error, 0);
-      const part = this.#inode.current.subarray(offset, offset + into.length);
-      into.set(part);
-      done(undefined, part.length);
-    });
-  }
-
-  size(done: (error: WalError | undefined, bytes: number) => void): void {
-    this.#disk.look(this.path, (error) => done(error, this.#inode.current.length));
-  }
-
-  close(done: StorageDone): void {
-    this.#disk.look(this.path, done);
-  }
-}
-
-function resized(bytes: Uint8Array, length: number): Uint8Array<ArrayBuffer> {
-  const copy = new Uint8Array(length);
-  copy.set(bytes.subarray(0, length));
-  return copy;
+function link(folder: Folder, name: string, node: Folder | Inode): void {
+  folder.current.set(name, node);
+  folder.durable.set(name, node);
 }

@@ -11,7 +11,7 @@ import type { Entry } from '@cashe/raft';
 import { describe, expect, it } from '@jest/globals';
 import { completed } from '../../src/wal/disk.js';
 import { openSnapshotStore } from '../../src/wal/snapshot-store.js';
-import { MemoryDisk } from '../support/memory-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 import {
   append,
   entries,
@@ -170,7 +170,7 @@ class Workload {
   }
 }
 
-async function open(disk: MemoryDisk, seed: number): Promise<[Wal, SnapshotStore]> {
+async function open(disk: SteppedDisk, seed: number): Promise<[Wal, SnapshotStore]> {
   const environment = testEnvironment(seed);
   const wal = await openTestWal(disk.root, { environment });
   const random = randomBytes(randomNumbers(seed + 1));
@@ -210,7 +210,7 @@ function describeModel(model: Model): unknown {
 
 /** Runs the workload and crashes before `stopAtStep`. Returns false if it finishes first. */
 async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
-  const disk = new MemoryDisk();
+  const disk = new SteppedDisk();
   disk.stopAtStep = stopAtStep;
   const blank = Array.from({ length: GROUPS }, () => EMPTY);
   let workload: Workload | undefined;
@@ -247,7 +247,7 @@ async function crashRun(seed: number, stopAtStep: number): Promise<boolean> {
 
 /** Segments used and segments deleted by the whole workload, without a crash. */
 async function segmentsOf(seed: number): Promise<{ used: number; deleted: number }> {
-  const disk = new MemoryDisk();
+  const disk = new SteppedDisk();
   const [wal, snapshots] = await open(disk, seed);
   const blank = Array.from({ length: GROUPS }, () => EMPTY);
   await new Workload(wal, snapshots, blank, seed).run(STEPS);

@@ -6,10 +6,10 @@ import type { DataDirectory } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { openDataDirectory } from '../../src/wal/data-directory.js';
 import { completed } from '../../src/wal/disk.js';
-import { MemoryDisk } from '../support/memory-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 import { randomBytes, randomNumbers } from '../support/wal.js';
 
-function open(disk: MemoryDisk, seed = 1): Promise<DataDirectory> {
+function open(disk: SteppedDisk, seed = 1): Promise<DataDirectory> {
   return openDataDirectory(disk.root, randomBytes(randomNumbers(seed)));
 }
 
@@ -24,7 +24,7 @@ function text(data: DataDirectory): string | undefined {
 
 describe('a data directory', () => {
   it('gets a node uid when it is first opened', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const first = await open(disk, 1);
     expect(first.nodeUid).toMatch(/^[0-9a-f]{32}$/);
     const again = await open(
@@ -32,11 +32,11 @@ describe('a data directory', () => {
       2,
     );
     expect(again.nodeUid).toBe(first.nodeUid);
-    expect((await open(new MemoryDisk(), 2)).nodeUid).not.toBe(first.nodeUid);
+    expect((await open(new SteppedDisk(), 2)).nodeUid).not.toBe(first.nodeUid);
   });
 
   it('stores each record separately and returns the last value written', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const data = await open(disk);
     expect(data.read('genesis')).toBeUndefined();
     await write(data, 'one');
@@ -50,7 +50,7 @@ describe('a data directory', () => {
 
   it('holds the old or the new record after a crash at any step', async () => {
     for (let step = 0; ; step += 1) {
-      const disk = new MemoryDisk();
+      const disk = new SteppedDisk();
       const data = await open(disk);
       await write(data, 'old');
       disk.stopAtStep = disk.steps + step;
@@ -68,7 +68,7 @@ describe('a data directory', () => {
 
   it('is empty or complete after a crash during its first opening', async () => {
     for (let step = 0; ; step += 1) {
-      const disk = new MemoryDisk();
+      const disk = new SteppedDisk();
       disk.stopAtStep = step;
       const outcome = await Promise.race([open(disk).then(() => 'opened'), disk.stopped]);
       const survival = randomNumbers(step);
@@ -79,7 +79,7 @@ describe('a data directory', () => {
   });
 
   it('with a corrupt file is rejected, whichever byte changed', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     await write(await open(disk), 'me');
     for (const name of ['node-uid', 'identity']) {
       const bytes = disk.bytesOf(name);
@@ -94,7 +94,7 @@ describe('a data directory', () => {
   });
 
   it('with foreign files is rejected and not modified', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     disk.put('taxes.pdf', new Uint8Array(3));
     disk.put('draft.tmp', new Uint8Array(3));
     await expect(open(disk)).rejects.toMatchObject({ kind: 'foreign' });
@@ -102,7 +102,7 @@ describe('a data directory', () => {
   });
 
   it('may be the root of a file system', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     disk.put('lost+found', new Uint8Array(0));
     disk.put('.hidden', new Uint8Array(0));
     await open(disk);

@@ -5,7 +5,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { type Directory, type DiskFile, result } from '../../src/wal/disk.js';
 import { AssertionFailure } from '../../src/wal/errors.js';
 import type { FileWal } from '../../src/wal/file-wal.js';
-import { MemoryDisk } from '../support/memory-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -31,7 +31,7 @@ function settled(): Promise<void> {
   });
 }
 
-async function founded(disk: MemoryDisk, groups = 1): Promise<FileWal> {
+async function founded(disk: SteppedDisk, groups = 1): Promise<FileWal> {
   const wal = await openTestWal(disk.root);
   for (let group = 0; group < groups; group += 1) {
     await append(wal, records(group, { hardState: hardState(1), snapshot: marker(0, '') }));
@@ -48,13 +48,13 @@ async function grow(wal: FileWal, group: number, from: number, to: number): Prom
 
 describe('append', () => {
   it('rejects a second append while one is in flight', async () => {
-    const wal = await founded(new MemoryDisk());
+    const wal = await founded(new SteppedDisk());
     wal.append([records(0, { entries: entries(1, 1) })], NOTHING);
     expect(() => wal.append([], NOTHING)).toThrow(AssertionFailure);
   });
 
   it('rejects records that would make the log unreadable', async () => {
-    const wal = await founded(new MemoryDisk());
+    const wal = await founded(new SteppedDisk());
     await append(wal, records(0, { entries: entries(1, 5) }));
     await append(wal, records(0, { snapshot: marker(3, 'file') }));
     const refused: readonly Parameters<typeof records>[1][] = [
@@ -75,7 +75,7 @@ describe('append', () => {
   });
 
   it('takes several records of one group in order, later ones replacing earlier ones', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await append(
       wal,
@@ -92,7 +92,7 @@ describe('append', () => {
   });
 
   it('writes one block per call: one write, one sync', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk, 3);
     await settled();
     const before = disk.steps;
@@ -108,7 +108,7 @@ describe('append', () => {
 
 describe('segments', () => {
   it('roll over, and a checkpoint carries the state of older segments', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk, 2);
     await append(wal, records(1, { hardState: hardState(7, 3), entries: entries(1, 2) }));
     await append(wal, records(1, { snapshot: marker(2, 'one') }));
@@ -133,7 +133,7 @@ describe('segments', () => {
   });
 
   it('stay while any group needs them, and the status names that group', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk, 2);
     await append(wal, records(1, { entries: entries(1, 1) }));
     await grow(wal, 0, 1, 40);
@@ -150,7 +150,7 @@ describe('segments', () => {
   });
 
   it('are deleted once their last replica has a tombstone', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 40);
     await settled();
@@ -164,7 +164,7 @@ describe('segments', () => {
   });
 
   it('are not released beyond the durable snapshot', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 40);
     wal.release(0, 40);
@@ -174,7 +174,7 @@ describe('segments', () => {
   });
 
   it('whose entries were overwritten are not pinned', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 14);
     await append(wal, records(0, { entries: entries(3, 1, 2) }));
@@ -185,7 +185,7 @@ describe('segments', () => {
   });
 
   it('are deleted when an append overwrites their last pinning entries', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 14);
     await append(wal, records(0, { snapshot: marker(2, 'two') }));
@@ -198,7 +198,7 @@ describe('segments', () => {
   });
 
   it('above the size limit are reported, and markers are still accepted', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await openTestWal(disk.root, { walBytesMax: 2 * SEGMENT_BYTES });
     await append(wal, records(0, { snapshot: marker(0, '') }));
     await grow(wal, 0, 1, 20);
@@ -213,7 +213,7 @@ describe('segments', () => {
 
 describe('a full disk while a segment is prepared', () => {
   it('is reported at once, retried each second, and blocks only a rollover', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const environment = testEnvironment();
     const full = (step: string, path: string): string | undefined => {
       return step === 'write' && path.endsWith('.tmp') ? 'ENOSPC' : undefined;
@@ -246,13 +246,13 @@ describe('a full disk while a segment is prepared', () => {
   });
 
   it('stops the start of a node without a log', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     disk.fault = (step) => (step === 'write' ? 'ENOSPC' : undefined);
     await expect(openTestWal(disk.root)).rejects.toMatchObject({ kind: 'noSpace' });
   });
 
   it('does not keep the log from closing', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await settled();
     disk.fault = (step, path) =>
@@ -263,7 +263,7 @@ describe('a full disk while a segment is prepared', () => {
   });
 
   it('differs from other preallocation errors, which are fatal', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await settled();
     disk.fault = (step) => (step === 'rename' ? 'EIO' : undefined);
@@ -277,7 +277,7 @@ describe('a full disk while a segment is prepared', () => {
 
 describe('reading entries', () => {
   it('returns at least one entry, and more up to the byte limit', async () => {
-    const wal = await founded(new MemoryDisk());
+    const wal = await founded(new SteppedDisk());
     await append(wal, records(0, { entries: entries(1, 10, 1, 1000) }));
     const indexes = async (from: number, bytesMax: number): Promise<number[]> => {
       return (await readOnce(wal, 0, from, bytesMax)).map((entry) => entry.index);
@@ -288,7 +288,7 @@ describe('reading entries', () => {
   });
 
   it('returns nothing outside the log', async () => {
-    const wal = await founded(new MemoryDisk());
+    const wal = await founded(new SteppedDisk());
     await append(wal, records(0, { snapshot: marker(10, 'ten', true) }));
     await append(wal, records(0, { entries: entries(11, 2) }));
     for (const index of [0, 1, 10, 13]) expect(await readOnce(wal, 0, index)).toEqual([]);
@@ -298,7 +298,7 @@ describe('reading entries', () => {
   });
 
   it('skips blocks of other groups and crosses segments', async () => {
-    const wal = await founded(new MemoryDisk(), 2);
+    const wal = await founded(new SteppedDisk(), 2);
     for (let index = 1; index <= 30; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
       await append(wal, records(1, { entries: entries(index, 1, 2, 3000) }));
@@ -308,7 +308,7 @@ describe('reading entries', () => {
   });
 
   it('reports corruption that occurred after the write', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { entries: entries(1, 1) }));
     const [name = ''] = disk.names('wal');
@@ -319,7 +319,7 @@ describe('reading entries', () => {
   });
 
   it('does not mistake a concurrent append for corruption', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { entries: entries(1, 2) }));
     const [name = ''] = disk.names('wal');
@@ -342,7 +342,7 @@ describe('reading entries', () => {
   });
 
   it('survives the deletion of the segment being read', async () => {
-    const wal = await founded(new MemoryDisk());
+    const wal = await founded(new SteppedDisk());
     await grow(wal, 0, 1, 20);
     await append(wal, records(0, { snapshot: marker(20, 'twenty') }));
     const reading = readOnce(wal, 0, 1);
@@ -353,7 +353,7 @@ describe('reading entries', () => {
   });
 
   it('closes a deleted segment once, also when a read ends while it is being deleted', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await grow(wal, 0, 1, 20);
     await append(wal, records(0, { snapshot: marker(20, 'twenty') }));
@@ -381,7 +381,7 @@ describe('reading entries', () => {
 
 describe('the snapshot trigger', () => {
   it('counts record bytes above the snapshot, not padding', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     const one = records(0, { entries: entries(1, 1) });
     const bytes = wal.bytesOf(one);
@@ -401,7 +401,7 @@ describe('the snapshot trigger', () => {
 
 describe('replicas', () => {
   it('of a group can be replaced only after a tombstone, by a higher id', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { entries: entries(1, 3) }));
     await append(wal, records(0, { tombstone: true }));

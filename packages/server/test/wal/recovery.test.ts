@@ -9,7 +9,7 @@ import { describe, expect, it } from '@jest/globals';
 import { PAGE_BYTES } from '../../src/wal/block.js';
 import { StorageError } from '../../src/wal/errors.js';
 import type { FileWal } from '../../src/wal/file-wal.js';
-import { MemoryDisk } from '../support/memory-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 import {
   append,
   closeWal,
@@ -25,25 +25,25 @@ import {
 } from '../support/wal.js';
 
 /** A WAL with one bootstrapped group. */
-async function founded(disk: MemoryDisk): Promise<FileWal> {
+async function founded(disk: SteppedDisk): Promise<FileWal> {
   const wal = await openTestWal(disk.root);
   await append(wal, records(0, { hardState: hardState(1), snapshot: marker(0, '') }));
   return wal;
 }
 
 /** Reopens the WAL with a different random seed. */
-function reopen(disk: MemoryDisk): Promise<FileWal> {
+function reopen(disk: SteppedDisk): Promise<FileWal> {
   return openTestWal(disk.root, { environment: testEnvironment(2) });
 }
 
-function segment(disk: MemoryDisk, sequence: number): { path: string; bytes: Uint8Array } {
+function segment(disk: SteppedDisk, sequence: number): { path: string; bytes: Uint8Array } {
   const prefix = String(sequence).padStart(10, '0');
   const name = disk.names('wal').find((candidate) => candidate.startsWith(prefix));
   if (name === undefined) throw new Error(`segment ${sequence} is not there`);
   return { path: `wal/${name}`, bytes: disk.bytesOf(`wal/${name}`) };
 }
 
-async function refusal(disk: MemoryDisk): Promise<StorageError> {
+async function refusal(disk: SteppedDisk): Promise<StorageError> {
   const opened = reopen(disk).then(
     () => undefined,
     (error: unknown) => error,
@@ -54,7 +54,7 @@ async function refusal(disk: MemoryDisk): Promise<StorageError> {
 }
 
 async function expectRejection(
-  disk: MemoryDisk,
+  disk: SteppedDisk,
   kind: WalErrorKind,
   place: { readonly file: string; readonly offset: number },
 ): Promise<void> {
@@ -74,8 +74,8 @@ async function expectIndexes(
 }
 
 /** Blocks 3, 4 and 5 at pages 2, 3 and 4 of segment 1 hold entries 1, 2 and 3. */
-async function threeBlocks(): Promise<MemoryDisk> {
-  const disk = new MemoryDisk();
+async function threeBlocks(): Promise<SteppedDisk> {
+  const disk = new SteppedDisk();
   const wal = await founded(disk);
   for (const index of [1, 2, 3]) await append(wal, records(0, { entries: entries(index, 1) }));
   await closeWal(wal);
@@ -84,7 +84,7 @@ async function threeBlocks(): Promise<MemoryDisk> {
 
 describe('reopening a log', () => {
   it('finds everything after a clean close', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await append(
       wal,
@@ -105,7 +105,7 @@ describe('reopening a log', () => {
   });
 
   it('does not show a commit index above the last entry', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     await append(wal, records(0, { hardState: hardState(1, 1, 50), entries: entries(1, 2) }));
     expect(wal.groupLog(0)?.hardState.commitIndex).toBe(2);
@@ -141,7 +141,7 @@ describe('reopening a log', () => {
 describe('a torn tail', () => {
   it('is zeroed and overwritten, whichever page of the block is missing', async () => {
     for (const missing of [0, 1, 2]) {
-      const disk = new MemoryDisk();
+      const disk = new SteppedDisk();
       const wal = await founded(disk);
       await append(wal, records(0, { entries: entries(1, 1, 1, 9000) }));
       await closeWal(wal);
@@ -189,7 +189,7 @@ describe('damage', () => {
   });
 
   it('of the last block before a later segment is rejected', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     for (let index = 1; index <= 20; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
@@ -209,7 +209,7 @@ describe('damage', () => {
   });
 
   it('by a missing segment is rejected', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     for (let index = 1; index <= 40; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
@@ -220,7 +220,7 @@ describe('damage', () => {
   });
 
   it('by missing old segments that no snapshot covers is rejected', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const wal = await founded(disk);
     for (let index = 1; index <= 40; index += 1) {
       await append(wal, records(0, { entries: entries(index, 1) }));
@@ -232,7 +232,7 @@ describe('damage', () => {
   });
 
   it('by a checkpoint that contradicts the preceding log is rejected', async () => {
-    const [one, other] = [new MemoryDisk(), new MemoryDisk()];
+    const [one, other] = [new SteppedDisk(), new SteppedDisk()];
     for (const [disk, term] of [
       [one, 1],
       [other, 2],
@@ -250,7 +250,7 @@ describe('damage', () => {
   });
 
   it('by an empty log of a node with an identity is rejected', async () => {
-    const opened = openTestWal(new MemoryDisk().root, { mustExist: true });
+    const opened = openTestWal(new SteppedDisk().root, { mustExist: true });
     await expect(opened).rejects.toMatchObject({ kind: 'corrupt', file: '/data/wal' });
   });
 

@@ -7,7 +7,7 @@ import { describe, expect, it } from '@jest/globals';
 import { completed, result } from '../../src/wal/disk.js';
 import { AssertionFailure } from '../../src/wal/errors.js';
 import { openSnapshotStore } from '../../src/wal/snapshot-store.js';
-import { MemoryDisk } from '../support/memory-disk.js';
+import { SteppedDisk } from '../support/memory-disk.js';
 import {
   meta,
   nextChunk,
@@ -18,7 +18,7 @@ import {
   writeSnapshot,
 } from '../support/wal.js';
 
-function openStore(disk: MemoryDisk, seed = 1): Promise<SnapshotStore> {
+function openStore(disk: SteppedDisk, seed = 1): Promise<SnapshotStore> {
   return openSnapshotStore(disk.root, randomBytes(randomNumbers(seed)));
 }
 
@@ -34,7 +34,7 @@ function list(store: SnapshotStore, group: number): Promise<readonly string[]> {
 
 describe('a snapshot', () => {
   it('is read back chunk by chunk, with its meta', async () => {
-    const store = await openStore(new MemoryDisk());
+    const store = await openStore(new SteppedDisk());
     const chunks = [
       Buffer.alloc(store.chunkBytesMax, 1),
       Buffer.from('x'),
@@ -52,7 +52,7 @@ describe('a snapshot', () => {
   });
 
   it('is complete if it is listed after a crash', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const bytes = Buffer.alloc(9_000, 1);
     const file = await writeSnapshot(await openStore(disk), 0, meta(1), [bytes]);
     const found = await openStore(disk.crash(() => false));
@@ -60,7 +60,7 @@ describe('a snapshot', () => {
   });
 
   it('that fails at any step leaves no file behind', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const store = await openStore(disk);
     const attempt = async (): Promise<void> => {
       const writer = await begin(store, 0, 1);
@@ -91,13 +91,13 @@ describe('a snapshot', () => {
   });
 
   it('may be empty', async () => {
-    const store = await openStore(new MemoryDisk());
+    const store = await openStore(new SteppedDisk());
     const file = await writeSnapshot(store, 0, meta(1), []);
     expect(await readSnapshot(store, file)).toHaveLength(0);
   });
 
   it('allows one call at a time, limits chunks, and rejects calls after commit', async () => {
-    const store = await openStore(new MemoryDisk());
+    const store = await openStore(new SteppedDisk());
     const writer = await begin(store, 0, 1);
     const ignore = (): void => undefined;
     const tooMuch = new Uint8Array(store.chunkBytesMax + 1);
@@ -110,7 +110,7 @@ describe('a snapshot', () => {
   });
 
   it('that was aborted, or not committed before a restart, leaves nothing', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const store = await openStore(disk);
     const aborted = await begin(store, 0, 1);
     await completed((done) => aborted.write(Buffer.from('a'), done));
@@ -124,7 +124,7 @@ describe('a snapshot', () => {
   });
 
   it('that cannot be written reports the error', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const store = await openStore(disk);
     const writer = await begin(store, 0, 1);
     disk.fault = (step) => (step === 'write' ? 'ENOSPC' : undefined);
@@ -138,7 +138,7 @@ describe('a snapshot', () => {
 
 describe('the store', () => {
   it('lists a group oldest first and keeps only the retained files', async () => {
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     const store = await openStore(disk);
     const chunk = [Buffer.from('x')];
     const tenth = await writeSnapshot(store, 1, meta(10), chunk);

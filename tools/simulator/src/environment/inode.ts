@@ -17,12 +17,29 @@ export class Inode {
   #currentBytes = 0;
   /** Unsynced pages. Only these may be modified in place. */
   readonly #dirty: Set<number> = new Set();
+  /** Backs all pages after a call of `contents`, until the next change. */
+  #contents: Uint8Array | undefined;
+
+  /** The whole file as one live buffer. Modifying it corrupts the file, until the next write. */
+  contents(): Uint8Array {
+    if (this.#contents !== undefined) return this.#contents;
+    const count = Math.ceil(this.#currentBytes / PAGE_BYTES);
+    const buffer = new Uint8Array(count * PAGE_BYTES);
+    this.read(buffer, 0);
+    for (let index = 0; index < count; index += 1) {
+      this.#current[index] = buffer.subarray(index * PAGE_BYTES, (index + 1) * PAGE_BYTES);
+      if (!this.#dirty.has(index)) this.#durable[index] = this.#current[index];
+    }
+    this.#contents = buffer.subarray(0, this.#currentBytes);
+    return this.#contents;
+  }
 
   get bytes(): number {
     return this.#currentBytes;
   }
 
   write(data: Uint8Array, offset: number): void {
+    this.#contents = undefined;
     let from = 0;
     while (from < data.length) {
       const at = (offset + from) % PAGE_BYTES;
@@ -59,6 +76,7 @@ export class Inode {
    * to their old contents. Retrying the fsync therefore cannot save them.
    */
   loseUnsynced(survives: () => boolean): void {
+    this.#contents = undefined;
     for (const page of this.#dirty) {
       if (survives()) this.#durable[page] = this.#current[page];
       else this.#current[page] = this.#durable[page];
@@ -69,6 +87,7 @@ export class Inode {
 
   /** Flips a bit both on disk and in the page cache. */
   flipBit(offset: number, bit: number): void {
+    this.#contents = undefined;
     const index = Math.floor(offset / PAGE_BYTES);
     const page = copyOf(this.#durable[index]);
     const at = offset % PAGE_BYTES;
@@ -78,6 +97,7 @@ export class Inode {
   }
 
   truncate(bytes: number): void {
+    this.#contents = undefined;
     this.#dirty.clear();
     this.#resize(this.#durable.slice(0), bytes);
   }
@@ -86,13 +106,14 @@ export class Inode {
    * Returns the file as found after a reboot. `survives` decides the fate of each unsynced page.
    */
   afterCrash(survives: () => boolean): Inode {
+    this.#contents = undefined;
     const inode = new Inode();
     const isLonger = this.#currentBytes > this.#durableBytes && survives();
     const bytes = isLonger ? this.#currentBytes : this.#durableBytes;
     const pages = [...this.#durable];
     for (const page of this.#dirty) if (survives()) pages[page] = this.#current[page];
-    // The pages are now shared with the new inode and must not be modified in place.
-    this.#dirty.clear();
+    // Synced pages are immutable and can be shared. Unsynced ones may still be written in place.
+    for (const page of this.#dirty) pages[page] = pages[page]?.slice();
     inode.#resize(pages, bytes);
     return inode;
   }

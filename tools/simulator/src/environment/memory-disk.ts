@@ -23,7 +23,7 @@ type Node = Inode | Folder;
 /** Reads and writes are atomic per sector. */
 const SECTOR_BYTES = 512;
 
-class Folder {
+export class Folder {
   durable: Map<string, Node> = new Map();
   current: Map<string, Node> = new Map();
 
@@ -44,12 +44,31 @@ class Folder {
   }
 }
 
+/** A file system call. The last five do not modify the disk. */
+export type DiskStep =
+  | 'mkdir'
+  | 'create'
+  | 'rename'
+  | 'unlink'
+  | 'sync'
+  | 'write'
+  | 'datasync'
+  | 'open'
+  | 'list'
+  | 'read'
+  | 'size'
+  | 'close';
+
+/** Applies a step to the files. Returns an error if the step is impossible. */
+type Effect = () => DiskError | undefined;
+
 /** Schedules the completion of a disk operation. `sync` is true for the slower fsync. */
 type DiskSchedule = (sync: boolean, run: () => void) => void;
 
+/** Timing and faults are the simulator's. A subclass can replace them by overriding the steps. */
 export class MemoryDisk {
   readonly root: Directory;
-  readonly #folder: Folder;
+  protected readonly folder: Folder;
   /** Set by the process that currently uses the disk. */
   schedule: DiskSchedule = () => undefined;
   faults: DiskFaults | undefined;
@@ -57,36 +76,110 @@ export class MemoryDisk {
   racingReads = 0;
 
   constructor(folder: Folder = new Folder()) {
-    this.#folder = folder;
+    this.folder = folder;
     this.root = new MemoryDirectory(this, folder, '/data');
   }
 
   /** Returns the disk as found after a reboot. This disk schedules no further callbacks. */
   crash(survives: () => boolean): MemoryDisk {
     this.schedule = () => undefined;
-    return new MemoryDisk(this.#folder.afterCrash(survives));
-  }
-
-  later(sync: boolean, run: () => void): void {
-    this.schedule(sync, run);
-  }
-
-  /** Returns the error to inject, or undefined if the operation should succeed. */
-  failure(operation: DiskOperation, path: string): DiskError | undefined {
-    const code = this.faults?.check(operation, path);
-    if (code === undefined) return undefined;
-    return systemError(operation, path, { code, message: `${code}, injected` });
-  }
-
-  /** Models a failed fsync: each dirty page is kept or lost at random. */
-  loseUnsynced(inode: Inode): void {
-    inode.loseUnsynced(() => this.faults?.random.chance(0.5) ?? false);
+    return new MemoryDisk(this.folder.afterCrash(survives));
   }
 
   /** All files, in order of creation. */
   files(): { readonly path: string; readonly inode: Inode }[] {
-    return filesOf(this.#folder, '/data');
+    return filesOf(this.folder, '/data');
   }
+
+  /** Runs a step asynchronously: injects a fault or applies the effect, then calls `done`. */
+  step(step: DiskStep, path: string, effect: Effect, done: StorageDone): void {
+    this.schedule(step === 'sync', () => {
+      const operation = step === 'create' ? 'extend' : step;
+      const canFail = operation === 'extend' || operation === 'sync' || operation === 'read';
+      done((canFail ? this.#failure(operation, path) : undefined) ?? effect());
+    });
+  }
+
+  /**
+   * Writes, and syncs if `isDurable`. The data enters the page cache immediately, so some may
+   * survive a crash before `done` runs.
+   */
+  write({ path, inode }: OpenFile, write: Write, done: StorageDone): void {
+    const { data, offset, isDurable } = write;
+    const grows = offset + data.length > inode.bytes;
+    const error =
+      (grows ? this.#failure('extend', path) : undefined) ?? this.#failure('write', path);
+    // A write that fails for any reason other than ENOSPC may still have written data.
+    if (error?.kind !== 'noSpace') inode.write(data, offset);
+    if (isDurable && error === undefined) this.datasync({ path, inode }, done);
+    else this.schedule(false, () => done(error));
+  }
+
+  /** If the sync fails, each dirty page is kept or lost at random. */
+  datasync({ path, inode }: OpenFile, done: StorageDone): void {
+    this.schedule(true, () => {
+      const error = this.#failure('sync', path);
+      if (error === undefined) inode.sync();
+      else inode.loseUnsynced(() => this.faults?.random.chance(0.5) ?? false);
+      done(error);
+    });
+  }
+
+  read(file: OpenFile, into: Uint8Array, offset: number, done: ReadDone): void {
+    if (this.racingReads > 0 && this.faults?.random.chance(this.racingReads)) {
+      this.#readRacing(file, { into, offset, random: this.faults.random }, done);
+      return;
+    }
+    let bytesRead = 0;
+    const effect = (): undefined => {
+      bytesRead = file.inode.read(into, offset);
+    };
+    this.step('read', file.path, effect, (error) => done(error, bytesRead));
+  }
+
+  /** A slow read in which each sector may or may not reflect a concurrent write. */
+  #readRacing(
+    { path, inode }: OpenFile,
+    { into, offset, random }: RacingRead,
+    done: ReadDone,
+  ): void {
+    const bytesRead = inode.read(into, offset);
+    const sectors = Math.ceil(into.length / SECTOR_BYTES);
+    const from = random.chance(0.5) ? 0 : random.below(sectors) * SECTOR_BYTES;
+    const to = random.pick([from, from + SECTOR_BYTES, into.length]);
+    // Take longer than a write plus its fsync.
+    this.schedule(true, () => {
+      inode.read(into.subarray(from, to), offset + from);
+      this.schedule(true, () => {
+        const error = this.#failure('read', path);
+        done(error, error === undefined ? bytesRead : 0);
+      });
+    });
+  }
+
+  /** Returns the error to inject, or undefined if the operation should succeed. */
+  #failure(operation: DiskOperation, path: string): DiskError | undefined {
+    const code = this.faults?.check(operation, path);
+    if (code === undefined) return undefined;
+    return systemError(operation, path, { code, message: `${code}, injected` });
+  }
+}
+
+export interface OpenFile {
+  readonly path: string;
+  readonly inode: Inode;
+}
+
+export interface Write {
+  readonly data: Uint8Array;
+  readonly offset: number;
+  readonly isDurable: boolean;
+}
+
+interface RacingRead {
+  readonly into: Uint8Array;
+  readonly offset: number;
+  readonly random: SeededRandom;
 }
 
 function filesOf(folder: Folder, path: string): { path: string; inode: Inode }[] {
@@ -109,158 +202,115 @@ class MemoryDirectory implements Directory {
   }
 
   create(name: string, done: FileDone): void {
-    this.#disk.later(false, () => {
-      const error = this.#disk.failure('extend', `${this.path}/${name}`);
-      if (error !== undefined) {
-        done(error, undefined);
-        return;
-      }
-      const inode = new Inode();
-      this.#folder.current.set(name, inode);
-      done(undefined, this.#file(name, inode));
+    const path = `${this.path}/${name}`;
+    const inode = new Inode();
+    const effect = (): undefined => void this.#folder.current.set(name, inode);
+    this.#disk.step('create', path, effect, (error) => {
+      done(error, error === undefined ? new MemoryFile(this.#disk, { path, inode }) : undefined);
     });
   }
 
   open(name: string, done: FileDone): void {
-    this.#disk.later(false, () => {
+    const path = `${this.path}/${name}`;
+    this.#disk.step('open', path, noEffect, (error) => {
       const inode = this.#folder.current.get(name);
-      if (inode instanceof Inode) done(undefined, this.#file(name, inode));
-      else done(missing('open', `${this.path}/${name}`), undefined);
+      if (error !== undefined) done(error, undefined);
+      else if (inode instanceof Inode) done(undefined, new MemoryFile(this.#disk, { path, inode }));
+      else done(missing('open', path), undefined);
     });
   }
 
   rename(from: string, to: string, done: StorageDone): void {
-    this.#disk.later(false, () => {
+    const effect: Effect = () => {
       const node = this.#folder.current.get(from);
-      if (node === undefined) {
-        done(missing('rename', `${this.path}/${from}`));
-        return;
-      }
+      if (node === undefined) return missing('rename', `${this.path}/${from}`);
       this.#folder.current.delete(from);
       this.#folder.current.set(to, node);
-      done(undefined);
-    });
+      return undefined;
+    };
+    this.#disk.step('rename', `${this.path}/${to}`, effect, done);
   }
 
   unlink(name: string, done: StorageDone): void {
-    this.#disk.later(false, () => {
-      this.#folder.current.delete(name);
-      done(undefined);
-    });
+    const effect = (): undefined => void this.#folder.current.delete(name);
+    this.#disk.step('unlink', `${this.path}/${name}`, effect, done);
   }
 
   list(done: (error: DiskError | undefined, names: readonly string[]) => void): void {
-    this.#disk.later(false, () => done(undefined, [...this.#folder.current.keys()]));
+    this.#disk.step('list', this.path, noEffect, (error) => {
+      done(error, [...this.#folder.current.keys()]);
+    });
   }
 
   sync(done: StorageDone): void {
-    this.#disk.later(true, () => {
-      const error = this.#disk.failure('sync', this.path);
-      if (error === undefined) this.#folder.durable = new Map(this.#folder.current);
-      done(error);
-    });
+    const effect = (): undefined => {
+      this.#folder.durable = new Map(this.#folder.current);
+    };
+    this.#disk.step('sync', this.path, effect, done);
   }
 
   directory(
     name: string,
     done: (error: DiskError | undefined, directory: Directory | undefined) => void,
   ): void {
-    this.#disk.later(false, () => {
+    const path = `${this.path}/${name}`;
+    let folder = new Folder();
+    const effect = (): undefined => {
       const found = this.#folder.current.get(name);
-      const folder = found instanceof Folder ? found : new Folder();
-      this.#folder.current.set(name, folder);
-      const directory = new MemoryDirectory(this.#disk, folder, `${this.path}/${name}`);
-      this.sync((error) => done(error, error === undefined ? directory : undefined));
+      if (found instanceof Folder) folder = found;
+      else this.#folder.current.set(name, folder);
+    };
+    const finish: StorageDone = (error) => {
+      done(error, error === undefined ? new MemoryDirectory(this.#disk, folder, path) : undefined);
+    };
+    this.#disk.step('mkdir', path, effect, (error) => {
+      if (error === undefined) this.sync(finish);
+      else finish(error);
     });
   }
 
   allocate(bytes: number): Uint8Array {
     return new Uint8Array(bytes);
   }
-
-  #file(name: string, inode: Inode): DiskFile {
-    return new MemoryFile(this.#disk, inode, `${this.path}/${name}`);
-  }
 }
 
 class MemoryFile implements DiskFile {
   readonly path: string;
   readonly #disk: MemoryDisk;
-  readonly #inode: Inode;
+  readonly #file: OpenFile;
 
-  constructor(disk: MemoryDisk, inode: Inode, path: string) {
+  constructor(disk: MemoryDisk, file: OpenFile) {
     this.#disk = disk;
-    this.#inode = inode;
-    this.path = path;
+    this.#file = file;
+    this.path = file.path;
   }
 
-  /** The data enters the page cache immediately, so some may survive a crash before `done` runs. */
   write(data: Uint8Array, offset: number, done: StorageDone): void {
-    const error = this.#write(data, offset);
-    this.#disk.later(false, () => done(error));
+    this.#disk.write(this.#file, { data, offset, isDurable: false }, done);
   }
 
   datasync(done: StorageDone): void {
-    this.#disk.later(true, () => {
-      const error = this.#disk.failure('sync', this.path);
-      if (error === undefined) this.#inode.sync();
-      else this.#disk.loseUnsynced(this.#inode);
-      done(error);
-    });
+    this.#disk.datasync(this.#file, done);
   }
 
   writeDurably(data: Uint8Array, offset: number, done: StorageDone): void {
-    const error = this.#write(data, offset);
-    if (error === undefined) this.datasync(done);
-    else this.#disk.later(false, () => done(error));
+    this.#disk.write(this.#file, { data, offset, isDurable: true }, done);
   }
 
   read(into: Uint8Array, offset: number, done: ReadDone): void {
-    const { racingReads, faults } = this.#disk;
-    if (racingReads > 0 && faults?.random.chance(racingReads)) {
-      this.#readRacing(into, offset, faults.random, done);
-      return;
-    }
-    this.#disk.later(false, () => {
-      const error = this.#disk.failure('read', this.path);
-      done(error, error === undefined ? this.#inode.read(into, offset) : 0);
-    });
-  }
-
-  /** A slow read in which each sector may or may not reflect a concurrent write. */
-  #readRacing(into: Uint8Array, offset: number, random: SeededRandom, done: ReadDone): void {
-    const bytesRead = this.#inode.read(into, offset);
-    const sectors = Math.ceil(into.length / SECTOR_BYTES);
-    const from = random.chance(0.5) ? 0 : random.below(sectors) * SECTOR_BYTES;
-    const to = random.pick([from, from + SECTOR_BYTES, into.length]);
-    // Take longer than a write plus its fsync.
-    this.#disk.later(true, () => {
-      this.#inode.read(into.subarray(from, to), offset + from);
-      this.#disk.later(true, () => {
-        const error = this.#disk.failure('read', this.path);
-        done(error, error === undefined ? bytesRead : 0);
-      });
-    });
-  }
-
-  #write(data: Uint8Array, offset: number): DiskError | undefined {
-    const grows = offset + data.length > this.#inode.bytes;
-    const error =
-      (grows ? this.#disk.failure('extend', this.path) : undefined) ??
-      this.#disk.failure('write', this.path);
-    // A write that fails for any reason other than ENOSPC may still have written data.
-    if (error?.kind !== 'noSpace') this.#inode.write(data, offset);
-    return error;
+    this.#disk.read(this.#file, into, offset, done);
   }
 
   size(done: (error: DiskError | undefined, bytes: number) => void): void {
-    this.#disk.later(false, () => done(undefined, this.#inode.bytes));
+    this.#disk.step('size', this.path, noEffect, (error) => done(error, this.#file.inode.bytes));
   }
 
   close(done: StorageDone): void {
-    this.#disk.later(false, () => done(undefined));
+    this.#disk.step('close', this.path, noEffect, done);
   }
 }
+
+function noEffect(): undefined {}
 
 function missing(call: string, path: string): DiskError {
   return systemError(call, path, { code: 'ENOENT', message: 'no such file' });

@@ -20,7 +20,7 @@ import { openDataDirectory } from '../../../src/wal/data-directory.js';
 import type { FileWal } from '../../../src/wal/file-wal.js';
 import { openSnapshotStore } from '../../../src/wal/snapshot-store.js';
 import type { OpenedStorage } from '../../../src/wal/storage.js';
-import { MemoryDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../../support/memory-disk.js';
 import {
   append,
   BLOCK_BYTES_MAX,
@@ -47,7 +47,7 @@ interface Opened {
   readonly log: () => FileWal;
 }
 
-async function open(disk: MemoryDisk): Promise<Opened> {
+async function open(disk: SteppedDisk): Promise<Opened> {
   const random = randomBytes(randomNumbers(disk.steps + 1));
   let wal: FileWal | undefined;
   const log = (): FileWal => {
@@ -127,7 +127,7 @@ async function survivorOf({ storage, opened }: Opened): Promise<Survivor> {
   });
 }
 
-async function recover(disk: MemoryDisk, groups: readonly number[] = GROUPS): Promise<void> {
+async function recover(disk: SteppedDisk, groups: readonly number[] = GROUPS): Promise<void> {
   const node = await open(disk);
   const survivor = await survivorOf(node);
   const chosen = survivor.groups.filter(({ log }) => groups.includes(log.group));
@@ -136,7 +136,7 @@ async function recover(disk: MemoryDisk, groups: readonly number[] = GROUPS): Pr
   await node.storage.close();
 }
 
-async function read(disk: MemoryDisk): Promise<Survivor> {
+async function read(disk: SteppedDisk): Promise<Survivor> {
   const node = await open(disk);
   const survivor = await survivorOf(node);
   await node.storage.close();
@@ -147,7 +147,7 @@ async function read(disk: MemoryDisk): Promise<Survivor> {
 let killed: ReadonlyMap<string, Uint8Array>;
 
 beforeAll(async () => {
-  const disk = new MemoryDisk();
+  const disk = new SteppedDisk();
   const { storage, log } = await open(disk);
   const terms = genesisTerms({ settings: {}, access: openPolicy, keyGroups: 2 }, 2 ** 30);
   const genesis = readGenesis(newGenesisRecord(founders, terms));
@@ -164,7 +164,7 @@ beforeAll(async () => {
 
 describe('the last surviving replica', () => {
   it('keeps its whole log, also what was not known to be committed', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     await recover(disk);
     const { groups } = await read(disk);
     expect(groups.map(({ store }) => store.stats().sessions)).toEqual([7, 10, 10]);
@@ -172,7 +172,7 @@ describe('the last surviving replica', () => {
   });
 
   it('becomes the only voter, even during a membership change', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     expect((await read(disk)).groups[0]?.configuration).toEqual(JOINT);
     await recover(disk);
     const survivor = await read(disk);
@@ -183,7 +183,7 @@ describe('the last surviving replica', () => {
   });
 
   it('continues far above any term, index, revision or id of the lost replicas', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     await recover(disk);
     const { groups } = await read(disk);
     const [meta] = groups;
@@ -199,7 +199,7 @@ describe('the last surviving replica', () => {
   });
 
   it('does not touch other groups, or ids that other nodes may still use', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     await recover(disk, [2]);
     const { groups } = await read(disk);
     expect(groups.map(({ lastIndex }) => lastIndex > 1e12)).toEqual([false, false, true]);
@@ -207,7 +207,7 @@ describe('the last surviving replica', () => {
   });
 
   it('places all groups on this node under their replica ids', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     await recover(disk);
     const [meta, ...others] = (await read(disk)).groups;
     const nodeUid = 'n1'.repeat(16);
@@ -227,7 +227,7 @@ describe('the last surviving replica', () => {
   });
 
   it('recreates a lost group under an unused replica id', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     const node = await open(disk);
     await survivorOf(node);
     await append(node.log(), records(2, { tombstone: true }));
@@ -249,7 +249,7 @@ describe('the last surviving replica', () => {
   });
 
   it('is rejected before revisions overflow', async () => {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     const node = await open(disk);
     const survivor = await survivorOf(node);
     for (const { store, lastIndex: index } of survivor.groups) {
@@ -262,11 +262,11 @@ describe('the last surviving replica', () => {
 });
 
 it('recovery is atomic across groups at any crash point, and can be retried', async () => {
-  const whole = MemoryDisk.of(killed);
+  const whole = SteppedDisk.of(killed);
   await recover(whole);
   const seen = new Set<string>();
   for (let step = 0; step <= whole.steps; step += 1) {
-    const disk = MemoryDisk.of(killed);
+    const disk = SteppedDisk.of(killed);
     disk.stopAtStep = step;
     await Promise.race([recover(disk), disk.stopped]);
     const next = randomNumbers(step);

@@ -8,7 +8,7 @@ import type { SnapshotStore, SnapshotWriter } from '@cashe/host';
 import { describe, expect } from '@jest/globals';
 import { completed, type Directory, result } from '../../../src/wal/disk.js';
 import { StorageError } from '../../../src/wal/errors.js';
-import type { MemoryDisk } from '../../support/memory-disk.js';
+import type { SteppedDisk } from '../../support/memory-disk.js';
 import { meta, readSnapshot, writeSnapshot } from '../../support/wal.js';
 import { type BenchTest, testsWith } from './bench-test.js';
 import { Faults, FaultyDirectory, type FaultyStep } from './faulty-directory.js';
@@ -149,7 +149,7 @@ function describePowerLoss(it: BenchTest<StoreBench>): void {
     it(
       'at every write and sync keeps committed snapshots and lists no partial ones',
       async (bench) => {
-        const run = async (disk: MemoryDisk, kept: Kept): Promise<void> => {
+        const run = async (disk: SteppedDisk, kept: Kept): Promise<void> => {
           await replaceSnapshots(await bench.open(disk.root, 1), kept);
         };
         const seen = new Set<string>();

@@ -1,6 +1,6 @@
 /** Tests a `Wal` against a power loss at every step, with every disk state that it can leave. */
 import { describe, expect } from '@jest/globals';
-import { MemoryDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../../support/memory-disk.js';
 import { closeWal, entries, records } from '../../support/wal.js';
 import type { BenchTest } from './bench-test.js';
 import { changedRange } from './changed-range.js';
@@ -45,14 +45,14 @@ export function describeWalPowerLoss(it: BenchTest<WalBench>): void {
       const torn = (after.image.get(path) ?? new Uint8Array()).slice();
       torn.fill(0, from + Math.floor((to - from) / 2), to);
       const image = withFile(after.image, path, torn);
-      const recover = async (disk: MemoryDisk): Promise<void> => {
+      const recover = async (disk: SteppedDisk): Promise<void> => {
         await closeWal(await bench.open(disk.root, 2));
       };
       let count = 0;
       const disks = stoppedEverywhere(
         () => undefined,
         recover,
-        () => MemoryDisk.of(image),
+        () => SteppedDisk.of(image),
       );
       for await (const { disk } of disks) {
         for (const left of powerLosses(disk)) {

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import type { Directory } from '../../../src/wal/disk.js';
 import { openNodeDisk } from '../../../src/wal/node-disk.js';
-import { MemoryDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../../support/memory-disk.js';
 
 /** Every file by its path below the root. */
 export type DiskImage = ReadonlyMap<string, Uint8Array>;
@@ -36,14 +36,14 @@ export function withFile(image: DiskImage, path: string, bytes: Uint8Array): Dis
 }
 
 class MemoryMedium implements Medium {
-  #disk = new MemoryDisk();
+  #disk = new SteppedDisk();
 
   get root(): Directory {
     return this.#disk.root;
   }
 
   async load(image: DiskImage): Promise<void> {
-    this.#disk = MemoryDisk.of(image);
+    this.#disk = SteppedDisk.of(image);
   }
 
   image(): DiskImage {
@@ -51,7 +51,7 @@ class MemoryMedium implements Medium {
   }
 
   dispose(): void {
-    this.#disk = new MemoryDisk();
+    this.#disk = new SteppedDisk();
   }
 }
 

@@ -4,14 +4,14 @@
  * covers every order in which the kernel could write them back.
  */
 import { createHash } from 'node:crypto';
-import { MemoryDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../../support/memory-disk.js';
 import type { DiskImage } from './medium.js';
 
 /** With up to this many unsynced changes, all subsets are tried (2^6 disk states). */
 const EVERY_SUBSET_CHOICES_MAX = 6;
 
 /** The distinct disk states that a restart may find. */
-export function powerLosses(disk: MemoryDisk): DiskImage[] {
+export function powerLosses(disk: SteppedDisk): DiskImage[] {
   const found = new Map<string, DiskImage>();
   const take = (choices: readonly boolean[], otherwise: boolean): number => {
     let asked = 0;
@@ -48,7 +48,7 @@ export function powerLosses(disk: MemoryDisk): DiskImage[] {
 }
 
 export interface Stopped<T> {
-  readonly disk: MemoryDisk;
+  readonly disk: SteppedDisk;
   /** The run's progress when the disk stopped. */
   readonly progress: T;
 }
@@ -59,8 +59,8 @@ export interface Stopped<T> {
  */
 export async function* stoppedEverywhere<T>(
   blank: () => T,
-  run: (disk: MemoryDisk, progress: T) => Promise<void>,
-  newDisk: () => MemoryDisk = () => new MemoryDisk(),
+  run: (disk: SteppedDisk, progress: T) => Promise<void>,
+  newDisk: () => SteppedDisk = () => new SteppedDisk(),
 ): AsyncGenerator<Stopped<T>> {
   for (let step = 0; ; step += 1) {
     const disk = newDisk();

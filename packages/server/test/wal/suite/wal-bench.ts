@@ -1,7 +1,7 @@
 /** The test fixture for one `Wal` implementation on one medium, with the suite's shared checks. */
 import { expect } from '@jest/globals';
 import { StorageError } from '../../../src/wal/errors.js';
-import { MemoryDisk } from '../../support/memory-disk.js';
+import { SteppedDisk } from '../../support/memory-disk.js';
 import { append, closeWal } from '../../support/wal.js';
 import type { ChangedRange } from './changed-range.js';
 import { type DiskImage, EMPTY_IMAGE, type Medium, type MediumFactory } from './medium.js';
@@ -56,7 +56,7 @@ export class WalBench {
   /** The log before the first step of `history` and after each, written on a memory disk. */
   async stagesOf(history: readonly HistoryStep[]): Promise<Stage[]> {
     const stages: Stage[] = [];
-    const disk = new MemoryDisk();
+    const disk = new SteppedDisk();
     await writeHistory(this.open, disk.root, history, { acknowledged: 0 }, async (wal) => {
       // Let the background preallocation of the next segment finish first.
       await new Promise((resolve) => setImmediate(resolve));
@@ -108,7 +108,7 @@ export class WalBench {
     const blank: Stage = { said: '[]', image: EMPTY_IMAGE };
     const stages = await this.stagesOf(history);
     const seen = new Set<string>();
-    const run = (disk: MemoryDisk, progress: Progress): Promise<void> =>
+    const run = (disk: SteppedDisk, progress: Progress): Promise<void> =>
       writeHistory(this.open, disk.root, history, progress);
     for await (const { disk, progress } of stoppedEverywhere(() => ({ acknowledged: 0 }), run)) {
       const done = progress.acknowledged;
