@@ -14,7 +14,7 @@ const COPY_AGE_MS_MAX = 3_000;
 const DOWN_MS_MAX = 500;
 
 export function rollBack({ world, any: node, later }: FaultContext): boolean {
-  // Losing one member for good while another is rolled back leaves no quorum.
+  // Losing a member permanently while another is rolled back leaves no quorum.
   if (world.swarm.membershipFaults.length > 0 || !isIntact(node)) return false;
   const copied = statusesOf(node);
   const restore = node.copyDisk();

@@ -67,11 +67,15 @@ describe('the exactly-once checker rejects', () => {
       [set('1', 0, 1), set('2', 2, 3), get('2', 4, 5, { version: 1 })],
     ],
     [
-      'a refused set that counts',
+      'a rejected set that counts',
       'version',
       [rejectedSet('1', 0, 1), set('2', 2, 3), get('2', 4, 5, { version: 2 })],
     ],
-    ['an answer to a set with a version too high', 'version', [written('1', 0, 1, { version: 2 })]],
+    [
+      'a response to a set with a version too high',
+      'version',
+      [written('1', 0, 1, { version: 2 })],
+    ],
     [
       'a version that goes on after a delete',
       'version',

@@ -47,7 +47,7 @@ describe('the linearizability checker accepts', () => {
       'a has that can have seen but one of two lost sets',
       [lostSet('1', 0), lostSet('2', 1), has(true, 2, 3), remove(4, 5), get('1', 6, 7)],
     ],
-    ['a write that was refused and is never seen', [rejectedSet('1', 0, 1), get(undefined, 2, 3)]],
+    ['a write that was rejected and is never seen', [rejectedSet('1', 0, 1), get(undefined, 2, 3)]],
     [
       'a key that disappears between its earliest and latest expiry, not seen to return',
       [set('1', 0, 5, { ttl }), get('1', 11, 12), get(undefined, 13, 14), has(false, 15, 16)],
@@ -80,7 +80,7 @@ describe('the linearizability checker rejects', () => {
       'two readers that saw two orders',
       [set('1', 0, 9), set('2', 1, 10), get('1', 11, 12), get('2', 13, 14)],
     ],
-    ['a refused write that shows up', [rejectedSet('1', 0, 1), get('1', 2, 3)]],
+    ['a rejected write that shows up', [rejectedSet('1', 0, 1), get('1', 2, 3)]],
     ['a value that nobody wrote', [set('1', 0, 1), get('7', 2, 3)]],
     ['a read before the call of its set', [get('1', 0, 1), set('1', 2, 3)]],
     [

@@ -139,7 +139,7 @@ describe('a thousand unary sets to a follower', () => {
       await scenario.leader();
       leader.start();
     }
-    await simulation.until(() => done.length === 1_000, 20_000, 'all answers');
+    await simulation.until(() => done.length === 1_000, 20_000, 'all responses');
     await scenario.finish();
     const committed = done.filter(({ outcome }) => outcome === 'committed');
     expect(committed.length).toBeGreaterThan(900);

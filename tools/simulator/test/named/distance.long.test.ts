@@ -35,7 +35,7 @@ async function longestMs(
       });
     });
   }
-  await simulation.until(() => tookMs.length === count, 10_000, 'all answers');
+  await simulation.until(() => tookMs.length === count, 10_000, 'all responses');
   return Math.max(...tookMs);
 }
 

@@ -26,7 +26,7 @@ async function eventsOfRecordAlone(of: number): Promise<number[]> {
   await run.until(() => {
     if (first?.isUp && others.every(({ isUp }) => !isUp)) alone.push(run.simulation.time.events);
     return others.some(({ isUp }) => isUp);
-  }, 'the record at a second founder');
+  }, 'the record at a second node');
   return alone;
 }
 
@@ -41,7 +41,7 @@ async function afterEvents(
     const run = new BootstrapRun(of);
     await run.untilEvent(event);
     await fault(run, founder);
-    const where = `event ${event}, founder ${founder}`;
+    const where = `event ${event}, node ${founder}`;
     expect({ where, led: run.led.size }).toEqual({ where, led: 1 });
   }
 }

@@ -102,7 +102,7 @@ describe('a node that restarts with an empty disk under its old id', () => {
     const before = blank.replicaId;
     blank.wipe();
     blank.start();
-    await run.until(() => !blank.isRunning, 'its refusal');
+    await run.until(() => !blank.isRunning, 'its rejection');
     run.remove(blank.nodeId, leader);
     await run.until(() => !members(run).includes(blank.nodeId), 'the removal of the old one');
     blank.start();

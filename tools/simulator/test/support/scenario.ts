@@ -101,7 +101,7 @@ export class Scenario {
   async answer<Reply>(ask: (done: (answer: Reply) => void) => void): Promise<Reply> {
     const answers: Reply[] = [];
     ask((answer) => answers.push(answer));
-    await this.simulation.until(() => answers.length > 0, 2 * WAIT_MS, 'an answer');
+    await this.simulation.until(() => answers.length > 0, 2 * WAIT_MS, 'a response');
     return answers[0] as Reply;
   }
 
