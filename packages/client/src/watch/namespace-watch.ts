@@ -1,7 +1,7 @@
 import type { WatchEvent, Watching } from '../options/options.js';
 import type { OwnWriteSource, WriteListener } from '../recipes/own-writes.js';
 
-/** A watch whose events are shown in another way. */
+/** Wraps a watch and converts its events for a namespace. */
 export class NamespaceWatch<V, T> implements Watching<T> {
   readonly ready: Promise<void>;
   readonly #watch: Watching<V> & OwnWriteSource;

@@ -1,7 +1,7 @@
 /**
- * Watches as an application sees them (R23): an iterator that goes on by itself, from where it
- * stood, when a node or a connection is lost. What it missed it says. A node that is silent counts
- * as dead. While the application takes nothing, nothing more is received.
+ * The SDK's watches: async iterators that reconnect and resume from their last position when a node
+ * fails or goes silent. Missed changes are reported as gaps. A slow consumer applies backpressure
+ * to the stream.
  */
 import { type Change, type GroupPosition, positionsText, type WatchPart } from '@cashe/codec';
 import { watchSignal } from '../api/callers.js';
@@ -17,7 +17,7 @@ import type { Time } from '../platform/time.js';
 import type { OwnWrites, WriteListener } from '../recipes/own-writes.js';
 import { type WatchedKeys, watchedKeys } from './watched-keys.js';
 
-/** Parts of the cluster that a watch needs. */
+/** The dependencies of a watch. */
 export interface WatchPorts {
   readonly core: Pick<Core, 'status' | 'onceReady'>;
   readonly connector: WatchConnector;
@@ -29,23 +29,25 @@ export interface WatchPorts {
 
 const reconnectMinMs = 50;
 const reconnectMaxMs = 2_000;
-/** A node says something at least this often; */
+/** A node sends a response or heartbeat at least this often. */
 const partMs = 5_000;
-/** and is given up after so many times without a word. Looks are counted, not time. */
+/**
+ * A node is abandoned after this many silent checks. Counting checks tolerates a paused process.
+ */
 const silentLooksMax = 2;
-/** Events that wait to be taken; beyond them nothing more is received. */
+/** The stream is paused while this many events are buffered. */
 const waitingMax = 1_024;
 
-/** Another node says the same of these. */
+/** Errors that end the watch, because every node would return them. */
 const lasting: ReadonlySet<CasheErrorCode> = new Set([
   'INVALID_ARGUMENT',
   'PERMISSION_DENIED',
   'CLUSTER_MISMATCH',
 ]);
-/** And of these, when the first one was not merely late or full. */
+/** Errors that end the watch if they occur twice in a row. One node may just be behind or full. */
 const repeated: ReadonlySet<CasheErrorCode> = new Set(['UNAUTHENTICATED', 'RESOURCE_EXHAUSTED']);
 
-/** What waits to be taken, and where the watch stands behind it. */
+/** A buffered event, and the watch's position after it. */
 interface Waiting {
   readonly told: Change | Extract<WatchEvent<never>, { kind: 'gap' }>;
   readonly position: GroupPosition;
@@ -67,7 +69,7 @@ class KeyWatch<V> implements Watching<V> {
   readonly #backoff: Backoff;
   readonly #time: Time;
   #cancelSilenceCheck: () => void;
-  /** Where it stands behind what was received, and behind what was taken. */
+  /** Each group's position after the received events, and after the consumed ones. */
   readonly #received = new Map<number, GroupPosition>();
   readonly #taken = new Map<number, GroupPosition>();
   #waiting: Waiting[] = [];
@@ -86,7 +88,7 @@ class KeyWatch<V> implements Watching<V> {
   #silentLooks = 0;
   #heardMs = Number.NEGATIVE_INFINITY;
   #rejections = 0;
-  /** Which of the nodes that are there. */
+  /** Selects the node for the next connection, round robin. */
   #node: number;
 
   constructor(
@@ -105,7 +107,7 @@ class KeyWatch<V> implements Watching<V> {
     this.ready = new Promise((resolve, reject) => {
       this.#settle = { resolve, reject };
     });
-    // Who loops over the events hears of it there.
+    // The iterator reports the same error, so `ready` need not be awaited.
     this.ready.catch(() => undefined);
     for (const position of keys.positions) this.#received.set(position.group, position);
     this.#cancelSilenceCheck = this.#scheduleSilenceCheck();
@@ -151,7 +153,7 @@ class KeyWatch<V> implements Watching<V> {
     return this;
   }
 
-  /** Nothing more comes, and who waits is told that it is over, or why. */
+  /** Ends the watch. Pending `next` calls finish, or reject with `failure`. */
   end(failure?: CasheError): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -209,7 +211,7 @@ class KeyWatch<V> implements Watching<V> {
       if (gap?.group === group) {
         this.#waiting.push({ told: { kind: 'gap', reason: gap.reason }, position });
       }
-      // Its place is known although nothing of it was taken yet.
+      // With no events buffered for the group, its consumed position advances too.
       const isTaken = !this.#waiting.some((one) => one.position.group === group);
       if (isTaken && changes.length === 0) this.#taken.set(group, position);
     }
@@ -271,7 +273,7 @@ class KeyWatch<V> implements Watching<V> {
     try {
       taker.resolve({ value: told.kind === 'gap' ? told : this.#eventOf(told), done: false });
     } catch (error) {
-      // A loop is over with that; its watch goes on behind the event if it is begun again.
+      // A conversion error ends the watch. Its position is after the event, so a resume skips it.
       taker.reject(error);
       this.end();
     }
