@@ -3,7 +3,7 @@
  * fails or goes silent. Missed changes are reported as gaps. A slow consumer applies backpressure
  * to the stream.
  */
-import { type Change, type GroupPosition, positionsText, type WatchPart } from '@cashe/codec';
+import { type Change, type GroupPosition, resumeToken, type WatchPart } from '@cashe/codec';
 import { watchSignal } from '../api/callers.js';
 import type { Convert } from '../api/conversions.js';
 import type { ValueFormat } from '../api/values.js';
@@ -115,7 +115,7 @@ class KeyWatch<V> implements Watching<V> {
   }
 
   get position(): string {
-    return positionsText(this.#taken.values());
+    return resumeToken(this.#taken.values(), this.#ports.core.status().clusterId ?? '');
   }
 
   get silentMs(): number {

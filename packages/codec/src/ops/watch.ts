@@ -276,6 +276,35 @@ export function positionsText(positions: Iterable<GroupPosition>): string {
   return Array.from(positions, (one) => `${one.group}.${one.revision}.${one.ordinal}`).join('_');
 }
 
+/**
+ * A resume token names its cluster in one extra position, for a group that cannot exist. Older
+ * releases parse such a token and ignore that position, so tokens work during a rolling upgrade.
+ */
+const CLUSTER_MARKER_GROUP = 0xffff_ffff;
+
+/** The first 48 bits of the cluster id, plus 1 because revisions start at 1. */
+function clusterMarker(clusterId: string): GroupPosition {
+  const revision = (Number.parseInt(clusterId.slice(0, 12), 16) || 0) + 1;
+  return { group: CLUSTER_MARKER_GROUP, revision, ordinal: 0 };
+}
+
+/** Like `positionsText`, but the token also names the cluster. Empty if there is no position. */
+export function resumeToken(positions: Iterable<GroupPosition>, clusterId: string): string {
+  const list = [...positions];
+  return list.length === 0 ? '' : positionsText([...list, clusterMarker(clusterId)]);
+}
+
+/** Returns the positions without the cluster marker, or undefined if it names another cluster. */
+export function positionsInCluster(
+  positions: readonly GroupPosition[],
+  clusterId: string,
+): readonly GroupPosition[] | undefined {
+  const marker = positions.find(({ group }) => group === CLUSTER_MARKER_GROUP);
+  if (marker === undefined) return positions;
+  if (marker.revision !== clusterMarker(clusterId).revision) return undefined;
+  return positions.filter(({ group }) => group !== CLUSTER_MARKER_GROUP);
+}
+
 /** Parses the output of `positionsText`. Returns undefined for any other text. */
 export function positionsIn(text: string): readonly GroupPosition[] | undefined {
   const positions: GroupPosition[] = [];

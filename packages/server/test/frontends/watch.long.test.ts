@@ -104,7 +104,7 @@ describe('a watch by the SDK', () => {
     const next = watch.next();
     controller.abort();
     expect(await next).toEqual({ done: true, value: undefined });
-    expect(() => cashe.watch({ key: 'a', prefix: 'b' })).toThrow('a key is watched alone');
+    expect(() => cashe.watch({ key: 'a', prefix: 'b' })).toThrow('key cannot be combined');
     const tooLong = cashe.watch({ prefix: 'x'.repeat(2_000) });
     await expect(tooLong.next()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
@@ -178,6 +178,26 @@ describe('a watch over REST', () => {
       const answered = await fetch(urlOf(nodes[0] as RunningNode, `/v1/watch?${query}`));
       expect([answered.status, query]).toEqual([query.startsWith('p') ? 413 : 400, query]);
     }
+  });
+});
+
+describe('a position from another cluster', () => {
+  it('is rejected by the SDK and by REST', async () => {
+    const other = await places.one();
+    await using otherClient = await connect({ endpoints: [other.clientAddress] });
+    await using original = otherClient.watch({ prefix: 'foreign/' });
+    await original.ready;
+    const after = original.position;
+
+    await using resumed = otherClient.watch({ prefix: 'foreign/', after });
+    await resumed.ready;
+    await expect(cashe.watch({ prefix: 'foreign/', after }).ready).rejects.toMatchObject({
+      code: 'CLUSTER_MISMATCH',
+      message: expect.stringContaining('position is from another cluster'),
+    });
+    const response = await fetch(urlOf(nodes[0], `/v1/watch?prefix=foreign/&after=${after}`));
+    expect(await response.text()).toContain('position is from another cluster');
+    expect(response.ok).toBe(false);
   });
 });
 

@@ -6,6 +6,7 @@ import {
   type GroupPosition,
   positionsIn,
   positionsText,
+  resumeToken,
   type WatchPart,
   type WatchQuery,
 } from '@cashe/codec';
@@ -97,12 +98,13 @@ function begin(
   dispatcher: RouteParts['node']['dispatcher'],
 ): Promise<void> {
   const positions = new Map<number, GroupPosition>();
+  const clusterId = dispatcher.calls.hello()?.clusterId ?? '';
   reply.type('text/event-stream').header('cache-control', 'no-store');
   return new Promise((resolve, reject) => {
     const stop = watchKeys(dispatcher, caller, watchQuery, {
       send: (part, taken) => {
         if (positions.size === 0) events.write(`retry: ${retryMs}\n\n`);
-        events.write(eventsOf(decodeWatchPart(part), positions), () => taken());
+        events.write(eventsOf(decodeWatchPart(part), positions, clusterId), () => taken());
         resolve();
       },
       // After the first event the stream just ends. The client reconnects and gets the error then.
@@ -137,12 +139,16 @@ function queryOf(request: FastifyRequest): WatchQuery {
 }
 
 /** Formats a watch response as SSE. With no changes, it sends only the new id and no event. */
-function eventsOf(part: WatchPart, positions: Map<number, GroupPosition>): string {
+function eventsOf(
+  part: WatchPart,
+  positions: Map<number, GroupPosition>,
+  clusterId: string,
+): string {
   const { changes, gap } = part;
   const [{ group } = { group: 0 }] = part.positions;
   let text = '';
   const appendEvent = (kind: string, data: object): void => {
-    text += `id: ${positionsText(positions.values())}\nevent: ${kind}\n`;
+    text += `id: ${resumeToken(positions.values(), clusterId)}\nevent: ${kind}\n`;
     text += `data: ${JSON.stringify(data)}\n\n`;
   };
   for (const change of changes) {
@@ -152,7 +158,7 @@ function eventsOf(part: WatchPart, positions: Map<number, GroupPosition>): strin
   }
   for (const position of part.positions) positions.set(position.group, position);
   if (gap !== undefined) appendEvent('gap', { reason: gap.reason });
-  return text === '' ? `id: ${positionsText(positions.values())}\n\n` : text;
+  return text === '' ? `id: ${resumeToken(positions.values(), clusterId)}\n\n` : text;
 }
 
 function dataOf(change: Change): object {

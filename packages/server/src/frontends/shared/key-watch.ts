@@ -1,7 +1,14 @@
 /**
  * Protocol-independent key watches: validates the query and ends the watch if its token is revoked.
  */
-import { type Code, type GapReason, Outcome, validateKey, type WatchQuery } from '@cashe/codec';
+import {
+  type Code,
+  type GapReason,
+  Outcome,
+  positionsInCluster,
+  validateKey,
+  type WatchQuery,
+} from '@cashe/codec';
 import { Watch } from '@cashe/host';
 import { realClock, realScheduler } from '../../real-time.js';
 import type { Authenticated } from './authenticate.js';
@@ -33,6 +40,14 @@ export function watchKeys(
     sink.end(problem);
     return () => undefined;
   }
+  const positions = positionsInCluster(query.positions, hello.clusterId);
+  if (positions === undefined) {
+    const message =
+      'CLUSTER_MISMATCH: the watch position is from another cluster, or from before a recovery; ' +
+      'start a new watch and read the keys again';
+    sink.end({ code: 'CLUSTER_MISMATCH', outcome: 'notCommitted', message });
+    return () => undefined;
+  }
   const ports = {
     clock: realClock,
     scheduler: realScheduler,
@@ -43,7 +58,7 @@ export function watchKeys(
     read: calls.read.bind(calls),
     onGap: (reason: GapReason) => reporters?.missed(reason),
   };
-  const watch: Watch = new Watch(ports, query, caller.origin, {
+  const watch: Watch = new Watch(ports, { ...query, positions }, caller.origin, {
     send: (part, taken) => {
       const revoked = authenticator.revocation(caller);
       if (revoked === undefined) {
