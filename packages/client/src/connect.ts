@@ -17,8 +17,8 @@ import { GrpcWatchConnector } from './transport/watch-connector.js';
 export const timeoutMsDefault = 5_000;
 
 /**
- * Connects to a cluster through any of its nodes; resolves once one has answered, or at once with
- * `lazy`. Nodes that do not answer yet are tried again and again.
+ * Connects to a cluster through any of its nodes. Resolves as soon as one node responds, or
+ * immediately with `lazy`. Unreachable nodes are retried until `connectTimeoutMs`.
  *
  * The cluster is given by `endpoints`, by `config`, or by a URL such as
  * `cashe://host1:3000,host2:3000` (`cashes://` for TLS). The default is the URL in the environment
@@ -45,7 +45,7 @@ export async function connect(
   const options = connectOptionsOf(first, second, process.env['CASHE_URL']);
   const endpoints = await endpointsOf(options);
   const tls = options.tls ? new TlsSource(options.tls) : undefined;
-  // Rejects at once for files that cannot be used.
+  // Fails early if the TLS files are unreadable or invalid.
   await tls?.frame();
   const coreOptions = coreOptionsOf(options, endpoints);
   const core = createCore(
@@ -77,7 +77,7 @@ export async function connect(
 
 export async function endpointsOf({ endpoints = [], config }: ConnectOptions): Promise<string[]> {
   const fromFile = config === undefined ? [] : await endpointsFrom(config);
-  // `:3000`, as in the nodes' configuration, is this machine. `dns:///` is gRPC's default scheme.
+  // `:3000` means localhost, as in the server's configuration. `dns:///` is gRPC's default scheme.
   const all = [...endpoints, ...fromFile].map((one) =>
     one.replace(/^dns:(\/\/\/)?(?=.+:)/, '').replace(/^:/, 'localhost:'),
   );
@@ -102,7 +102,7 @@ function firstNode(core: Core, timeoutMs: number): Promise<void> {
       fail(code, `no node answered within ${timeoutMs} ms${reason}`);
     };
     const cancelTimer = realTimers.after(timeoutMs, expire, true);
-    // Waiting changes nothing about a token that no node knows.
+    // Fail immediately if the nodes reject the credentials, since retrying cannot help.
     const unsubscribe = core.onStatus(() => {
       const refusal = core.refusal();
       if (refusal !== undefined) fail(refusal.code, refusal.message);

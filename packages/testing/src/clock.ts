@@ -6,11 +6,11 @@ interface Timer {
   readonly cancel: () => void;
 }
 
-/** Steps of the event loop in which everything that is under way in this process is done. */
+/** The number of event-loop iterations that suffices for all in-process requests to finish. */
 const TURNS = 8;
 
 /**
- * Goes on like any clock, and can be put forward: what is due by then happens, in order.
+ * A clock that runs in real time and can also be advanced, which fires the due timers in order.
  *
  * Under a test runner's fake timers it keeps running in real time, so requests settle, and it also
  * follows the fake clock, so advancing that clock expires keys.
@@ -38,7 +38,7 @@ export class TestClock implements Scheduler {
     this.#end(timer as Timer);
   }
 
-  /** `isAwaited`: somebody waits for it, so the process stays. */
+  /** The timer keeps the process alive only if `isAwaited` is true. */
   after(delayMs: number, run: () => void, isAwaited = false): () => void {
     const timer = this.#start(Math.max(0, delayMs), run, isAwaited);
     return () => this.#end(timer);
@@ -92,7 +92,7 @@ export class TestClock implements Scheduler {
     if (this.#timers.delete(timer)) timer.cancel();
   }
 
-  /** The first that is due until then. */
+  /** Returns the earliest timer that is due by `untilMs`. */
   #next(untilMs: number): Timer | undefined {
     let next: Timer | undefined;
     for (const timer of this.#timers) {

@@ -21,12 +21,14 @@ const ADDRESS = 'testing:1';
 const timeoutMsDefault = 5_000;
 
 export interface TestClusterOptions {
-  /** Keys it holds before it evicts; default: as many as there is memory for. */
+  /**
+   * The maximum number of keys, beyond which keys are evicted. Default: no limit on their number.
+   */
   readonly capacity?: number | undefined;
 }
 
 interface TestClientOptions<F extends ValueFormat> {
-  /** As for `connect` of `@cashe/client`. */
+  /** These options work as in `connect` of `@cashe/client`. */
   readonly values?: F | undefined;
   readonly timeoutMs?: number | undefined;
   readonly failOpen?: boolean | undefined;
@@ -52,8 +54,8 @@ const clientTable: OptionTable = {
 };
 
 /**
- * A cluster in the memory of this process. Its clients are those of `@cashe/client`, with all they
- * do; they talk to the state machine that a node has, without network, log or disk.
+ * An in-memory cluster for tests. Its clients are real `@cashe/client` clients, and they talk to
+ * the server's real state machine, without a network, Raft log or disk.
  */
 export class TestCluster {
   readonly #clock = new TestClock();
@@ -68,7 +70,7 @@ export class TestCluster {
     this.#node = new TestNode(settings, this.#clock);
   }
 
-  /** Another client of it; all see the same keys. */
+  /** Creates a client. All clients of a cluster see the same keys. */
   connect(options?: TestClientOptions<'string'>): Cashe;
   connect<F extends ValueFormat>(options: TestClientOptions<F>): Cashe<F>;
   connect(given: TestClientOptions<ValueFormat> = {}): Cashe<ValueFormat> {
@@ -95,32 +97,32 @@ export class TestCluster {
     return cashe;
   }
 
-  /** Closes all its clients, at the end of a test. */
+  /** Closes all clients of the cluster. Call it at the end of a test. */
   async close(): Promise<void> {
     const closed = Promise.all(this.#clients.splice(0).map((client) => client.close()));
-    // With a cluster that was stopped they wait for it as long as they may.
+    // If the cluster is stopped, the clients wait for their close timeout, so skip past it.
     await this.advance(2 * coreDefaults.closeTimeoutMs);
     await closed;
   }
 
   /**
-   * Puts the time forward, for keys, locks and deadlines: what is due by then happens, in order.
-   * Resolves when it has happened. Beside that, time goes on as it does.
+   * Advances the clock by `ms`. Key expiries, lock renewals and deadlines that become due happen in
+   * order before the promise resolves. The clock also keeps running in real time.
    */
   async advance(ms: number): Promise<void> {
     await this.#clock.advance(ms);
-    // Watchers hear of what expired.
+    // Remove expired keys now, so that watches report them.
     this.#node.expire();
   }
 
-  /** From now on nobody reaches it. It keeps its keys. */
+  /** Simulates an outage: the cluster is unreachable until `start`. It keeps its keys. */
   stop(): void {
     this.#isStopped = true;
     for (const link of [...this.#links]) link.end(stopped);
     this.#node.watches.refuse(stopped);
   }
 
-  /** It can be reached again. */
+  /** Ends the outage that `stop` began. */
   start(): void {
     this.#isStopped = false;
     this.#node.watches.refuse(undefined);
@@ -154,14 +156,14 @@ class TestLink implements Link {
   }
 
   send(request: Parameters<Link['send']>[0]): void {
-    // As over a network: never within the call, and not when the link is gone meanwhile.
+    // Respond asynchronously, as over a network, and not at all if the link has closed by then.
     deferTask(() => {
       if (!this.#isOpen) return;
       for (const response of this.#node.answer(request, ADDRESS)) this.#handler.onMessage(response);
     });
   }
 
-  /** There is one node, at the address that clients know. */
+  /** The topology never changes: there is one node, and clients know its address. */
   watchTopology(): void {}
 
   close(): void {

@@ -1,4 +1,4 @@
-/** One node that keeps everything in memory: the real state machine, fed without a log. */
+/** A single in-memory node, which applies entries to the real state machine without a Raft log. */
 import { crc32 } from 'node:zlib';
 import {
   Code,
@@ -37,11 +37,14 @@ import { TestWatches } from './watches.js';
 const NODE = 'testing';
 const BATCHES_MAX = 256;
 const BYTES_MAX = 16 * 1024 * 1024;
-/** Of the clients, which are all the same principal. */
+/** All clients share this principal. */
 const PRINCIPAL = '';
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-/** A process has no longer timers; who puts the clock forward looks by itself. */
+/**
+ * The longest delay that Node.js timers support. Later expiries are handled when the test advances
+ * the clock.
+ */
 const TIMER_MS_MAX: number = 2 ** 31 - 1;
 
 type Clock = Pick<TestClock, 'nowMs' | 'after'>;
@@ -52,7 +55,7 @@ export class TestNode {
   readonly #limits: DerivedLimits;
   readonly #clock: Clock;
   readonly #startMs: number;
-  /** When it looks for what is due; cluster time. */
+  /** The cluster time for which the expiry timer is set. */
   #lookMs = Number.POSITIVE_INFINITY;
   #cancelLook: (() => void) | undefined;
   readonly #hints = new RecencyHints();
@@ -74,7 +77,7 @@ export class TestNode {
     this.watches = new TestWatches(this.#store);
   }
 
-  /** What is due goes, in portions, as a leader does it. */
+  /** Removes expired keys as a leader does, by applying empty entries that each remove a batch. */
   expire(): void {
     while (this.#store.nextExpiryMs() <= this.#clusterTimeMs()) this.#apply({});
   }
@@ -127,7 +130,7 @@ export class TestNode {
     return applied;
   }
 
-  /** Who watches hears of what expires when it does, also while nobody asks for anything. */
+  /** Sets a timer for the next expiry, so that watches report it on time even without requests. */
   #lookInTime(): void {
     const dueMs = this.#store.nextExpiryMs();
     if (dueMs === this.#lookMs) return;
@@ -146,7 +149,7 @@ export class TestNode {
     return Math.floor(this.#clock.nowMs() - this.#startMs);
   }
 
-  /** A session's number is the index of its entry. */
+  /** A session's id is the index of the entry that opened it. */
   #command(command: EntryCommand, transmission: number): SessionAnswer {
     const { command: answer } = this.#apply({ command });
     const { code, message } = answer ?? { code: Code.OK, message: '' };

@@ -1,17 +1,17 @@
-/** Watches of the cluster in memory: they hear of every change that its state machine tells. */
+/** Watches for the in-memory cluster, fed by the state machine's change events. */
 import type { LinkFailure, WatchConnector, WatchHandler, WatchStream } from '@cashe/client/core';
 import type { Change, ChangePosition, WatchQuery } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import { deferTask } from './clock.js';
 
-/** Those that a watch can go back to; a test makes hardly more. */
+/** The number of changes retained for resuming a watch. Tests rarely make more. */
 const CHANGES_MAX = 10_000;
 
 export class TestWatches implements WatchConnector {
   readonly #store: StateMachine;
   readonly #changes: Change[] = [];
   readonly #open: Set<TestWatch> = new Set();
-  /** Why nobody can watch now. */
+  /** Set while the cluster is stopped; new watches fail with it. */
   #failure: LinkFailure | undefined;
 
   constructor(store: StateMachine) {
@@ -38,7 +38,7 @@ export class TestWatches implements WatchConnector {
     return watch;
   }
 
-  /** Ends all, and refuses further ones until it is called without a reason. */
+  /** Fails all current and new watches with `failure`, until it is called with undefined. */
   refuse(failure: LinkFailure | undefined): void {
     this.#failure = failure;
     if (failure !== undefined) for (const watch of [...this.#open]) watch.end(failure);
@@ -65,7 +65,7 @@ class TestWatch implements WatchStream {
     this.#onEnd = onEnd;
   }
 
-  /** As over a network: what is told comes later than the call that caused it. */
+  /** Delivers pending changes asynchronously, as over a network. */
   wake(): void {
     if (this.#isWoken) return;
     this.#isWoken = true;

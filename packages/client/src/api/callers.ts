@@ -1,7 +1,10 @@
 import { Code, type OpPayload, type ReadResult } from '@cashe/codec';
 import { type Caller, type CallTrace, CasheError } from '../core/index.js';
 
-/** Turns what the cluster answers into what a verb resolves with; shared by all its calls. */
+/**
+ * Converts an op's result into the value that the API method resolves to. One instance is shared by
+ * all calls of a method.
+ */
 export interface Conversion<T> {
   written(
     key: string,
@@ -13,23 +16,25 @@ export interface Conversion<T> {
   read(key: string, result: ReadResult): T;
 }
 
-/** The span of a call that is traced. */
 export interface CallSpan extends CallTrace {
   ended(error: CasheError | undefined): void;
 }
 
-/** undefined: nobody traces this call. */
+/** Returns undefined if the call is not traced. */
 export type StartSpan = (verb: string, opCount: number) => CallSpan | undefined;
 
-/** How long and how a call waits. */
+/** The deadline, consistency and failure mode of one call. */
 export interface Waiting {
   readonly deadlineMs: number;
   readonly isStale: boolean;
-  /** While the cluster is away the answer is that of a key that is not there. */
+  /** If the cluster is unavailable, the call returns a cache miss instead of failing. */
   readonly failsOpen: boolean;
 }
 
-/** Nobody answered: the next call may have more luck. */
+/**
+ * Whether the error means that the cluster is unreachable or overloaded, so that a later call may
+ * succeed.
+ */
 export function isAway({ code }: CasheError): boolean {
   return code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED' || code === 'RESOURCE_EXHAUSTED';
 }
@@ -44,7 +49,10 @@ export const absent: ReadResult = {
   message: '',
 };
 
-/** A promise for one op; one object per call and no closure or timer of its own. */
+/**
+ * Settles the promise of a single-op call. It is on the hot path, so it allocates no closure or
+ * timer of its own.
+ */
 export class SingleCaller<T> implements Caller {
   readonly deadlineMs: number;
   readonly isStale: boolean;
@@ -54,7 +62,7 @@ export class SingleCaller<T> implements Caller {
   readonly #conversion: Conversion<T>;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: unknown) => void;
-  /** Ends the watch on the caller's AbortSignal. */
+  /** Removes the listener from the call's AbortSignal. */
   unwatch: (() => void) | undefined;
 
   constructor(
@@ -108,7 +116,7 @@ export class SingleCaller<T> implements Caller {
   }
 }
 
-/** Calls `onAbort` when the signal says so; returns what ends the watch. */
+/** Calls `onAbort` when the signal is aborted. Returns a function that removes the listener. */
 export function watchSignal(signal: AbortSignal, onAbort: () => void): () => void {
   signal.addEventListener('abort', onAbort, { once: true });
   return () => signal.removeEventListener('abort', onAbort);

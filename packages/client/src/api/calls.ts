@@ -1,4 +1,4 @@
-/** What all verbs have in common: their options are checked, and their ops submitted. */
+/** The steps that all API methods share: validating the options and submitting the ops. */
 import { type Op, opRule } from '@cashe/codec';
 import type { Core } from '../core/index.js';
 import type { OptionTable } from '../core/option-check.js';
@@ -15,7 +15,9 @@ import {
 } from './callers.js';
 import { ManyCaller } from './many-caller.js';
 
-/** Of who states none: there is nothing to check. */
+/**
+ * The default for an omitted options argument. It is recognized by identity, to skip validation.
+ */
 export const noOptions: Readonly<Record<never, never>> = {};
 const lockTtlMs = 10_000;
 
@@ -106,20 +108,23 @@ export class Calls {
     };
   }
 
-  /** How long a call with these checked options waits. Throws if its signal is already aborted. */
+  /**
+   * Derives the deadline and failure mode from validated options. Throws if the signal is already
+   * aborted.
+   */
   waiting(options: ReadOptions, key: string | undefined, table: OptionTable): Waiting {
     const { consistency, failOpen = this.#settings.failOpen, signal, timeoutMs } = options;
     if (signal?.aborted) throw abortedError(signal, key);
     return {
       deadlineMs: this.#settings.time.nowMs() + (timeoutMs ?? this.#settings.timeoutMs),
       isStale: consistency === 'stale',
-      // Only what has the option can do without an answer.
+      // `failOpen` applies only to methods that have that option, so writes never fail open.
       failsOpen: failOpen === true && 'failOpen' in table.rules,
     };
   }
 }
 
-/** How long a lock stays with a holder that is gone. */
+/** The TTL of a lock: how long it stays held after its holder stops renewing it. */
 export function lockTtlOf({ ttlMs = lockTtlMs }: { readonly ttlMs?: number | undefined }): number {
   return ttlMs;
 }

@@ -69,13 +69,16 @@ import { prepared, type TransactionRequest, type TransactionResult } from './tra
 import type { ValueFormat, ValueOf } from './values.js';
 
 /**
- * A connection to a Cashe cluster. Every promise settles by the call's deadline; what fails rejects
- * with a CasheError, whose `outcome` says what is known of a write. Made by `connect`.
+ * A client of a Cashe cluster, created by `connect`. Every promise settles by the call's deadline.
+ * A failed call rejects with a CasheError, whose `outcome` says whether a write was committed, was
+ * not committed, or may have been.
  *
- * Calls of one client take effect, per key, in the order in which they were made, and a `get` sees
- * the writes called before it. Bytes given as a value must not be changed before the promise
- * settles. The `…Many` calls are not atomic; where a key fails the whole call rejects after all
- * keys are settled, and `error.errors` has the reason for each failed key.
+ * The calls of one client on the same key take effect in call order, so a `get` sees the writes
+ * that were called before it. Do not modify a Uint8Array passed as a value until the promise
+ * settles.
+ *
+ * The `…Many` methods are not atomic. If any key fails, the call rejects once all keys have
+ * settled, and `error.errors` holds the error of each failed key.
  */
 export class Cashe<F extends ValueFormat = 'string'> {
   /** Cluster administration: every method of the Cluster service. Loaded by the first call. */
@@ -142,8 +145,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Writes a key. Without `ttlMs` or `keepTtl` an existing time to live is removed. A condition
-   * that does not hold is an answer, `applied: false`, and no error.
+   * Writes a key. An existing TTL is discarded unless `keepTtl` is set. If a condition such as
+   * `ifAbsent` does not hold, the call resolves with `applied: false` instead of rejecting.
    */
   set<A extends ValueFormat = F>(
     key: string,
@@ -158,7 +161,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#calls.single(optionTables.set, key, makeOp, conversion, options);
   }
 
-  /** The value; undefined when there is none. */
+  /** Returns the value of a key, or undefined if the key does not exist. */
   get<A extends ValueFormat = F>(
     key: string,
     options: GetOptions<A> = noOptions,
@@ -167,7 +170,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#calls.single(optionTables.get, key, () => opFor.get(key), conversion, options);
   }
 
-  /** The value with its revision, version and remaining time to live. */
+  /**
+   * Returns the value with its revision, version and remaining TTL, or undefined if the key does
+   * not exist.
+   */
   getEntry<A extends ValueFormat = F>(
     key: string,
     options: GetOptions<A> = noOptions,
@@ -183,10 +189,12 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * The value; when there is none, what `load` brings, which is then kept. One load per key runs
-   * for all callers of this client, and goes on when they leave; an error of `load` is theirs, and
-   * is not kept. A write of this client to the key detaches a load in flight: later callers load
-   * again, and the outdated value is not stored.
+   * Read-through caching: returns the cached value, or on a miss calls `load`, stores the result
+   * and returns it.
+   *
+   * Concurrent calls of this client for the same key share one load, which continues even if they
+   * time out or abort. If `load` throws, those calls reject and nothing is cached. If this client
+   * writes the key during a load, the outdated result is not stored and later calls load again.
    */
   async getOrSet<R extends Loaded, A extends ValueFormat = F>(
     key: string,
@@ -199,11 +207,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const waiting = this.#calls.waiting(options, key, optionTables.getOrSet);
     const value = await this.#readThrough.get(key, load, options, waiting);
     const convert = converts[options.as ?? this.#values];
-    // Without a value `load` brought undefined, which R then has.
+    // The value is undefined only if `load` returned undefined, in which case R includes it.
     return (value && convert(key, value)) as ValueOf<A> | Extract<R, undefined>;
   }
 
-  /** A view of the keys that begin with `NAME:`, with values of one type, as JSON by default. */
+  /**
+   * Returns a typed view of the keys that start with `NAME:`. Values are encoded as JSON by
+   * default.
+   */
   namespace<T, Given = T>(
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
@@ -211,14 +222,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return new Namespace(this, name, checkedOptions(options, optionTables.namespace));
   }
 
-  /** Whether the key exists; does not count as a use for eviction. */
+  /** Returns whether the key exists. Unlike `get`, it does not mark the key as recently used. */
   has(key: string, options: ReadOptions = noOptions): Promise<boolean> {
     return this.#calls.single(optionTables.has, key, () => opFor.has(key), existence, options);
   }
 
   /**
-   * Removes a key; resolves whether something was removed, and with `returnPrevious` also what: so
-   * of all who take a key's value only one gets it.
+   * Deletes a key and returns whether it was deleted. With `returnPrevious` it also returns the
+   * deleted value atomically, so only one of several concurrent callers receives it.
    */
   delete<A extends ValueFormat = F>(
     key: string,
@@ -241,9 +252,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Adds to the integer that is the key's value, as text. In one call a rate limiter: with a `max`
-   * and a time to live the count stops there until the key expires. With `1n` instead of 1 it
-   * counts in 64 bits, and all its numbers are bigints.
+   * Atomically adds `by` to a counter, which is stored as decimal text. With `max` and `ttlMs` it
+   * is a fixed-window rate limiter: the counter stops at `max` until the key expires. Pass a bigint
+   * (`1n`) for a 64-bit counter; the options and the result then use bigints too.
    */
   increment(
     key: string,
@@ -261,8 +272,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Gives a key a new time to live, `null`: none. Its value stays as it is. Resolves whether the
-   * key existed.
+   * Sets a new TTL without changing the value; `ttlMs: null` removes the expiry. Returns whether
+   * the key exists.
    */
   touch(key: string, options: TouchOptions): Promise<boolean> {
     const makeOp = (checked: TouchOptions): Op => opFor.touch(key, touchedMs('touch', checked));
@@ -270,8 +281,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * The value, with a new time to live from now on, `null`: none. In one step, so that a key which
-   * is used does not expire between the two.
+   * Atomically returns the value and sets a new TTL, for sliding expiration. `ttlMs: null` removes
+   * the expiry.
    */
   getAndTouch<A extends ValueFormat = F>(
     key: string,
@@ -283,15 +294,19 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#calls.single(optionTables.getAndTouch, key, makeOp, conversion, options);
   }
 
-  /** What is left of a key's time to live, ms; null: it does not expire; undefined: no such key. */
+  /**
+   * Returns the remaining TTL in ms, null if the key does not expire, or undefined if it does not
+   * exist.
+   */
   ttl(key: string, options: ReadOptions = noOptions): Promise<number | null | undefined> {
     return this.#calls.single(optionTables.ttl, key, () => opFor.ttl(key), timeLeft, options);
   }
 
   /**
-   * Removes all keys that begin with a prefix, or with `all` every key, portion by portion;
-   * resolves how many. What is written meanwhile stays. The time a call may take is that of a
-   * portion; whoever gives up ends it behind the one under way, and may call it again.
+   * Deletes all keys with a prefix, or every key with `all: true`, and returns how many were
+   * deleted. Keys are deleted in batches, and keys written after the call started are kept.
+   * `timeoutMs` applies to each batch. An abort takes effect after the current batch; call `clear`
+   * again to delete the rest.
    */
   async clear(options: ClearOptions): Promise<number> {
     const { all = false, onProgress, prefix = '' } = checkedOptions(options, optionTables.clear);
@@ -308,8 +323,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * How many keys there are, asked page by page like a scan: what others change meanwhile may count
-   * or not.
+   * Counts the keys in a range. It reads page by page like `scan`, so keys that are created or
+   * deleted during the call may or may not be counted.
    */
   async count(options: CountOptions = noOptions): Promise<number> {
     options = checkedOptions(options, optionTables.count);
@@ -325,9 +340,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Goes through keys in order, and asks for the next page when the caller comes to it; the time a
-   * call may take is that of a page. What is there all the time comes exactly once; what others
-   * change meanwhile may come or not.
+   * Iterates over entries in key order, fetching pages on demand. `timeoutMs` applies to each page.
+   * A key that exists throughout the scan is returned exactly once; a key that is created or
+   * deleted during the scan may or may not be returned.
    */
   scan<A extends ValueFormat = F>(
     options: ScanOptions<A> = noOptions,
@@ -342,9 +357,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Tells what changes from now on, in order for each key, until the loop over it is left, its
-   * signal is aborted or the client closed. When nodes or connections are lost it goes on with
-   * others.
+   * Streams changes from now on, in order per key. The watch ends when the loop over it exits, its
+   * signal is aborted or the client is closed. If a node or connection fails, the watch resumes on
+   * another node.
    */
   watch<A extends ValueFormat = F>(options: WatchOptions<A> = noOptions): Watching<ValueOf<A>> {
     const checked = checkedOptions(options, optionTables.watch);
@@ -352,7 +367,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#watches.open(checked, convert as Convert<ValueOf<A>>);
   }
 
-  /** Writes many keys; the results in the order of the entries. */
+  /** Writes several keys, not atomically. Returns the results in the order of the entries. */
   setMany<A extends ValueFormat = F>(
     entries: SetEntries,
     options?: SetOptions<A>,
@@ -369,7 +384,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#calls.many(optionTables.setMany, makeOps, conversion, options);
   }
 
-  /** The values in the order of the keys; undefined where there is none. */
+  /** Returns the values in the order of the keys, with undefined for each missing key. */
   getMany<A extends ValueFormat = F>(
     keys: Iterable<string>,
     options: GetOptions<A> = noOptions,
@@ -380,8 +395,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Removes many keys, each given as itself or with options of its own; resolves as `delete` for
-   * each, in their order.
+   * Deletes several keys, not atomically. Each item is a key or `{ key, ifRevision }`. Returns the
+   * result of `delete` for each item, in order.
    */
   deleteMany<A extends ValueFormat = F>(
     keys: Iterable<string | DeleteEntry>,
@@ -402,8 +417,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Does several ops as one, if all conditions hold; else those of `else`. When one of them is
-   * refused nothing takes effect, and the error says which and why.
+   * Atomically runs the ops of `then` if all conditions of `if` hold, and the ops of `else`
+   * otherwise. If an op is rejected, nothing takes effect, and the error names the op and the
+   * reason.
    */
   async transaction<const Asked extends TransactionRequest, A extends ValueFormat = F>(
     asked: Asked,
@@ -418,15 +434,21 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#calls.single(optionTables.transaction, key, makeOp, conversion, options);
   }
 
-  /** Lets all keys go that have the tag now, however many they are, as one write. */
+  /**
+   * Invalidates all keys that currently have the tag. It costs one write, regardless of the number
+   * of keys.
+   */
   async invalidateTag(tag: string, options: CallOptions = noOptions): Promise<void> {
     const makeOp = (): Op => opFor.invalidateTag(checkedTags([tag])[0] ?? '');
     await this.#calls.single(optionTables.invalidateTag, tag, makeOp, existence, options);
   }
 
   /**
-   * Holds a lock once nobody else does; rejects with DEADLINE_EXCEEDED when somebody still does at
-   * the deadline. The key is that of a value like others, so it needs a name of its own.
+   * Acquires a distributed lock, waiting while another owner holds it. Rejects with
+   * DEADLINE_EXCEEDED if it is still held at the deadline. The lock is renewed automatically until
+   * it is released, and `lock.token` is its fencing token.
+   *
+   * Locks share the key space with values, so use a key that holds no value.
    */
   async lock(key: string, options: LockOptions = noOptions): Promise<Lock> {
     options = checkedOptions(options, optionTables.lock);
@@ -436,7 +458,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return acquire(this.#lockVerbs, key, ttlMs, { deadlineMs, signal }, this.#lines);
   }
 
-  /** Runs something while it holds the lock; what runs has to end when `lock.signal` says so. */
+  /**
+   * Acquires the lock, calls `run`, and releases the lock. `run` must stop when `lock.signal` is
+   * aborted, which means that the lock was lost.
+   */
   async withLock<T>(
     key: string,
     run: (lock: Lock) => T | Promise<T>,
@@ -446,15 +471,18 @@ export class Cashe<F extends ValueFormat = 'string'> {
     try {
       return await run(lock);
     } finally {
-      // What cannot be given back expires; the result is known all the same.
+      // If the release fails, the lock expires. That must not hide the result of `run`.
       await lock.release().catch(() => false);
     }
   }
 
   /**
-   * Runs `lead` in one process at a time: that of all who call this for the same name. `signal` is
-   * aborted before anybody else can lead; whoever loses the lead stands again. It ends with what
-   * `lead` returns or throws while it leads, or with undefined when it is ended from outside.
+   * Leader election: among all processes that call `elect` with the same name, one at a time runs
+   * `lead`. The signal passed to `lead` is aborted before another process can become leader, and a
+   * process that loses leadership campaigns again.
+   *
+   * Settles with the result or error of `lead` if it finishes while still leader. Resolves to
+   * undefined if `options.signal` or `close` cancels the campaign first.
    */
   async elect<T>(
     name: string,
@@ -467,13 +495,16 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#elections.elect(name, lead, options, lockTtlOf(options));
   }
 
-  /** The candidate that leads; undefined: nobody does. */
+  /** Returns the `candidate` name of the current leader, or undefined if there is no leader. */
   async elected(name: string, options: CallOptions = noOptions): Promise<string | undefined> {
     options = checkedOptions(options, optionTables.elected);
     return this.#elections.elected(name, options);
   }
 
-  /** Who leads, now and after each change, until `signal` or closing the client ends it. */
+  /**
+   * Yields the current leader's `candidate` name (undefined if there is none), and again after each
+   * change. Ends when `signal` is aborted or the client is closed.
+   */
   followElected(
     name: string,
     options: Pick<CallOptions, 'signal'> = noOptions,
@@ -481,20 +512,21 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.#elections.follow(name, checkedOptions(options, optionTables.followElected).signal);
   }
 
-  /** What the client knows of the cluster. */
+  /** Returns the client's current view of the cluster, without contacting a node. */
   status(): ClientStatus {
     return this.#core.status();
   }
 
-  /** Hears of connections and leaders; returns what ends that. */
+  /** Subscribes to connection and leader changes. Returns a function that unsubscribes. */
   onStatus(listener: (event: StatusEvent) => void): () => void {
     return this.#core.onStatus(listener);
   }
 
   /**
-   * Ends watches, takes no more calls, gives those under way and the sessions closeTimeoutMs, and
-   * fails what is left with CLOSED. Resolves when all connections are ended; calling it again is
-   * harmless. A leader first stops and hands over, for which it has as long.
+   * Closes the client: ends its watches and rejects new calls. Calls in flight and the closing of
+   * sessions get `closeTimeoutMs` to finish; the remaining calls then fail with CLOSED. If the
+   * client leads an election, it first resigns, which may take another `closeTimeoutMs`. Resolves
+   * when all connections are closed. Calling it again is harmless.
    */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -509,7 +541,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     return this.close();
   }
 
-  /** Options that are of no use are refused later, by the promise: this never throws. */
+  /** Never throws. Invalid options are reported later, by rejecting the call's promise. */
   #conversions(options: Formatted<ValueFormat>): (typeof conversions)[ValueFormat] {
     return conversions[options?.as ?? this.#values] ?? conversions.string;
   }

@@ -1,4 +1,4 @@
-/** From what the cluster answers to what the verbs resolve with. */
+/** Converts op results into the values that the API methods resolve to. */
 import {
   type ClearPage,
   type Count,
@@ -20,14 +20,17 @@ import type { Conversion } from './callers.js';
 import { type Page, pageOf } from './scan.js';
 import { textOf, type ValueFormat, type ValueOf } from './values.js';
 
-/** A read never answers a write nor the other way round: ops and results are paired by kind. */
+/** Unreachable: a read op always gets a read result, and a write op a write result. */
 function mismatch(): never {
   throw new Error('an op was answered as one of another kind');
 }
 
 const [incremented, incrementedBig] = [countedAs(Number), countedAs(BigInt)];
 
-/** As what was added. To who adds numbers no count is told that is none. */
+/**
+ * The counter is returned in the type of `by`. With a number, the default bounds keep it within the
+ * safe integers.
+ */
 export function incrementedAs(by: number | bigint): Conversion<IncrementResult<number | bigint>> {
   return typeof by === 'bigint' ? incrementedBig : incremented;
 }
@@ -88,7 +91,7 @@ interface Conversions<V> {
   readonly page: Conversion<Page<V>>;
   readonly set: Conversion<SetResult<V>>;
   readonly removed: Conversion<DeleteResult<V>>;
-  /** The value that a write found. */
+  /** Returns only the previous value of a write, for `getAndTouch`. */
   readonly found: Conversion<V | undefined>;
 }
 
@@ -145,7 +148,10 @@ function previousOf<V>(
   }
 }
 
-/** The write is done: a value that was there, and cannot be given as it was asked for, is in it. */
+/**
+ * The error for a committed write whose previous value cannot be decoded. The raw bytes go into
+ * `cause`, because they may no longer exist in the cache.
+ */
 export function lostPrevious(key: string, bytes: Uint8Array, why: string): CasheError {
   const message = `the write was answered; its cause is the value before it, as ${why}`;
   return new CasheError('INVALID_ARGUMENT', message, { outcome: 'committed', key, cause: bytes });

@@ -1,4 +1,4 @@
-/** What an increment states: numbers, or bigints for whoever counts in 64 bits. */
+/** Builds and validates increment ops, which use numbers, or bigints for 64-bit counters. */
 import { COUNT_MAX, COUNT_MIN, type IncrementInput, type Op, opFor, stepError } from '@cashe/codec';
 import { invalid } from '../options/known-options.js';
 import type { IncrementOptions } from '../options/options.js';
@@ -12,7 +12,7 @@ export function incrementOp(
   return opFor.increment(key, stepOf({ ...options, by }), ttlMs === 0 ? -1 : ttlMs);
 }
 
-/** Throws what is wrong with it. */
+/** Validates the arguments and fills in the 64-bit bounds for bigints. Throws INVALID_ARGUMENT. */
 export function stepOf({ by = 1, initial, max, min, renewTtl }: IncrementInput): IncrementInput {
   const isBig = typeof by === 'bigint';
   const others = Object.entries({ initial, min, max });

@@ -9,12 +9,16 @@ import {
 import { realTimers } from '../core/real-timers.js';
 import { absent, type CallSpan, type Conversion, isAway, type Waiting } from './callers.js';
 
-/** Ops handed to the core in one go; the rest follows when the event loop has turned. */
+/**
+ * Maximum ops submitted to the core per event-loop iteration, so that a large call does not block
+ * the loop.
+ */
 const submittedPerTurnMax = 8_192;
 
 /**
- * A promise for many ops; not atomic. It hands over as many ops as the core has room for and
- * continues when there is more (R35), so the number of keys is bounded by the caller's memory only.
+ * Settles the promise of a multi-key call, which is not atomic. It applies backpressure: it submits
+ * as many ops as the core's queue accepts and continues when there is capacity again, so only the
+ * application's memory limits the number of keys.
  */
 export class ManyCaller<T> implements Caller {
   readonly deadlineMs: number;
@@ -29,7 +33,7 @@ export class ManyCaller<T> implements Caller {
   #errors: (CasheError | undefined)[] | undefined;
   readonly #calls: OpCall[] = [];
   #isAborted = false;
-  /** The deadline came while it waited for room. */
+  /** The deadline passed while the call was waiting for queue capacity. */
   #isLate = false;
   #settledCount = 0;
   unwatch: (() => void) | undefined;
@@ -53,7 +57,10 @@ export class ManyCaller<T> implements Caller {
     this.#results = new Array<T | undefined>(ops.length);
   }
 
-  /** Hands over what there is room for; all of it once nobody waits for the answer any more. */
+  /**
+   * Submits as many ops as the queue accepts. After an abort or timeout it submits all remaining
+   * ops, so that each of them fails.
+   */
   start(): void {
     let submitted = 0;
     while (this.#calls.length < this.#ops.length) {
@@ -79,7 +86,7 @@ export class ManyCaller<T> implements Caller {
     }
   }
 
-  /** What is handed over from now on fails as well. */
+  /** Aborts the submitted ops and those that are not submitted yet. */
   abort(): void {
     this.#isAborted = true;
     for (const call of this.#calls) this.#core.abort(call, 'the caller gave up');

@@ -44,7 +44,7 @@ import {
 } from './transaction.js';
 import type { ValueFormat, ValueOf } from './values.js';
 
-/** The verbs on bytes that a namespace is made of. */
+/** The client methods that a namespace is built on, with values as bytes. */
 interface BytesVerbs {
   set(
     key: string,
@@ -96,25 +96,30 @@ interface BytesVerbs {
 }
 
 type AsBytes<O> = Omit<O, 'as'> & { readonly as: 'bytes' };
-/** Values come out as the codec makes them. */
+/** Omits the `as` option, because the namespace's codec determines the type of values. */
 type Decoded<O> = Omit<O, 'as'>;
 
-/** Pairs, an object, or `{ key, value, ttlMs }` each with options of its own. */
+/**
+ * `[key, value]` pairs, a plain object, or `{ key, value, ttlMs }` entries with their own options.
+ */
 type NamespaceEntries<T> =
   | Iterable<readonly [string, T] | NamespaceEntry<T>>
   | Readonly<Record<string, T>>;
 type NamespaceEntry<T> = Omit<SetEntry, 'value'> & { readonly value: T };
 
-/** Which keys of a namespace, in order; without any of it all of them. */
+/** A key range relative to the namespace. The default is all of its keys. */
 type NamespaceRange = CountOptions;
 
 /**
- * Keys that begin with `NAME:`, with values of one type. What is in it is what anybody wrote below
- * that name: it is a view, and costs nothing. `Given`: what is written, where a schema reads it as
- * something else.
+ * A typed view of the keys that start with `NAME:`. It has no state in the cluster: it contains
+ * every key with that prefix, whichever client wrote it. Its methods work like those of the client,
+ * with keys and tags relative to the prefix.
+ *
+ * `T` is the type that reads return. `Given` is the type that writes accept, which differs if a
+ * schema transforms values.
  */
 export class Namespace<T, Given = T> {
-  /** What all its keys begin with. */
+  /** The prefix of all keys in the namespace, `NAME:`. */
   readonly prefix: string;
   readonly #cashe: BytesVerbs;
   readonly #codec: ValueCodec<T, Given>;
@@ -141,7 +146,7 @@ export class Namespace<T, Given = T> {
     return (await this.getEntry(key, options))?.value;
   }
 
-  /** The value with its revision, version and remaining time to live. */
+  /** Returns the value with its revision, version and remaining TTL. */
   async getEntry(key: string, options: ReadOptions = {}): Promise<Entry<T> | undefined> {
     const full = this.#full(key);
     const entry = await this.#cashe.getEntry(full, asBytes(options, optionTables.getEntry));
@@ -152,7 +157,7 @@ export class Namespace<T, Given = T> {
     return this.#cashe.has(this.#full(key), options);
   }
 
-  /** As `delete` of the client: with `returnPrevious` it also resolves what was removed. */
+  /** Like `Cashe.delete`. With `returnPrevious` it also returns the deleted value. */
   delete(key: string, options: Decoded<DeleteOptions> & ReturnPrevious): Promise<DeleteResult<T>>;
   delete(key: string, options?: Decoded<DeleteOptions>): Promise<boolean>;
   async delete(
@@ -168,7 +173,7 @@ export class Namespace<T, Given = T> {
     return this.#cashe.touch(this.#full(key), options);
   }
 
-  /** The value, with a new time to live from now on. */
+  /** Atomically returns the value and sets a new TTL. */
   async getAndTouch(key: string, options: TouchOptions): Promise<T | undefined> {
     const full = this.#full(key);
     const bytes = await this.#cashe.getAndTouch(full, asBytes(options, optionTables.getAndTouch));
@@ -180,8 +185,8 @@ export class Namespace<T, Given = T> {
   }
 
   /**
-   * As that of the client: a count is a number to JSON, and to `textCodec` its digits, which are
-   * exact in 64 bits, too.
+   * Like `Cashe.increment`. The counter is stored as decimal text, so the JSON codec reads it as a
+   * number. Use `textCodec` to read a 64-bit counter without losing precision.
    */
   increment(
     key: string,
@@ -198,13 +203,13 @@ export class Namespace<T, Given = T> {
     return this.#cashe.increment(this.#full(key), by, { ...rest, ttlMs });
   }
 
-  /** Removes all its keys, or those that begin with `prefix` behind its name. */
+  /** Deletes all keys of the namespace, or only those that start with `prefix`. */
   async clear(options: Omit<ClearOptions, 'all'> = {}): Promise<number> {
     const { prefix = '', ...rest } = checkedOptions(options, optionTables.clear);
     return this.#cashe.clear({ ...rest, prefix: this.#full(prefix) });
   }
 
-  /** How many keys it has. */
+  /** Counts the keys of the namespace, or of a range within it. */
   async count(range: NamespaceRange = {}): Promise<number> {
     return this.#cashe.count(this.#inside(range, optionTables.count));
   }
@@ -254,8 +259,8 @@ export class Namespace<T, Given = T> {
   }
 
   /**
-   * The value; when there is none, what `load` brings, which is then kept. One that cannot be read,
-   * as after a new release of the program, counts as none.
+   * Like `Cashe.getOrSet`. A cached value that cannot be decoded, for example because an older
+   * version of the application wrote it, is deleted and loaded again.
    */
   async getOrSet<R extends Given | undefined>(
     key: string,
@@ -271,7 +276,7 @@ export class Namespace<T, Given = T> {
     const { ttlMs = this.#ttlMs, tags, ...rest } = asBytes(options, optionTables.getOrSet);
     const how = { ...rest, ttlMs, tags: tags && this.#tags(tags) };
     const decoded = (bytes: Uint8Array | undefined): T | Extract<R, undefined> =>
-      // Without bytes `load` brought undefined, which R then has.
+      // The bytes are undefined only if `load` returned undefined, in which case R includes it.
       bytes === undefined ? (undefined as Extract<R, undefined>) : this.#decode(full, bytes);
     const bytes = await this.#cashe.getOrSet(full, encoded, how);
     try {
@@ -282,7 +287,7 @@ export class Namespace<T, Given = T> {
     }
   }
 
-  /** As that of the client, with keys and values of the namespace. */
+  /** Like `Cashe.transaction`, with the keys and the value type of the namespace. */
   async transaction<const Asked extends TransactionRequest<Given>>(
     asked: Asked,
     options: CallOptions = {},
@@ -303,19 +308,19 @@ export class Namespace<T, Given = T> {
     return shown as TransactionResult<Asked, T>;
   }
 
-  /** Lets its keys go that have the tag now. Tags of other namespaces have other names. */
+  /** Invalidates the keys that currently have the tag. Tags are scoped to the namespace. */
   async invalidateTag(tag: string, options?: CallOptions): Promise<void> {
     return this.#cashe.invalidateTag(this.#full(tag), options);
   }
 
-  /** Its keys, without the prefix, in order. */
+  /** Iterates over the keys in order, without the namespace prefix. */
   async *keys(range: NamespaceRange = {}): AsyncIterableIterator<string> {
     const { prefix } = this;
     const options = { ...this.#within(range), keysOnly: true } as const;
     for await (const { key } of this.#cashe.scan(options)) yield key.slice(prefix.length);
   }
 
-  /** Keys, without the prefix, with their values, in order. */
+  /** Iterates over `[key, value]` pairs in key order, without the namespace prefix. */
   async *entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
     const { prefix } = this;
     for await (const { key, value } of this.#cashe.scan(this.#within(range))) {
@@ -323,7 +328,7 @@ export class Namespace<T, Given = T> {
     }
   }
 
-  /** Tells what changes in it from now on, with keys without the prefix; as `Cashe.watch`. */
+  /** Like `Cashe.watch`, limited to the namespace. Events have keys without the prefix. */
   watch(options: Omit<WatchOptions<'bytes'>, 'as'> = {}): Watching<T> {
     const { key, prefix = '', start, end, ...rest } = asBytes(options, optionTables.watch);
     const full = (text: string | undefined): string | undefined => {
@@ -383,7 +388,7 @@ export class Namespace<T, Given = T> {
     return { applied, previous: previous && this.#previous(key, previous) };
   }
 
-  /** The write is done: what cannot be decoded must not be lost. */
+  /** The write is already committed, so if decoding fails, the error carries the raw bytes. */
   #previous(key: string, { revision, value }: Previous<Uint8Array>): Previous<T> {
     try {
       return { revision, value: this.#codec.decode(value) };

@@ -2,14 +2,14 @@ import { decodeScanPage, type RangeInput } from '@cashe/codec';
 import type { ScannedEntry, ScanOptions } from '../options/options.js';
 import { textOf, type ValueFormat } from './values.js';
 
-/** What one call brings of a scan. */
+/** One page of scan results. */
 export interface Page<V> {
   readonly entries: readonly ScannedEntry<V>[];
-  /** The key at which the next one begins; undefined: this was the last one. */
+  /** The key at which the next page starts, or undefined on the last page. */
   readonly cursor: string | undefined;
 }
 
-/** `start`: the cursor of the page before; undefined: this is the first one. */
+/** `start` is the cursor of the previous page, or undefined for the first page. */
 export function rangeOf(
   options: Partial<ScanOptions<ValueFormat>>,
   start: string | undefined,
@@ -30,7 +30,7 @@ export function pageOf<V>(
   return { entries, cursor: cursor && textOf('', cursor) };
 }
 
-/** Page after page, each when the caller has used up the one before. */
+/** Yields the entries of all pages. A page is fetched only after the previous one is consumed. */
 export async function* entriesOf<V>(
   ask: (start: string | undefined) => Promise<Page<V>>,
 ): AsyncIterableIterator<ScannedEntry<V>> {

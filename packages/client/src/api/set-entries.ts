@@ -1,4 +1,4 @@
-/** Writes as callers state them, one by one or many at once. */
+/** Builds set and delete ops from the arguments of `set`, `setMany`, `delete` and `deleteMany`. */
 import { type Op, opFor, provided, returningPrevious, tagged, tagsError } from '@cashe/codec';
 import { checkedOptions, invalid, optionTables } from '../options/known-options.js';
 import type {
@@ -19,7 +19,7 @@ export function requireEntries(entries: unknown): void {
   throw invalid("setMany takes keys with their values, such as { a: '1', b: '2' }");
 }
 
-/** One set op per entry; what an entry says of expiry, or of a condition, wins over the call. */
+/** Builds one set op per entry. An entry's own expiry or condition overrides that of the call. */
 export function setOps(entries: SetEntries, given: Expiry & Terms): Op[] {
   requireEntries(entries);
   const ops: Op[] = [];
@@ -31,13 +31,12 @@ export function setOps(entries: SetEntries, given: Expiry & Terms): Op[] {
   return ops;
 }
 
-/** To JavaScript a string is a list of its letters; who gives one means a key. */
+/** Rejects a single string, which JavaScript would otherwise iterate character by character. */
 export function listed<Item>(keys: Iterable<Item>): Iterable<Item> {
   if (typeof keys === 'object' && keys !== null && Symbol.iterator in keys) return keys;
   throw invalid("many keys are given as a list, such as ['a', 'b']");
 }
 
-/** One delete op per key. */
 export function deleteOps(keys: Iterable<string | DeleteEntry>, given: Previously): Op[] {
   return Array.from(listed(keys), (item) => {
     if (typeof item !== 'object') return withTerms(opFor.delete(item), given);
@@ -51,7 +50,7 @@ function termsOf(entry: Terms, given: Terms): Terms {
   return { ...(isConditional(entry) ? entry : given), returnPrevious, tags };
 }
 
-/** The op, with the condition and the answer that its caller wants. */
+/** Adds the condition, `returnPrevious` and the tags from the options to the op. */
 export function withTerms(op: Op, given: Terms): Op {
   const conditional = withCondition(op, given);
   const telling = given.returnPrevious ? returningPrevious(conditional) : conditional;
@@ -68,11 +67,12 @@ export function checkedTags(tags: readonly string[]): readonly string[] {
 export function setOp({ key, value }: SetEntry, { ttlMs, keepTtl }: Expiry): Op {
   const bytes = bytesOf(key, value);
   if (ttlMs === null) return opFor.set(key, bytes, 0, keepTtl, true);
-  // 0 stands for none stated; as an argument it is a mistake, which the core refuses.
+  // In an op, a TTL of 0 means "not specified". An explicit 0 is invalid, so it becomes -1, which
+  // the core rejects.
   return opFor.set(key, bytes, ttlMs === 0 ? -1 : ttlMs, keepTtl);
 }
 
-/** The op, done only when the condition holds, if there is one. */
+/** Makes the op conditional if the options specify a condition. */
 function withCondition(op: Op, given: Condition): Op {
   if (!isConditional(given)) return op;
   const { ifAbsent, ifPresent, ifRevision } = given;

@@ -1,4 +1,4 @@
-/** Several ops as one: how callers state them, and what they are told of each. */
+/** Transactions: the request and result types, and their conversion to and from ops. */
 import {
   type KeyCondition as CodecCondition,
   decodeTransactionResult,
@@ -30,13 +30,15 @@ import { stepOf } from './increment.js';
 import { setOp, withTerms } from './set-entries.js';
 import { bytesOf, type ValueFormat } from './values.js';
 
-/** What a key has to be like; all that is stated has to hold. */
+/** A condition on one key. Every property that is specified must match. */
 export interface KeyCondition<V = string | Uint8Array> {
   readonly key: string;
   readonly exists?: boolean | undefined;
-  /** Of the write that wrote its value; 0: there is no such key. */
+  /**
+   * The revision of the write that stored the current value. 0 means that the key does not exist.
+   */
   readonly revision?: number | undefined;
-  /** 0: there is no such key. */
+  /** The key's version. 0 means that the key does not exist. */
   readonly version?: number | undefined;
   readonly value?: V | undefined;
 }
@@ -45,7 +47,7 @@ interface Count<N extends number | bigint> extends Omit<IncrementOptions<N>, key
   readonly increment: string;
 }
 
-/** One op, named by its verb, which has the key. */
+/** One op of a transaction. The property named after the command holds the key: `{ get: 'k' }`. */
 export type TransactionStep<V = string | Uint8Array> =
   | { readonly get: string }
   | ({ readonly set: string; readonly value: V } & Expiry & Tagged)
@@ -54,12 +56,15 @@ export type TransactionStep<V = string | Uint8Array> =
   | (Count<number> & { readonly by?: number | undefined })
   | (Count<bigint> & { readonly by: bigint });
 
-/** All keys have the same `{tag}` in them. Each list writes a key once at most. */
+/**
+ * All keys must contain the same hash tag, such as `{user1}`, so that they are in one shard. `then`
+ * and `else` may each write a key at most once.
+ */
 export interface TransactionRequest<V = string | Uint8Array> {
-  /** All have to hold for `then`. */
+  /** The conditions that must all hold for `then` to run. */
   readonly if?: readonly KeyCondition<V>[] | undefined;
   readonly then?: readonly TransactionStep<V>[] | undefined;
-  /** Done instead when a condition does not hold. */
+  /** The ops that run instead of `then` if a condition does not hold. */
   readonly else?: readonly TransactionStep<V>[] | undefined;
 }
 
@@ -75,34 +80,34 @@ type ResponseTo<Step, V> = Step extends { readonly get: string }
       ? IncrementResult<Step extends { readonly by: bigint } ? bigint : number>
       : boolean;
 
-/** One for each op, in order. */
+/** One result per op, in order. */
 type Responses<Steps, V> = Steps extends readonly unknown[]
   ? { readonly [At in keyof Steps]: ResponseTo<Steps[At], V> }
   : readonly [];
 
 interface Done<Succeeded, Results> {
-  /** Whether all conditions held, so that `then` was done. */
+  /** True if all conditions held and `then` ran; false if `else` ran. */
   readonly succeeded: Succeeded;
-  /** Of all that was changed. */
+  /** The revision that all writes of the transaction share. */
   readonly revision: number;
   readonly results: Results;
 }
 
-/** Without conditions only `then` can have been done. */
+/** The result of a transaction. Without conditions, `succeeded` is always true. */
 export type TransactionResult<Asked extends TransactionRequest<unknown>, V> =
   | Done<true, Responses<Asked['then'], V>>
   | (Asked extends { readonly if: readonly unknown[] }
       ? Done<false, Responses<Asked['else'], V>>
       : never);
 
-/** Of whatever was asked for. */
+/** The result of a transaction whose ops are not known at compile time. */
 export type AnyTransactionResult = Done<boolean, readonly unknown[]>;
 
 const verbs = ['get', 'set', 'delete', 'touch', 'increment'] as const;
 type Verb = (typeof verbs)[number];
 type Step = TransactionStep;
 
-/** What is asked for, checked, with what makes the answers of it. */
+/** A validated transaction op, with the conversion for its result. */
 interface PreparedTransaction<Result> {
   readonly key: string;
   readonly op: Op;
@@ -146,7 +151,10 @@ export function prepared<Asked extends TransactionRequest, V>(
   return { key, op: opFor.transaction(key, encodeTransaction(stated)), conversion };
 }
 
-/** What is asked for with longer keys, and with values as they are written. */
+/**
+ * Maps a namespace's transaction to the client's: prefixes its keys and tags and encodes its
+ * values.
+ */
 export function transactionWithin<V>(
   asked: TransactionRequest<V>,
   keyOf: (key: string) => string,

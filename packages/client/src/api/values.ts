@@ -1,21 +1,21 @@
 import { isUtf8 } from 'node:buffer';
 import { CasheError } from '../core/index.js';
 
-/** How values come out: as text, or as the bytes they are. Both go in. */
+/** The type in which values are returned: a string or a Uint8Array. Writes accept both. */
 export type ValueFormat = 'string' | 'bytes';
 
 export type ValueOf<F extends ValueFormat> = F extends 'bytes' ? Uint8Array : string;
 
 const loneSurrogate = /\p{Surrogate}/u;
 
-/** The bytes of a value; of a string its UTF-8. */
+/** Returns the bytes of a value. Strings are encoded as UTF-8. */
 export function bytesOf(key: string, value: string | Uint8Array): Uint8Array {
   if (typeof value !== 'string') {
     if (value instanceof Uint8Array) return value;
     throw invalid(key, 'a value is a string or a Uint8Array');
   }
   const bytes = Buffer.from(value, 'utf8');
-  // Only a string with characters beyond ASCII can hold a lone surrogate.
+  // Only a string with non-ASCII characters can contain a lone surrogate.
   if (bytes.length !== value.length && loneSurrogate.test(value)) {
     throw invalid(key, 'the value has a lone surrogate, which UTF-8 cannot express');
   }
@@ -27,7 +27,8 @@ export function textOf(key: string, value: Uint8Array): string {
     throw invalid(key, "the value is not UTF-8 text: ask for it with { as: 'bytes' }");
   }
   const { buffer, byteLength, byteOffset } = value;
-  // What was received is a Buffer already; another one costs a third of this.
+  // Received values are already Buffers. Wrapping one again would cost a third of this function's
+  // time.
   return (value instanceof Buffer ? value : Buffer.from(buffer, byteOffset, byteLength)).toString();
 }
 

@@ -1,12 +1,12 @@
 import type { ValueCodec } from '../options/options.js';
 import type { StandardIssue, StandardSchema } from './standard-schema.js';
 
-/** Issues that a message names; the error's cause has them all. */
+/** Maximum validation issues listed in an error message. The error's `cause` has all of them. */
 const NAMED_MAX = 3;
 
 /**
- * Checks what is written, and gives what is read the form that the schema makes of it. What was
- * given is what is kept: a default, or a change of type, comes with each read.
+ * Wraps a codec with schema validation on writes and reads. The input value is stored as given, and
+ * the schema's defaults and transforms are applied on each read.
  */
 export function checkedCodec<T, Given>(
   schema: StandardSchema<Given, T>,
@@ -43,7 +43,7 @@ function requireReadable(
 function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
   const result = schema['~standard'].validate(value);
   if ('then' in result) {
-    // Calls take effect in the order in which they were made, which waiting would break.
+    // Awaiting the validator would break the guarantee that calls take effect in call order.
     result.catch(() => undefined);
     throw new TypeError('the schema answers later: only checks that need no promise are of use');
   }

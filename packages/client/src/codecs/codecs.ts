@@ -10,7 +10,7 @@ export function jsonCodec<T>(): ValueCodec<T> {
   };
 }
 
-/** Strings, as the UTF-8 they are. */
+/** Stores strings as UTF-8. */
 export const textCodec: ValueCodec<string> = {
   encode: (value) => {
     if (typeof value !== 'string') throw new TypeError(`${typeof value} is no string`);
@@ -19,7 +19,7 @@ export const textCodec: ValueCodec<string> = {
   decode: (bytes) => textOf('', bytes),
 };
 
-/** Bytes, as they are. */
+/** Stores bytes unchanged. */
 export const bytesCodec: ValueCodec<Uint8Array> = {
   encode: (value) => {
     if (typeof value === 'string') throw new TypeError('a string is no Uint8Array');
@@ -28,13 +28,15 @@ export const bytesCodec: ValueCodec<Uint8Array> = {
   decode: (bytes) => bytes,
 };
 
-/** A library that packs anything into bytes, such as `@msgpack/msgpack`, `msgpackr` or `cbor-x`. */
+/** A binary serialization library, such as `@msgpack/msgpack`, `msgpackr` or `cbor-x`. */
 export interface PackingLibrary {
   encode(value: unknown): Uint8Array;
   decode(bytes: Uint8Array): unknown;
 }
 
-/** Values as MessagePack, or what else the program's own library makes of them. */
+/**
+ * Stores values as MessagePack, or in another binary format, using the library that you pass in.
+ */
 export function messagePackCodec<T>(library: PackingLibrary): ValueCodec<T> {
   return {
     encode: (value) => library.encode(value),

@@ -1,6 +1,6 @@
 /**
- * What validators such as Zod, Valibot and ArkType have in common (standardschema.dev): values are
- * checked with any of them, and none is a dependency.
+ * The Standard Schema interface (standardschema.dev), which Zod, Valibot, ArkType and others
+ * implement. It lets the SDK use any of these validators without depending on them.
  */
 export interface StandardSchema<Input = unknown, Output = Input> {
   readonly '~standard': {

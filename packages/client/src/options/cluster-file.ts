@@ -9,7 +9,10 @@ import {
 } from '@cashe/codec';
 import { CasheError } from '../core/index.js';
 
-/** Client addresses from a JSON or YAML file: `cluster.genesis`, or a node list of minicache. */
+/**
+ * Reads the nodes' client addresses from a JSON or YAML file, which has either a `cluster.genesis`
+ * list or a `nodes` map in minicache's format.
+ */
 export async function endpointsFrom(file: string): Promise<string[]> {
   try {
     const document = await parseDocument(decodeText(await readFile(file)));

@@ -1,4 +1,7 @@
-/** The options of `connect`, checked by hand: a schema library would be most of this package. */
+/**
+ * Validates the options of `connect` by hand, because a schema library would be larger than the
+ * rest of this package.
+ */
 import { CLIENT_NAME_BYTES_MAX } from '@cashe/codec';
 import { breakAfterMsOf, type CoreOptions, coreDefaults } from '../core/index.js';
 import {
@@ -134,7 +137,7 @@ function withUrl(options: ConnectOptions, url: string, source: string): ConnectO
   return { ...options, endpoints, tls: options.tls ?? isTls, token: options.token ?? token };
 }
 
-/** What the core is told, where the caller does not say otherwise. */
+/** Merges the options of `connect` with the core's defaults. */
 export function coreOptionsOf(given: ConnectOptions, endpoints: readonly string[]): CoreOptions {
   return {
     ...coreDefaults,

@@ -168,7 +168,8 @@ const foreignNames: NonNullable<OptionTable['foreignNames']> = [
   [/^abort_?(signal|controller)$/i, 'signal'],
 ];
 
-// Options that a call does not have, and without which it would write or select something else.
+// Options that are rejected instead of ignored by calls that do not support them, because ignoring
+// them would change what is written or selected.
 const conditions = 'ifAbsent|ifPresent|ifRevision|nx|xx';
 const onRemoval = new RegExp(`^(${conditions})$`, 'i');
 const onWrite = new RegExp(`^(${conditions}|keepTtl|tags)$`, 'i');

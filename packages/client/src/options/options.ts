@@ -4,51 +4,62 @@ import type { CoreOptions } from '../core/index.js';
 import type { TlsOptions } from '../transport/tls-source.js';
 import type { TokenSource } from '../transport/token.js';
 
-/** How to reach the cluster and what to expect of it. */
+/** The options of `connect`. */
 export interface ConnectOptions<F extends ValueFormat = ValueFormat> {
-  /** `host:port` of any nodes; the others are learned from them. */
+  /** The `host:port` of one or more nodes. The client discovers the other nodes from them. */
   readonly endpoints?: readonly string[] | undefined;
-  /** Instead: a founders' file (JSON or YAML with `cluster.genesis`), as the nodes are given. */
+  /**
+   * An alternative to `endpoints`: the path of the JSON or YAML file that lists the cluster's
+   * initial members under `cluster.genesis`.
+   */
   readonly config?: string | undefined;
-  /** How values come out where a call does not say; default `string`. */
+  /** The type in which values are returned, unless a call specifies `as`. Default: `string`. */
   readonly values?: F | undefined;
-  /** Time a call may take where it does not say; default 5,000. */
+  /** The timeout of calls that do not specify their own, in ms. Default: 5,000. */
   readonly timeoutMs?: number | undefined;
-  /** Time `connect` waits for the first node, which may be starting; default 5,000. */
+  /** How long `connect` waits for the first node to respond, in ms. Default: 5,000. */
   readonly connectTimeoutMs?: number | undefined;
   /**
-   * `true`: `connect` waits for no node. The client goes on trying until it is closed, and calls
-   * wait for a node by their own deadlines.
+   * If true, `connect` resolves without waiting for a node. The client keeps trying to connect
+   * until it is closed, and each call waits for a connection until its own deadline.
    */
   readonly lazy?: boolean | undefined;
   /**
-   * `true`: a cache that is away does not stop the program. Reads are then as if there were no
-   * value, and `getOrSet` loads. Writes fail as ever.
+   * If true, the application keeps working while the cluster is unavailable: reads return a miss,
+   * and `getOrSet` calls its loader. Writes still fail.
    */
   readonly failOpen?: boolean | undefined;
   /**
-   * When calls have waited for so long and none had an answer, further ones fail at once, but for
-   * one now and then that tries; default: never, and 1,000 with `failOpen`.
+   * Circuit breaker: once calls have waited this many ms without any response, new calls fail
+   * immediately, except for an occasional probe. Default: 1,000 with `failOpen`, otherwise
+   * disabled.
    */
   readonly breakAfterMs?: number | undefined;
-  /** Refuse any other cluster; default: the cluster of the first node that answers. */
+  /**
+   * The expected cluster id; nodes of any other cluster are rejected. Default: the cluster id of
+   * the first node that responds.
+   */
   readonly clusterId?: string | undefined;
-  /** Free text for the nodes' logs, at most 64 bytes. */
+  /** A name that identifies this client in the nodes' logs, at most 64 bytes. */
   readonly clientName?: string | undefined;
-  /** `true`: TLS, with the authorities that Node.js trusts; `false` or nothing: plain text. */
+  /**
+   * Enables TLS. `true` uses the certificate authorities that Node.js trusts. Default: plaintext.
+   */
   readonly tls?: TlsOptions | boolean | undefined;
   /**
-   * Bearer token that says who the client is; it wins over a certificate. Without `tls` it travels
-   * in plain text.
+   * A bearer token that authenticates the client. It takes precedence over a client certificate.
+   * Without `tls` it is sent in plaintext.
    */
   readonly token?: TokenSource | undefined;
-  /** Ops that may wait to be sent; beyond it a call fails with RESOURCE_EXHAUSTED. */
+  /** Maximum number of ops queued for sending. Further calls fail with RESOURCE_EXHAUSTED. */
   readonly waitingOpsMax?: number | undefined;
-  /** Bytes of ops that may wait to be sent; beyond it a call fails with RESOURCE_EXHAUSTED. */
+  /** Maximum bytes of ops queued for sending. Further calls fail with RESOURCE_EXHAUSTED. */
   readonly waitingBytesMax?: number | undefined;
-  /** Time `close` gives to calls under way and to closing the sessions; default 2,000. */
+  /**
+   * How long `close` waits for calls in flight and for sessions to close, in ms. Default: 2,000.
+   */
   readonly closeTimeoutMs?: number | undefined;
-  /** Bounds and times that rarely need a change. */
+  /** Advanced limits and intervals, which rarely need changing. */
   readonly tuning?:
     | Partial<
         Pick<
@@ -68,89 +79,99 @@ export interface ConnectOptions<F extends ValueFormat = ValueFormat> {
 }
 
 export interface CallOptions {
-  /** The promise settles by then; default 5,000 or what `connect` was given. */
+  /** The call's timeout in ms. Default: the `timeoutMs` given to `connect`, or 5,000. */
   readonly timeoutMs?: number | undefined;
-  /** Settles the promise early. A write that was sent may still take effect: UNKNOWN_OUTCOME. */
+  /**
+   * Cancels the call. A write that was already sent may still take effect, and fails with
+   * UNKNOWN_OUTCOME.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
   /**
-   * `linearizable` (default): sees every write that was answered before, and this client's own
-   * earlier calls. `stale`: answered by whatever node is near, from what it has applied.
+   * `linearizable` (default): the read sees every write acknowledged before it, and this client's
+   * own earlier writes. `stale`: any replica may serve the read from its local state, which can
+   * lag.
    */
   readonly consistency?: 'linearizable' | 'stale' | undefined;
-  /** While no node answers, it is as if there were no value; default: what `connect` was given. */
+  /**
+   * Returns a miss instead of failing while the cluster is unavailable. Default: as given to
+   * `connect`.
+   */
   readonly failOpen?: boolean | undefined;
 }
 
-/** Of calls that answer with values. */
+/** The option of calls that return values. */
 export interface Formatted<F extends ValueFormat> {
-  /** How the value comes out of this call. */
+  /** The type in which this call returns values. Default: the `values` option of `connect`. */
   readonly as?: F | undefined;
 }
 
 export interface GetOptions<F extends ValueFormat> extends ReadOptions, Formatted<F> {}
 
-/** Which keys, in the order of their UTF-8 bytes; without any of it all of them. */
+/** A key range. Keys are ordered by their UTF-8 bytes. The default is all keys. */
 export interface CountOptions extends CallOptions {
-  /** Only keys that begin with it. */
+  /** Only keys that start with this prefix. */
   readonly prefix?: string | undefined;
-  /** From this key on. */
+  /** The start of the range, inclusive. */
   readonly start?: string | undefined;
-  /** Only keys before this one. */
+  /** The end of the range, exclusive. */
   readonly end?: string | undefined;
 }
 
-/** Either `prefix` or `all`: nobody clears everything by a prefix that happens to be missing. */
+/**
+ * Either a non-empty `prefix` or `all` is required, so that an accidentally missing prefix cannot
+ * delete every key.
+ */
 export interface ClearOptions extends CallOptions {
-  /** Only keys that begin with it. */
+  /** Deletes the keys that start with this prefix. */
   readonly prefix?: string | undefined;
-  /** Every key there is. */
+  /** Deletes every key in the cluster. */
   readonly all?: boolean | undefined;
-  /** Hears how many keys are removed, after each portion. */
+  /** Called after each batch with the total number of keys deleted so far. */
   readonly onProgress?: ((removed: number) => void) | undefined;
 }
 
 export interface ScanOptions<F extends ValueFormat> extends CountOptions {
   /**
-   * Keys with this somewhere behind the prefix are shown as one folder, up to and with it: so `/`
-   * lists one level.
+   * Groups keys into folders, as in S3: keys that contain the delimiter after the prefix are
+   * returned as one entry, whose key ends with the delimiter. So `/` lists one directory level.
    */
   readonly delimiter?: string | undefined;
-  /** Without values, which are then empty. */
+  /** Omits the values. The `value` of each entry is then empty. */
   readonly keysOnly?: boolean | undefined;
-  /** How the values come out of this call. */
+  /** The type in which values are returned. Default: the `values` option of `connect`. */
   readonly as?: F | undefined;
 }
 
-/** Which keys are watched; without `key`, `prefix` and the rest all of them. */
+/** Selects the keys to watch. The default is all keys. */
 export interface WatchOptions<F extends ValueFormat> {
-  /** Only this key. */
+  /** Watches only this key. */
   readonly key?: string | undefined;
-  /** Only keys that begin with it. */
+  /** Watches only keys that start with this prefix. */
   readonly prefix?: string | undefined;
-  /** From this key on. */
+  /** The start of the watched range, inclusive. */
   readonly start?: string | undefined;
-  /** Only keys before this one. */
+  /** The end of the watched range, exclusive. */
   readonly end?: string | undefined;
-  /** Events tell the value that was there before, too. */
+  /** Includes the key's previous value in each event. */
   readonly previousValues?: boolean | undefined;
-  /** The `position` of an earlier watch of the same keys, to go on there; default: now. */
+  /** Resumes from the `position` of an earlier watch of the same keys. Default: starts now. */
   readonly after?: string | undefined;
-  /** Ends the watch, and a loop over it. */
+  /** Ends the watch, and any `for await` loop over it. */
   readonly signal?: AbortSignal | undefined;
-  /** How the values come out. */
+  /** The type in which values are returned. Default: the `values` option of `connect`. */
   readonly as?: F | undefined;
 }
 
 interface ChangedKey<V> {
   readonly key: string;
-  /** Rising with every change of the key. */
+  /** The revision of this change. It increases with every change of the key. */
   readonly revision: number;
-  /** Revision of the value that was there; 0: there was none. */
+  /** The revision of the previous value, or 0 if the key did not exist. */
   readonly previousRevision: number;
-  /** That value, if it was asked for. */
+  /** The previous value, if the watch has `previousValues`. */
   readonly previousValue: V | undefined;
 }
 
@@ -159,73 +180,84 @@ export type WatchEvent<V> =
       readonly kind: 'set';
       readonly value: V;
       readonly version: number;
-      /** The time to live that it has; undefined: it does not expire. */
+      /** The key's TTL in ms, or undefined if it does not expire. */
       readonly ttlMs: number | undefined;
     })
-  /** Evicted: it made room for others. Invalidated: one of its tags was. */
+  /**
+   * `evict`: the key was removed to free capacity. `invalidate`: one of its tags was invalidated.
+   */
   | (ChangedKey<V> & {
       readonly kind: 'delete' | 'expire' | 'evict' | 'clear' | 'invalidate';
     })
   /**
-   * Changes before the next event were missed: read what you need of the keys again. They were too
-   * old (`compacted`), or events were taken too slowly (`overflow`).
+   * Some changes were missed, so re-read the keys that you need. Either the server no longer had
+   * them (`compacted`), or the application consumed events too slowly (`overflow`).
    */
   | { readonly kind: 'gap'; readonly reason: 'compacted' | 'overflow' };
 
-/** The events of a watch, for `for await`; leaving the loop ends it. */
+/** The events of a watch, for use with `for await`. Exiting the loop ends the watch. */
 export interface Watching<V> extends AsyncIterableIterator<WatchEvent<V>, undefined> {
   /**
-   * Resolves once the watch stands: from then on no change is missed. So what is read after it,
-   * with the events, is the latest state.
+   * Resolves once the watch is established. Every later change is reported, so to mirror keys,
+   * await `ready`, read them, and then apply the events.
    */
   readonly ready: Promise<void>;
-  /** Where it stands behind the events taken so far, for `after`; empty before it is ready. */
+  /**
+   * A resume token for the `after` option, which points after the last consumed event. Empty until
+   * the watch is ready.
+   */
   readonly position: string;
-  /** Since when no node has said how far the events go, ms; Infinity before it is ready. */
+  /**
+   * Milliseconds since a node last reported an event or progress. Infinity until the watch is
+   * ready.
+   */
   readonly silentMs: number;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface TouchOptions extends CallOptions {
-  /** Time to live from now on, an integer of ms from 1; null: the key does not expire. */
+  /** The new TTL in ms, an integer of at least 1. With null the key does not expire. */
   readonly ttlMs: number | null;
 }
 
 export interface Expiry {
   /**
-   * Time to live, an integer of ms from 1; null: the key does not expire. Without it neither,
-   * unless the cluster has a `cache.default_ttl_ms`.
+   * The TTL in ms, an integer of at least 1. With null the key does not expire. Default: the
+   * cluster's `cache.default_ttl_ms` if it is set, otherwise no expiry.
    */
   readonly ttlMs?: number | null | undefined;
-  /** Keep the expiry the key has; not together with ttlMs. */
+  /** Keeps the key's current expiry. Cannot be combined with `ttlMs`. */
   readonly keepTtl?: boolean | undefined;
 }
 
 export interface Tagged {
   /**
-   * What the key has in common with others: `invalidateTag` lets all of them go. Up to 8, instead
-   * of those that the key had.
+   * Up to 8 invalidation tags, which replace the key's previous tags. `invalidateTag` removes all
+   * keys that have a given tag.
    */
   readonly tags?: readonly string[] | undefined;
 }
 
-/** At most one of these. */
+/** Makes a write conditional. Specify at most one of these options. */
 export interface Condition {
-  /** Write only when there is no such key. */
+  /** Writes only if the key does not exist. */
   readonly ifAbsent?: boolean | undefined;
-  /** Write only when there is such a key. */
+  /** Writes only if the key exists. */
   readonly ifPresent?: boolean | undefined;
-  /** Write only when this revision wrote the value that is there; 0: when there is none. */
+  /**
+   * Compare-and-swap: writes only if the key's current revision equals this one. 0 means that the
+   * key must not exist.
+   */
   readonly ifRevision?: number | undefined;
 }
 
-/** Of writes; it takes the right to read the key, too. */
+/** An option of writes. It requires the read permission on the key as well. */
 export interface Previously {
-  /** Answer with the value that was there, also when a condition does not hold. */
+  /** Returns the key's previous value, even if the condition does not hold. */
   readonly returnPrevious?: boolean | undefined;
 }
 
-/** As `Previously`, where the type of the answer depends on it. */
+/** Selects the overloads whose result includes the previous value. */
 export interface ReturnPrevious {
   readonly returnPrevious: true;
 }
@@ -247,145 +279,183 @@ export interface DeleteManyOptions<F extends ValueFormat = ValueFormat>
     Previously,
     Formatted<F> {}
 
-/** A key to remove, with options of its own. */
+/** A key for `deleteMany`, with its own condition. */
 export interface DeleteEntry {
   readonly key: string;
-  /** Remove only the value that this revision wrote. */
+  /** Deletes the key only if its current revision equals this one. */
   readonly ifRevision?: number | undefined;
 }
 
-/** `N`: what it counts with. */
+/** `N` is the counter's type: number, or bigint for a 64-bit counter. */
 export interface IncrementOptions<N extends number | bigint = number> extends CallOptions {
-  /** The count of a key that does not exist; default 0. */
+  /** The value to start from if the key does not exist. Default: 0. */
   readonly initial?: N | undefined;
-  /** A sum below it changes nothing; default: the least number that is exact, or has 64 bits. */
+  /**
+   * The increment is not applied if the result would be lower than this. Default: the smallest safe
+   * integer, or for a bigint the smallest signed 64-bit integer.
+   */
   readonly min?: N | undefined;
-  /** A sum above it changes nothing; default: the largest such number. */
+  /**
+   * The increment is not applied if the result would be higher than this. Default: the largest safe
+   * integer, or for a bigint the largest signed 64-bit integer.
+   */
   readonly max?: N | undefined;
-  /** Time to live of a key that is made; as for `set`. One that exists keeps what it has. */
+  /**
+   * The TTL in ms if the increment creates the key, as for `set`. An existing key keeps its TTL.
+   */
   readonly ttlMs?: number | null | undefined;
-  /** `ttlMs` is for a key that exists, too. */
+  /** Applies `ttlMs` to an existing key too. */
   readonly renewTtl?: boolean | undefined;
 }
 
 export interface IncrementResult<N extends number | bigint = number> {
-  /** The sum; the count as it was when the sum is out of bounds. */
+  /** The counter's new value, or its unchanged value if the increment was not applied. */
   readonly count: N;
-  /** False: the sum was out of bounds, and nothing was written. */
+  /** False if the result would have been outside `min` and `max`, so nothing was written. */
   readonly applied: boolean;
-  /** What is left of the key's time to live; undefined: it does not expire. */
+  /** The key's remaining TTL in ms, or undefined if it does not expire. */
   readonly ttlMs: number | undefined;
 }
 
-/** What `load` brings; undefined is not kept. */
+/** The result of a `getOrSet` loader. Undefined is returned to the caller but not cached. */
 export type Loaded = string | Uint8Array | undefined;
 export type Load = (key: string) => Loaded | Promise<Loaded>;
 
 export interface GetOrSetOptions extends CallOptions, Tagged {
   /**
-   * `cluster`: one process loads at a time, and the others wait for what it brings. Without it one
-   * load per key runs in each client.
+   * With `cluster`, a distributed lock lets only one process load the key while the others wait for
+   * its result, which prevents a cache stampede. By default, loads are deduplicated only within
+   * each client.
    */
   readonly lock?: 'cluster' | undefined;
-  /** While no node answers, it loads, and keeps nothing; default: what `connect` was given. */
+  /**
+   * While the cluster is unavailable, calls the loader and returns its result without caching it.
+   * Default: as given to `connect`.
+   */
   readonly failOpen?: boolean | undefined;
-  /** Of the value that is loaded; as for `set`. */
+  /** The TTL of the loaded value in ms, as for `set`. */
   readonly ttlMs?: number | null | undefined;
-  /** So long after its time a value still answers, while the next one is loaded. */
+  /**
+   * For this many ms after `ttlMs` has passed, the stale value is returned while a fresh one loads
+   * in the background.
+   */
   readonly staleWhileRevalidateMs?: number | undefined;
-  /** So long after its time a value still answers when the next one cannot be loaded. */
+  /** For this many ms after `ttlMs` has passed, the stale value is returned if loading fails. */
   readonly staleIfErrorMs?: number | undefined;
 }
 
 export interface LockOptions extends CallOptions {
   /**
-   * So long it stays with a holder that is not heard of any more; default 10,000. A holder that is
-   * there renews it three times in that.
+   * The lock expires this many ms after its last renewal, for example if the holder crashes. The
+   * holder renews it automatically, three times per TTL. Default: 10,000.
    */
   readonly ttlMs?: number | undefined;
 }
 
-/** Somebody's right to do something alone, as long as `signal` is not aborted. */
+/** A distributed lock. It is held until `signal` is aborted. */
 export interface Lock {
   readonly key: string;
   /**
-   * Higher than that of every earlier holder. What refuses lower ones than it has seen is safe from
-   * a holder that was suspended, and goes on before it hears that its time was over.
+   * The fencing token, which is higher than that of every earlier holder. Pass it to the protected
+   * resource, which should reject tokens lower than the highest it has seen. That stops a holder
+   * that was paused, and resumes before it notices that its lock has expired.
    */
   readonly token: number;
-  /** Aborted before anybody else can hold the lock, also by `release`. */
+  /** Aborted when the lock is lost or released, before another owner can acquire it. */
   readonly signal: AbortSignal;
-  /** Gives it back; false: it was lost before. */
+  /** Releases the lock. Returns false if it had already been lost. */
   release(): Promise<boolean>;
-  /** Gives it back at the end of an `await using`. */
+  /** Releases the lock at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** The right to lead, as long as `signal` is not aborted. */
+/**
+ * Passed to an elected leader, which leads until `signal` is aborted. `token` is a fencing token.
+ */
 export type Leadership = Pick<Lock, 'key' | 'token' | 'signal'>;
 
 export interface ElectOptions {
-  /** Who stands for election, as `elected` tells others; default: host name and process id. */
+  /** This candidate's name, which `elected` returns while it leads. Default: `HOSTNAME:PID`. */
   readonly candidate?: string | undefined;
-  /** So long nobody leads after a leader died; default 10,000. */
+  /**
+   * The TTL of the leader's lock in ms, and so the longest time without a leader after a leader
+   * crashes. Default: 10,000.
+   */
   readonly ttlMs?: number | undefined;
-  /** Ends it: whoever leads stops and hands over. So does closing the client. */
+  /**
+   * Withdraws from the election, and resigns if this process is the leader. Closing the client does
+   * the same.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** How the values of a namespace become bytes, and back; throws for what it cannot take. */
+/** Converts the values of a namespace to and from bytes. Both methods throw for invalid input. */
 export interface ValueCodec<T, Given = T> {
   encode(value: Given): string | Uint8Array;
   decode(bytes: Uint8Array): T;
 }
 
-/** `Given`: what is written, where a schema reads it as something else. */
+/**
+ * `T` is the type that reads return. `Given` is the type that writes accept, which differs if the
+ * schema transforms values.
+ */
 export interface NamespaceOptions<T, Given = T> {
-  /** Default: JSON. */
+  /** How values are encoded. Default: `jsonCodec()`. */
   readonly codec?: ValueCodec<T, Given> | undefined;
-  /** Checks every value, written or read: any validator with the Standard Schema interface. */
+  /**
+   * Validates every value on write and on read. Any synchronous Standard Schema validator works,
+   * such as a Zod or Valibot schema.
+   */
   readonly schema?: StandardSchema<Given, T> | undefined;
-  /** Time to live of what is written without one; as for `set`. */
+  /** The default TTL in ms for writes that do not specify one, as for `set`. */
   readonly ttlMs?: number | null | undefined;
 }
 
-/** What a write found. */
+/** The value that a key had before a write. */
 export interface Previous<V> {
   readonly value: V;
-  /** Revision of the write that wrote it. */
+  /** The revision of the write that stored this value. */
   readonly revision: number;
 }
 
 export interface DeleteResult<V> {
-  /** Whether something was removed. */
+  /** Whether the key was deleted. */
   readonly applied: boolean;
-  /** Undefined: there was no such key. */
+  /** The previous value, or undefined if the key did not exist. */
   readonly previous: Previous<V> | undefined;
 }
 
 export interface SetResult<V = unknown> {
-  /** Group-wide, rising with every change. Not applied: that of the value there; 0: none is. */
+  /**
+   * The revision of the write. Revisions increase with every change in a shard. If the write was
+   * not applied, this is the key's current revision, or 0 if the key does not exist.
+   */
   readonly revision: number;
-  /** False: the condition did not hold, and nothing was written. */
+  /** False if the condition did not hold, so nothing was written. */
   readonly applied: boolean;
-  /** With `returnPrevious`: what was there; undefined: there was no such key. */
+  /** The previous value, if `returnPrevious` was set and the key existed. */
   readonly previous?: Previous<V> | undefined;
 }
 
-/** A value and what is known about its key. */
+/** A value with its metadata. */
 export interface Entry<V> {
   readonly value: V;
-  /** Revision of the write that wrote the value. */
+  /**
+   * The revision of the write that stored the value. Pass it as `ifRevision` for compare-and-swap.
+   */
   readonly revision: number;
-  /** The key's own counter: 1 when created, one more with each write. */
+  /** The number of writes to this key: 1 when it is created, and one more with each write. */
   readonly version: number;
-  /** What is left of its time to live; undefined: it does not expire. */
+  /** The remaining TTL in ms, or undefined if the key does not expire. */
   readonly ttlMs: number | undefined;
 }
 
 export interface ScannedEntry<V> extends Entry<V> {
   readonly key: string;
-  /** `key` is what the keys of a folder begin with; the rest is empty or 0. */
+  /**
+   * True for a folder (see `delimiter`): `key` is the common prefix, and the other fields are empty
+   * or 0.
+   */
   readonly isFolder: boolean;
 }
 

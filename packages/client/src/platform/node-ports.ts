@@ -6,8 +6,8 @@ import { soonOf } from '../core/soon.js';
 export const nodeClock: Clock = { nowMs: realTimers.nowMs };
 
 /**
- * The end of a turn is setImmediate: everything that the sockets had ready, and every continuation
- * that follows from it, has then submitted its ops.
+ * The core's scheduler on Node.js. `defer` uses setImmediate, which runs after all pending socket
+ * callbacks and their promise continuations have submitted their ops.
  */
 export function nodeScheduler(): Scheduler {
   const { after, defer } = realTimers;
@@ -20,13 +20,13 @@ export function nodeScheduler(): Scheduler {
 }
 
 function afterCallback(run: () => void): void {
-  // Asked for by a continuation, the next tick comes when all continuations are over.
+  // A nextTick callback that is queued from a microtask runs after all pending microtasks.
   void Promise.resolve(run).then(realTimers.nextTick);
 }
 
 const poolBytes = 4096;
 
-/** Asks the system for randomness in portions: one call per batch would cost a microsecond. */
+/** Fetches random bytes in blocks, because a system call per batch would cost a microsecond. */
 export class NodeRandom implements Random {
   #pool = new Uint8Array(0);
   #used = 0;

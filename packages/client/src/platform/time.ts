@@ -1,15 +1,18 @@
-/** Time for what the client does beside single calls, such as renewing locks. */
+/** The clock and timers for background work, such as lock renewal. */
 export interface Time {
   /** Monotonic milliseconds. */
   nowMs(): number;
   /**
-   * Runs once after so long; the process stays for it only if somebody waits. Returns what cancels
-   * it.
+   * Calls `run` once after the delay. The timer keeps the process alive only if `isAwaited` is
+   * true. Returns a function that cancels it.
    */
   after(delayMs: number, run: () => void, isAwaited?: boolean): () => void;
 }
 
-/** Resolves after so long, or when the signal is aborted, or when somebody calls `end`. */
+/**
+ * Sleeps until the delay has passed, the signal is aborted, or the function passed to `begun` is
+ * called.
+ */
 export function paused(
   time: Time,
   delayMs: number,
@@ -32,7 +35,7 @@ export function paused(
 const PAUSE_MIN_MS = 10;
 const PAUSE_MAX_MS = 500;
 
-/** Between two looks at what somebody else holds, or calls that fail. */
+/** Exponential backoff with jitter, for polling a held lock and for retrying failed calls. */
 export class Pauses {
   readonly #time: Time;
   readonly #signal: AbortSignal | undefined;
@@ -47,7 +50,7 @@ export class Pauses {
     await paused(this.#time, Math.min(leftMs, this.nextMs()), this.#signal);
   }
 
-  /** Each is up to twice as long as the one before. */
+  /** Returns the next delay in ms, and doubles the base delay up to its maximum. */
   nextMs(): number {
     const pauseMs = this.#nextMs * (0.5 + Math.random() / 2);
     this.#nextMs = Math.min(2 * this.#nextMs, PAUSE_MAX_MS);

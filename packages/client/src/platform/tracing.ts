@@ -55,7 +55,7 @@ class SampledSpan implements CallSpan {
     this.#span.setAttribute('cashe.code', error?.code ?? 'OK');
     if (error !== undefined) {
       this.#span.setAttribute('cashe.outcome', error.outcome);
-      // The message may name a key.
+      // The error message is left out, because it may contain a key.
       this.#span.setStatus({ code: STATUS_ERROR });
     }
     this.#span.end();

@@ -1,4 +1,7 @@
-/** Elections out of locks: who holds the lock of that name leads, and its value tells who it is. */
+/**
+ * Leader election built on locks. The holder of the lock with the election's name is the leader,
+ * and the lock's value contains its candidate name.
+ */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { CasheError, type CasheErrorCode } from '../core/index.js';
@@ -16,7 +19,7 @@ import { type LockVerbs, tryToAcquire } from './lock.js';
 import { isLockQuotaError } from './lock-errors.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
-/** Nothing that waiting could change. */
+/** Errors that retrying cannot fix. */
 const FINAL: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'INVALID_ARGUMENT',
   'TOO_LARGE',
@@ -25,12 +28,12 @@ const FINAL: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'CLOSED',
 ]);
 const CANDIDATE_BYTES_MAX = 256;
-/** What a value has before the candidate. */
+/** The length of the UUID and the space that precede the candidate name in the lock's value. */
 const ID_CHARACTERS = 37;
 
 type Watch = (options: { readonly key: string; readonly signal: AbortSignal }) => Watching<string>;
 
-/** Who held the lock, and as of which revision. */
+/** The lock's value and revision as last observed. `holder` is undefined if the lock was free. */
 interface Seen {
   readonly holder: string | undefined;
   readonly revision: number;
@@ -59,7 +62,9 @@ export class Elections {
     this.#watch = watch;
   }
 
-  /** Stands again and again until `lead` is done while it leads, or somebody ends it. */
+  /**
+   * Campaigns repeatedly, until `lead` finishes while still leader or the campaign is cancelled.
+   */
   elect<T>(
     key: string,
     lead: (leadership: Leadership) => T | Promise<T>,
@@ -76,13 +81,15 @@ export class Elections {
     return elected;
   }
 
-  /** Who leads now; undefined: nobody. */
+  /** Returns the current leader's candidate name, or undefined if there is no leader. */
   async elected(key: string, options: CallOptions): Promise<string | undefined> {
     const entry = await this.#verbs.getEntry(key, { ...options, as: 'string', failOpen: false });
     return entry?.value.slice(ID_CHARACTERS);
   }
 
-  /** Who leads, now and after each change, until the signal or the client ends it. */
+  /**
+   * Yields the current leader and each change, until the signal is aborted or the client closes.
+   */
   async *follow(key: string, signal?: AbortSignal): AsyncIterableIterator<string | undefined> {
     const stop = this.#until(signal);
     const changes = this.#watch({ key, signal: stop });
@@ -98,7 +105,7 @@ export class Elections {
         else seen = { holder: holderAfter(event), revision: event.revision };
         // An aborted read says nothing about the leader.
         if (stop.aborted) return;
-        // A holder writes its name again and again.
+        // Renewals rewrite the same value, and are not a change of leader.
         if (seen.holder !== holder) yield seen.holder?.slice(ID_CHARACTERS);
       }
     } finally {
@@ -106,7 +113,9 @@ export class Elections {
     }
   }
 
-  /** Ends all; resolves when whoever led has handed over, or after so long. */
+  /**
+   * Cancels all campaigns. Resolves when the leaders among them have resigned, or after `withinMs`.
+   */
   end(withinMs: number): Promise<unknown> | undefined {
     const details = { outcome: 'notCommitted' } as const;
     this.#closed.abort(new CasheError('CLOSED', 'the client is being closed', details));
@@ -122,7 +131,7 @@ export class Elections {
     return signal === undefined ? closed : AbortSignal.any([closed, signal]);
   }
 
-  /** Asks until there is an answer. */
+  /** Reads the lock's current holder, retrying transient errors until `stop` is aborted. */
   async #seen(key: string, stop: AbortSignal): Promise<Seen> {
     const pauses = new Pauses(this.#time, stop);
     while (!stop.aborted) {
@@ -154,15 +163,17 @@ export class Elections {
       } catch (error) {
         if (!isOf(signal, error)) throw error;
       } finally {
-        // Only now: nobody else leads while `lead` still runs. What cannot be given back expires.
+        // Release only after `lead` has returned, so that two leaders never overlap. If the release
+        // fails, the lock expires.
         await lock.release().catch(() => false);
       }
     }
   }
 
   /**
-   * Undefined: somebody ended it first. A full lock quota fails a new candidacy, so that the caller
-   * learns of it. An established candidate retries, or one spike would end all candidacies.
+   * Waits to acquire the election's lock. Returns undefined if the campaign is cancelled first. A
+   * full lock quota fails a new candidacy, so that the caller learns of it. An established
+   * candidate retries, or one spike would end all candidacies.
    */
   async #win(
     { key, candidate, ttlMs, stop }: Candidacy,
@@ -174,7 +185,8 @@ export class Elections {
     const pauses = new Pauses(time, stop);
     try {
       while (!stop.aborted) {
-        // Each attempt has an id of its own: one that is given up late must not end the next.
+        // Each attempt has its own id, so that the late cleanup of a failed attempt cannot release
+        // the lock of the next one.
         const claim = { owner: `${randomUUID()} ${candidate}`, ttlMs, time };
         const patience = { deadlineMs: time.nowMs() + ttlMs, signal: stop };
         try {
@@ -203,7 +215,7 @@ function isFinal(error: unknown): boolean {
   return !(error instanceof CasheError) || FINAL.has(error.code);
 }
 
-/** Whether what was thrown only says that the signal was heard. */
+/** Whether the error is only the result of the signal being aborted. */
 function isOf(signal: AbortSignal, error: unknown): boolean {
   if (!signal.aborted) return false;
   if (error === signal.reason) return true;

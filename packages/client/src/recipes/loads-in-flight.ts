@@ -3,13 +3,15 @@ import type { WriteScope } from './own-writes.js';
 
 /** Callers join a load for this long, so that a load that hangs does not block its key forever. */
 export const JOINED_MS_MAX = 60_000;
-/** Loads per key that may still store. Beyond this number the oldest counts as outdated. */
+/**
+ * Maximum concurrent loads per key that may store their result. Beyond it the oldest is marked as
+ * outdated.
+ */
 const LOADS_PER_KEY_MAX = 16;
 
-/** What a caller knows when it needs a load. */
 interface LoadRequest {
   readonly tags?: readonly string[] | undefined;
-  /** Of the entry that the caller read; 0: there was none; undefined: the read failed. */
+  /** The revision of the entry that the caller read: 0 on a miss, undefined if the read failed. */
   readonly revision: number | undefined;
 }
 
@@ -17,7 +19,7 @@ export class Flight {
   readonly value: Promise<Uint8Array | undefined>;
   readonly request: LoadRequest;
   joinedUntilMs: number;
-  /** The latest deadline among its callers. */
+  /** The latest deadline among the callers that share this load. */
   deadlineMs: number;
   /** Whether the loader was called. Before that, the flight waits for the cluster-wide lock. */
   hasStarted = false;
@@ -51,7 +53,7 @@ export class Flight {
 }
 
 export class LoadsInFlight {
-  /** Oldest first. Only the last one of a key can be joined. */
+  /** The loads of each key, oldest first. Callers can join only the newest. */
   readonly #byKey: Map<string, Flight[]> = new Map();
 
   joinable(key: string, request: LoadRequest, nowMs: number): Flight | undefined {

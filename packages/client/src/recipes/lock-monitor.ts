@@ -62,7 +62,7 @@ export class LockMonitor {
       const revision = await this.#read(lock.key, READ_TIMEOUT_MS);
       if (this.#locks.has(lock)) lock.listener(revision);
     } catch (error) {
-      // The renewals decide whether the lock is lost while reads fail.
+      // Ignore failed reads: the renewals decide whether the lock is lost.
       const code = error instanceof CasheError ? error.code : undefined;
       if (code === 'PERMISSION_DENIED' || code === 'CLOSED') this.#remove(lock);
     } finally {

@@ -1,23 +1,26 @@
 /**
- * Who waits for a key that somebody else holds sleeps until it is gone: a watch tells of that.
- * Those of one client who wait for the same key stand in a line, of which the first asks for all.
- * Without a watch, and until it has begun, that one asks again and again.
+ * Wait queues for contended locks. The callers of one client that wait for the same lock form a
+ * queue, and only the first of them tries to acquire it. That waiter sleeps until a watch reports
+ * that the lock's key was removed. While no watch is established, it polls with backoff.
  */
 import type { Watching } from '../options/options.js';
 import { Pauses, paused, type Time } from '../platform/time.js';
 
 type OpenWatch = (key: string) => Watching<unknown>;
 
-/** Keys that a client watches for this; who waits for further ones asks again and again. */
+/** Maximum lock keys that one client watches. Waiters for further locks poll. */
 const WATCHES_MAX = 64;
-/** The last of a line leaves its watch to who comes within this time. */
+/** An empty queue keeps its watch this long, so that the next waiter can reuse it. */
 const LEFT_MS = 5_000;
-/** Nodes say something every five seconds; one that is silent for longer is not relied on. */
+/**
+ * Nodes report a watch's progress every five seconds. A watch that is silent for longer than this
+ * is not relied on.
+ */
 const SILENT_MS_MAX = 10_000;
-/** The first of a line looks all the same, and the others much less often. */
+/** Fallback polling intervals despite a working watch: for the first waiter, and for the others. */
 const LOOK_MS = 10_000;
 const OTHERS_LOOK_MS = 60_000;
-/** Until a watch that was refused is asked for again. */
+/** The delay before a rejected or ended watch is opened again. */
 const REJECTED_MS = 60_000;
 
 export class LockWaitQueues {
@@ -26,13 +29,16 @@ export class LockWaitQueues {
   readonly #lines: Map<string, Line> = new Map();
   readonly #watched: Set<Line> = new Set();
 
-  /** Without `openWatch` everybody asks again and again. */
+  /** Without `openWatch`, the waiters poll. */
   constructor(time: Time, openWatch?: OpenWatch) {
     this.time = time;
     this.#openWatch = openWatch;
   }
 
-  /** Of somebody who wants the key; it costs nothing unless another one holds that for long. */
+  /**
+   * Creates a waiter for a lock. It joins a queue and opens a watch only if its first retry fails
+   * too.
+   */
   place(key: string, signal: AbortSignal | undefined): Place {
     return new Place(this.time, signal, () => this.#lineFor(key));
   }
@@ -62,7 +68,7 @@ export class LockWaitQueues {
 }
 
 interface LinePorts {
-  /** undefined: there is no room for another one. */
+  /** Returns undefined if the client has reached its limit of lock watches. */
   watch(): Watching<unknown> | undefined;
   unwatched(): void;
   ended(): void;
@@ -71,7 +77,7 @@ interface LinePorts {
 class Line {
   readonly #time: Time;
   readonly #ports: LinePorts;
-  /** In the order in which they came. */
+  /** In arrival order. */
   readonly #places: Set<Place> = new Set();
   #watch: Watching<unknown> | undefined;
   #rejectedUntilMs = Number.NEGATIVE_INFINITY;
@@ -86,26 +92,27 @@ class Line {
     return this.#places.size === 0;
   }
 
-  /** Whether it will be told when the key is gone. */
+  /** Whether a working watch will report the removal of the key. */
   get isTold(): boolean {
     return this.#watch !== undefined && this.#watch.silentMs <= SILENT_MS_MAX;
   }
 
   join(place: Place): void {
     this.#cancelEnd?.();
-    // Nobody was here to be woken by what went since it asked.
+    // The lock may have been released since this waiter's last attempt, while the queue was empty
+    // and the event woke nobody.
     if (this.isEmpty && this.isTold) place.wake();
     this.#places.add(place);
   }
 
   leave(place: Place): void {
     this.#places.delete(place);
-    // Who was woken may leave without the key.
+    // The leaving waiter may have consumed a wake-up without acquiring the lock, so pass it on.
     this.#wakeFirst();
     if (this.isEmpty) this.#cancelEnd = this.#time.after(LEFT_MS, () => this.end());
   }
 
-  /** How long one of those here may sleep if nobody wakes it. */
+  /** How long the waiter may sleep unless it is woken. Opens the watch for the first waiter. */
   sleepMs(place: Place, pauses: Pauses): number {
     const [first] = this.#places;
     if (first !== place) return OTHERS_LOOK_MS;
@@ -139,14 +146,15 @@ class Line {
 
   async #follow(watch: Watching<unknown>): Promise<void> {
     await watch.ready;
-    // It may have gone before that.
+    // The lock may have been released before the watch was established.
     this.#wakeFirst();
-    // A holder writes the key again and again. What a gap hides may be that it went.
+    // A `set` is a renewal or a new holder. Any other event, including a gap, may mean that the
+    // lock is free.
     for await (const { kind } of watch) if (kind !== 'set') this.#wakeFirst();
   }
 }
 
-/** One who waits, between asking for the key. */
+/** One caller that waits for a lock between its attempts to acquire it. */
 export class Place {
   readonly #time: Time;
   readonly #signal: AbortSignal | undefined;
@@ -165,12 +173,13 @@ export class Place {
   }
 
   /**
-   * Somebody else has the key: resolves when it is worth while to ask again, or after so long, or
-   * when the signal is aborted.
+   * Called after an attempt found the lock held. Resolves when another attempt is worthwhile, after
+   * at most `leftMs`, or when the signal is aborted.
    */
   async next(leftMs: number): Promise<void> {
     if (!this.#hasPaused) {
-      // Many are done soon, before a watch has begun.
+      // Most locks are held only briefly, so retry once before joining the queue and opening a
+      // watch.
       this.#hasPaused = true;
       await this.#pauses.next(leftMs);
       return;
@@ -188,13 +197,13 @@ export class Place {
     this.#isWoken = false;
   }
 
-  /** While it asks it will do so once more. */
+  /** Ends the waiter's sleep. If an attempt is in flight, the waiter skips its next sleep. */
   wake(): void {
     this.#isWoken = true;
     this.#endSleep?.();
   }
 
-  /** It has the key, or wants it no more. */
+  /** Leaves the queue, after acquiring the lock or giving up. */
   end(): void {
     this.#line?.leave(this);
     this.#line = undefined;

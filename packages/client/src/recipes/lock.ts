@@ -1,7 +1,9 @@
 /**
- * Locks out of conditional writes: who creates the key holds the lock, and writes it again and
- * again so that it does not expire. A holder counts its time from before each write was sent, and
- * the cluster from when the write was stamped: so a holder that hears nothing stops first.
+ * Distributed locks built on conditional writes. The client that creates the key holds the lock,
+ * and renews its TTL by rewriting it. The revision of the first write is the fencing token.
+ *
+ * The holder measures the TTL from before it sent a write, and the cluster from when the leader
+ * timestamped that write. So a holder that is cut off gives up the lock before the key expires.
  */
 import { randomUUID } from 'node:crypto';
 import { type LockFlagged, lockFlag } from '@cashe/codec';
@@ -19,7 +21,7 @@ import { isLockFlagUnsupported, isLockQuotaError } from './lock-errors.js';
 import type { LockMonitor } from './lock-monitor.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
-/** What it needs of a client. */
+/** The client methods that locks are built on. */
 export interface LockVerbs {
   set(
     key: string,
@@ -31,20 +33,21 @@ export interface LockVerbs {
     options: ReadOptions & { readonly as: 'string' },
   ): Promise<Entry<string> | undefined>;
   delete(key: string, options: DeleteOptions): Promise<boolean>;
-  /** Without it, a holder learns that its key was removed only at the next renewal. */
+  /** Without a monitor, a holder learns that its key was removed only at the next renewal. */
   readonly monitor?: LockMonitor;
 }
 
-/** Who wants a lock: `owner` is what it writes, and nobody else ever does. */
+/**
+ * The parameters of a lock acquisition. `owner` is a unique id, which is stored as the key's value.
+ */
 interface Claim {
   readonly ttlMs: number;
   readonly time: Time;
   readonly owner: string;
-  /** With which the lock is lost when one of them is invalidated. */
+  /** Invalidating one of these tags releases the lock. */
   readonly tags?: readonly string[] | undefined;
 }
 
-/** How long a caller waits. */
 export interface Patience {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
@@ -52,16 +55,19 @@ export interface Patience {
   readonly wasHeld?: boolean;
 }
 
-/** Of the time to live: clocks of machines that work differ by much less than the rest. */
+/**
+ * The fraction of the TTL for which the holder considers the lock valid. The remaining 1% is a
+ * margin for clock drift.
+ */
 const HELD_PART = 0.99;
-/** A renewal has this part of the time, and what is left after it has room for others. */
+/** The renewal interval and timeout, as a fraction of the TTL. It leaves time for retries. */
 const RENEWAL_PART = 1 / 3;
-/** Between renewals that fail: so many at most in a lock's time, however long that is. */
+/** The delay before a failed renewal is retried, as a fraction of the TTL. */
 const RETRY_PART = 1 / 30;
 /** An attempt that times out with less time than this is no evidence of an unreachable cluster. */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
 
-/** Asks until it holds the lock; rejects at the deadline. */
+/** Retries until the lock is acquired. Rejects with DEADLINE_EXCEEDED at the deadline. */
 export async function acquire(
   verbs: LockVerbs,
   key: string,
@@ -79,7 +85,7 @@ export async function acquire(
       const lock = await tryToAcquire(verbs, key, claim, { ...patience, wasHeld });
       if (lock !== undefined) return lock;
       wasHeld = true;
-      // Of a signal that is aborted the next call tells.
+      // If the signal is aborted during the wait, the next attempt reports that.
       if (leftMs() > 0) await place.next(leftMs());
     } while (leftMs() > 0);
     const details = { outcome: 'notCommitted', key } as const;
@@ -89,7 +95,7 @@ export async function acquire(
   }
 }
 
-/** Asks once; undefined: somebody else holds the lock. */
+/** Makes one attempt. Returns undefined if another owner holds the lock. */
 export async function tryToAcquire(
   verbs: LockVerbs,
   key: string,
@@ -112,7 +118,8 @@ export async function tryToAcquire(
   const written = await withFallback(write, isLockFlagUnsupported).catch((error: unknown) => {
     if (!(error instanceof CasheError)) throw error;
     const isUnknown = error.outcome === 'unknown';
-    // It may be ours now, which nobody would know. A read sees that, or it never will be.
+    // The write may have acquired the lock, so release it in the background. The read in that
+    // release either sees the write, or the write will never be applied.
     if (isUnknown) giveBack(verbs, key, owner).catch(() => false);
     if (error.code === 'CLOSED') throw error;
     const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
@@ -140,7 +147,7 @@ async function withFallback(
   }
 }
 
-/** Removes the key when its value is that of this owner. */
+/** Deletes the key if this owner holds the lock. */
 async function giveBack(verbs: LockVerbs, key: string, owner: string): Promise<boolean> {
   const entry = await verbs.getEntry(key, { as: 'string', failOpen: false });
   return entry?.value === owner && verbs.delete(key, { ifRevision: entry.revision });
@@ -152,7 +159,7 @@ class HeldLock implements Lock {
   readonly #verbs: LockVerbs;
   readonly #terms: Claim;
   readonly #lost: AbortController = new AbortController();
-  /** Of the last write of ours that was answered. */
+  /** The revision of this holder's last acknowledged write. */
   #revision: number;
   #cancelExpiry: (() => void) | undefined;
   #cancelNext: (() => void) | undefined;
@@ -207,7 +214,8 @@ class HeldLock implements Lock {
 
   #onRevision(revision: number | undefined): void {
     if (revision === undefined) this.#end('the lock is gone');
-    // A renewal finds out whether the newer write is another holder's or an unacknowledged own one.
+    // A renewal finds out whether the newer write is another holder's, or an unacknowledged write
+    // of this holder.
     else if (revision > this.#revision && !this.#isRenewing) this.#renewIn(0);
   }
 
@@ -238,7 +246,7 @@ class HeldLock implements Lock {
         this.#hold(revision, sentMs);
         return;
       }
-      // A renewal whose answer was lost may have written what is there.
+      // The revision may have changed through an earlier renewal whose response was lost.
       const entry = await this.#verbs.getEntry(this.key, {
         timeoutMs,
         as: 'string',
@@ -247,7 +255,7 @@ class HeldLock implements Lock {
       if (entry?.value === owner) this.#revision = entry.revision;
       else this.#end('the lock is gone');
     } catch (error) {
-      // Otherwise only time ends a lock: its holder tries again for as long as it has some.
+      // After any other error the holder retries until the lock's TTL runs out.
       if (error instanceof CasheError && error.code === 'CLOSED')
         this.#end('the client was closed');
     }

@@ -1,6 +1,6 @@
 /**
- * Values in the memory of this process, kept fresh by a watch. What it answers is not linearizable:
- * another client's change is seen here when the watch reports it. The client's own writes are seen
+ * An in-process cache that a watch keeps up to date. Its reads are not linearizable: another
+ * client's change becomes visible when the watch reports it. The client's own writes are visible
  * immediately.
  */
 import type { Cashe } from '../api/cashe.js';
@@ -12,15 +12,23 @@ import type { Entry, ReadOptions, WatchEvent, Watching } from '../options/option
 import type { OwnWriteSource, WriteScope } from './own-writes.js';
 
 export interface NearCacheOptions<V> {
-  /** Only keys that begin with it can be asked for; default: all. */
+  /**
+   * Limits the near cache to keys with this prefix; `get` rejects other keys. Default: all keys.
+   */
   readonly prefix?: string | undefined;
-  /** Values it holds at most; default 10,000. Those used least recently go. */
+  /** Maximum number of cached values. The least recently used are evicted. Default: 10,000. */
   readonly maxEntries?: number | undefined;
-  /** What it holds at most, about; default 64 MiB. */
+  /** Approximate memory limit in bytes. Default: 64 MiB. */
   readonly maxBytes?: number | undefined;
-  /** Values of which nobody has said for so long that they are current are read again; 10,000. */
+  /**
+   * Bounds staleness if the watch stalls: a value is read again if neither the watch nor a read has
+   * confirmed it for this many ms. Default: 10,000.
+   */
   readonly maxStaleMs?: number | undefined;
-  /** Bytes of a value; default: by its text, or its JSON. */
+  /**
+   * Returns the size of a value in bytes. Default: an estimate from its length, or that of its
+   * JSON.
+   */
   readonly sizeOf?: ((value: V) => number) | undefined;
 }
 
@@ -33,7 +41,7 @@ const rules: OptionRules<NearCacheOptions<unknown>> = {
 };
 const optionTable: OptionTable = { name: 'nearCache', rules, example: '{ maxEntries: 1000 }' };
 
-/** What a client and a namespace have in common. */
+/** The methods that a near cache needs. Both a client and a namespace have them. */
 export interface NearCacheSource<V> {
   getEntry(key: string, options?: ReadOptions): Promise<Entry<V> | undefined>;
   watch(options: { readonly prefix?: string | undefined }): Watching<V>;
@@ -43,20 +51,20 @@ interface Kept<V> {
   readonly value: V;
   readonly revision: number;
   readonly bytes: number;
-  /** When it was known to be current, whatever the watch says. */
+  /** When the value was last read or received, and so known to be current. */
   readonly readMs: number;
   readonly dueMs: number;
 }
 
-/** What an entry takes beside its key and value, about. */
+/** Approximate overhead per entry, in addition to its key and value. */
 const ENTRY_BYTES = 200;
 
 /**
- * Answers from memory with values that may be older than those of the cluster, mostly by
- * milliseconds. Objects that it gives are those that it holds: do not change them.
+ * Serves reads from process memory. Values can lag behind the cluster, usually by milliseconds.
+ * Returned objects are shared with the cache, so do not modify them.
  */
 export class NearCache<V> {
-  /** Resolves once changes are told: before that every `get` asks the cluster. */
+  /** Resolves once the watch is established. Until then every `get` reads from the cluster. */
   readonly ready: Promise<void>;
   readonly #source: NearCacheSource<V>;
   readonly #prefix: string;
@@ -65,9 +73,12 @@ export class NearCache<V> {
   readonly #staleMsMax: number;
   readonly #sizeOf: (value: V) => number;
   readonly #watch: Watching<V>;
-  /** In the order of their last use. */
+  /** In LRU order, least recently used first. */
   readonly #kept: Map<string, Kept<V>> = new Map();
-  /** Of keys that are being read: the newest change that was told meanwhile. */
+  /**
+   * For each key with a read in flight: the newest revision that the watch reported during the
+   * read.
+   */
   readonly #reading: Map<string, { revision: number; readers: number }> = new Map();
   #bytes = 0;
   #isTold = false;
@@ -87,17 +98,21 @@ export class NearCache<V> {
     this.ready = this.#watch.ready.then(() => {
       this.#isTold = true;
     });
-    // Without a watch every `get` asks the cluster; who waits for `ready` hears why.
+    // If the watch fails, every `get` reads from the cluster. Only callers that await `ready` see
+    // the error.
     this.ready.catch(() => undefined);
     this.#follow().catch(() => this.#end());
   }
 
-  /** How many values it holds. */
+  /** The number of cached values. */
   get size(): number {
     return this.#kept.size;
   }
 
-  /** The value, from memory while it is known to be fresh; else as the cluster has it. */
+  /**
+   * Returns the value from memory if it is cached and fresh, and otherwise reads it from the
+   * cluster.
+   */
   async get(key: string, options?: ReadOptions): Promise<V | undefined> {
     if (!key.startsWith(this.#prefix)) throw invalid(`the keys here begin with ${this.#prefix}`);
     const kept = this.#kept.get(key);
@@ -107,7 +122,7 @@ export class NearCache<V> {
     return kept.value;
   }
 
-  /** Ends the watch and forgets all values; then every `get` asks the cluster. */
+  /** Ends the watch and drops all cached values. Afterwards every `get` reads from the cluster. */
   async close(): Promise<void> {
     this.#end();
     await this.#watch[Symbol.asyncDispose]();
@@ -131,7 +146,8 @@ export class NearCache<V> {
     change.readers += 1;
     try {
       const entry = await this.#source.getEntry(key, options);
-      // A change may be told before the answer of who read what was there until then.
+      // A watch event can overtake a read's response, so do not cache a value that is already
+      // outdated.
       if (entry === undefined) this.#forget(key);
       else if (isTold && entry.revision >= change.revision) this.#keep(key, entry, readMs);
       return entry?.value;
@@ -148,7 +164,7 @@ export class NearCache<V> {
 
   #learn(event: WatchEvent<V>): void {
     if (event.kind === 'gap') {
-      // Nobody knows what changed.
+      // Events were missed, so any key may have changed.
       this.#invalidate('prefix', '');
       return;
     }
@@ -156,7 +172,7 @@ export class NearCache<V> {
     const change = this.#reading.get(key);
     if (change !== undefined) change.revision = Math.max(change.revision, revision);
     const kept = this.#kept.get(key);
-    // A read may have seen it before it was told.
+    // A read may already have cached this revision or a newer one.
     if (kept === undefined || kept.revision >= revision) return;
     if (event.kind === 'set') this.#keep(key, event, realTimers.nowMs());
     else this.#forget(key);
@@ -164,7 +180,7 @@ export class NearCache<V> {
 
   /** Drops values, and keeps reads in flight from storing theirs. Later reads are unaffected. */
   #invalidate(scope: WriteScope, name: string): void {
-    // Reads do not return tags, so any value may have an invalidated one.
+    // Reads do not return tags, so any cached value may have the invalidated tag.
     const isAffected = (key: string): boolean => scope === 'tag' || key.startsWith(name);
     const keys =
       scope === 'key' ? [name] : [...this.#kept.keys(), ...this.#reading.keys()].filter(isAffected);
@@ -212,8 +228,8 @@ export class NearCache<V> {
 }
 
 /**
- * A near cache of a client's values, or of those of a namespace. There is none unless a program
- * asks for it: `get` of the client always answers with the latest value.
+ * Creates a near cache, an in-process cache in front of a client or a namespace. It is opt-in: the
+ * client's own `get` always reads from the cluster.
  */
 export function nearCache<F extends ValueFormat>(
   source: Cashe<F>,

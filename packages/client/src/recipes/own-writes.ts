@@ -63,7 +63,7 @@ export class OwnWrites {
 function scopeOf({ kind }: Op): WriteScope | undefined {
   switch (kind) {
     case 'get':
-    // These two leave the value as it is.
+    // `touch` and `getAndTouch` do not change the value.
     case 'touch':
     case 'getAndTouch':
     // Reported by startedTransaction.

@@ -1,8 +1,9 @@
 /**
- * What is missing is loaded from where it comes from, once for all callers of this client, and
- * kept. A value whose time is over may stay a while longer, to answer while the next one is loaded
- * or when that fails. It is then written with so much more time to live, and what is left of that
- * tells its age: no clocks are compared.
+ * Read-through caching (`getOrSet`): on a miss, one load runs for all callers of this client, and
+ * its result is stored.
+ *
+ * For stale-while-revalidate and stale-if-error, a value is stored with its TTL plus a grace
+ * period. It is stale once its remaining TTL is within the grace period, so no clocks are compared.
  */
 import { randomUUID } from 'node:crypto';
 import { hashTag } from '@cashe/codec';
@@ -25,7 +26,7 @@ import { isLockQuotaError } from './lock-errors.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { WriteScope } from './own-writes.js';
 
-/** What it needs of a client. */
+/** The client methods that read-through caching is built on. */
 interface Cache extends LockVerbs {
   getEntry<A extends ValueFormat>(
     key: string,
@@ -33,19 +34,28 @@ interface Cache extends LockVerbs {
   ): Promise<Entry<ValueOf<A>> | undefined>;
 }
 
-/** So long after the death of who loads for the whole cluster somebody else may. */
+/**
+ * The TTL of the cluster-wide load lock. If the loading process crashes, another takes over after
+ * this time.
+ */
 const LOCK_TTL_MS = 10_000;
-/** In front of a key: who loads its value for the whole cluster holds the lock of that name. */
+/** The key prefix of the cluster-wide load locks. */
 const LOCK_PREFIX = 'loading:';
 
 const LOCK_HELD = 'another process holds the lock and still loads it';
 
-/** In the group of the key, so that its log says whether a tag was invalidated before a write. */
+/**
+ * The lock's key is in the same shard as the cached key, so that one log orders tag invalidations
+ * relative to both.
+ */
 function lockOf(key: string): string {
   return LOCK_PREFIX + (hashTag(key) === key ? `{${key}}` : key);
 }
 
-/** With other failures the value is right all the same, though nobody keeps it. */
+/**
+ * Errors from storing a loaded value that are reported to the caller. After any other error the
+ * value is returned without being cached.
+ */
 const MISTAKES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'INVALID_ARGUMENT',
   'TOO_LARGE',
@@ -97,7 +107,8 @@ export class ReadThrough {
     const flight = this.#load(key, load, how, deadlineMs);
     const isServed = (graceOfOne: number): boolean => leftMs > graceMs - graceOfOne;
     if (entry !== undefined && isServed(whileMs)) {
-      // Its failure is that of nobody's call: the next one loads again.
+      // No caller waits for a background refresh, so its failure is ignored. The next call loads
+      // again.
       flight.value.catch(() => undefined);
       return entry.value;
     }
@@ -109,7 +120,10 @@ export class ReadThrough {
     }
   }
 
-  /** What the cluster has; one that is away takes no more than half of the time. */
+  /**
+   * Reads the cached entry. With `failOpen` the read gets only half of the remaining time, which
+   * leaves the rest for the loader.
+   */
   async #there(
     key: string,
     { deadlineMs, signal }: Patience,
@@ -139,7 +153,10 @@ export class ReadThrough {
     return flight;
   }
 
-  /** Loads, or waits for another process that does, for as long as a caller waits. */
+  /**
+   * Loads under the cluster-wide lock, or waits for the process that holds it, until the last
+   * caller's deadline.
+   */
   async #loadAlone(
     key: string,
     load: Load,
@@ -170,17 +187,18 @@ export class ReadThrough {
         flight.blockedBy = lock === undefined ? LOCK_HELD : undefined;
         if (lock === 'away')
           return this.#loadAndKeep(key, load, { ...how, revision: undefined }, flight);
-        // While this one loads another one here may have to hear when the lock is free.
+        // Leave the wait queue before loading, so that the next local waiter is woken when the lock
+        // is free.
         if (lock !== undefined) place.end();
         try {
-          // Who had the lock before may have written the value.
+          // The previous lock holder may have stored the value.
           const entry = await this.#cache.getEntry(key, { as: 'bytes', failOpen: false });
           const revision = entry?.revision ?? 0;
           if (entry !== undefined && revision !== how.revision) return entry.value;
           if (lock !== undefined)
             return await this.#loadHolding(lock, key, load, { ...how, revision }, flight);
         } finally {
-          // What cannot be given back expires.
+          // If the release fails, the lock expires.
           await lock?.release().catch(() => false);
         }
         if (flight.deadlineMs <= time.nowMs()) {
@@ -194,7 +212,10 @@ export class ReadThrough {
     }
   }
 
-  /** One that never ends must not stop the key for the whole cluster either. */
+  /**
+   * Loads while holding the lock, but releases it after JOINED_MS_MAX, so that a hung loader cannot
+   * block the key for the whole cluster.
+   */
   async #loadHolding(
     lock: Lock,
     key: string,
@@ -230,7 +251,7 @@ export class ReadThrough {
     const keptMs = typeof ttlMs === 'number' ? ttlMs + graceMs : ttlMs;
     try {
       if (!flight.isOutdated) {
-        // Only in the place of what was there: who wrote meanwhile knows better.
+        // The write is conditional, because a value that was written during the load is newer.
         const options = { ttlMs: keptMs, ifRevision: revision, tags };
         const written = await this.#withoutDetaching(() => this.#cache.set(key, value, options));
         if (written.applied) {
@@ -246,14 +267,20 @@ export class ReadThrough {
     }
   }
 
-  /** The lock has the tags of the value: when it is gone the value may be older than that. */
+  /**
+   * Deletes the stored value if the lock was lost. The lock has the value's tags, so losing it may
+   * mean that a tag was invalidated during the load.
+   */
   async #keepIfHeld(key: string, { revision }: SetResult, held: Lock): Promise<void> {
     const isHeld = await held.release().catch(() => false);
     if (isHeld) return;
     await this.#withoutDetaching(() => this.#cache.delete(key, { ifRevision: revision }));
   }
 
-  /** Storing a loaded value says nothing about the source, so it leaves loads attached. */
+  /**
+   * Submits a write without detaching the loads in flight. Storing a loaded value does not mean
+   * that the source data changed.
+   */
   #withoutDetaching<T>(submit: () => Promise<T>): Promise<T> {
     this.#isStoring = true;
     try {
@@ -263,7 +290,10 @@ export class ReadThrough {
     }
   }
 
-  /** The load goes on for others, and for the cache, when one caller leaves. */
+  /**
+   * Waits for the load until this caller's deadline or abort. The load itself continues, for the
+   * other callers and to fill the cache.
+   */
   #until({ deadlineMs, signal }: Patience, key: string, flight: Flight): Flight['value'] {
     return new Promise((resolve, reject) => {
       const give = (code: 'DEADLINE_EXCEEDED' | 'ABORTED', message: string): void => {
@@ -277,7 +307,7 @@ export class ReadThrough {
       const left = (): void => give('ABORTED', 'the caller gave up');
       const cancel = this.#time.after(deadlineMs - this.#time.nowMs(), late);
       signal?.addEventListener('abort', left, { once: true });
-      // While the cluster answered that there is no value.
+      // The signal may have been aborted during the initial read.
       if (signal?.aborted) left();
       flight.value.then(resolve, reject).finally(() => {
         cancel();
@@ -287,17 +317,23 @@ export class ReadThrough {
   }
 }
 
-/** How a loaded value is kept. */
+/** How a loaded value is stored. */
 interface Keeping extends Pick<GetOrSetOptions, 'ttlMs' | 'lock' | 'tags'> {
   readonly graceMs: number;
-  /** Of the value that it replaces; 0: there was none; undefined: nobody knows, none is kept. */
+  /**
+   * The revision that the loaded value replaces: 0 on a miss. Undefined if the read failed; the
+   * value is then not stored.
+   */
   readonly revision: number | undefined;
   readonly failsOpen: boolean;
-  /** Of who loads for the whole cluster. */
+  /** The cluster-wide load lock, if this load holds it. */
   readonly held?: Lock | undefined;
 }
 
-/** For a promise that may fail because the cluster is away. */
+/**
+ * Returns a rejection handler that, when failing open, turns an unavailable cluster into a marker
+ * value.
+ */
 function awayIf(failsOpen: boolean): (error: unknown) => 'away' {
   return (error) => {
     if (failsOpen && error instanceof CasheError && isAway(error)) return 'away';

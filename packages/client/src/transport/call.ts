@@ -7,26 +7,25 @@ import { FrameReader, framed } from './framing.js';
 
 const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
 
-/** How a call ended: by a gRPC status, or by the connection. */
+/** How a call ended: with a gRPC status, or with a transport error. */
 export type CallEnd =
   | { readonly status: number; readonly message: string }
   | { readonly error: unknown };
 
 interface CallHandler<T> {
-  /** Throws for what no node sends; `message` is a view of what was received. */
+  /** Throws for a malformed message. `message` is a view of the receive buffer. */
   decode(message: Uint8Array): T;
   onMessage(message: T): void;
   onDrain(): void;
-  /** The last it hears; not called after `cancel`. */
+  /** The last callback of a call. It is not called after `cancel`. */
   onEnded(end: CallEnd): void;
 }
 
-/** What is asked for, of whom, by whom. */
 export interface CallTarget {
   readonly path: string;
-  /** host:port, as the node is known. */
+  /** The node's address, as host:port. */
   readonly authority: string;
-  /** The header that says who asks. */
+  /** The value of the `authorization` header. */
   readonly authorization: string | undefined;
   /** Sent as the gRPC deadline. */
   readonly timeoutMs?: number;
@@ -75,11 +74,12 @@ export class GrpcCall<T> {
     return stream;
   }
 
-  /** False when more should wait for onDrain. */
+  /** Returns false if the send buffer is full; the caller should then wait for onDrain. */
   send(message: Uint8Array): boolean {
     const stream = this.#stream;
     if (stream === undefined) return false;
-    // Else the second message of a turn waits until the first has left, in a packet of its own.
+    // Cork until the next tick. Otherwise a second message would wait for the first to be flushed,
+    // and go out in its own packet.
     if (stream.writableCorked === 0) {
       stream.cork();
       realTimers.nextTick(() => stream.uncork());
@@ -87,7 +87,7 @@ export class GrpcCall<T> {
     return stream.write(framed(message));
   }
 
-  /** Nothing more is received until `resume`, but for what is on its way. */
+  /** Stops receiving until `resume`. Messages that were already read may still be delivered. */
   pause(): void {
     this.#stream?.pause();
   }
@@ -96,7 +96,7 @@ export class GrpcCall<T> {
     this.#stream?.resume();
   }
 
-  /** Nothing more will be sent. */
+  /** Half-closes the stream: no more messages will be sent. */
   finish(): void {
     this.#stream?.end();
   }
@@ -151,7 +151,7 @@ export class GrpcCall<T> {
   }
 }
 
-/** grpc-message is percent-encoded UTF-8; what is not is taken as it is. */
+/** Decodes grpc-message, which is percent-encoded UTF-8. Invalid input is returned unchanged. */
 function decoded(message: string): string {
   try {
     return decodeURIComponent(message);
@@ -160,7 +160,7 @@ function decoded(message: string): string {
   }
 }
 
-/** The header allows at most eight digits. */
+/** The grpc-timeout header allows at most eight digits. */
 function grpcTimeout(timeoutMs: number): string {
   const ms = Math.max(1, Math.ceil(timeoutMs));
   return ms < 1e8 ? `${ms}m` : `${Math.min(1e8 - 1, Math.ceil(ms / 1_000))}S`;

@@ -1,4 +1,7 @@
-/** The HTTP/2 connection of one link. It is never shared, and gone when the link is closed. */
+/**
+ * One HTTP/2 connection to a node, with keepalive pings. Each link has its own connection and
+ * closes it.
+ */
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
@@ -7,13 +10,16 @@ import type { Time } from '../platform/time.js';
 import type { Endpoint } from './endpoint.js';
 import type { TlsFrame } from './tls-source.js';
 
-/** HTTP/2's default of 64 KiB gives 3 MiB/s at a round trip of 10 ms (R32). */
+/**
+ * The HTTP/2 flow-control window. The default of 64 KiB limits throughput to 3 MiB/s at a
+ * round-trip time of 10 ms.
+ */
 const windowBytes = 4 * 1024 * 1024;
-/** Between two looks whether the node still answers. */
+/** The interval between keepalive checks. */
 const keepaliveMs = 5_000;
-/** Looks without an answer after which the connection is given up. */
+/** The connection is closed after this many keepalive checks without a ping response. */
 const unansweredMax = 2;
-/** Time for what is written when the link is closed. */
+/** How long buffered data may take to be flushed after `close`. */
 const lingerMs = 1_000;
 
 export class Connection {
@@ -21,7 +27,7 @@ export class Connection {
   readonly #socket: Socket;
   readonly #time: Pick<Time, 'after'>;
   #cancelKeepalive: () => void;
-  /** Looks since the ping that is not answered; 0: none is under way. */
+  /** Keepalive checks since the outstanding ping was sent, or 0 if no ping is outstanding. */
   #unanswered = 0;
 
   constructor(
@@ -35,14 +41,15 @@ export class Connection {
     this.session = connectHttp2(tls === undefined ? 'http://node' : 'https://node', {
       createConnection: () => socket,
       settings: { enablePush: false, initialWindowSize: windowBytes },
-      // In MB. At this limit Node.js ends streams; what is in flight is bounded by the grant.
+      // Disables the limit (in MB) at which Node.js resets streams. The server's flow-control grant
+      // already bounds the data in flight.
       maxSessionMemory: Number.MAX_SAFE_INTEGER,
     });
     this.session.once('connect', () => {
-      // Told a tick later: it may have been closed meanwhile.
+      // The event fires a tick late, so the session may have been closed by now.
       if (!this.session.destroyed) this.session.setLocalWindowSize(windowBytes);
     });
-    // The streams of the session fail with the same reason.
+    // These errors can be ignored, because the session's streams fail with the same error.
     this.session.on('error', () => {});
     socket.on('error', () => {});
     this.#cancelKeepalive = time.after(keepaliveMs, () => this.#look());
@@ -51,12 +58,15 @@ export class Connection {
   close(): void {
     this.#cancelKeepalive();
     this.session.destroy();
-    // A node that takes nothing any more would keep the socket and the process.
+    // Otherwise a node that has stopped reading would keep the socket open and the process alive.
     this.#time.after(lingerMs, () => this.#socket.destroy());
     this.#socket.unref();
   }
 
-  /** Counts looks and not time: a process that stood still has not read the answers yet. */
+  /**
+   * Counts checks instead of elapsed time, because after this process was paused, the ping response
+   * may be waiting unread.
+   */
   #look(): void {
     if (this.session.destroyed) return;
     this.#cancelKeepalive = this.#time.after(keepaliveMs, () => this.#look());
@@ -74,14 +84,17 @@ export class Connection {
   }
 }
 
-/** The certificate found at the endpoint must be valid for its host, or for `serverName`. */
+/**
+ * The server's certificate must be valid for `serverName` if it is set, and otherwise for the
+ * endpoint's host.
+ */
 function openTls(endpoint: Endpoint, { context, serverName }: TlsFrame): Socket {
   const name = serverName ?? endpoint.host;
   return connectTls({
     ...endpoint,
     secureContext: context,
     ALPNProtocols: ['h2'],
-    // An address is no server name (RFC 6066, 3).
+    // SNI does not allow IP addresses (RFC 6066, section 3).
     ...(isIP(name) === 0 && { servername: name }),
     checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate),
   });

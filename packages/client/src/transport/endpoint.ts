@@ -1,4 +1,3 @@
-/** Where a node listens. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
@@ -6,7 +5,7 @@ export interface Endpoint {
 
 const form = /^(?:\[([0-9a-f:.]+)\]|([^\s:/?#@[\]]+)):(\d{1,5})$/i;
 
-/** Reads `host:port` or `[ipv6]:port`; undefined for anything else. */
+/** Parses `host:port` or `[ipv6]:port`. Returns undefined for anything else. */
 export function endpointOf(text: string): Endpoint | undefined {
   const [, ipv6, name, digits] = form.exec(text) ?? [];
   const host = ipv6 ?? name;

@@ -1,6 +1,6 @@
 /**
- * What a failed connection is called, in words about TLS where that is the reason, and a stream
- * that a server ended at one of its bounds.
+ * Turns a connection error into a helpful message. It recognizes TLS misconfigurations, and streams
+ * that the server reset because of a resource limit.
  */
 export function explained(error: unknown, address: string, isTls: boolean): string {
   const text = textOf(error);
@@ -10,12 +10,13 @@ export function explained(error: unknown, address: string, isTls: boolean): stri
   return reason === undefined ? text : reason.replace('SERVER', server);
 }
 
-/** HTTP/2's ENHANCE_YOUR_CALM, of a stream and of a connection. */
+/** Matches the HTTP/2 error ENHANCE_YOUR_CALM, on a stream or on a connection. */
 const atBound = /closed with error code (NGHTTP2_ENHANCE_YOUR_CALM|11$)/;
 
 /**
- * Streams that wait for a connection fail with its error inside; a name may have many addresses.
- * Looked at by their fields, since Node's own errors need not be instances of this realm's Error.
+ * Returns the message of the root cause. A pending stream's error wraps the connection error, and a
+ * host with several addresses yields an AggregateError. Uses duck typing, because Node's errors may
+ * come from another realm, where `instanceof` fails.
  */
 function textOf(error: unknown): string {
   if (typeof error !== 'object' || error === null) return String(error);
@@ -38,7 +39,10 @@ function withTls(text: string): string | undefined {
   return undefined;
 }
 
-/** What a TLS server of another make sends is no HTTP/2. */
+/**
+ * A TLS server other than Cashe replies to plaintext with bytes that cause an HTTP/2 protocol
+ * error.
+ */
 function withoutTls(text: string): string | undefined {
   if (text !== 'Protocol error') return undefined;
   return 'SERVER does not speak HTTP/2 in plain text; if it speaks TLS, connect with tls';

@@ -1,4 +1,4 @@
-/** Messages on a gRPC stream: one byte for compression, four for the length, then the message. */
+/** gRPC message framing: a one-byte compression flag, a four-byte length, then the message. */
 const prefixBytes = 5;
 
 export function framed(message: Uint8Array): Buffer {
@@ -9,19 +9,21 @@ export function framed(message: Uint8Array): Buffer {
   return frame;
 }
 
-/** Puts messages together from what arrives; a message within one chunk is a view of it. */
+/** Reassembles messages from received chunks. A message within a single chunk is not copied. */
 export class FrameReader {
   readonly #messageBytesMax: number;
   #chunks: Buffer[] = [];
   #length = 0;
-  /** With so many bytes there is something to read. */
+  /** How many bytes must be buffered before parsing can continue. */
   #needed = prefixBytes;
 
   constructor(messageBytesMax: number) {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** The messages that are complete now; throws for what no node sends. */
+  /**
+   * Returns the messages that this chunk completes. Throws for a compressed or oversized message.
+   */
   read(chunk: Buffer): Uint8Array[] {
     this.#chunks.push(chunk);
     this.#length += chunk.length;

@@ -1,7 +1,10 @@
 import type { SessionRequest } from '@cashe/codec';
 import type { Link, LinkFailure, LinkHandler } from '../core/ports.js';
 
-/** A link that opens once what it needs is there; what is sent before (the hello) waits. */
+/**
+ * A link that opens asynchronously, once the token and the TLS files are loaded. It buffers the
+ * requests that are sent before then, such as the hello.
+ */
 export class LateLink implements Link {
   #link: Link | undefined;
   #held: SessionRequest[] = [];

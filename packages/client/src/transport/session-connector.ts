@@ -18,18 +18,18 @@ import { decodeTopology } from './topology.js';
 
 export const sessionPath = '/cashe.v1.KV/Session';
 export const watchTopologyPath = '/cashe.v1.Cluster/WatchTopology';
-/** Pause before WatchTopology is asked for again on the same link; plus as much jitter. */
+/** The delay before WatchTopology is retried on the same link. Jitter adds up to as much again. */
 const topologyRetryMs = 1_000;
 const noBytes = new Uint8Array(0);
 
-/** gRPC's numbers for what a node answers when it takes no session of this client. */
+/** The gRPC statuses with which a node rejects this client's credentials. */
 const codes: ReadonlyMap<number, CasheErrorCode> = new Map([
   [7, 'PERMISSION_DENIED'],
   [16, 'UNAUTHENTICATED'],
 ]);
 const failedPrecondition = 9;
 
-/** Session streams over HTTP/2: one connection per link, thrown away with it. */
+/** Opens Session streams over HTTP/2. Each link has its own connection, which closes with it. */
 export class GrpcConnector implements Connector {
   readonly #tls: TlsSource | undefined;
   readonly #authorization: Authorization;
@@ -61,7 +61,7 @@ function open(
 ): Link {
   const endpoint = endpointOf(address);
   if (endpoint === undefined) {
-    // Nodes announce addresses, too.
+    // `connect` validates the configured endpoints, but not the addresses that nodes advertise.
     const message = `${JSON.stringify(address)} is no address: host:port`;
     return failedLink(handler, { code: 'INVALID_ARGUMENT', message });
   }
@@ -85,7 +85,7 @@ function noToken(error: unknown): never {
   throw new CasheError('UNAUTHENTICATED', message, { outcome: 'notCommitted', cause: error });
 }
 
-/** Why there is not even an attempt to connect. */
+/** Converts an error from loading the token or the TLS files, before any connection attempt. */
 function failureBefore(error: unknown): LinkFailure {
   if (error instanceof CasheError) return { code: error.code, message: error.message };
   return { code: 'UNAVAILABLE', message: String(error) };
@@ -135,19 +135,21 @@ class GrpcLink implements Link {
 
   send(request: SessionRequest): void {
     if (this.#isClosed) return;
-    // The amount buffered is bounded by the server's grant (R32), drain only smooths it.
+    // The server's flow-control grant bounds the buffered bytes. Waiting for drain only smooths
+    // bursts.
     this.#isWritable = this.#session.send(encodeSessionRequest(request));
   }
 
   watchTopology(): void {
     const { session } = this.#connection;
-    // A node that ends its connections takes no new call on them.
+    // A connection that is shutting down (GOAWAY) accepts no new calls.
     if (this.#isClosed || session.closed || session.destroyed) return;
     this.#topology = new GrpcCall(session, this.#target(watchTopologyPath), {
       decode: decodeTopology,
       onMessage: (topology) => this.#handler.onTopology(topology),
       onDrain: () => {},
-      // What ended it does not matter: a topology is a hint, and the session has its own end.
+      // Retry whatever the reason: the topology is only a hint, and the Session stream reports
+      // connection failures.
       onEnded: () => this.#retryTopology(),
     });
     this.#topology.send(noBytes);
@@ -182,7 +184,7 @@ class GrpcLink implements Link {
   }
 }
 
-/** Why a node ended a call, or who else did. */
+/** Converts the end of a call into an SDK error code and message. */
 export function failureOf(end: CallEnd, { address, isTls }: Peer): LinkFailure {
   if ('error' in end) {
     return { code: 'UNAVAILABLE', message: explained(end.error, address, isTls) };

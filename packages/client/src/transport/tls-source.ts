@@ -1,22 +1,28 @@
-/** The certificates of a client: given as they are, or as files that are read again on change. */
+/**
+ * Loads the client's TLS certificates, from PEM data or from files that are reloaded when they
+ * change.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { decodePem, TextInputError } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 import { unreadableReason } from './secret-file.js';
 
-/** Each is PEM, or the path of a file that holds it and is read again when it changes. */
+/**
+ * `ca`, `cert` and `key` each take PEM data or a file path. New connections reload a file that has
+ * changed.
+ */
 export interface TlsOptions {
-  /** Certificates of the authority that signed the nodes'; undefined: those Node.js trusts. */
+  /** The CA certificates for verifying the nodes. Default: the CAs that Node.js trusts. */
   readonly ca?: string | Uint8Array | undefined;
-  /** The client's certificate and key, when the nodes ask for them (mutual TLS). */
+  /** The client certificate for mutual TLS. It requires `key`. */
   readonly cert?: string | Uint8Array | undefined;
   readonly key?: string | Uint8Array | undefined;
-  /** Name to expect in the nodes' certificates; undefined: the host of the address. */
+  /** The name to expect in the nodes' certificates. Default: the host of each node's address. */
   readonly serverName?: string | undefined;
 }
 
-/** What one connection uses. */
+/** The TLS settings for one connection. */
 export interface TlsFrame {
   readonly context: SecureContext;
   readonly serverName: string | undefined;
@@ -28,10 +34,10 @@ const parts: readonly Part[] = ['ca', 'cert', 'key'];
 export class TlsSource {
   readonly #options: TlsOptions;
   #frame: TlsFrame | undefined;
-  /** What the files looked like when the frame was made of them. */
+  /** The files' metadata (inode, size, times) at the last successful load, to detect changes. */
   #seen = '';
 
-  /** `true`: TLS with the authorities that Node.js trusts. */
+  /** `true` selects TLS with the CAs that Node.js trusts. */
   constructor(tls: TlsOptions | true) {
     this.#options = tls === true ? {} : tls;
     if ((this.#options.cert === undefined) !== (this.#options.key === undefined)) {
@@ -40,8 +46,9 @@ export class TlsSource {
   }
 
   /**
-   * What a new connection uses: files as they are now. Files that cannot be used leave what was
-   * made of them before in use; without that it rejects with a CasheError that names the file.
+   * Returns the TLS settings for a new connection, reloading the files if they changed. If a reload
+   * fails, the previous settings stay in use. If the first load fails, it rejects with a CasheError
+   * that names the file.
    */
   async frame(): Promise<TlsFrame> {
     const seen = await this.#appearance();
@@ -50,7 +57,8 @@ export class TlsSource {
       this.#frame = await this.#read();
       this.#seen = seen;
     } catch (error) {
-      // Half of a pair may have been replaced: the next connection looks again.
+      // During a rotation, only one of the certificate and the key may have been replaced so far.
+      // The next connection tries again.
       if (this.#frame === undefined) throw error;
     }
     return this.#frame;
@@ -91,7 +99,7 @@ export class TlsSource {
   }
 }
 
-/** undefined: it is PEM, or nothing. */
+/** Returns the file path, or undefined if the option is absent or contains PEM data. */
 function fileOf(given: string | Uint8Array | undefined): string | undefined {
   return typeof given === 'string' && !given.includes('-----BEGIN') ? given : undefined;
 }
@@ -109,7 +117,7 @@ function invalid(message: string): CasheError {
   return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
 }
 
-/** Node's own errors need not be instances of this realm's Error. */
+/** Avoids `instanceof`, because Node's errors may come from another realm. */
 function textOf(error: unknown): string {
   if (typeof error === 'object' && error !== null && 'message' in error) {
     return String(error.message);

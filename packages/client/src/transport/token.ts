@@ -1,19 +1,19 @@
-/** Bearer tokens (RFC 6750) as the header `authorization`. */
+/** Builds the `authorization` header from a bearer token (RFC 6750). */
 import { readFile } from 'node:fs/promises';
 import { decodeText, TextInputError } from '@cashe/codec';
 import { CasheError } from '../core/error.js';
 import { unreadableReason } from './secret-file.js';
 
 /**
- * The token itself, what returns it, or the file it stands in. A function or a file is asked anew
- * for every connection, so that a token can be replaced while the client runs.
+ * A bearer token, a function that returns it, or a file that contains it. The function is called,
+ * or the file read, for every new connection, so the token can be rotated while the client runs.
  */
 export type TokenSource = string | (() => string | Promise<string>) | { readonly file: string };
 
-/** The header for a new connection: at once where the token is known, else when it was read. */
+/** The header's value, or a function that loads it for each new connection. */
 export type Authorization = string | undefined | (() => Promise<string>);
 
-/** Throws CasheError for a text that is no token. */
+/** Throws a CasheError for a malformed token. */
 export function authorizationOf(source: TokenSource | undefined): Authorization {
   if (source === undefined) return undefined;
   if (typeof source === 'string') return headerOf(source);
@@ -32,7 +32,7 @@ async function readToken(file: string): Promise<string> {
 
 function headerOf(text: string): string {
   const token = text.trim();
-  // The message must not show what may be a secret with a typing error.
+  // The message must not include the text, which may be a secret with a typo.
   if (!/^[A-Za-z0-9\-._~+/]+=*$/.test(token)) {
     const message = 'the token is empty or has characters that no bearer token has';
     throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });

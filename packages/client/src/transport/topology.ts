@@ -9,7 +9,7 @@ import type {
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] };
 
-/** What the client needs of a cashe.v1.WatchTopologyResponse. */
+/** Decodes the fields of a cashe.v1.WatchTopologyResponse that the client uses. */
 export function decodeTopology(bytes: Uint8Array): Topology {
   const reader = createReader(bytes);
   let clusterId = '';
@@ -30,7 +30,7 @@ export function decodeTopology(bytes: Uint8Array): Topology {
   return { clusterId, appliedIndex, members, leaders, replicas, slots };
 }
 
-/** A cashe.v1.Member. */
+/** Decodes a cashe.v1.Member. */
 function readMember(reader: WireReader): MemberStatus {
   const member: Mutable<MemberStatus> = {
     nodeId: '',
@@ -56,7 +56,7 @@ function readMember(reader: WireReader): MemberStatus {
   return member;
 }
 
-/** A cashe.v1.GroupLeader. */
+/** Decodes a cashe.v1.GroupLeader. */
 function readLeader(reader: WireReader): LeaderStatus {
   const leader: Mutable<LeaderStatus> = { group: 0, term: 0, nodeId: undefined };
   const outer = reader.enter();
@@ -70,7 +70,7 @@ function readLeader(reader: WireReader): LeaderStatus {
   return leader;
 }
 
-/** A cashe.v1.ReplicaPlace. */
+/** Decodes a cashe.v1.ReplicaPlace. */
 function readReplica(reader: WireReader): ReplicaStatus {
   const replica: Mutable<ReplicaStatus> = {
     group: 0,
@@ -92,7 +92,7 @@ function readReplica(reader: WireReader): ReplicaStatus {
   return replica;
 }
 
-/** A cashe.v1.MemberRole. */
+/** Decodes a cashe.v1.MemberRole. */
 function roleOf(value: number): ReplicaRole {
   if (value === 1) return 'voter';
   return value === 2 ? 'learner' : 'none';

@@ -1,6 +1,7 @@
 /**
- * Streams of KV.Watch. All watches of a client share a connection of their own to one node, so that
- * what a slow one leaves waiting holds up no call. When that node fails them they go on at another.
+ * Opens KV.Watch streams. All watches of a client share a dedicated connection to one node, so that
+ * backpressure from a slow watch cannot delay other calls. If that node fails, the watches resume
+ * on another node.
  */
 import { decodeWatchPart, encodeWatchQuery, type WatchPart, type WatchQuery } from '@cashe/codec';
 import type { CasheErrorCode } from '../core/error.js';
@@ -14,13 +15,12 @@ import { type Authorization, authorizationOf, type TokenSource } from './token.j
 
 const watchPath = '/cashe.v1.KV/Watch';
 
-/** gRPC's numbers for what is wrong with the watch, not with the node. */
+/** The gRPC statuses that mean that the watch request was rejected, not that the node failed. */
 const codes: ReadonlyMap<number, CasheErrorCode> = new Map([
   [3, 'INVALID_ARGUMENT'],
   [8, 'RESOURCE_EXHAUSTED'],
 ]);
 
-/** A connection to a node, with the watches that it carries. */
 interface Dialled {
   readonly peer: Peer;
   readonly connection: Connection;
@@ -29,7 +29,7 @@ interface Dialled {
 export class GrpcWatchConnector implements WatchConnector {
   readonly #tls: TlsSource | undefined;
   readonly #authorization: Authorization;
-  /** What new watches use, and how many do. */
+  /** The connection that new watches use, and the number of its open streams. */
   #current: { readonly dialled: Promise<Dialled>; streams: number } | undefined;
 
   constructor(tls: TlsSource | undefined, token: TokenSource | undefined) {
@@ -45,7 +45,7 @@ export class GrpcWatchConnector implements WatchConnector {
       node.streams -= 1;
       const isIdle = node.streams === 0;
       if (this.#current === node && (hasFailed || isIdle)) this.#current = undefined;
-      // What could not be dialled has nothing to close.
+      // If dialling failed, there is no connection to close.
       if (isIdle) node.dialled.then(({ connection }) => connection.close()).catch(() => undefined);
     });
   }
