@@ -86,7 +86,7 @@ export async function endpointsOf({ endpoints = [], config }: ConnectOptions): P
   if (unreadable === undefined) return [...new Set(all)];
   const hint = /^cashes?:\/\//i.test(unreadable) ? '; pass a URL as the first argument' : '';
   const shown = quoted(redactAddress(unreadable));
-  throw invalid(`${shown} is no endpoint: host:port, such as localhost:3000${hint}`);
+  throw invalid(`${shown} is not a valid endpoint: use host:port, such as localhost:3000${hint}`);
 }
 
 function firstNode(core: Core, timeoutMs: number): Promise<void> {

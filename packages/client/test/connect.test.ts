@@ -277,7 +277,9 @@ describe('a connection', () => {
     async (address) => {
       const error = await failure(connect({ endpoints: [server.address, address], lazy: true }));
       expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'notCommitted' });
-      expect(error.message).toContain(`${JSON.stringify(address)} is no endpoint: host:port`);
+      expect(error.message).toContain(
+        `${JSON.stringify(address)} is not a valid endpoint: use host:port`,
+      );
     },
   );
 

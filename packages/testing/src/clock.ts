@@ -45,7 +45,7 @@ export class TestClock implements Scheduler {
   }
 
   async advance(ms: number): Promise<void> {
-    if (!(ms >= 0)) throw new RangeError('a clock goes on by a number of milliseconds, never back');
+    if (!(ms >= 0)) throw new RangeError('advance needs a non-negative number of milliseconds');
     const endMs = this.nowMs() + Number(ms);
     await turns();
     for (let timer = this.#next(endMs); timer !== undefined; timer = this.#next(endMs)) {

@@ -54,7 +54,7 @@ describe('a near cache', () => {
     cluster.stop();
     expect(await near.get('u:2')).toBe('b');
     expect(await asks(near, 'u:3')).toBe(true);
-    await expect(near.get('other')).rejects.toThrow('the keys here begin with u:');
+    await expect(near.get('other')).rejects.toThrow('must start with u:');
   });
 
   it('asks the cluster for what may be too old, and once it is closed', async () => {

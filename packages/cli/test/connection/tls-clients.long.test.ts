@@ -164,7 +164,7 @@ describe('the SDK', () => {
 
   it.each<[string, () => ConnectOptions['tls'], RegExp]>([
     ['a file that is not there', () => ({ ca: join(directory, 'none') }), /tls\.ca cannot be read/],
-    ['a certificate without its key', () => ({ cert: ca.cert }), /belong together/],
+    ['a certificate without its key', () => ({ cert: ca.cert }), /given together/],
     ['a key of another', () => ca.wrongKey('x'), /tls: tls\.cert, tls\.key cannot be used/],
   ])('rejects %s immediately', async (_what, tls, reason) => {
     await expect(sdk(tlsNode, tls())).rejects.toMatchObject({

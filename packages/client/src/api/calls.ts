@@ -64,7 +64,7 @@ export class Calls {
       const call = this.#core.submit(caller, op, 0);
       const { signal } = options;
       if (signal === undefined || call.isSettled) return;
-      caller.unwatch = watchSignal(signal, () => this.#core.abort(call, 'the caller gave up'));
+      caller.unwatch = watchSignal(signal, () => this.#core.abort(call, 'the call was aborted'));
     });
   }
 

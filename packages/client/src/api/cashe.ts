@@ -203,7 +203,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): Promise<ValueOf<A> | Extract<R, undefined>> {
     options = checkedOptions(options, optionTables.getOrSet);
     if (options.tags !== undefined) checkedTags(options.tags);
-    if (typeof load !== 'function') throw invalid('getOrSet takes a function that loads');
+    if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const waiting = this.#calls.waiting(options, key, optionTables.getOrSet);
     const value = await this.#readThrough.get(key, load, options, waiting);
     const convert = converts[options.as ?? this.#values];
@@ -491,7 +491,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   ): Promise<T | undefined> {
     options = checkedOptions(options, optionTables.elect);
     requireKey(name);
-    if (typeof lead !== 'function') throw invalid('elect takes a function that leads');
+    if (typeof lead !== 'function') throw invalid('elect needs a function to run as the leader');
     return this.#elections.elect(name, lead, options, lockTtlOf(options));
   }
 

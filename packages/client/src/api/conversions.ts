@@ -22,7 +22,7 @@ import { textOf, type ValueFormat, type ValueOf } from './values.js';
 
 /** Unreachable: a read op always gets a read result, and a write op a write result. */
 function mismatch(): never {
-  throw new Error('an op was answered as one of another kind');
+  throw new Error('the kind of the result does not match the op');
 }
 
 const [incremented, incrementedBig] = [countedAs(Number), countedAs(BigInt)];
@@ -41,7 +41,7 @@ function countedAs<N extends number | bigint>(
   return {
     written: (_key, _revision, _found, applied, told) => {
       const counted = told?.counted;
-      if (counted === undefined) throw new Error('an increment was answered without its count');
+      if (counted === undefined) throw new Error('the increment response has no counter value');
       return { count: shown(counted.count), ttlMs: counted.ttlMs, applied };
     },
     read: mismatch,
@@ -144,7 +144,7 @@ function previousOf<V>(
     return { value: convert(key, value), revision };
   } catch (error) {
     if (!(error instanceof CasheError)) throw error;
-    throw lostPrevious(key, ownedBytes(value), "it is not UTF-8 text: ask with { as: 'bytes' }");
+    throw lostPrevious(key, ownedBytes(value), "it is not UTF-8 text: use { as: 'bytes' }");
   }
 }
 
@@ -153,7 +153,8 @@ function previousOf<V>(
  * `cause`, because they may no longer exist in the cache.
  */
 export function lostPrevious(key: string, bytes: Uint8Array, why: string): CasheError {
-  const message = `the write was answered; its cause is the value before it, as ${why}`;
+  const problem = 'the write completed, but the previous value cannot be decoded';
+  const message = `${problem} (error.cause has its bytes), because ${why}`;
   return new CasheError('INVALID_ARGUMENT', message, { outcome: 'committed', key, cause: bytes });
 }
 

@@ -82,14 +82,14 @@ export class ManyCaller<T> implements Caller {
       submitted += 1;
       const call = this.#core.submit(this, op, index);
       this.#calls.push(call);
-      if (this.#isAborted) this.#core.abort(call, 'the caller gave up');
+      if (this.#isAborted) this.#core.abort(call, 'the call was aborted');
     }
   }
 
   /** Aborts the submitted ops and those that are not submitted yet. */
   abort(): void {
     this.#isAborted = true;
-    for (const call of this.#calls) this.#core.abort(call, 'the caller gave up');
+    for (const call of this.#calls) this.#core.abort(call, 'the call was aborted');
     this.start();
   }
 

@@ -127,7 +127,8 @@ export class Namespace<T, Given = T> {
 
   /** @internal */
   constructor(cashe: BytesVerbs, name: string, options: NamespaceOptions<T, Given>) {
-    if (typeof name !== 'string' || name === '') throw invalid('a namespace has a name');
+    if (typeof name !== 'string' || name === '')
+      throw invalid('a namespace needs a non-empty name');
     this.prefix = `${name}:`;
     this.#cashe = cashe;
     const { codec = jsonCodec<T & Given>(), schema } = options;
@@ -268,7 +269,7 @@ export class Namespace<T, Given = T> {
     options: GetOrSetOptions = {},
   ): Promise<T | Extract<R, undefined>> {
     const full = this.#full(key);
-    if (typeof load !== 'function') throw invalid('getOrSet takes a function that loads');
+    if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const encoded = async (): Promise<Loaded> => {
       const value = await load(key);
       return value === undefined ? undefined : this.#encode(full, value);
@@ -364,7 +365,7 @@ export class Namespace<T, Given = T> {
   }
 
   #full(key: string): string {
-    if (typeof key !== 'string') throw invalid('a key is a string');
+    if (typeof key !== 'string') throw invalid('a key must be a string');
     return this.prefix + key;
   }
 
@@ -393,7 +394,7 @@ export class Namespace<T, Given = T> {
     try {
       return { revision, value: this.#codec.decode(value) };
     } catch {
-      throw lostPrevious(key, value, 'it is not what the codec of its namespace reads');
+      throw lostPrevious(key, value, 'the codec of the namespace rejected it');
     }
   }
 
@@ -401,7 +402,7 @@ export class Namespace<T, Given = T> {
     try {
       return this.#codec.encode(value);
     } catch (cause) {
-      throw unusable(`what was given for ${quoted(key)} cannot be written`, key, cause);
+      throw unusable(`the value for ${quoted(key)} cannot be written`, key, cause);
     }
   }
 

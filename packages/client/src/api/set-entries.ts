@@ -34,7 +34,7 @@ export function setOps(entries: SetEntries, given: Expiry & Terms): Op[] {
 /** Rejects a single string, which JavaScript would otherwise iterate character by character. */
 export function listed<Item>(keys: Iterable<Item>): Iterable<Item> {
   if (typeof keys === 'object' && keys !== null && Symbol.iterator in keys) return keys;
-  throw invalid("many keys are given as a list, such as ['a', 'b']");
+  throw invalid("the keys must be an array or another iterable, such as ['a', 'b']");
 }
 
 export function deleteOps(keys: Iterable<string | DeleteEntry>, given: Previously): Op[] {
@@ -59,7 +59,7 @@ export function withTerms(op: Op, given: Terms): Op {
 
 export function checkedTags(tags: readonly string[]): readonly string[] {
   const isList = Array.isArray(tags) && tags.every((tag) => typeof tag === 'string');
-  const problem = isList ? tagsError(tags) : 'tags are a list of strings';
+  const problem = isList ? tagsError(tags) : 'tags must be an array of strings';
   if (problem !== undefined) throw invalid(problem);
   return [...new Set(tags)];
 }
@@ -77,9 +77,9 @@ function withCondition(op: Op, given: Condition): Op {
   if (!isConditional(given)) return op;
   const { ifAbsent, ifPresent, ifRevision } = given;
   const stated = Number(ifAbsent ?? 0) + Number(ifPresent ?? 0) + Number(ifRevision !== undefined);
-  if (stated > 1) throw invalid('ifAbsent, ifPresent and ifRevision exclude one another');
+  if (stated > 1) throw invalid('ifAbsent, ifPresent and ifRevision are mutually exclusive');
   if (ifRevision !== 0) return provided(op, given);
-  if (op.kind !== 'set') throw invalid('ifRevision is the revision of an entry to be removed');
+  if (op.kind !== 'set') throw invalid('ifRevision must be at least 1 for a delete');
   return provided(op, { ifAbsent: true });
 }
 
@@ -89,7 +89,7 @@ function isConditional({ ifAbsent, ifPresent, ifRevision }: Condition): boolean 
 
 function ofPair(pair: readonly [string, string | Uint8Array]): SetEntry {
   if (pair.length === 2) return { key: pair[0], value: pair[1] };
-  throw invalid('a pair is [key, value]; with an expiry it is { key, value, ttlMs }');
+  throw invalid('a pair must be [key, value]; for a TTL, use { key, value, ttlMs }');
 }
 
 function isIterable(entries: SetEntries): entries is Exclude<SetEntries, Record<string, unknown>> {

@@ -133,7 +133,7 @@ export function prepared<Asked extends TransactionRequest, V>(
   type Result = TransactionResult<Asked, V>;
   const conversion: Conversion<Result> = {
     written: (_key, _revision, _found, _applied, told) => {
-      if (told?.result === undefined) throw new Error('a transaction was answered without result');
+      if (told?.result === undefined) throw new Error('the transaction response has no result');
       const { results, revision, succeeded } = decodeTransactionResult(told.result);
       const done = succeeded ? stated.ops : stated.elseOps;
       const isBig = succeeded ? big : elseBig;
@@ -145,7 +145,7 @@ export function prepared<Asked extends TransactionRequest, V>(
       return shown as Result;
     },
     read: () => {
-      throw new Error('a transaction was answered as a read');
+      throw new Error('a transaction received a read result');
     },
   };
   return { key, op: opFor.transaction(key, encodeTransaction(stated)), conversion };
@@ -190,7 +190,7 @@ function verbOf(step: TransactionStep<unknown>): Verb {
   const named = verbs.filter((verb) => typeof step === 'object' && step !== null && verb in step);
   const [verb] = named;
   if (verb !== undefined && named.length === 1) return verb;
-  throw invalid(`an op of a transaction has one of ${verbs.join(', ')}, with the key`);
+  throw invalid(`a transaction op needs exactly one of the properties ${verbs.join(', ')}`);
 }
 
 function opOf(given: Step): Op {
@@ -225,7 +225,8 @@ function answerTo(
     return found ? convert(op.key, value) : undefined;
   } catch (cause) {
     const { key } = op;
-    const message = `it was done, but a value cannot be shown: ${(cause as Error).message}`;
+    const reason = (cause as Error).message;
+    const message = `the transaction committed, but a value cannot be decoded: ${reason}`;
     throw new CasheError('INVALID_VALUE', message, { outcome: 'committed', key, cause });
   }
 }

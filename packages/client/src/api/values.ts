@@ -12,19 +12,19 @@ const loneSurrogate = /\p{Surrogate}/u;
 export function bytesOf(key: string, value: string | Uint8Array): Uint8Array {
   if (typeof value !== 'string') {
     if (value instanceof Uint8Array) return value;
-    throw invalid(key, 'a value is a string or a Uint8Array');
+    throw invalid(key, 'a value must be a string or a Uint8Array');
   }
   const bytes = Buffer.from(value, 'utf8');
   // Only a string with non-ASCII characters can contain a lone surrogate.
   if (bytes.length !== value.length && loneSurrogate.test(value)) {
-    throw invalid(key, 'the value has a lone surrogate, which UTF-8 cannot express');
+    throw invalid(key, 'the value has a lone surrogate, which UTF-8 cannot encode');
   }
   return bytes;
 }
 
 export function textOf(key: string, value: Uint8Array): string {
   if (!isUtf8(value)) {
-    throw invalid(key, "the value is not UTF-8 text: ask for it with { as: 'bytes' }");
+    throw invalid(key, "the value is not UTF-8 text: read it with { as: 'bytes' }");
   }
   const { buffer, byteLength, byteOffset } = value;
   // Received values are already Buffers. Wrapping one again would cost a third of this function's

@@ -45,7 +45,7 @@ function checked<T>(schema: StandardSchema<unknown, T>, value: unknown): T {
   if ('then' in result) {
     // Awaiting the validator would break the guarantee that calls take effect in call order.
     result.catch(() => undefined);
-    throw new TypeError('the schema answers later: only checks that need no promise are of use');
+    throw new TypeError('async schemas are not supported: use a synchronous validator');
   }
   if (result.issues === undefined) return result.value;
   const named = result.issues.slice(0, NAMED_MAX).map(described);

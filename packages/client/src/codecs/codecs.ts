@@ -13,7 +13,8 @@ export function jsonCodec<T>(): ValueCodec<T> {
 /** Stores strings as UTF-8. */
 export const textCodec: ValueCodec<string> = {
   encode: (value) => {
-    if (typeof value !== 'string') throw new TypeError(`${typeof value} is no string`);
+    if (typeof value !== 'string')
+      throw new TypeError(`textCodec needs a string, got ${typeof value}`);
     return value;
   },
   decode: (bytes) => textOf('', bytes),
@@ -22,7 +23,7 @@ export const textCodec: ValueCodec<string> = {
 /** Stores bytes unchanged. */
 export const bytesCodec: ValueCodec<Uint8Array> = {
   encode: (value) => {
-    if (typeof value === 'string') throw new TypeError('a string is no Uint8Array');
+    if (typeof value === 'string') throw new TypeError('bytesCodec needs a Uint8Array, got string');
     return bytesOf('', value);
   },
   decode: (bytes) => bytes,

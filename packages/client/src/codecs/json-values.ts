@@ -13,7 +13,7 @@ export function typeNameOf(value: object): string {
 /** `JSON.stringify`, but it throws a TypeError instead of losing a value. */
 export function strictJson(value: unknown): string {
   const text: string | undefined = JSON.stringify(value, rejectLosses);
-  if (text === undefined) throw new TypeError(`${typeof value} has no JSON`);
+  if (text === undefined) throw new TypeError(`JSON cannot represent ${typeof value}`);
   return text;
 }
 

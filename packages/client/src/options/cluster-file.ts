@@ -20,7 +20,7 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     const nodes = Object.entries(member(document, 'nodes') ?? {});
     if (genesis === undefined && nodes.length > 0) return nodes.map(minicacheAddress);
     if (!Array.isArray(genesis) || genesis.length === 0) {
-      throw new Error('cluster.genesis is no list of founders');
+      throw new Error('cluster.genesis must be a non-empty list of nodes');
     }
     return genesis.map(clientAddress);
   } catch (cause) {
@@ -28,7 +28,7 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     const reason = cause instanceof TextInputError ? cause.describe('the file') : plain;
     const expected =
       'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';
-    const message = `${file} names no founders (${expected}): ${reason}`;
+    const message = `${file} has no usable node list (expected ${expected}): ${reason}`;
     // The cause of a failed read repeats the path, and a URL given as one may hold a password.
     const details = { cause: String(file).includes('@') ? undefined : cause };
     throw new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', ...details });
@@ -59,7 +59,7 @@ async function parseDocument(text: string): Promise<unknown> {
 function clientAddress(founder: unknown, index: number): string {
   const address = member(founder, 'client');
   if (typeof address === 'string' && address !== '') return address;
-  throw new Error(`cluster.genesis[${index}].client is no address`);
+  throw new Error(`cluster.genesis[${index}].client must be a host:port address`);
 }
 
 function minicacheAddress([name, node]: [string, unknown]): string {

@@ -283,7 +283,7 @@ export const transactionTables: Readonly<Record<TransactionPart, OptionTable>> =
 };
 
 export function requireKey(key: unknown): void {
-  if (typeof key !== 'string') throw invalid('a key is a string');
+  if (typeof key !== 'string') throw invalid('a key must be a string');
 }
 
 export function touchedMs(verb: string, { ttlMs }: TouchOptions): number {

@@ -72,7 +72,7 @@ export class Elections {
     ttlMs: number,
   ): Promise<T | undefined> {
     if (typeof candidate !== 'string' || Buffer.byteLength(candidate) > CANDIDATE_BYTES_MAX) {
-      throw invalid(`candidate is a string of at most ${CANDIDATE_BYTES_MAX} bytes`);
+      throw invalid(`candidate must be a string of at most ${CANDIDATE_BYTES_MAX} bytes`);
     }
     const elected = this.#stand({ key, candidate, ttlMs, stop: this.#until(signal) }, lead);
     this.#underWay.add(elected);

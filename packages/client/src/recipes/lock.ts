@@ -89,7 +89,7 @@ export async function acquire(
       if (leftMs() > 0) await place.next(leftMs());
     } while (leftMs() > 0);
     const details = { outcome: 'notCommitted', key } as const;
-    throw new CasheError('DEADLINE_EXCEEDED', 'somebody else holds the lock', details);
+    throw new CasheError('DEADLINE_EXCEEDED', 'another owner holds the lock', details);
   } finally {
     place.end();
   }
@@ -126,7 +126,11 @@ export async function tryToAcquire(
     if (isTimeout && wasHeld && deadlineMs - sentMs < CONCLUSIVE_ATTEMPT_MS) return undefined;
     if (!isUnknown) throw error;
     const code = signal?.aborted ? 'ABORTED' : 'DEADLINE_EXCEEDED';
-    throw new CasheError(code, 'no answer came', { outcome: 'notCommitted', key, cause: error });
+    throw new CasheError(code, 'the lock request got no response', {
+      outcome: 'notCommitted',
+      key,
+      cause: error,
+    });
   });
   return written?.applied ? new HeldLock(verbs, { key, ...claim }, written, sentMs) : undefined;
 }

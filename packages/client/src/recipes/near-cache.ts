@@ -114,7 +114,8 @@ export class NearCache<V> {
    * cluster.
    */
   async get(key: string, options?: ReadOptions): Promise<V | undefined> {
-    if (!key.startsWith(this.#prefix)) throw invalid(`the keys here begin with ${this.#prefix}`);
+    if (!key.startsWith(this.#prefix))
+      throw invalid(`the keys of this near cache must start with ${this.#prefix}`);
     const kept = this.#kept.get(key);
     if (kept === undefined || !this.#isFresh(kept)) return this.#read(key, options);
     this.#kept.delete(key);

@@ -42,7 +42,7 @@ const LOCK_TTL_MS = 10_000;
 /** The key prefix of the cluster-wide load locks. */
 const LOCK_PREFIX = 'loading:';
 
-const LOCK_HELD = 'another process holds the lock and still loads it';
+const LOCK_HELD = 'another process holds the lock and is still loading the value';
 
 /**
  * The lock's key is in the same shard as the cached key, so that one log orders tag invalidations
@@ -304,7 +304,7 @@ export class ReadThrough {
         const reason = flight.blockedBy === undefined ? '' : `: ${flight.blockedBy}`;
         give('DEADLINE_EXCEEDED', `the value was not loaded in time${reason}`);
       };
-      const left = (): void => give('ABORTED', 'the caller gave up');
+      const left = (): void => give('ABORTED', 'the call was aborted');
       const cancel = this.#time.after(deadlineMs - this.#time.nowMs(), late);
       signal?.addEventListener('abort', left, { once: true });
       // The signal may have been aborted during the initial read.
@@ -347,5 +347,5 @@ function graceOf(
 ): number {
   const graceMs = options[name] ?? 0;
   if (Number.isSafeInteger(graceMs) && graceMs >= 0) return graceMs;
-  throw invalid(`${name} is a whole number of milliseconds`);
+  throw invalid(`${name} must be a whole number of milliseconds`);
 }

@@ -141,7 +141,7 @@ export class GrpcCall<T> {
     if (httpStatus === undefined || Number(httpStatus) === 200) {
       return { error: new Error('the connection ended') };
     }
-    return { error: new Error(`it answers with HTTP status ${httpStatus}: no Cashe node`) };
+    return { error: new Error(`got HTTP status ${httpStatus}: the server is not a Cashe node`) };
   }
 
   #end(end: CallEnd): void {

@@ -78,7 +78,7 @@ export class Connection {
     }
     this.#unanswered += 1;
     if (this.#unanswered > unansweredMax) {
-      const message = `no answer to a ping for ${unansweredMax * keepaliveMs} ms`;
+      const message = `no response to a ping for ${unansweredMax * keepaliveMs} ms`;
       this.session.destroy(new Error(message));
     }
   }

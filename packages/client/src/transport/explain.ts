@@ -5,7 +5,8 @@
 export function explained(error: unknown, address: string, isTls: boolean): string {
   const text = textOf(error);
   const server = `the server at ${address}`;
-  if (atBound.test(text)) return `${server} ended the stream: it held too much for this client`;
+  if (atBound.test(text))
+    return `${server} reset the stream: this client exceeded a resource limit`;
   const reason = isTls ? withTls(text) : withoutTls(text);
   return reason === undefined ? text : reason.replace('SERVER', server);
 }
@@ -30,9 +31,9 @@ function withTls(text: string): string | undefined {
     return 'SERVER does not speak TLS: connect without tls';
   }
   if (/disconnected before secure TLS connection|read ECONNRESET/.test(text)) {
-    return `SERVER broke the TLS handshake off: ${text}`;
+    return `SERVER closed the connection during the TLS handshake: ${text}`;
   }
-  if (/alert/.test(text)) return `SERVER refused the TLS handshake: ${text}`;
+  if (/alert/.test(text)) return `SERVER rejected the TLS handshake: ${text}`;
   if (/certificate|Hostname\/IP does not match|unable to (?:verify|get)/i.test(text)) {
     return `the certificate of SERVER does not verify: ${text}`;
   }

@@ -47,9 +47,9 @@ export class FrameReader {
   }
 
   #messageBytes(bytes: Buffer, start: number): number {
-    if (bytes[start] !== 0) throw new Error('a message is compressed, which was not asked for');
+    if (bytes[start] !== 0) throw new Error('compressed messages are not supported');
     const length = bytes.readUInt32BE(start + 1);
     if (length <= this.#messageBytesMax) return length;
-    throw new Error(`a message of ${length} bytes is more than ${this.#messageBytesMax}`);
+    throw new Error(`a message of ${length} bytes exceeds the limit of ${this.#messageBytesMax}`);
   }
 }

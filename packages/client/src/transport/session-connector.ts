@@ -62,7 +62,7 @@ function open(
   const endpoint = endpointOf(address);
   if (endpoint === undefined) {
     // `connect` validates the configured endpoints, but not the addresses that nodes advertise.
-    const message = `${JSON.stringify(address)} is no address: host:port`;
+    const message = `${JSON.stringify(address)} is not a valid host:port address`;
     return failedLink(handler, { code: 'INVALID_ARGUMENT', message });
   }
   const peer = { address, authorization, isTls: tls !== undefined };

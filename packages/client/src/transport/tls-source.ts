@@ -41,7 +41,7 @@ export class TlsSource {
   constructor(tls: TlsOptions | true) {
     this.#options = tls === true ? {} : tls;
     if ((this.#options.cert === undefined) !== (this.#options.key === undefined)) {
-      throw invalid('tls.cert and tls.key belong together');
+      throw invalid('tls.cert and tls.key must be given together');
     }
   }
 

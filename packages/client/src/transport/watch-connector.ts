@@ -57,7 +57,8 @@ export class GrpcWatchConnector implements WatchConnector {
       this.#tls?.frame(),
     ]);
     const endpoint = endpointOf(address);
-    if (endpoint === undefined) throw new Error(`${JSON.stringify(address)} is no address`);
+    if (endpoint === undefined)
+      throw new Error(`${JSON.stringify(address)} is not a valid host:port address`);
     const peer = { address, authorization: header, isTls: frame !== undefined };
     return { peer, connection: new Connection(endpoint, frame) };
   }

@@ -100,7 +100,7 @@ describe('a call refuses', () => {
     ['increment', ['k', undefined, { min: 5n }], /min is a bigint and by is not/],
     ['increment', ['k', 2n ** 63n], /by must be an integer from .*, or a 64-bit bigint/],
     ['setMany', [[{ key: 'a', value: '1', ttl: 5 }]], /an entry of setMany has no option "ttl"/],
-    ['setMany', [[['a', '1', 5_000]]], /a pair is \[key, value\]; with an expiry/],
+    ['setMany', [[['a', '1', 5_000]]], /a pair must be \[key, value\]; for a TTL/],
     ['get', ['k', { timeout: 5 }], /get has no option "timeout"; did you mean timeoutMs\?/],
     ['get', ['k', { as: 'buffer' }], /as of get must be "string" or "bytes"/],
     ['get', ['k', null], /an object such as .*, not null/],
@@ -122,8 +122,8 @@ describe('a call refuses', () => {
     ['scan', [{ prefx: 'a' }], /scan has no option "prefx"; did you mean prefix\?/],
     ['scan', [{ end: 5 }], /end of scan must be a string/],
     ['deleteMany', [['k'], { timeoutms: 5 }], /did you mean timeoutMs\?/],
-    ['deleteMany', ['key'], /many keys are given as a list/],
-    ['getMany', ['key'], /many keys are given as a list/],
+    ['deleteMany', ['key'], /the keys must be an array/],
+    ['getMany', ['key'], /the keys must be an array/],
   ])('%s(%j)', async (verb, args, message) => {
     expect(await refusal(() => loose[verb](...args))).toMatch(message);
   });

@@ -124,7 +124,7 @@ describe('a caller that times out on a held lock', () => {
   it.each([5, 90, 600])('is told that it is held when responses take %i ms', async (delayMs) => {
     const failure = waitFor(1_000, () => delayMs);
     await jest.advanceTimersByTimeAsync(1_100);
-    const message = expect.stringContaining('somebody else holds the lock');
+    const message = expect.stringContaining('another owner holds the lock');
     expect(await failure).toMatchObject({ code: 'DEADLINE_EXCEEDED', message });
   });
 
@@ -132,7 +132,7 @@ describe('a caller that times out on a held lock', () => {
     const delaysMs = [5, 5];
     const failure = waitFor(5_000, () => delaysMs.pop() ?? Number.POSITIVE_INFINITY);
     await jest.advanceTimersByTimeAsync(5_100);
-    expect(String(await failure)).toContain('no answer came');
+    expect(String(await failure)).toContain('the lock request got no response');
   });
 });
 

@@ -50,7 +50,7 @@ it('ends after two looks without an answer', async () => {
   expect(connection.session.destroyed).toBe(false);
   const ended = once(connection.session, 'error');
   time.advance(lookMs);
-  expect(String((await ended)[0])).toContain('no answer to a ping for 10000 ms');
+  expect(String((await ended)[0])).toContain('no response to a ping for 10000 ms');
 });
 
 it('stays while the node answers', async () => {

@@ -9,8 +9,8 @@ describe('a failed connection', () => {
     ['unable to verify the first certificate', /^the certificate of the server at h:1 does/],
     ['certificate has expired', /does not verify: certificate has expired$/],
     ['Hostname/IP does not match', /does not verify: Hostname/],
-    ['80:error:0A00042E:SSL routines::tlsv1 alert protocol version', /refused the TLS hand/],
-    ['read ECONNRESET', /broke the TLS handshake off/],
+    ['80:error:0A00042E:SSL routines::tlsv1 alert protocol version', /rejected the TLS hand/],
+    ['read ECONNRESET', /closed the connection during the TLS handshake/],
     ['connect ECONNREFUSED 1.2.3.4:5', /^connect ECONNREFUSED 1.2.3.4:5$/],
   ])('with TLS: %s', (message, text) => {
     expect(explained(new Error(message), 'h:1', true)).toMatch(text);
@@ -19,8 +19,8 @@ describe('a failed connection', () => {
   it.each([
     ['Protocol error', /^the server at h:1 does not speak HTTP\/2 in plain text; if it speaks TLS/],
     ['connect ECONNREFUSED 1.2.3.4:5', /^connect ECONNREFUSED 1.2.3.4:5$/],
-    ['Stream closed with error code NGHTTP2_ENHANCE_YOUR_CALM', /stream: it held too much/],
-    ['Session closed with error code 11', /stream: it held too much/],
+    ['Stream closed with error code NGHTTP2_ENHANCE_YOUR_CALM', /exceeded a resource limit/],
+    ['Session closed with error code 11', /exceeded a resource limit/],
   ])('without TLS: %s', (message, text) => {
     expect(explained(new Error(message), 'h:1', false)).toMatch(text);
   });

@@ -82,7 +82,7 @@ describe('a namespace with a schema', () => {
       '~standard': { version: 1, vendor: 'x', validate: async () => ({ value: 'x' }) },
     };
     const later = cashe.namespace('late', { schema: late });
-    await expect(later.set('x', 'x')).rejects.toThrow('the schema answers later');
+    await expect(later.set('x', 'x')).rejects.toThrow('async schemas are not supported');
     const none = (): unknown => Reflect.apply(cashe.namespace, cashe, ['x', { schema: {} }]);
     expect(none).toThrow(/schema of namespace must be a validator/);
   });

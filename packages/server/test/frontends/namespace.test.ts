@@ -91,6 +91,6 @@ describe('a namespace', () => {
       code: 'INVALID_VALUE',
       key: 'users:bad',
     });
-    expect(() => cashe.namespace('')).toThrow('a namespace has a name');
+    expect(() => cashe.namespace('')).toThrow('a namespace needs a non-empty name');
   });
 });
