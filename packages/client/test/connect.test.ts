@@ -1,5 +1,5 @@
-// Goal: the public client over real sockets: verbs, values, failures, closing.
-// Method: grpc-js servers in this process that answer from a model group.
+// The public client over real sockets: its methods, values, failures and closing. The servers are
+// in-process grpc-js servers backed by a model shard.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,13 +54,13 @@ function event(cashe: Cashe, kind: 'connected' | 'disconnected'): Promise<void> 
   });
 }
 
-/** Resolves once nobody listens where the server did, and a client found out. */
+/** Resolves once connections to the server's address are refused. */
 async function refused({ address }: SocketServer): Promise<void> {
   const probe = await client({ endpoints: [address], lazy: true });
   await event(probe, 'disconnected');
 }
 
-describe('the verbs', () => {
+describe('the methods', () => {
   it('set, get, has and delete a key', async () => {
     const cashe = await client();
     expect(await cashe.get('k')).toBeUndefined();
@@ -72,7 +72,7 @@ describe('the verbs', () => {
     expect(await cashe.has('k')).toBe(false);
   });
 
-  it('touch a key, which tells whether it was there', async () => {
+  it('touch a key and return whether it exists', async () => {
     const cashe = await client();
     await cashe.set('touched', 'v');
     expect(await cashe.touch('touched', { ttlMs: 5 })).toBe(true);
@@ -80,7 +80,7 @@ describe('the verbs', () => {
     expect(await cashe.touch('none', { ttlMs: 5 })).toBe(false);
   });
 
-  it('see, in one turn, what was called before', async () => {
+  it('see earlier calls from the same event-loop turn', async () => {
     const cashe = await client();
     const values = await Promise.all([
       cashe.set('k', '1'),
@@ -88,12 +88,12 @@ describe('the verbs', () => {
       cashe.set('k', '2'),
       cashe.get('k'),
     ]);
-    // Both reads may be served after both writes: these were called at the same time.
+    // All four calls are concurrent, so both reads may be served after both writes.
     expect(['1', '2']).toContain(values[1]);
     expect(values[3]).toBe('2');
   });
 
-  it('tell revision and version of an entry', async () => {
+  it('return the revision and version of an entry', async () => {
     const cashe = await client();
     await cashe.set('k', '1');
     await cashe.set('k', '2');
@@ -125,7 +125,7 @@ describe('the verbs', () => {
         { key: 'b', value: '2', ttlMs: 5_000 },
       ],
     ],
-  ])('take many keys from %s', async (_name, entries) => {
+  ])('accept many keys from %s', async (_name, entries) => {
     const cashe = await client();
     expect(await cashe.setMany(entries)).toEqual([
       { revision: 1, applied: true },
@@ -136,7 +136,7 @@ describe('the verbs', () => {
     expect(await cashe.getMany([])).toEqual([]);
   });
 
-  it('take more keys than may wait at once', async () => {
+  it('accept more keys than the queue holds', async () => {
     const cashe = await client({ waitingOpsMax: 100 });
     const keys = Array.from({ length: 5_000 }, (_, index) => `k${index}`);
     const entries = keys.map((key) => [key, `v${key}`] as const);
@@ -144,7 +144,7 @@ describe('the verbs', () => {
     expect(await cashe.getMany(keys)).toEqual(entries.map(([, value]) => value));
   });
 
-  it('send how long a key lives', async () => {
+  it('send the TTL', async () => {
     const cashe = await client();
     await cashe.set('a', '1', { ttlMs: 60_000 });
     await cashe.set('b', '1', { keepTtl: true });
@@ -157,7 +157,7 @@ describe('the verbs', () => {
 });
 
 describe('values', () => {
-  it('come out as bytes when the client or the call asks for it', async () => {
+  it('are returned as bytes if the client or the call requests it', async () => {
     const bytes = Uint8Array.of(0, 255, 254);
     const cashe = await connect({ endpoints: [server.address], values: 'bytes' });
     clients.push(cashe);
@@ -171,14 +171,14 @@ describe('values', () => {
     expect(Buffer.from(many[0]!).toString()).toBe('text');
   });
 
-  it('keep no more memory than they need', async () => {
+  it('do not retain a larger buffer', async () => {
     const cashe = await client();
     await cashe.setMany({ small: 'v', large: 'v'.repeat(10_000) });
     const [small] = await cashe.getMany(['small', 'large'], { as: 'bytes' });
     expect(small?.buffer.byteLength).toBe(1);
   });
 
-  it('that are not text are not garbled into one', async () => {
+  it('that are not UTF-8 are rejected instead of garbled', async () => {
     const cashe = await client();
     await cashe.set('k', Uint8Array.of(255));
     expect(await failure(cashe.get('k'))).toMatchObject({ code: 'INVALID_ARGUMENT', key: 'k' });
@@ -186,10 +186,10 @@ describe('values', () => {
   });
 });
 
-describe('a bad call', () => {
+describe('an invalid call', () => {
   it.each<readonly [string, (cashe: Cashe) => Promise<unknown>]>([
     ['an empty key', (cashe) => cashe.get('')],
-    ['a key that is no string', (cashe) => cashe.get(5 as never)],
+    ['a key that is not a string', (cashe) => cashe.get(5 as never)],
     ['a value that is neither text nor bytes', (cashe) => cashe.set('k', 5 as never)],
     ['a value with a lone surrogate', (cashe) => cashe.set('k', 'ä\ud800')],
     ['a ttl of 0', (cashe) => cashe.set('k', 'v', { ttlMs: 0 })],
@@ -199,7 +199,7 @@ describe('a bad call', () => {
     expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'notCommitted' });
   });
 
-  it('among many tells which keys failed, after the others are done', async () => {
+  it('with many keys reports the failed keys after the others finish', async () => {
     const cashe = await client();
     const error = await failure(cashe.setMany({ a: '1', '': '2', b: 'v'.repeat(70_000) }));
     expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'notCommitted' });
@@ -212,8 +212,8 @@ describe('a bad call', () => {
   });
 });
 
-describe('a call that must not wait', () => {
-  it('settles by its timeout when the node is silent', async () => {
+describe('timeouts and cancellation', () => {
+  it('a call times out when the node is silent', async () => {
     const cashe = await client();
     await cashe.set('k', 'v');
     server.isSilent = true;
@@ -225,7 +225,7 @@ describe('a call that must not wait', () => {
     expect(read).toMatchObject({ code: 'DEADLINE_EXCEEDED', outcome: 'notCommitted' });
   });
 
-  it('ends when its signal says so', async () => {
+  it('a call ends when its signal is aborted', async () => {
     const cashe = await client();
     server.isSilent = true;
     const controller = new AbortController();
@@ -247,7 +247,7 @@ describe('a connection', () => {
     directory = undefined;
   });
 
-  it('is made through a founders’ file, in YAML or JSON', async () => {
+  it('can use a YAML or JSON file of initial members', async () => {
     directory = mkdtempSync(join(tmpdir(), 'cashe-client-'));
     const founder = { id: 'n1', client: server.address, raft: 'localhost:1' };
     const json = join(directory, 'a.json');
@@ -264,7 +264,7 @@ describe('a connection', () => {
     expect((await failure(connect({ endpoints: [] }))).code).toBe('INVALID_ARGUMENT');
   });
 
-  it('that nobody answers fails in time', async () => {
+  it('times out if no node responds', async () => {
     const { address } = spare;
     spare.stop();
     const error = await failure(connect({ endpoints: [address], connectTimeoutMs: 100 }));
@@ -273,7 +273,7 @@ describe('a connection', () => {
   });
 
   it.each(['', 'localhost', 'a b', 'x:y:z', 'localhost:99999', 'http://localhost:3000'])(
-    'to "%s", which is no endpoint, is refused at once',
+    'to the invalid endpoint "%s" is rejected immediately',
     async (address) => {
       const error = await failure(connect({ endpoints: [server.address, address], lazy: true }));
       expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'notCommitted' });
@@ -291,7 +291,7 @@ describe('a connection', () => {
     expect(await (await connected).has('k')).toBe(false);
   });
 
-  it('that is lazy waits for nobody; its calls do, by their own deadlines', async () => {
+  it('that is lazy resolves immediately, and calls wait until their deadlines', async () => {
     server.stop();
     const cashe = await client({ lazy: true });
     const write = cashe.set('k', '1', { timeoutMs: 20_000 });
@@ -303,14 +303,14 @@ describe('a connection', () => {
     expect(await write).toEqual({ revision: 1, applied: true });
   });
 
-  it('that is lazy and never reached a node closes at once', async () => {
+  it('that is lazy and never reached a node closes immediately', async () => {
     server.stop();
     const cashe = await client({ lazy: true, closeTimeoutMs: 1_000_000 });
     await cashe.close();
     expect((await failure(cashe.get('k'))).code).toBe('CLOSED');
   });
 
-  it('survives a node that announces an address nobody can read', async () => {
+  it('survives a node that advertises a malformed address', async () => {
     const cashe = await client();
     const down = event(cashe, 'disconnected');
     server.push(leaderOf({ nodeId: 'n9', address: 'x:y:z' }, 1));
@@ -318,12 +318,12 @@ describe('a connection', () => {
     expect(await cashe.has('k')).toBe(false);
   });
 
-  it('to another cluster is refused', async () => {
+  it('to another cluster is rejected', async () => {
     const options = { endpoints: [server.address], clusterId: 'other', connectTimeoutMs: 100 };
     expect((await failure(connect(options))).code).toBe('CLUSTER_MISMATCH');
   });
 
-  it('that breaks is made again, and what was under way is sent again', async () => {
+  it('that breaks is reopened, and requests in flight are resent', async () => {
     const cashe = await client();
     await cashe.set('k', '1');
     const down = event(cashe, 'disconnected');
@@ -335,7 +335,7 @@ describe('a connection', () => {
     expect(await cashe.get('k')).toBe('2');
   });
 
-  it('to a node that falls silent is passed over, once others are known', async () => {
+  it('to a node that goes silent is avoided once other nodes are known', async () => {
     server.topology = [server, spare];
     spare.topology = [server, spare];
     const cashe = await client({ tuning: { silenceMs: 50 } });

@@ -1,7 +1,7 @@
-// Goal: what `npm publish` would send is complete, small, and resolves for every kind of consumer.
-// Method: pack every published package with the script, let publint and are-the-types-wrong judge
-// the client, then unpack it with what it needs into an empty project and load it.
-// Runs on dist: build first. Needs no network.
+// The published packages are complete, small, and resolve for every kind of consumer. The test
+// packs them, checks the client with publint and are-the-types-wrong, then unpacks it with its
+// dependencies into an empty project and loads it. It runs on dist, so build first. It needs no
+// network.
 import { execFile } from 'node:child_process';
 import {
   cpSync,
@@ -22,9 +22,9 @@ import { Namespace } from '../src/api/namespace.js';
 import { Cashe } from '../src/index.js';
 
 const root = join(__dirname, '../../..');
-/** What the client brings along of this repository. */
+/** The client and its dependencies from this repository. */
 const packages = ['codec', 'client'];
-/** Of types, for a program that uses everything: 34,723 when this was written, and a tenth. */
+/** Type instantiations for a program that uses the whole API: the measured 34,723 plus 10%. */
 const instantiationsMax = 38_200;
 const published = [
   'codec',
@@ -48,7 +48,7 @@ interface Packed {
 let directory = '';
 let packed: ReadonlyMap<string, Packed> = new Map();
 
-/** The files of every package that the script made, by name. */
+/** Runs the pack script and returns the files of each package, by package name. */
 async function packAll(): Promise<Map<string, Packed>> {
   const { stdout } = await run(process.execPath, [join(root, 'scripts/pack.mjs'), directory]);
   const tarballs = stdout.trim().split('\n');
@@ -64,7 +64,7 @@ async function packAll(): Promise<Map<string, Packed>> {
   return new Map(await Promise.all(listed));
 }
 
-/** Runs a checker; its whole report is the failure message. */
+/** Runs a checker tool. If it fails, its whole report becomes the failure message. */
 async function check(tool: string, ...args: readonly string[]): Promise<string> {
   try {
     await run(join(root, 'node_modules/.bin', tool), args, { cwd: directory });
@@ -108,7 +108,7 @@ afterAll(() => {
 });
 
 describe('the packed client', () => {
-  it('holds the compiled files and nothing of the sources or tests', () => {
+  it('contains the compiled files, and no sources or tests', () => {
     const files = packed.get('client')?.files ?? [];
     expect(files).toEqual(
       expect.arrayContaining(['dist/index.js', 'dist/index.d.ts', 'dist/core/index.js']),
@@ -144,7 +144,7 @@ describe('the packed client', () => {
     }
   });
 
-  it('is used whole by the program below', () => {
+  it('is fully covered by the consumer program', () => {
     const source = readFileSync(join(root, 'packages/testing/test/support/consumer.ts'), 'utf8');
     const methods = [Cashe, Namespace].flatMap((one) => Object.getOwnPropertyNames(one.prototype));
     const left = methods.filter((name) => !source.includes(`.${name}(`));
@@ -154,7 +154,7 @@ describe('the packed client', () => {
   it.each([
     ['ESM', 'mts'],
     ['CommonJS', 'cts'],
-  ])('has types for a program that uses everything, as %s', async (_form, ending) => {
+  ])('type-checks a program that uses the whole API, as %s', async (_form, ending) => {
     const project = await makeProject([...packages, 'store', 'testing']);
     symlinkSync(join(root, 'node_modules/@types'), join(project, 'node_modules/@types'));
     const source = join(root, 'packages/testing/test/support/consumer.ts');
@@ -178,7 +178,7 @@ describe('the packed client', () => {
     expect(Number(count)).toBeLessThan(instantiationsMax);
   });
 
-  it('brings little along, and loads none of what few programs need', async () => {
+  it('has a small install size, and loads optional parts lazily', async () => {
     const project = await makeProject();
     expect(
       bytesOf(packages.map((name) => join(project, 'node_modules/@cashe', name))),
@@ -201,7 +201,9 @@ describe('the packed client', () => {
   });
 });
 
-/** Bytes of the packages in these folders and of all they depend on, each counted once. */
+/**
+ * Total size in bytes of the packages in these folders and their dependencies, each counted once.
+ */
 function bytesOf(folders: readonly string[]): number {
   const seen = new Set<string>();
   const add = (folder: string): number => {
@@ -239,18 +241,18 @@ describe('the packed server', () => {
 });
 
 describe('every published package', () => {
-  it.each(published)('%s has its license, and a page that stands alone', (name) => {
+  it.each(published)('%s has a license and a self-contained README', (name) => {
     const files = packed.get(name)?.files ?? [];
     expect(files).toEqual(expect.arrayContaining(['LICENSE', 'README.md', 'dist/index.d.ts']));
-    // On a registry's page such a link leads nowhere.
+    // A relative link would be broken on the registry's page.
     const page = readFileSync(join(root, 'packages', name, 'README.md'), 'utf8');
     expect(page.match(/\]\((?!https:|#)[^)]*\)/g) ?? []).toEqual([]);
-    // From here npm would publish whatever lies in the folder.
+    // Publishing directly from the package's folder would include whatever files are in it.
     const manifest = readFileSync(join(root, 'packages', name, 'package.json'), 'utf8');
     expect(JSON.parse(manifest)).toMatchObject({ private: true });
   });
 
-  /** A copy of the repository as far as packing the codec needs it. */
+  /** Copies the parts of the repository that packing the codec needs. */
   function copyOf(...folders: readonly string[]): string {
     const copy = mkdtempSync(join(directory, 'copy-'));
     const files = ['LICENSE', 'scripts', 'packages/codec/package.json'];
@@ -263,7 +265,7 @@ describe('every published package', () => {
   const packIn = (copy: string): Promise<unknown> =>
     run(process.execPath, [join(copy, '../scripts/pack.mjs'), copy]);
 
-  it('is refused where nothing was built, or something else', async () => {
+  it('is not packed if its build is missing or outdated', async () => {
     const fresh = copyOf('packages/codec/src');
     await expect(packIn(fresh)).rejects.toThrow(/@cashe\/codec has no .*npm run build/);
     const built = copyOf('packages/codec/src', 'packages/codec/dist');

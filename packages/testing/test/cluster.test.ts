@@ -1,10 +1,9 @@
-// Goal: a test has the clock, and can take the cluster away. Method: a minute of a real clock is
-// never waited for here.
+// A test can advance the cluster's clock and simulate an outage, without waiting in real time.
 import { describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
-describe('the clock of a cluster in memory', () => {
-  it('lets keys expire in the moment they are due', async () => {
+describe('the clock of the in-memory cluster', () => {
+  it('expires keys exactly at their TTL', async () => {
     const cluster = new TestCluster();
     await using cashe = cluster.connect();
     await cashe.set('k', 'v', { ttlMs: 3_600_000 });
@@ -15,7 +14,7 @@ describe('the clock of a cluster in memory', () => {
     await expect(cluster.advance(-1)).rejects.toThrow(RangeError);
   });
 
-  it('lets locks be renewed, and lost when nobody is there', async () => {
+  it('renews locks, which expire when they cannot be renewed', async () => {
     const cluster = new TestCluster();
     await using cashe = cluster.connect();
     await using other = cluster.connect();
@@ -32,8 +31,8 @@ describe('the clock of a cluster in memory', () => {
   });
 });
 
-describe('a cluster in memory', () => {
-  it('lets calls wait while it is stopped, and keeps its keys', async () => {
+describe('the in-memory cluster', () => {
+  it('makes calls wait while it is stopped, and keeps its keys', async () => {
     const cluster = new TestCluster();
     await using cashe = cluster.connect();
     await cashe.set('k', 'v');
@@ -47,7 +46,7 @@ describe('a cluster in memory', () => {
     expect(await waits).toBe('v');
   });
 
-  it('evicts what was used least, as a real one does', async () => {
+  it('evicts the least recently used keys, like a real cluster', async () => {
     const cluster = new TestCluster({ capacity: 2 });
     await using cashe = cluster.connect();
     await cashe.set('a', '1');

@@ -1,5 +1,5 @@
-// Goal: a real cluster does what the one in memory does: tests with that one tell the truth.
-// Method: the cases of contract.test.ts, over three nodes in this process.
+// Runs the cases of contract.test.ts against three real in-process nodes, to show that the
+// in-memory cluster behaves like a real one.
 import { connect } from '@cashe/client';
 import { RestNodes } from '../../server/test/frontends/rest/support/rest-nodes.js';
 import { describeContract } from './support/contract.js';

@@ -1,5 +1,5 @@
-// Goal: the cluster in memory does what a real one does.
-// Method: the cases that also run over real nodes (contract.long.test.ts).
+// Runs the API contract against the in-memory cluster. contract.long.test.ts runs the same cases
+// against real nodes.
 import { TestCluster } from '../src/index.js';
 import { describeContract } from './support/contract.js';
 

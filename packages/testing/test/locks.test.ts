@@ -1,10 +1,10 @@
-// Goal: a lock passes on when it is given back or its holder is gone, without anybody asking for it
-// all the time. Method: the cluster in memory; its time stands still while a lock is passed on.
+// A lock passes to a waiter when it is released or expires, without polling. The test uses the
+// in-memory cluster, and does not advance its clock while a lock changes hands.
 import { once } from 'node:events';
 import { expect, it, jest } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
 
-it('a free lock is taken by who waits for it, and by a load for the whole cluster', async () => {
+it('a released lock goes to a waiter, also for a cluster-wide load', async () => {
   const cluster = new TestCluster();
   const [holder, waiter] = [cluster.connect(), cluster.connect()];
   const asks = jest.spyOn(waiter, 'set');
@@ -32,7 +32,7 @@ it('a free lock is taken by who waits for it, and by a load for the whole cluste
   await cluster.close();
 });
 
-it('a client that is closed opens no watch, and keeps none', async () => {
+it('a closed client keeps no watch and opens none', async () => {
   const cluster = new TestCluster();
   const cashe = cluster.connect();
   const watch = cashe.watch({ key: 'k' });

@@ -1,5 +1,5 @@
-// Goal: a near cache answers from memory only what is as fresh as was asked for, within its bounds.
-// Method: the cluster in memory; for a change that overtakes an answer, a source of the test.
+// A near cache serves only sufficiently fresh values from memory, and stays within its limits. The
+// test uses the in-memory cluster, and a stub source where an event must overtake a response.
 import {
   type Cashe,
   type Entry,
@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** Turns of the event loop until it is so. */
+/** Yields to the event loop until the condition holds. */
 async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await holds())) {
     await new Promise<void>((resolve) => {
@@ -30,7 +30,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
   }
 }
 
-/** Whether it asks the cluster, which is away. */
+/** Returns whether a `get` goes to the cluster, which must be stopped. */
 async function asks(near: NearCache<string>, key: string): Promise<boolean> {
   const answered = near.get(key).then(
     () => false,
@@ -41,7 +41,7 @@ async function asks(near: NearCache<string>, key: string): Promise<boolean> {
 }
 
 describe('a near cache', () => {
-  it('answers from memory, and hears of every change', async () => {
+  it('serves reads from memory and follows every change', async () => {
     await using near = nearCache(cashe, { prefix: 'u:' });
     await near.ready;
     expect([await near.get('u:1'), await near.get('u:9')]).toEqual(['a', undefined]);
@@ -57,7 +57,7 @@ describe('a near cache', () => {
     await expect(near.get('other')).rejects.toThrow('must start with u:');
   });
 
-  it('asks the cluster for what may be too old, and once it is closed', async () => {
+  it('reads from the cluster if a value may be stale, and after close', async () => {
     const near = nearCache(cashe, { prefix: 'u:', maxStaleMs: 0 });
     const closed = nearCache(cashe, { prefix: 'u:' });
     for (const one of [near, closed]) {
@@ -73,7 +73,7 @@ describe('a near cache', () => {
     expect(await asks(near, 'u:1')).toBe(true);
   });
 
-  it('holds no more than it may, and lets go what was used least', async () => {
+  it('stays within its limits by evicting the least recently used values', async () => {
     await using few = nearCache(cashe, { maxEntries: 2 });
     await using small = nearCache(cashe, { maxBytes: 450 });
     for (const near of [few, small]) {
@@ -87,7 +87,7 @@ describe('a near cache', () => {
     expect(() => nearCache(cashe, { maxEntries: -1 })).toThrow(/maxEntries/);
   });
 
-  it('has typed values of a namespace', async () => {
+  it('returns the typed values of a namespace', async () => {
     const users = cashe.namespace<{ readonly name: string }>('people');
     await users.set('1', { name: 'Ada' });
     await using near = nearCache(users);
@@ -97,7 +97,7 @@ describe('a near cache', () => {
     await until(async () => (await near.get('1'))?.name === 'Grace');
   });
 
-  it('does not keep what a change has overtaken, nor anything behind a gap', async () => {
+  it('caches no read that an event or a gap has overtaken', async () => {
     const events: WatchEvent<string>[] = [];
     let answer = (_entry: Entry<string>): void => undefined;
     const source = {
@@ -132,7 +132,7 @@ describe('a near cache', () => {
   });
 });
 
-/** Tells the events that stand there, and takes them away once they are heard. */
+/** A stub watch that yields the events in the array and removes each once it is consumed. */
 function watchOf(events: WatchEvent<string>[]): Watching<string> {
   let isOver = false;
   const told = (async function* (): AsyncGenerator<WatchEvent<string>, undefined> {

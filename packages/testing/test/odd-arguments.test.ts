@@ -1,5 +1,5 @@
-// Goal: whatever a program passes, it gets the client's own error, by a promise, and what is wrong.
-// Method: every verb of the client and of a namespace with what JavaScript lets anybody pass.
+// Whatever arguments a program passes, a failure is a CasheError. The test calls every method of
+// the client and of a namespace with arbitrary JavaScript values.
 import { CasheError } from '@cashe/client';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
@@ -33,7 +33,7 @@ const odd: readonly unknown[] = [
   { after: 'x' },
   { signal: 5 },
 ];
-/** Those wait for others, run what they are given, or end the client. */
+/** Skipped, because these methods block, run a callback or close the client. */
 const left = ['constructor', 'close', 'elect', 'lock', 'withLock', 'followElected', 'onStatus'];
 
 let cluster: TestCluster;
@@ -49,13 +49,13 @@ async function call(target: object, verb: string, args: readonly unknown[]): Pro
   if (!isLoop) return made;
   const loop = made as AsyncGenerator<unknown>;
   const first = loop.next();
-  // One that goes on is ended, the others have failed by then.
+  // A valid watch would never finish, so end it. An invalid one has already failed.
   if (verb === 'watch') await loop.return(undefined);
   return first;
 }
 
 it.each(['a client', 'a namespace'])(
-  '%s refuses what makes no sense in its own words',
+  '%s rejects invalid arguments with a CasheError',
   async (who) => {
     const cashe = cluster.connect({ timeoutMs: 60_000 });
     const target = who === 'a client' ? cashe : cashe.namespace('n');

@@ -1,5 +1,5 @@
-// Goal: calls of one turn travel in few batches, in call order, reads after the writes they must
-// see (R13). Method: the core over a scripted node, virtual time.
+// The calls of one event-loop turn are sent in few batches and in call order, with reads ordered
+// after the writes that they must see. The core runs against a scripted node in virtual time.
 
 import { Code, Consistency, opFor, returningPrevious } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 
 describe('the batcher', () => {
-  it('sends the calls of one turn as one batch of writes and one of reads (R13)', () => {
+  it('sends the calls of one turn as one write batch and one read batch', () => {
     openOnly(node);
     harness.start([node.address]);
     harness.set('a', '1');
@@ -30,7 +30,7 @@ describe('the batcher', () => {
     expect(read).toMatchObject({ session: 7, afterSequence: 1 });
   });
 
-  it('sends reads at once when no write precedes them', () => {
+  it('sends reads immediately if no write precedes them', () => {
     harness.start([node.address]);
     harness.get('x');
     harness.time.settle();
@@ -38,7 +38,7 @@ describe('the batcher', () => {
     expect(node.of('open')).toEqual([]);
   });
 
-  it('keeps to the ops and bytes a batch may have', () => {
+  it('respects the op and byte limits of a batch', () => {
     node.hello = { ...node.hello, limits: { ...testLimits, batchOpsMax: 3, sessionWindow: 64 } };
     openOnly(node);
     harness.start([node.address]);
@@ -47,7 +47,7 @@ describe('the batcher', () => {
     expect(node.of('write').map(describeWrite)).toEqual(['7/1 a,b,c', '7/2 d,e,f', '7/3 g']);
   });
 
-  it('asks for no more values at once than fit into an answer, however large they are', () => {
+  it('limits a read batch so that the largest values fit in one response', () => {
     node.hello = { ...node.hello, limits: { ...testLimits, sessionWindow: 64 } };
     openOnly(node);
     harness.start([node.address]);
@@ -67,7 +67,7 @@ describe('the batcher', () => {
     expect(node.of('write').every(({ ops }) => ops.length <= 70_000)).toBe(true);
   });
 
-  it('fails an op above the limits alone, before it is sent', () => {
+  it('fails only the op that exceeds a limit, before it is sent', () => {
     const group = new ModelGroup(4);
     serve(node, group);
     harness.start([node.address]);
@@ -78,7 +78,7 @@ describe('the batcher', () => {
     expect(small.summary).toBe('written 1');
   });
 
-  it('tells each op of a batch its revision', () => {
+  it('returns the revision of each op in a batch', () => {
     serve(node, new ModelGroup(4));
     harness.start([node.address]);
     const calls = [
@@ -102,7 +102,7 @@ describe('the batcher', () => {
     ]);
   });
 
-  it('fails the op alone that the answer excepts', () => {
+  it('fails only the op for which the response has an error', () => {
     openOnly(node);
     harness.start([node.address]);
     const calls = [harness.set('a', '1'), harness.set('b', '2'), harness.set('c', '3')];
@@ -124,7 +124,7 @@ describe('the batcher', () => {
     ]);
   });
 
-  it('sends each group its own batches, to its own leader', () => {
+  it("sends the batches of each shard to that shard's leader", () => {
     harness = new Harness();
     const first = harness.net.add('n1', { groupCount: 3 });
     const second = harness.net.add('n2', { groupCount: 3 });
@@ -140,7 +140,7 @@ describe('the batcher', () => {
     expect(groups).toEqual([new Set([1]), new Set([2])]);
   });
 
-  it('takes a STALE read to a node without waiting for writes', () => {
+  it('sends a stale read without waiting for writes', () => {
     openOnly(node);
     harness.start([node.address]);
     harness.set('a', '1');
@@ -161,8 +161,8 @@ function leaderPush(one: FakeNode): {
   return { kind: 'leader', term: 2, nodeId: one.nodeId, clientAddress: one.address };
 }
 
-describe('the window', () => {
-  it('lets so many batches be unanswered; the rest gathers', () => {
+describe('the session window', () => {
+  it('limits the batches in flight and queues further ops', () => {
     openOnly(node);
     harness.start([node.address]);
     for (let turn = 0; turn < 8; turn++) {
@@ -176,7 +176,7 @@ describe('the window', () => {
     expect(node.of('write').at(-1)).toMatchObject({ firstOutstanding: 2 });
   });
 
-  it('makes a read wait until the writes called before it are numbered', () => {
+  it('holds a read until earlier writes have sequence numbers', () => {
     openOnly(node);
     harness.start([node.address]);
     for (let turn = 0; turn < 5; turn++) {
@@ -191,7 +191,7 @@ describe('the window', () => {
     expect(node.of('read')).toMatchObject([{ afterSequence: 5 }]);
   });
 
-  it('keeps to the batches and bytes the stream grants', () => {
+  it("respects the stream's flow-control grant of batches and bytes", () => {
     node.hello = { ...node.hello, batchesMax: 2, bytesMax: 100_000 };
     openOnly(node);
     harness.start([node.address]);
@@ -217,7 +217,7 @@ describe('the window', () => {
     expect(node.of('write')).toHaveLength(5);
   });
 
-  it('waits while the stream is full and goes on when it drains', () => {
+  it('waits while the stream is full and resumes when it drains', () => {
     openOnly(node);
     harness.start([node.address]);
     const [link] = node.links;

@@ -1,12 +1,12 @@
-// Goal: the calls of a busy client stay together over several groups, and wait for a moment only.
-// Method: the core over a scripted node with two groups of keys, virtual time.
+// A busy client coalesces its calls across shards, and delays them only briefly to do so. The core
+// runs against a scripted node with two shards in virtual time.
 import { expect, it } from '@jest/globals';
 import { type CoreOptions, coreDefaults } from '../../src/core/index.js';
 import { answerWrite, Harness, lead, openOnly } from '../support/harness.js';
 
 const { gatherMs } = coreDefaults;
 
-/** With a batch under way in each group. */
+/** Starts a client that has a batch in flight to each shard. */
 function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {}) {
   const harness = new Harness();
   const node = harness.net.add('n1', { groupCount });
@@ -23,7 +23,7 @@ function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {
   const answer = (batch: number): void => answerWrite(node, node.of('write')[batch]!);
   call();
   expect(sent()).toBe(Math.max(1, groupCount - 1));
-  /** Both groups answer after so long, and their callers call again. */
+  /** Both shards respond after `ms`, and the callers make their next calls. */
   const round = (ms: number): void => {
     const count = sent(ms);
     answer(count - 2);
@@ -35,7 +35,9 @@ function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {
 
 type Busy = ReturnType<typeof busy>;
 
-/** How long new calls wait for a group that is late, after answers that took so long. */
+/**
+ * Returns how many ms new calls wait for a late shard, after responses with the given latencies.
+ */
 function waitAfter(answersMs: readonly number[], meanwhile?: (client: Busy) => void): number {
   const client = busy(40);
   const { answer, call, round, sent } = client;
@@ -51,7 +53,7 @@ function waitAfter(answersMs: readonly number[], meanwhile?: (client: Busy) => v
 
 const often = (ms: number): number[] => new Array<number>(30).fill(ms);
 
-it('sends new calls once all groups have answered', () => {
+it('sends new calls once all shards have responded', () => {
   const { answer, call, sent } = busy(40);
   answer(0);
   call();
@@ -60,7 +62,7 @@ it('sends new calls once all groups have answered', () => {
   expect(sent()).toBe(4);
 });
 
-it('waits for a late answer for gatherMs, and not for the same one again', () => {
+it('waits gatherMs for a late response, but only once for each', () => {
   const { answer, call, sent } = busy(40);
   answer(0);
   call();
@@ -72,18 +74,18 @@ it('waits for a late answer for gatherMs, and not for the same one again', () =>
 });
 
 it.each([
-  ['as long as answers wait in the queues of nodes', [1, ...often(21)], 20],
+  ['as long as the queueing delay in the nodes', [1, ...often(21)], 20],
   ['ten times gatherMs at most', [1, ...often(200)], 10 * gatherMs],
-  ['no longer for nodes that are far away', often(50), gatherMs],
-  ['no longer once the queues are gone', [1, ...often(21), ...often(1)], gatherMs],
+  ['only gatherMs for nodes with high network latency', often(50), gatherMs],
+  ['only gatherMs once the queues have drained', [1, ...often(21), ...often(1)], gatherMs],
 ])('waits %s', (_, answersMs, waitedMs) => {
   expect(waitAfter(answersMs)).toBe(waitedMs);
 });
 
 it.each<[string, (client: Busy) => void]>([
-  ['a call has little time', ({ harness }) => harness.set('soon', 'v', { waitMs: 25 })],
-  ['another node leads', ({ node }) => lead(node, 2, 1)],
-])('waits no longer for busy nodes when %s', (_, meanwhile) => {
+  ['a call is near its deadline', ({ harness }) => harness.set('soon', 'v', { waitMs: 25 })],
+  ['the leader changes', ({ node }) => lead(node, 2, 1)],
+])('does not extend the wait for busy nodes when %s', (_, meanwhile) => {
   expect(waitAfter([1, ...often(200)], meanwhile)).toBe(gatherMs);
 });
 
@@ -92,7 +94,7 @@ it.each([
   ['one group', () => busy(40, 1), 'v', 2],
   ['gatherMs 0', () => busy(40, 3, { gatherMs: 0 }), 'v', 4],
   ['batches that are large already', () => busy(40), 'v'.repeat(4096), 4],
-])('holds nothing back with %s', (_, start, value, batches) => {
+])('does not delay calls with %s', (_, start, value, batches) => {
   const { call, sent } = start();
   call(value);
   expect(sent()).toBe(batches);

@@ -1,4 +1,4 @@
-// Goal: a call that ends at its deadline says why its group refuses, also when it was never sent.
+// A call that times out reports its shard's last rejection, even if the call was never sent.
 import { Code, Outcome } from '@cashe/codec';
 import { beforeEach, expect, it } from '@jest/globals';
 import type { FakeNode } from '../support/fake-net.js';
@@ -26,7 +26,7 @@ function rejectAll(): void {
   };
 }
 
-it('a read behind a write that gets no session has the reason of that', () => {
+it('a read after a write reports why no session could be opened', () => {
   rejectAll();
   harness.set('a', '1');
   const read = harness.get('a', { waitMs: 100 });
@@ -34,22 +34,25 @@ it('a read behind a write that gets no session has the reason of that', () => {
   expect(read.error?.message).toContain(reason);
 });
 
-it.each(['get', 'set'] as const)('a %s that waits out a pause has the reason of that', (verb) => {
-  const call = (waitMs: number) => {
-    return verb === 'get' ? harness.get('a', { waitMs }) : harness.set('a', '1', { waitMs });
-  };
-  serve(node, new ModelGroup(4));
-  call(100);
-  harness.time.advance(50);
-  rejectAll();
-  call(100);
-  harness.time.advance(10);
-  const unsent = call(100);
-  harness.time.advance(200);
-  expect(unsent.error?.message).toContain(reason);
-});
+it.each(['get', 'set'] as const)(
+  'a %s that times out during a backoff reports its cause',
+  (verb) => {
+    const call = (waitMs: number) => {
+      return verb === 'get' ? harness.get('a', { waitMs }) : harness.set('a', '1', { waitMs });
+    };
+    serve(node, new ModelGroup(4));
+    call(100);
+    harness.time.advance(50);
+    rejectAll();
+    call(100);
+    harness.time.advance(10);
+    const unsent = call(100);
+    harness.time.advance(200);
+    expect(unsent.error?.message).toContain(reason);
+  },
+);
 
-it('a reason is forgotten once the group has a leader', () => {
+it('the reason is cleared once the shard has a leader', () => {
   rejectAll();
   harness.set('a', '1', { waitMs: 100 });
   harness.time.advance(200);

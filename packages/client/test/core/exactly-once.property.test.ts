@@ -1,7 +1,7 @@
-// Goal: whatever the network and the nodes do short of lying, each op is applied at most once, an
-// acknowledged one exactly once, one reported as not committed never; ops are applied in call
-// order, a read sees the writes called before it, and every op settles by its deadline.
-// Method: random disturbances from a seed against a model of R14's sessions, then a healed cluster.
+// Under any non-Byzantine fault, each op is applied at most once: exactly once if it was
+// acknowledged, and never if it was reported as not committed. Ops are applied in call order, a
+// read sees the writes called before it, and every op settles by its deadline. The test injects
+// seeded random faults in front of a model of the server's sessions, then heals the cluster.
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { Chaos } from '../support/chaos.js';
@@ -67,7 +67,7 @@ class Run {
   }
 }
 
-/** What breaks the promise, as text; empty when all is well. */
+/** Describes each violation of these guarantees. Empty if there is none. */
 function violations({ ops, group }: Run): string[] {
   const found: string[] = [];
   const applied = group.applied.map(({ value }) => Number(value));
@@ -90,7 +90,10 @@ function violations({ ops, group }: Run): string[] {
   return found;
 }
 
-/** The last acknowledged write of the key called before the read must be seen, or a later one. */
+/**
+ * A read must see the last acknowledged write to its key that was called before it, or a later
+ * write.
+ */
 function staleRead(ops: readonly Done[], number: number, describe: string): string[] {
   const { key, recorder } = ops[number]!;
   const { summary } = recorder;
@@ -104,7 +107,7 @@ function staleRead(ops: readonly Done[], number: number, describe: string): stri
   return earlier > seen ? [`${describe}, but ${earlier} was written before`] : [];
 }
 
-describe('a client of a bad network (R14, R31)', () => {
+describe('a client on a faulty network', () => {
   it('applies each op at most once, in order, and settles each in time', () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 31 - 1 }), (seed) => {

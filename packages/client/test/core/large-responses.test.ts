@@ -1,5 +1,5 @@
-// Goal: large answers that arrive together reach their callers one per pass of the event loop, and
-// none is lost or late for it. Method: the core over a scripted node, virtual time.
+// Large responses that arrive together are delivered one per event-loop iteration, and this causes
+// no lost response or timeout. The core runs against a scripted node in virtual time.
 import { BATCH_OPS_MAX } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { coreDefaults } from '../../src/core/index.js';
@@ -7,7 +7,7 @@ import { answerWrite, Harness, openOnly, timeoutMs } from '../support/harness.js
 
 const batches = 4;
 
-/** With so many calls under way in each batch. */
+/** Starts a client with `callsPerBatch` calls in each batch in flight. */
 function waiting(callsPerBatch: number) {
   const harness = new Harness();
   const node = harness.net.add('n1');
@@ -29,7 +29,7 @@ function waiting(callsPerBatch: number) {
   };
 }
 
-it('lets the event loop pass between two large answers', () => {
+it('yields to the event loop between two large responses', () => {
   const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
   answerAll();
   const seen = [written()];
@@ -38,30 +38,30 @@ it('lets the event loop pass between two large answers', () => {
   expect([...seen, written()]).toEqual([1, 2, batches]);
 });
 
-it('hands over small ones at once', () => {
+it('delivers small responses immediately', () => {
   const { answerAll, written } = waiting(100);
   answerAll();
   expect(written()).toBe(batches);
 });
 
-it('keeps those that came before the stream ended', () => {
+it('delivers responses that arrived before the stream ended', () => {
   const { answerAll, node, written } = waiting(BATCH_OPS_MAX);
   answerAll();
   node.down();
   expect(written()).toBe(batches);
 });
 
-it('takes all of them before it looks at deadlines, after the process stood still', () => {
+it('delivers all responses before checking deadlines after a process pause', () => {
   const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
   time.standStill(2 * timeoutMs, answerAll);
   expect(written()).toBe(batches);
 });
 
-it('takes all of them before their callers are told that none came', () => {
+it('delivers queued responses instead of timing their calls out', () => {
   const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
   time.advance(timeoutMs - 1);
   answerAll();
-  // The callers of the first need until the deadline, and timers come before the next pass.
+  // Handling the first response takes until the deadline, and timers run before the next iteration.
   time.runTimersAfter(coreDefaults.sweepMs);
   expect(written()).toBe(batches);
 });

@@ -1,5 +1,5 @@
-// Goal: the client finds the leader from any node, survives lost and silent nodes, and stays in one
-// cluster (R25, R30, R31, R33). Method: scripted nodes, virtual time.
+// The client finds the leader from any node, survives lost and silent nodes, and never switches to
+// another cluster. The core runs against scripted nodes in virtual time.
 
 import { Code } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
@@ -26,8 +26,8 @@ beforeEach(() => {
 
 const writesOf = (node: FakeNode): string[] => node.of('write').map(describeWrite);
 
-describe('the way to the leader (R31)', () => {
-  it('is any node until a leader is announced, then the one of the highest term', () => {
+describe('routing to the leader', () => {
+  it('uses any node at first, then the leader with the highest term', () => {
     harness.start(nodes.map(({ address }) => address));
     harness.set('a', 'v');
     harness.time.settle();
@@ -40,7 +40,7 @@ describe('the way to the leader (R31)', () => {
     expect(writesOf(nodes[1])).toEqual([]);
   });
 
-  it('is learned with its address when only another node is configured', () => {
+  it("learns the leader's address from another node", () => {
     harness.start([nodes[0].address]);
     nodes[0].reply(leaderOf(nodes[1], 1));
     harness.time.settle();
@@ -50,7 +50,7 @@ describe('the way to the leader (R31)', () => {
     expect(writesOf(nodes[1])).toEqual(['7/1 a']);
   });
 
-  it('is through another node while the leader cannot be reached', () => {
+  it('goes through another node while the leader is unreachable', () => {
     nodes[1].isUp = false;
     harness.start([nodes[0].address, nodes[1].address]);
     lead(nodes[0], 1);
@@ -60,7 +60,7 @@ describe('the way to the leader (R31)', () => {
     expect(writesOf(nodes[0])).toEqual(['7/1 a']);
   });
 
-  it('sends what is unanswered to a new leader at once, with the same number', () => {
+  it('resends pending batches to a new leader with the same sequence number', () => {
     harness.start(nodes.map(({ address }) => address));
     lead(nodes[0], 1);
     const call = harness.set('a', 'v');
@@ -79,7 +79,7 @@ describe('the way to the leader (R31)', () => {
 });
 
 describe('a connection that ends', () => {
-  it('moves what was unanswered to another node', () => {
+  it('has its pending requests moved to another node', () => {
     harness.start([nodes[0].address, nodes[1].address]);
     lead(nodes[0], 1);
     harness.set('a', 'v');
@@ -91,7 +91,7 @@ describe('a connection that ends', () => {
     expect(nodes[1].of('read')).toHaveLength(1);
   });
 
-  it('is made again, with pauses from 50 ms to 2 s', () => {
+  it('is reopened with a backoff from 50 ms to 2 s', () => {
     harness.start([nodes[0].address]);
     nodes[0].down();
     harness.time.advance(20);
@@ -109,7 +109,7 @@ describe('a connection that ends', () => {
     expect(harness.core.status().nodes).toMatchObject([{ state: 'ready', nodeId: 'n1' }]);
   });
 
-  it('is not heard any more', () => {
+  it('has its late messages ignored', () => {
     harness.start([nodes[0].address]);
     const [link] = nodes[0].links;
     nodes[0].down();
@@ -120,7 +120,7 @@ describe('a connection that ends', () => {
     expect(harness.core.status()).toMatchObject({ leaders: [], nodes: [{ state: 'ready' }] });
   });
 
-  it('is given up when the hello does not come', () => {
+  it("is abandoned if the server's hello does not arrive", () => {
     nodes[0].isSilent = true;
     harness.start([nodes[0].address]);
     harness.time.advance(3_000);
@@ -130,7 +130,7 @@ describe('a connection that ends', () => {
     expect(harness.core.status().nodes).toMatchObject([{ state: 'ready' }]);
   });
 
-  it('is replaced when the node breaks the protocol', () => {
+  it('is replaced if the node violates the protocol', () => {
     harness.start([nodes[0].address]);
     nodes[0].reply({ kind: 'session', transmission: 77, code: Code.OK, message: '', session: 1 });
     expect(harness.core.lastFailure()?.message).toContain('transmission 77');
@@ -140,7 +140,7 @@ describe('a connection that ends', () => {
 });
 
 describe('a silent node', () => {
-  it('is passed over after a second when another one answers', () => {
+  it('is avoided after one second if another node responds', () => {
     harness.start([nodes[0].address, nodes[1].address]);
     lead(nodes[0], 1);
     const group = new ModelGroup(4);
@@ -158,7 +158,7 @@ describe('a silent node', () => {
     expect([write, read].map(({ summary }) => summary)).toEqual(['written 2', 'read w']);
   });
 
-  it('is used again when it speaks again', () => {
+  it('is used again once it responds', () => {
     harness.start([nodes[0].address, nodes[1].address]);
     lead(nodes[0], 1);
     serve(nodes[0], new ModelGroup(4));
@@ -173,7 +173,7 @@ describe('a silent node', () => {
     expect(nodes[0].of('read')).toHaveLength(1);
   });
 
-  it('is connected to anew after five seconds', () => {
+  it('gets a new connection after five seconds', () => {
     harness.start([nodes[0].address]);
     nodes[0].isSilent = true;
     harness.get('a', { waitMs: 60_000 });
@@ -200,14 +200,14 @@ const topology = (...members: readonly FakeNode[]) => ({
 });
 
 describe('the nodes of a cluster', () => {
-  it('are learned from one of them, and forgotten when they leave', () => {
+  it('are discovered through one node, and forgotten when they leave', () => {
     harness.start([nodes[0].address]);
     const [link] = nodes[0].links;
     expect(link?.watches).toBe(1);
     link?.topology(topology(...nodes));
     harness.time.settle();
     expect(harness.core.status().nodes.map(({ nodeId }) => nodeId)).toEqual(['n1', 'n2', 'n3']);
-    // Of a node that is behind.
+    // An outdated topology from a lagging node.
     link?.topology({ ...topology(nodes[0]), appliedIndex: 0 });
     expect(harness.core.status().nodes).toHaveLength(3);
     link?.topology(topology(nodes[0], nodes[1]));
@@ -216,7 +216,7 @@ describe('the nodes of a cluster', () => {
     expect(nodes[2].links[0]?.isOver).toBe(true);
   });
 
-  it('are watched through another node when the first one ends', () => {
+  it('are watched through another node if the topology stream ends', () => {
     harness.start([nodes[0].address, nodes[1].address]);
     expect(nodes[1].links[0]?.watches).toBe(0);
     nodes[0].down();
@@ -224,7 +224,7 @@ describe('the nodes of a cluster', () => {
     expect(nodes[1].links[0]?.watches).toBe(1);
   });
 
-  it('have one connection each, also under two addresses', () => {
+  it('have one connection each, even if known under two addresses', () => {
     harness.net.nodes.set('alias:1', nodes[0]);
     harness.start([nodes[0].address, 'alias:1']);
     expect(harness.core.status().nodes).toMatchObject([{ state: 'ready' }, { state: 'idle' }]);
@@ -235,7 +235,7 @@ describe('the nodes of a cluster', () => {
     expect(harness.core.status().nodes).toMatchObject([{ state: 'idle' }, { state: 'ready' }]);
   });
 
-  it('are looked for through a seed that named one which left', () => {
+  it('are rediscovered through a seed address whose node has left', () => {
     const states = (): unknown[] =>
       harness.core.status().nodes.map(({ address, nodeId, state }) => [address, nodeId, state]);
     harness.start([nodes[0].address, 'seed:1']);
@@ -254,7 +254,7 @@ describe('the nodes of a cluster', () => {
     ]);
   });
 
-  it('are connected to up to a bound', () => {
+  it('get a limited number of connections', () => {
     harness.start([nodes[0].address], { linksMax: 2 });
     nodes[0].links[0]?.topology(topology(...nodes));
     harness.time.settle();
@@ -265,14 +265,14 @@ describe('the nodes of a cluster', () => {
     ['cluster', { clusterId: 'c2' }, 'CLUSTER_MISMATCH'],
     ['number of groups', { groupCount: 3 }, 'CLUSTER_MISMATCH'],
     ['protocol', { protocolVersion: 2 }, 'UNAVAILABLE'],
-  ])('of another %s are refused', (_name, hello, code) => {
+  ])('with a different %s are rejected', (_name, hello, code) => {
     nodes[1].hello = { ...nodes[1].hello, ...hello };
     harness.start([nodes[0].address, nodes[1].address]);
     expect(harness.core.status().nodes).toMatchObject([{ state: 'ready' }, { state: 'backoff' }]);
     expect(harness.core.lastFailure()?.code).toBe(code);
   });
 
-  it('are told the cluster from the second connection on', () => {
+  it('are sent the cluster id from the second connection on', () => {
     harness.start([nodes[0].address]);
     nodes[0].links[0]?.topology(topology(nodes[0], nodes[1]));
     harness.time.settle();
@@ -280,7 +280,7 @@ describe('the nodes of a cluster', () => {
     expect(nodes[1].of('hello')).toMatchObject([{ clusterId: 'c1' }]);
   });
 
-  it('of another cluster than the one asked for end a call with that reason', () => {
+  it('of an unexpected cluster fail a call with CLUSTER_MISMATCH', () => {
     harness.start([nodes[0].address], { clusterId: 'c9' });
     const call = harness.get('a');
     harness.time.advance(5_100);
@@ -289,7 +289,7 @@ describe('the nodes of a cluster', () => {
 });
 
 describe('status events', () => {
-  it('tell of connections and leaders, and stop when asked to', () => {
+  it('report connections and leaders until the listener unsubscribes', () => {
     harness.start([nodes[0].address]);
     lead(nodes[0], 3);
     nodes[0].down();
@@ -306,7 +306,7 @@ describe('status events', () => {
     expect(seen).toEqual([]);
   });
 
-  it('have each new picture of the cluster once, and none from before', () => {
+  it('report each new topology once, and no outdated one', () => {
     harness.start([nodes[0].address]);
     expect(harness.core.status().topology).toBeUndefined();
     const [link] = nodes[0].links;
@@ -331,7 +331,7 @@ describe('status events', () => {
     expect(harness.core.status().topology).toEqual(shown(moved));
   });
 
-  it('have which group has which slots, and a new picture when only that changes', () => {
+  it('include the slot map, and fire when only the slot map changes', () => {
     harness.start([nodes[0].address]);
     nodes[0].links[0]?.topology({ ...topology(nodes[0]), slots: [1_024, 0] });
     nodes[0].links[0]?.topology({ ...topology(nodes[0]), slots: [512, 2, 1_024, 1] });
@@ -350,7 +350,9 @@ describe('status events', () => {
 });
 
 describe('a node that cannot serve', () => {
-  /** Answers every read with `code`, as a node does that installs a snapshot or is cut off. */
+  /**
+   * Rejects every read with `code`, like a node that is installing a snapshot or is partitioned.
+   */
   function rejectReads(node: FakeNode, code: Code): void {
     node.onRequest = ({ kind, ...request }, link) => {
       if (kind !== 'read' || !('transmission' in request)) return;
@@ -360,7 +362,7 @@ describe('a node that cannot serve', () => {
     };
   }
 
-  it.each([0, 1, 2])('is left for another one by stale reads: only node %i can', (able) => {
+  it.each([0, 1, 2])('is skipped by stale reads when only node %i can serve', (able) => {
     for (const node of nodes) rejectReads(node, Code.UNAVAILABLE);
     serve(nodes[able]!, new ModelGroup(4));
     harness.start(nodes.map(({ address }) => address));
@@ -370,12 +372,12 @@ describe('a node that cannot serve', () => {
     const before = nodes.map((node) => node.of('read').length);
     harness.get('a', { isStale: true });
     harness.time.advance(100);
-    // It stays with the one that answered.
+    // The client keeps using the node that served the read.
     const after = nodes.map((node) => node.of('read').length);
     expect(after).toEqual(before.map((count, at) => (at === able ? count + 1 : count)));
   });
 
-  it('is left for another one while no leader is known or can be reached', () => {
+  it('is skipped while no leader is known or reachable', () => {
     rejectReads(nodes[0], Code.NOT_LEADER);
     serve(nodes[1], new ModelGroup(4));
     harness.start([nodes[0].address, nodes[1].address]);

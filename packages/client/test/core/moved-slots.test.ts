@@ -1,6 +1,5 @@
-// Goal: an op whose slot went to another group is sent there as a new one, in the order in which
-// its client made its calls, and the client goes there at once from then on (R41). Method: the
-// core over a scripted node that serves two groups, virtual time.
+// An op whose slot has migrated is resent to the new shard as a new op, in call order, and later
+// ops go there directly. The core runs against a scripted node with two shards in virtual time.
 import { Code, encodeScanPage, type OpException, Outcome, opFor, packSlots } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode, Request } from '../support/fake-net.js';
@@ -16,7 +15,7 @@ beforeEach(() => {
   openOnly(node);
 });
 
-/** Group and keys of each batch of writes after the first `skipped`. */
+/** Returns the group and keys of each write batch, except for the first `skipped` batches. */
 function written(skipped = 0): string[] {
   const batches = node.of('write').slice(skipped);
   return batches.map((batch) => `${batch.group}: ${describeWrite(batch)}`);
@@ -31,8 +30,8 @@ function refuse({ transmission }: Request<'write'>, indexes: readonly number[], 
   harness.time.settle();
 }
 
-describe('a slot that went to another group (R41)', () => {
-  it('takes the ops along that were refused, and those called after them', () => {
+describe('a slot that migrated to another shard', () => {
+  it('redirects the rejected ops and the ops called after them', () => {
     harness.start([node.address]);
     const [first, other] = [harness.set('a', '1'), harness.set('b', '1')];
     harness.time.settle();
@@ -41,7 +40,7 @@ describe('a slot that went to another group (R41)', () => {
     expect(written()).toEqual(['0: 7/1 a,b', '0: 7/2 a']);
     refuse(node.of('write')[0]!, [0]);
     expect(other.summary).toBe('written 1');
-    // The second one is still on its way back: nothing of its key may pass it.
+    // The second write has not been rejected yet, and later ops on its key must not overtake it.
     const third = harness.set('a', '3');
     const read = harness.get('a');
     harness.set('b', '2');
@@ -64,7 +63,7 @@ describe('a slot that went to another group (R41)', () => {
     expect(written(4)).toEqual(['1: 8/2 a']);
   });
 
-  it('does not wait for what the first group was asked of other slots', () => {
+  it("does not wait for the old shard's ops on other slots", () => {
     harness.start([node.address]);
     harness.set('a', '1');
     harness.time.settle();
@@ -74,7 +73,7 @@ describe('a slot that went to another group (R41)', () => {
     expect(written(2)).toEqual(['1: 8/1 a']);
   });
 
-  it('is asked for in turn while neither group has it, and fails at the deadline', () => {
+  it('is tried on both shards while neither owns it, until the deadline', () => {
     harness.start([node.address]);
     const call = harness.set('a', '1', { waitMs: 100 });
     harness.time.settle();
@@ -86,11 +85,11 @@ describe('a slot that went to another group (R41)', () => {
       harness.time.advance(1);
     }
     expect(call.summary).toBe('DEADLINE_EXCEEDED notCommitted');
-    // With a pause between two.
+    // The attempts are separated by a backoff.
     expect(node.of('write').length).toBeLessThan(40);
   });
 
-  it('is known from the hello on', () => {
+  it("is learned from the server's hello", () => {
     const slots = packSlots(new Uint16Array(1024).fill(2));
     node.hello = { ...node.hello, slots };
     harness.start([node.address]);
@@ -100,15 +99,15 @@ describe('a slot that went to another group (R41)', () => {
   });
 });
 
-describe('a scan while slots move (R22, R41)', () => {
-  it('asks again until every slot is in one page', () => {
+describe('a scan during a slot migration', () => {
+  it('retries until one page covers every slot', () => {
     const half = new Uint16Array(1024).fill(1, 512);
     const asked: number[] = [];
     node.onRequest = (request, link) => {
       if (request.kind !== 'read') return;
       const { group, transmission } = request;
       asked.push(group);
-      // The first time the second group has yet to open them.
+      // At the first request, the second shard does not serve the migrated slots yet.
       const isOpen = group === 0 || asked.filter((one) => one === 1).length > 1;
       const slots = packSlots(isOpen ? half : new Uint16Array(1024));
       const key = new Uint8Array([97 + group]);

@@ -1,6 +1,6 @@
-// Goal: credentials that no node takes end calls at once and finally (R40), one node that takes
-// them is enough, and a client whose credentials count again works again. Method: scripted nodes,
-// virtual time.
+// If all nodes reject the credentials, calls fail immediately and are not retried. One node that
+// accepts them is enough, and the client recovers once they are valid again. The core runs against
+// scripted nodes in virtual time.
 
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode } from '../support/fake-net.js';
@@ -17,7 +17,7 @@ beforeEach(() => {
 
 const refusal = { code: 'UNAUTHENTICATED', message: 'the token is not known' } as const;
 
-/** From now on the node ends what it has, and every link at its first message. */
+/** Makes the node close its open links, and every new link at its first message. */
 function refuse(node: FakeNode): void {
   node.receive = (_request, link) => link.break(refusal);
   for (const link of node.links) link.break(refusal);
@@ -30,8 +30,8 @@ function accept(node: FakeNode, group: ModelGroup): void {
 
 const start = (): void => void harness.start(nodes.map(({ address }) => address));
 
-describe('credentials that no node takes', () => {
-  it('end what waits after a second try, long before its deadline, and what comes at once', () => {
+describe('credentials that every node rejects', () => {
+  it('fail pending calls after one retry, and new calls immediately', () => {
     for (const node of nodes) refuse(node);
     start();
     const waiting = [harness.set('a', 'v'), harness.get('a')];
@@ -46,7 +46,7 @@ describe('credentials that no node takes', () => {
     expect(harness.core.refusal()).toMatchObject(refusal);
   });
 
-  it('do so also while other nodes cannot be reached', () => {
+  it('fail calls even if other nodes are unreachable', () => {
     refuse(nodes[0]);
     nodes[1].isUp = false;
     start();
@@ -54,7 +54,7 @@ describe('credentials that no node takes', () => {
     expect(harness.get('b').summary).toBe('UNAUTHENTICATED notCommitted');
   });
 
-  it('leave open what became of a write that was sent', () => {
+  it('leave the outcome of a sent write unknown', () => {
     for (const node of nodes) openOnly(node);
     start();
     lead(nodes[0], 1);
@@ -67,7 +67,7 @@ describe('credentials that no node takes', () => {
     expect(sent.error?.message).toContain('the token is not known');
   });
 
-  it('work again once a node takes them', () => {
+  it('work again once a node accepts them', () => {
     for (const node of nodes) refuse(node);
     start();
     harness.time.advance(150);
@@ -82,8 +82,8 @@ describe('credentials that no node takes', () => {
   });
 });
 
-describe('credentials that one node takes', () => {
-  it('are good enough: the others may not have heard of them yet', () => {
+describe('credentials that one node accepts', () => {
+  it('are sufficient, because the other nodes may be lagging', () => {
     refuse(nodes[0]);
     serve(nodes[1], new ModelGroup(4));
     start();

@@ -1,5 +1,5 @@
-// Goal: every answer code leads to the one right step (R15): nothing that may have executed is
-// taken for refused. Method: the whole table, spelled out.
+// Lists the retry decision for every response code. A batch that may have executed must never be
+// treated as rejected.
 
 import { Code, type CodeName, Outcome } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
@@ -66,8 +66,8 @@ const reads: Readonly<Record<CodeName, readonly [string, string]>> = {
 const names = Object.keys(Code) as CodeName[];
 const outcomes = Object.values(Outcome);
 
-describe('an answer to a write batch (R15, R29)', () => {
-  it.each(names)('%s decides what follows', (name) => {
+describe('the response to a write batch', () => {
+  it.each(names)('%s has the expected retry decision', (name) => {
     const [fate, next] = writes[name];
     for (const outcome of outcomes) {
       const stated = outcome === Outcome.NOT_COMMITTED ? 'refused' : 'lost';
@@ -76,14 +76,14 @@ describe('an answer to a write batch (R15, R29)', () => {
     }
   });
 
-  it('with a code of a later release proves nothing', () => {
+  it('with an unknown code leaves the outcome unknown', () => {
     const decision = decideWrite(99 as Code, Outcome.NOT_COMMITTED);
     expect(decision).toEqual({ fate: 'lost', next: 'resendLater' });
   });
 });
 
-describe('an answer to a read batch or an open', () => {
-  it.each(names)('%s decides what follows', (name) => {
+describe('the response to a read batch or a session open', () => {
+  it.each(names)('%s has the expected retry decision', (name) => {
     expect([decideRead(Code[name]), decideOpen(Code[name])]).toEqual([
       reads[name][0],
       name === 'OK' ? 'settle' : reads[name][1],
@@ -91,8 +91,8 @@ describe('an answer to a read batch or an open', () => {
   });
 });
 
-describe('a final refusal', () => {
-  it('reaches the caller under its own code, or as ABORTED', () => {
+describe('a permanent rejection', () => {
+  it('is reported with its own code, or as ABORTED', () => {
     const seen = names.filter((name) => errorCodeOf(Code[name]) !== 'ABORTED');
     expect(seen).toEqual([
       'INVALID_ARGUMENT',

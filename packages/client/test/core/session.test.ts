@@ -1,5 +1,6 @@
-// Goal: the client's side of exactly-once (R14, R15): a batch keeps its bytes and number, gaps are
-// filled, "not committed" is said only when it is certain. Method: scripted node, virtual time.
+// The client's side of exactly-once writes: a resent batch keeps its bytes and sequence number,
+// sequence gaps are filled, and "not committed" is reported only when it is certain. The core runs
+// against a scripted node in virtual time.
 
 import { Code, Outcome } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
@@ -32,14 +33,14 @@ beforeEach(() => {
 });
 
 describe('a session', () => {
-  it('is opened at the first write, and numbers from 1', () => {
+  it('is opened by the first write, with sequence numbers from 1', () => {
     expect(node.of('open')).toEqual([]);
     setInTurns('a', 'b');
     expect(node.of('open')).toHaveLength(1);
     expect(writes()).toEqual(['7/1 a', '7/2 b']);
   });
 
-  it('is asked for again when no leader could open it', () => {
+  it('is requested again if no leader could open it', () => {
     node.onRequest = (request, link) => {
       if (request.kind !== 'open') return;
       const { transmission } = request;
@@ -51,7 +52,7 @@ describe('a session', () => {
     expect(writes()).toEqual(['9/1 a']);
   });
 
-  it('is given back by who has large answers and nothing more to say (R14)', () => {
+  it('is closed by an idle client that has large cached responses', () => {
     const answered = (bytes: number): void => {
       const [write] = node.of('write').slice(-1);
       const previous = { value: new Uint8Array(bytes), revision: 1 };
@@ -71,7 +72,7 @@ describe('a session', () => {
     expect(writes()).toEqual(['7/1 a', '7/2 b', '7/3 c', '9/1 d']);
   });
 
-  it('that is refused for good fails the writes that wait for it', () => {
+  it('that is permanently rejected fails the writes that wait for it', () => {
     node.onRequest = (request, link) => {
       if (request.kind !== 'open') return;
       const code = Code.RESOURCE_EXHAUSTED;
@@ -83,8 +84,8 @@ describe('a session', () => {
   });
 });
 
-describe('a refused batch (R15)', () => {
-  it('is sent again with the same bytes and number, and all behind it from the gap on', () => {
+describe('a rejected batch', () => {
+  it('is resent unchanged, followed by all later batches', () => {
     const calls = setInTurns('a', 'b', 'c');
     const [a, b, c] = node.of('write');
     answerWrite(node, a!, Code.BUSY);
@@ -100,14 +101,14 @@ describe('a refused batch (R15)', () => {
     expect(calls.map(({ summary }) => summary)).toEqual(['written 1', 'written 2', 'written 3']);
   });
 
-  it('that came out of order makes an earlier unanswered one be sent again', () => {
+  it('that arrived out of order triggers a resend of an earlier pending batch', () => {
     setInTurns('a', 'b');
     answerWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
     harness.time.settle();
     expect(writes().slice(2)).toEqual(['7/1 a', '7/2 b']);
   });
 
-  it('waits longer from refusal to refusal, up to a bound', () => {
+  it('backs off longer after each rejection, up to a limit', () => {
     node.onRequest = (request, link) => {
       if (request.kind === 'open') {
         const { transmission } = request;
@@ -122,7 +123,7 @@ describe('a refused batch (R15)', () => {
     expect(count).toBeLessThan(4_000 / 50 + 8);
   });
 
-  it('is sent at once when a leader is announced', () => {
+  it('is resent immediately when a leader is announced', () => {
     setInTurns('a');
     answerWrite(node, node.of('write')[0]!, Code.NOT_LEADER);
     lead(node, 2);
@@ -130,7 +131,7 @@ describe('a refused batch (R15)', () => {
     expect(writes()).toEqual(['7/1 a', '7/1 a']);
   });
 
-  it('fails at once when sending again cannot help', () => {
+  it('fails immediately if resending cannot help', () => {
     const [a, b] = setInTurns('a', 'b');
     answerWrite(node, node.of('write')[0]!, Code.INVALID_ARGUMENT);
     expect(a?.summary).toBe('INVALID_ARGUMENT notCommitted');
@@ -151,8 +152,8 @@ describe('a refused batch (R15)', () => {
   });
 });
 
-describe('a deadline (R15)', () => {
-  it('that passes before numbering is not committed', () => {
+describe('a deadline', () => {
+  it('before a sequence number is assigned means not committed', () => {
     node.down();
     other.down();
     const [a] = setInTurns('a');
@@ -160,7 +161,7 @@ describe('a deadline (R15)', () => {
     expect(a?.summary).toBe('DEADLINE_EXCEEDED notCommitted');
   });
 
-  it('that passes with every transmission refused is not committed', () => {
+  it('after every transmission was rejected means not committed', () => {
     node.onRequest = (request, link) => {
       if (request.kind === 'write') answerWrite(link, request, Code.BUSY);
       if (request.kind !== 'open') return;
@@ -176,13 +177,13 @@ describe('a deadline (R15)', () => {
     expect(node.of('write')).toHaveLength(sent);
   });
 
-  it('that passes with an answer outstanding is an unknown outcome', () => {
+  it('with a response outstanding means an unknown outcome', () => {
     const [a] = setInTurns('a');
     harness.time.advance(5_100);
     expect(a?.summary).toBe('UNKNOWN_OUTCOME unknown');
   });
 
-  it('of one caller of a batch that is sent on for others is an unknown outcome', () => {
+  it('of one op in a batch that is still resent means an unknown outcome', () => {
     const short = harness.set('a', 'v', { waitMs: 100 });
     const long = harness.set('b', 'v');
     harness.time.settle();
@@ -194,7 +195,7 @@ describe('a deadline (R15)', () => {
     expect(long.summary).toBe('written 2');
   });
 
-  it('of a batch in the middle leaves no gap: it is sent until those before are final', () => {
+  it('of a middle batch leaves no gap: it is resent until earlier ones settle', () => {
     const long = harness.set('a', 'v', { waitMs: 60_000 });
     harness.time.settle();
     const short = harness.set('b', 'v', { waitMs: 100 });
@@ -210,14 +211,14 @@ describe('a deadline (R15)', () => {
     answerWrite(node, node.of('write')[3]!);
     answerWrite(node, node.of('write')[5]!, Code.OUT_OF_ORDER);
     harness.time.settle();
-    // The first is final now, so nobody needs the abandoned one any more.
+    // The first batch has settled, so the abandoned batch is no longer needed to fill a gap.
     expect(writes().slice(6)).toEqual(['7/3 c']);
     expect(node.of('write').at(-1)).toMatchObject({ firstOutstanding: 3 });
     answerWrite(node, node.of('write').at(-1)!);
     expect([long, last].map(({ summary }) => summary)).toEqual(['written 1', 'written 1']);
   });
 
-  it('told as not committed keeps the batch from ever being sent, also to fill its gap', () => {
+  it('reported as not committed stops all resends, even to fill the gap', () => {
     const long = harness.set('a', 'v', { waitMs: 60_000 });
     harness.time.settle();
     const short = harness.set('b', 'v', { waitMs: 100 });
@@ -241,7 +242,7 @@ describe('a deadline (R15)', () => {
     expect([long, next].map(({ summary }) => summary)).toEqual(['written 1', 'written 1']);
   });
 
-  it('told as not committed holds back what was numbered behind it', () => {
+  it('reported as not committed holds back the later batches', () => {
     const waits = [60_000, 100, 60_000];
     const calls = ['a', 'b', 'c'].map((key, index) => {
       const call = harness.set(key, 'v', { waitMs: waits[index]! });
@@ -266,8 +267,8 @@ describe('a deadline (R15)', () => {
   });
 });
 
-describe('an evicted session (R14)', () => {
-  it('is replaced; what was only refused moves on in call order', () => {
+describe('an evicted session', () => {
+  it('is replaced, and rejected batches move to the new one in call order', () => {
     const calls = setInTurns('a', 'b');
     for (const write of node.of('write')) answerWrite(node, write, Code.SESSION_UNKNOWN);
     harness.time.settle();
@@ -276,7 +277,7 @@ describe('an evicted session (R14)', () => {
     expect(calls.map(({ summary }) => summary)).toEqual(['written 1', 'written 1']);
   });
 
-  it('makes an unknown outcome of what may have executed', () => {
+  it('gives batches that may have executed an unknown outcome', () => {
     const [a, b] = setInTurns('a', 'b');
     answerWrite(node, node.of('write')[0]!, Code.UNKNOWN_OUTCOME, { outcome: Outcome.UNKNOWN });
     harness.time.settle();
@@ -289,7 +290,7 @@ describe('an evicted session (R14)', () => {
     expect(writes().at(-1)).toBe('8/1 b');
   });
 
-  it('waits for answers under way before anything moves on, so that order is kept', () => {
+  it('waits for responses in flight before moving batches, to keep order', () => {
     setInTurns('k', 'k');
     answerWrite(node, node.of('write')[1]!, Code.SESSION_UNKNOWN);
     harness.time.settle();
@@ -304,7 +305,7 @@ describe('an evicted session (R14)', () => {
     expect(read.summary).toBe('pending');
   });
 
-  it('is replaced as well when a read finds out', () => {
+  it('is also replaced if a read discovers the eviction', () => {
     setInTurns('a');
     harness.get('a');
     harness.time.settle();
@@ -324,8 +325,8 @@ describe('an evicted session (R14)', () => {
   });
 
   it.each([
-    ['used by somebody else', Code.SESSION_CONFLICT],
-    ['that skipped the number', Code.STALE],
+    ['used by another client', Code.SESSION_CONFLICT],
+    ['that skipped the sequence number', Code.STALE],
   ])('%s is replaced too', (_name, code) => {
     setInTurns('a');
     answerWrite(node, node.of('write')[0]!, code);
@@ -335,7 +336,7 @@ describe('an evicted session (R14)', () => {
 });
 
 describe('a read', () => {
-  it('is sent again with what is then unanswered', () => {
+  it('is resent with only its pending ops', () => {
     setInTurns('a');
     harness.get('a');
     harness.time.settle();
@@ -361,7 +362,7 @@ describe('a read', () => {
     expect(read.summary).toBe('pending');
   });
 
-  it('is read again alone when its answer did not fit', () => {
+  it('is resent alone if its result did not fit in the response', () => {
     const calls = [harness.get('a'), harness.get('b')];
     harness.time.settle();
     const result = { found: true, revision: 1, version: 1, ttlMs: undefined, message: '' };

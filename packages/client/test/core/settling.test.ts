@@ -1,5 +1,5 @@
-// Goal: every op settles once and in time, and nothing grows without bound (R31, R35).
-// Method: scripted node, virtual time.
+// Every op settles exactly once and by its deadline, and every queue is bounded. The core runs
+// against a scripted node in virtual time.
 
 import { opFor } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 
 describe('an op', () => {
-  it('submitted before any node answered is sent when one does', () => {
+  it('submitted before any node is connected is sent once one is', () => {
     node.isUp = false;
     serve(node, new ModelGroup(4));
     harness.start([node.address]);
@@ -27,7 +27,7 @@ describe('an op', () => {
     expect(call.summary).toBe('written 1');
   });
 
-  it('settles by its deadline whatever the node does (R31)', () => {
+  it('settles by its deadline whatever the node does', () => {
     harness.start([node.address]);
     node.isSilent = true;
     const calls = [100, 1_000, 3_000].flatMap((waitMs) => [
@@ -44,7 +44,7 @@ describe('an op', () => {
     expect(harness.core.status()).toMatchObject({ openOps: 0, waitingOps: 0 });
   });
 
-  it('that was answered while its process stood still has its answer, however late', () => {
+  it('gets a response that arrived during a process pause, however late', () => {
     const answers: (() => void)[] = [];
     const group = new ModelGroup(4);
     node.onRequest = (request, link) => {
@@ -79,19 +79,19 @@ describe('an op', () => {
     ['a fractional ttl', () => opFor.set('a', new Uint8Array(1), 1.5)],
     ['a ttl together with keepTtl', () => opFor.set('a', new Uint8Array(1), 5, true)],
     ['no ttl together with keepTtl', () => opFor.set('a', new Uint8Array(1), 0, true, true)],
-  ])('with %s is refused at once', (_name, makeOp) => {
+  ])('with %s is rejected immediately', (_name, makeOp) => {
     harness.start([node.address]);
     expect(harness.submit(makeOp()).summary).toBe('INVALID_ARGUMENT notCommitted');
   });
 
-  it('with a key that is too long is refused at once', () => {
+  it('with a key that is too long is rejected immediately', () => {
     harness.start([node.address]);
     expect(harness.get('k'.repeat(1_025)).summary).toBe('TOO_LARGE notCommitted');
   });
 });
 
-describe('an abort (R15)', () => {
-  it('before the write left is not committed, and the write is never sent', () => {
+describe('an abort', () => {
+  it('before the write is sent means not committed, and it is never sent', () => {
     node.isUp = false;
     openOnly(node);
     harness.start([node.address]);
@@ -105,7 +105,7 @@ describe('an abort (R15)', () => {
     expect(kept.summary).toBe('written 1');
   });
 
-  it('after that settles only that caller, as unknown', () => {
+  it('after the write is sent settles only that call, as unknown', () => {
     openOnly(node);
     harness.start([node.address]);
     const calls = [harness.set('a', 'v'), harness.set('b', 'v')];
@@ -128,7 +128,7 @@ describe('an abort (R15)', () => {
   });
 });
 
-describe('ops that wait', () => {
+describe('queued ops', () => {
   it('are bounded in number', () => {
     node.isUp = false;
     harness.start([node.address], { waitingOpsMax: 2 });
@@ -149,7 +149,7 @@ describe('ops that wait', () => {
     expect(harness.core.hasRoom(1)).toBe(true);
   });
 
-  it('of one call for many keys do not outlive it when others leave no room', async () => {
+  it('of a multi-key call time out while other calls fill the queue', async () => {
     node.isUp = false;
     harness.start([node.address], { waitingOpsMax: 2 });
     for (const key of ['a', 'b']) harness.get(key, { waitMs: 60_000 });
@@ -181,7 +181,7 @@ describe('ops that wait', () => {
     expect(harness.set('b', 'v'.repeat(100)).summary).toBe('RESOURCE_EXHAUSTED notCommitted');
   });
 
-  it('are forgotten when they expire while no node can be reached', () => {
+  it('are dropped when they time out while no node is reachable', () => {
     node.isUp = false;
     harness.start([node.address]);
     for (let round = 0; round < 10; round++) {
@@ -193,12 +193,12 @@ describe('ops that wait', () => {
 });
 
 describe('reentrancy', () => {
-  it('is harmless: from its answer a caller may submit again over a synchronous link', () => {
+  it('lets a result callback submit again over a synchronous link', () => {
     const group = new ModelGroup(4);
     serve(node, group);
     harness.start([node.address]);
     const [link] = node.links;
-    // Answers inside send.
+    // Responds synchronously, inside send.
     link!.send = (request) => node.receive(request, link!);
     let rounds = 0;
     const submit = (): void => {
@@ -224,7 +224,7 @@ describe('reentrancy', () => {
 });
 
 describe('close', () => {
-  it('lets what is under way finish, closes the sessions, then the links', () => {
+  it('waits for ops in flight, closes the sessions, then the links', () => {
     openOnly(node);
     harness.start([node.address]);
     const call = harness.set('a', 'v');
@@ -245,7 +245,7 @@ describe('close', () => {
     expect(harness.time.timerCount).toBe(0);
   });
 
-  it('fails what is left when its time is over', () => {
+  it('fails the remaining ops at the close timeout', () => {
     openOnly(node);
     harness.start([node.address]);
     const sent = harness.set('a', 'v');
@@ -272,7 +272,7 @@ describe('close', () => {
     expect(harness.time.timerCount).toBe(0);
   });
 
-  it('is immediate when nothing was done, and may be called twice', () => {
+  it('is immediate for an unused client, and may be called twice', () => {
     node.isUp = false;
     harness.start([node.address]);
     let closed = 0;

@@ -3,8 +3,8 @@ import { nodeScheduler } from '../../src/platform/node-ports.js';
 
 const nextPass = (): Promise<void> => new Promise(nodeScheduler().defer);
 
-describe('what is to run soon', () => {
-  it('runs behind all continuations of its callback, and before what was deferred', async () => {
+describe('a task scheduled with soon', () => {
+  it('runs after pending microtasks and before deferred tasks', async () => {
     const { defer, soon } = nodeScheduler();
     const order: string[] = [];
     defer(() => order.push('deferred'));
@@ -15,7 +15,7 @@ describe('what is to run soon', () => {
     expect(order).toEqual(['continuation', 'soon', 'deferred']);
   });
 
-  it('does so once in each pass of the loop: who asks again and again starves nobody', async () => {
+  it('runs early only once per loop iteration, so it cannot starve I/O', async () => {
     const { soon } = nodeScheduler();
     let runs = 0;
     const again = (): void => {

@@ -13,7 +13,7 @@ function endpointsOf(nodes) {
   return endpointsFrom(file);
 }
 
-describe('a node list of minicache', () => {
+describe("a node list in minicache's format", () => {
   it('gives the gRPC address of every node', async () => {
     const nodes = {
       a: { host: 'one', grpc_port: 5005, rest_port: 80 },

@@ -22,7 +22,7 @@ const settings = {
 } as const;
 const cashe = new Cashe(core as Core, settings);
 
-/** As JavaScript calls it: whatever stands there is passed on. */
+/** The client as untyped JavaScript sees it: any arguments can be passed. */
 type Loose = Readonly<Record<string, (...args: readonly unknown[]) => Promise<unknown>>>;
 const loose = {
   set: (...args) => Reflect.apply(cashe.set, cashe, args),
@@ -58,7 +58,7 @@ async function refusal(call: () => Promise<unknown>): Promise<string> {
 
 const load = () => 'loaded';
 
-describe('a call refuses', () => {
+describe('a call rejects', () => {
   it.each<readonly [keyof typeof loose, readonly unknown[], RegExp]>([
     ['set', ['k', 'v', { ttl: 1_000 }], /set has no option "ttl"; did you mean ttlMs, which is in/],
     ['set', ['k', 'v', { EX: 10 }], /"EX"; did you mean ttlMs, which is in milliseconds\?/],
@@ -128,7 +128,7 @@ describe('a call refuses', () => {
     expect(await refusal(() => loose[verb](...args))).toMatch(message);
   });
 
-  it('nothing that was added to all objects', async () => {
+  it('no property that was added to Object.prototype', async () => {
     const prototype: Record<string, unknown> = Object.prototype as never;
     prototype['added'] = 1;
     try {
@@ -139,7 +139,7 @@ describe('a call refuses', () => {
   });
 });
 
-describe('connect refuses', () => {
+describe('connect rejects', () => {
   const endpoints = ['localhost:1'];
   it.each<readonly [unknown, RegExp]>([
     ['localhost:3000', /is not a Cashe URL; expected cashe:/],

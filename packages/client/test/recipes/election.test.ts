@@ -1,5 +1,6 @@
-// Goal: one candidate leads at a time, hears in time that it is over, and hands over when it ends.
-// Method: time is Jest's; each candidate has its own way to the cluster, which can break.
+// One candidate leads at a time, learns in time that it has lost leadership, and resigns when it
+// finishes. The test uses Jest's fake timers, and each candidate has its own connection, which can
+// be broken.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Leadership, WatchEvent, Watching } from '../../src/options/options.js';
 import { Elections } from '../../src/recipes/election.js';
@@ -11,7 +12,7 @@ const ttlMs = 3_000;
 const time = globalTime;
 const key = 'job';
 
-/** Who follows an election is tested with a cluster in memory. */
+/** `followElected` needs a watch, so it is tested with the in-memory cluster. */
 const noWatch = (): never => {
   throw new Error('nobody watches here');
 };
@@ -20,7 +21,7 @@ class Candidate {
   readonly caller: SmallCaller;
   readonly elections: Elections;
   readonly terms: Leadership[] = [];
-  /** Ends the term under way. */
+  /** Makes the running `lead` function return. */
   finish: (result: string) => void = () => undefined;
   readonly done: Promise<string | undefined>;
 
@@ -60,7 +61,7 @@ afterEach(() => {
 });
 
 describe('an election', () => {
-  it('has one leader, for as long as that one wants, and then the next', async () => {
+  it('has one leader until it finishes, and then the next', async () => {
     expect([ada.leads, grace.leads]).toEqual([true, false]);
     expect(await grace.elections.elected(key, {})).toBe('ada');
     ada.finish('done');
@@ -71,7 +72,7 @@ describe('an election', () => {
     expect(await ada.elections.elected(key, {})).toBe('grace');
   });
 
-  it('tells a leader that is cut off before another one leads, and it stands again', async () => {
+  it('aborts a partitioned leader before another leads; it campaigns again', async () => {
     ada.caller.isGone = true;
     while (!grace.leads) {
       expect(grace.terms).toHaveLength(0);
@@ -86,10 +87,10 @@ describe('an election', () => {
     expect(ada.leads).toBe(true);
   });
 
-  it('is handed over when the client of the leader ends', async () => {
+  it("passes to the next candidate when the leader's client closes", async () => {
     const timers = jest.getTimerCount();
     await ada.elections.end(2_000);
-    // Its renewals are over, and nothing keeps the process.
+    // The old leader's renewal timers are gone, so nothing keeps the process alive.
     expect(jest.getTimerCount()).toBe(timers - 2);
     expect(ada.leads).toBe(false);
     expect(await ada.done).toBeUndefined();
@@ -100,7 +101,7 @@ describe('an election', () => {
     expect(await grace.done).toBeUndefined();
   });
 
-  it('is not handed over while the leader still works, nor waited for without end', async () => {
+  it('keeps the lock while the leader runs, but close has a timeout', async () => {
     let finish = (): void => undefined;
     const work = new Promise<void>((resolve) => {
       finish = resolve;
@@ -118,7 +119,7 @@ describe('an election', () => {
     expect(cluster.at('slow')).toBeUndefined();
   });
 
-  it('ends with what the leader threw, and the next one leads', async () => {
+  it("rejects with the leader's error, and the next candidate leads", async () => {
     const fails = new Elections(cluster.caller(), new LockWaitQueues(time), noWatch);
     const lead = async (): Promise<void> => {
       throw new Error('the job is broken');
@@ -128,7 +129,7 @@ describe('an election', () => {
     expect(() => fails.elect('other', lead, { candidate: 'x'.repeat(257) }, ttlMs)).toThrow(/256/);
   });
 
-  it('is watched no longer than somebody follows it', async () => {
+  it('closes its watch when the follower stops', async () => {
     let isWatched = true;
     const end = async (): Promise<void> => {
       isWatched = false;

@@ -1,5 +1,5 @@
-// Goal: who waits for a lock has it as soon as it is free, and costs next to nothing until then.
-// Method: time is Jest's; the cluster is one key, and what watches tell comes from the test.
+// A waiter acquires a lock as soon as it is free, and sends almost no requests until then. The test
+// uses Jest's fake timers, a cluster of one key, and scripted watch events.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Lock, WatchEvent, Watching } from '../../src/options/options.js';
 import { acquire } from '../../src/recipes/lock.js';
@@ -62,7 +62,7 @@ afterEach(() => {
   jest.useRealTimers();
 });
 
-/** One who waits, and counts how often it was worth while to ask again. */
+/** Waits for the lock and counts its attempts. */
 class Waiter {
   asks = 0;
   readonly #place: Place;
@@ -86,8 +86,8 @@ class Waiter {
   }
 }
 
-describe('those who wait for a lock', () => {
-  it('get it one after the other as soon as it is free, and hardly ask until then', async () => {
+describe('the waiters for a lock', () => {
+  it('acquire it in turn as soon as it is free, with few attempts', async () => {
     const caller = new SmallCache().caller();
     const asks = jest.spyOn(caller, 'set');
     const patience = { deadlineMs: time.nowMs() + hourMs, signal: undefined };
@@ -108,7 +108,7 @@ describe('those who wait for a lock', () => {
     await Promise.all(taken);
   });
 
-  it('hear of it when the first of them leaves, or the watch has missed something', async () => {
+  it('are woken when the first waiter leaves or the watch has a gap', async () => {
     const first = new Waiter(lines.place('k', undefined));
     await jest.advanceTimersByTimeAsync(100);
     const second = new Waiter(lines.place('k', undefined));
@@ -125,7 +125,7 @@ describe('those who wait for a lock', () => {
     expect(second.asks).toBe(before.second + 1);
   });
 
-  it('ask again and again while a watch is refused or silent', async () => {
+  it('poll while the watch is rejected or silent', async () => {
     let rejections = 0;
     const refusing = new LockWaitQueues(time, () => {
       rejections += 1;
@@ -143,7 +143,7 @@ describe('those who wait for a lock', () => {
     expect(rejections).toBe(2);
   });
 
-  it('share a bounded number of watches, of which nobody keeps one that he has left', async () => {
+  it('share a limited number of watches and release unused ones', async () => {
     const waiters = Array.from({ length: 70 }, (_, at) => {
       return new Waiter(lines.place(`k${at}`, undefined));
     });

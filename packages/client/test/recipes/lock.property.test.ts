@@ -1,6 +1,6 @@
-// Goal: of all who want a lock one has it at a time, and each a higher token than those before,
-// whoever is cut off, loses answers or gives it back. Method: random contenders on Jest's clock,
-// with ways of their own to one key, looked at again and again.
+// A lock has one holder at a time, and each holder has a higher fencing token than the previous
+// one, despite partitions, lost responses and releases. Random contenders with separate connections
+// compete for one key under Jest's fake timers, and the invariant is checked throughout.
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import * as fc from 'fast-check';
 import type { Lock } from '../../src/options/options.js';
@@ -26,7 +26,7 @@ class Contender {
   #lock: Lock | undefined;
   #isAsking = false;
 
-  /** `tokens`: of all locks, as they were got. */
+  /** `tokens` collects the fencing tokens of all contenders, in acquisition order. */
   constructor(caller: SmallCaller, tokens: number[]) {
     this.caller = caller;
     this.#tokens = tokens;
@@ -66,7 +66,7 @@ const action: fc.Arbitrary<Action> = fc.record({
   waitMs: fc.nat(ttlMs),
 });
 
-it('a lock has one holder at a time, with rising tokens', async () => {
+it('a lock has one holder at a time, with increasing fencing tokens', async () => {
   let locks = 0;
   const holds = async (script: readonly Action[]): Promise<void> => {
     const cluster = new SmallCache();
@@ -88,7 +88,7 @@ it('a lock has one holder at a time, with rising tokens', async () => {
     jest.clearAllTimers();
   };
   const scripts = fc.array(action, { minLength: 20, maxLength: 40 });
-  // How many locks 25 scripts come to is chance.
+  // The number of acquisitions in 25 runs is random, so repeat until there are enough.
   for (let round = 0; round < 4 && locks <= 40; round++) {
     await fc.assert(fc.asyncProperty(scripts, holds), { numRuns: 25 });
   }

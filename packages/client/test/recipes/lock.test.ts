@@ -1,5 +1,6 @@
-// Goal: who holds a lock renews it in time, knows its own writes again, and stops first.
-// Method: time is Jest's; the cluster is one key that a test can lose answers of.
+// A lock holder renews in time, recognizes its own unacknowledged writes, and gives the lock up
+// before it expires. The test uses Jest's fake timers and a cluster of one key that can drop
+// responses.
 
 import { lockFlag } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
@@ -29,7 +30,7 @@ afterEach(() => {
 });
 
 describe('the holder of a lock', () => {
-  it('renews it three times in its time to live', async () => {
+  it('renews it three times per TTL', async () => {
     await jest.advanceTimersByTimeAsync(10 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
     expect(cluster.at('k')?.version).toBeGreaterThanOrEqual(30);
@@ -39,7 +40,7 @@ describe('the holder of a lock', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
-  it('knows a renewal again whose answer was lost', async () => {
+  it('recognizes its own renewal after a lost response', async () => {
     caller.unanswered = 2;
     await jest.advanceTimersByTimeAsync(2 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
@@ -48,10 +49,10 @@ describe('the holder of a lock', () => {
     expect(await lock.release()).toBe(true);
   });
 
-  it('stops before the lock expires when nobody answers', async () => {
+  it('gives it up before it expires if renewals get no response', async () => {
     await jest.advanceTimersByTimeAsync(ttlMs / 2);
     caller.isGone = true;
-    // The last renewal was sent after a third of the time.
+    // The last successful renewal was sent after a third of the TTL.
     await jest.advanceTimersByTimeAsync((ttlMs * 5) / 6 - 100);
     expect(lock.signal.aborted).toBe(false);
     await jest.advanceTimersByTimeAsync(100);
@@ -59,7 +60,7 @@ describe('the holder of a lock', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
-  it('is told at once that it lost a lock whose answer came after its time (B49)', async () => {
+  it('gets an aborted signal if the grant arrives after the TTL', async () => {
     await lock.release();
     const { set } = caller;
     caller.set = async (...call) => {
@@ -73,7 +74,7 @@ describe('the holder of a lock', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
-  it('never is one who was told that it has no lock', async () => {
+  it('is never a caller whose acquisition was reported as failed', async () => {
     await lock.release();
     caller.unanswered = 1;
     const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
@@ -83,7 +84,7 @@ describe('the holder of a lock', () => {
     expect(cluster.at('k')).toBeUndefined();
   });
 
-  it('tries a few times in its time, and not at all once its client is closed', async () => {
+  it('retries a few times per TTL, and stops once its client is closed', async () => {
     let tries = 0;
     const code = { now: 'UNAVAILABLE' as 'UNAVAILABLE' | 'CLOSED' };
     caller.set = async () => {
@@ -98,7 +99,7 @@ describe('the holder of a lock', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
-  it('hears that the lock is gone', async () => {
+  it("learns that the lock's key was removed", async () => {
     cluster.remove('k');
     await jest.advanceTimersByTimeAsync(ttlMs / 2);
     expect(String(lock.signal.reason)).toContain('the lock is gone');
@@ -121,14 +122,17 @@ describe('a caller that times out on a held lock', () => {
     return acquire(waiter, 'k', ttlMs, waiting, new LockWaitQueues(time)).catch((error) => error);
   }
 
-  it.each([5, 90, 600])('is told that it is held when responses take %i ms', async (delayMs) => {
-    const failure = waitFor(1_000, () => delayMs);
-    await jest.advanceTimersByTimeAsync(1_100);
-    const message = expect.stringContaining('another owner holds the lock');
-    expect(await failure).toMatchObject({ code: 'DEADLINE_EXCEEDED', message });
-  });
+  it.each([5, 90, 600])(
+    'reports that the lock is held when responses take %i ms',
+    async (delayMs) => {
+      const failure = waitFor(1_000, () => delayMs);
+      await jest.advanceTimersByTimeAsync(1_100);
+      const message = expect.stringContaining('another owner holds the lock');
+      expect(await failure).toMatchObject({ code: 'DEADLINE_EXCEEDED', message });
+    },
+  );
 
-  it('is told of an outage that began while it waited', async () => {
+  it('reports an outage that began while it waited', async () => {
     const delaysMs = [5, 5];
     const failure = waitFor(5_000, () => delaysMs.pop() ?? Number.POSITIVE_INFINITY);
     await jest.advanceTimersByTimeAsync(5_100);

@@ -1,6 +1,6 @@
-// Goal: a load that never ends does not stop its key for ever, and one for the whole cluster is
-// done by one process, whatever becomes of it. What else getOrSet promises is tested at a node.
-// Method: a small cache, and a clock of the test.
+// A hung load does not block its key forever, and a load under the cluster-wide lock runs in one
+// process at a time, even if it fails. The test uses a stub cache and fake timers. The rest of
+// getOrSet is tested against a real node.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Load } from '../../src/options/options.js';
 import { paused } from '../../src/platform/time.js';
@@ -9,7 +9,7 @@ import { ReadThrough } from '../../src/recipes/read-through.js';
 import { globalTime } from '../support/global-time.js';
 import { SmallCache, type SmallCaller } from '../support/small-cache.js';
 
-it('a load that hangs is joined for a minute, and then there is another', async () => {
+it('callers join a hung load for one minute, then start a new one', async () => {
   let nowMs = 0;
   const empty = {
     getEntry: async () => undefined,
@@ -37,7 +37,7 @@ it('a load that hangs is joined for a minute, and then there is another', async 
   expect(loads).toEqual(['first', 'third']);
 });
 
-it('a caller who leaves as the cluster answers does not wait for the load', async () => {
+it('a caller that aborts during the initial read does not wait for the load', async () => {
   const controller = new AbortController();
   const { signal } = controller;
   const leaving = {
@@ -59,7 +59,7 @@ it('a caller who leaves as the cluster answers does not wait for the load', asyn
   await expect(left).rejects.toMatchObject({ code: 'ABORTED' });
 });
 
-describe('a load for the whole cluster', () => {
+describe('a load under the cluster-wide lock', () => {
   const time = globalTime;
   let cluster: SmallCache;
   let loads: string[];
@@ -73,7 +73,7 @@ describe('a load for the whole cluster', () => {
     jest.useRealTimers();
   });
 
-  /** One process that asks. */
+  /** Calls getOrSet as a separate process would. */
   function ask(
     name: string,
     load: Load,
@@ -95,7 +95,7 @@ describe('a load for the whole cluster', () => {
     return value.then((bytes) => bytes && Buffer.from(bytes).toString());
   }
 
-  /** Takes so long, and brings the value. */
+  /** A loader that returns the value after a delay. */
   const slow =
     (value: string, ms: number): Load =>
     async () => {
@@ -103,7 +103,7 @@ describe('a load for the whole cluster', () => {
       return value;
     };
 
-  it('is done once, and the others get what it brought', async () => {
+  it('runs once, and the other processes get its result', async () => {
     const asked = ['a', 'b', 'c', 'd'].map((name) => ask(name, slow(name, 25_000)));
     await jest.advanceTimersByTimeAsync(26_000);
     expect(loads).toEqual(['a']);
@@ -111,7 +111,7 @@ describe('a load for the whole cluster', () => {
     expect(cluster.at('loading:{k}')).toBeUndefined();
   });
 
-  it('is done by the next one when its process dies', async () => {
+  it('is taken over if its process dies', async () => {
     const dies = cluster.caller();
     ask('a', slow('a', 1_000_000), 1_000, dies).catch(() => undefined);
     await jest.advanceTimersByTimeAsync(100);
@@ -124,7 +124,7 @@ describe('a load for the whole cluster', () => {
     expect(loads).toEqual(['a', 'b']);
   });
 
-  it('is done by the next one when it fails, whose error nobody else hears', async () => {
+  it('is taken over if it fails, and only its own caller sees the error', async () => {
     const fails = ask('a', () => Promise.reject(new Error('the source is down')));
     const next = ask('b', slow('b', 10));
     await expect(fails).rejects.toThrow('the source is down');
@@ -132,7 +132,7 @@ describe('a load for the whole cluster', () => {
     expect(await next).toBe('b');
   });
 
-  it('lets who waits go at its deadline, and load after a minute', async () => {
+  it('lets waiters time out, and is taken over after one minute', async () => {
     ask('a', slow('late', 90_000), 1_000).catch(() => undefined);
     const left = ask('b', slow('b', 10), 5_000).catch((error: Error) => error.message);
     const stays = ask('c', slow('c', 10), 70_000);
@@ -142,7 +142,7 @@ describe('a load for the whole cluster', () => {
     expect(loads).toEqual(['a', 'c']);
     expect(await stays).toBe('c');
     await jest.advanceTimersByTimeAsync(60_000);
-    // What came later does not replace it.
+    // The late result of the first load does not replace the value.
     expect(cluster.at('k')?.value).toBe('c');
   });
 });

@@ -7,8 +7,8 @@ import type { SeededRandom } from './virtual-time.js';
 const rejections = [Code.NOT_LEADER, Code.BUSY, Code.UNAVAILABLE, Code.ABORTED] as const;
 
 /**
- * Nodes in front of one group that lose, delay, repeat and refuse messages, but never lie:
- * what they refuse is not executed, what they acknowledge is.
+ * Nodes in front of one shard that drop, delay, duplicate and reject messages, but never lie: a
+ * rejected batch was not executed, and an acknowledged batch was.
  */
 export class Chaos {
   readonly #harness: Harness;
@@ -36,7 +36,7 @@ export class Chaos {
     }
   }
 
-  /** One disturbance of the cluster as a whole. */
+  /** Injects one random cluster-wide fault. */
   disturb(): void {
     const node = this.#nodes[this.#random.below(this.#nodes.length)]!;
     const kind = this.#random.below(20);
@@ -47,7 +47,7 @@ export class Chaos {
     else if (kind === 16) this.#group.evictAll();
   }
 
-  /** From now on everything works. */
+  /** Stops all faults. */
   heal(): void {
     for (const node of this.#nodes) {
       node.isSilent = false;
@@ -90,7 +90,7 @@ export class Chaos {
     if (kind === 3) return;
     this.#later(() => {
       const body = this.#group.write(request);
-      // A second copy was executed or will be, so a refusal of this one would be a lie.
+      // A duplicate of this batch was or will be executed, so a rejection would be untrue.
       if (kind === 4 || (kind === 2 && body.code !== Code.OK)) return;
       if (kind === 5) link.break({ code: 'UNAVAILABLE', message: 'reset' });
       else this.#later(() => this.#answer(request, link, body));

@@ -28,7 +28,9 @@ export function helloOf(nodeId: string, more: Partial<ServerHello> = {}): Server
 
 export type Request<K extends SessionRequest['kind']> = Extract<SessionRequest, { kind: K }>;
 
-/** Nodes by address; messages arrive at the end of the turn, in order. */
+/**
+ * A fake network of nodes, by address. Messages arrive in order at the end of the event-loop turn.
+ */
 export class FakeNet implements Connector {
   readonly time: ManualTime;
   readonly nodes = new Map<string, FakeNode>();
@@ -56,13 +58,16 @@ export class FakeNet implements Connector {
   }
 }
 
-/** A scripted node: says hello, records requests, answers when the test or `onRequest` says so. */
+/**
+ * A scripted node. It sends its hello, records requests, and responds only through the test or
+ * `onRequest`.
+ */
 export class FakeNode {
   readonly nodeId: string;
   readonly address: string;
   hello: ServerHello;
   isUp = true;
-  /** Takes everything and says nothing, as under SIGSTOP. */
+  /** Accepts requests but never responds, like a process under SIGSTOP. */
   isSilent = false;
   links: FakeLink[] = [];
   connects = 0;
@@ -86,7 +91,7 @@ export class FakeNode {
     return this.requests.filter((request): request is Request<K> => request.kind === kind);
   }
 
-  /** To every client, e.g. a leader push or an answer. */
+  /** Sends a message, such as a response or a leader announcement, to every connected client. */
   reply(response: SessionResponse): void {
     for (const link of this.links) link.reply(response);
   }
@@ -137,7 +142,7 @@ export class FakeLink implements Link {
     if (!this.#isOver) this.#handler.onMessage(response);
   }
 
-  /** What a link should not do once it is over. */
+  /** Delivers a response even after the link has closed, which a real link must not do. */
   replyLate(response: SessionResponse): void {
     this.#handler.onMessage(response);
   }

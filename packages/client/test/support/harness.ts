@@ -24,7 +24,7 @@ import { ManualTime, SeededRandom } from './virtual-time.js';
 
 export const timeoutMs = 5_000;
 
-/** What became of one op. */
+/** The result of one op. */
 export type Settled =
   | { readonly kind: 'written'; readonly revision: number; readonly found: boolean }
   | { readonly kind: 'read'; readonly found: boolean; readonly value: string }
@@ -87,7 +87,7 @@ export class Harness {
   readonly events: StatusEvent[] = [];
   #core: Core | undefined;
 
-  /** After the nodes were added. */
+  /** Starts the core. Add the nodes first. */
   start(endpoints: readonly string[], options: Partial<CoreOptions> = {}): Core {
     const core = createCore(
       {
@@ -124,7 +124,7 @@ export class Harness {
   }
 }
 
-/** What a leader answers whose log applies at once. */
+/** Returns the response of a leader that commits and applies immediately. */
 export function answerFrom(
   group: ModelGroup,
   request: Exclude<SessionRequest, { kind: 'hello' }>,
@@ -137,14 +137,14 @@ export function answerFrom(
   return { kind: 'session', transmission, code: Code.OK, message: '', session };
 }
 
-/** The node answers like such a leader. */
+/** Makes the node respond to every request from the model shard. */
 export function serve(node: FakeNode, group: ModelGroup): void {
   node.onRequest = (request, link) => {
     if (request.kind !== 'hello') link.reply(answerFrom(group, request));
   };
 }
 
-/** The node opens sessions (7, 8, …) and leaves everything else to the test. */
+/** Makes the node open sessions (7, 8, …) and leave all other requests to the test. */
 export function openOnly(node: FakeNode, firstSession = 7): void {
   let session = firstSession;
   node.onRequest = (request, link) => {

@@ -35,7 +35,10 @@ interface ModelEntry {
   readonly version: number;
 }
 
-/** One group as R14 describes it: no faults of its own, every call is an applied log entry. */
+/**
+ * A fault-free model of one shard with exactly-once sessions. Every call acts as an applied log
+ * entry.
+ */
 export class ModelGroup {
   readonly applied: AppliedOp[] = [];
   readonly entries = new Map<string, ModelEntry>();
@@ -90,7 +93,7 @@ export class ModelGroup {
     return answer;
   }
 
-  /** undefined: the read has to wait for writes of its session (R13). */
+  /** Returns undefined if the read must wait for earlier writes of its session. */
   read({
     session,
     afterSequence,

@@ -1,4 +1,7 @@
-/** What locks, elections and loads need of a cluster, in one place, on the clock of the test. */
+/**
+ * A stub cluster with the operations that locks, elections and loads need. It runs on the test's
+ * clock.
+ */
 
 import type { ValueFormat, ValueOf } from '../../src/api/values.js';
 import { CasheError } from '../../src/index.js';
@@ -17,7 +20,7 @@ export class SmallCache {
   readonly #kept = new Map<string, Kept>();
   #revision = 0;
 
-  /** Another caller's way to it, which may break alone. */
+  /** Creates a connection that can fail independently of the others. */
   caller(): SmallCaller {
     return new SmallCaller(this);
   }
@@ -45,7 +48,7 @@ export class SmallCache {
 }
 
 export class SmallCaller {
-  /** Sets that arrive, but whose answers do not. */
+  /** The number of upcoming sets that are applied but whose responses are lost. */
   unanswered = 0;
   isGone = false;
   readonly #cache: SmallCache;

@@ -27,10 +27,10 @@ const sessionService: ServiceDefinition = {
 
 type Stream = ServerDuplexStream<SessionRequest, SessionResponse>;
 
-/** A node on a real port of this machine, over the hot codec, answering from a model group. */
+/** A node on a real local port. It uses the hand-written codec and responds from a model shard. */
 export class SocketServer {
   readonly nodeId: string;
-  /** Takes everything and says nothing, as under SIGSTOP. */
+  /** Accepts requests but never responds, like a process under SIGSTOP. */
   isSilent = false;
   readonly hello: ServerHello;
   readonly requests: SessionRequest[] = [];
@@ -48,7 +48,7 @@ export class SocketServer {
     this.hello = helloOf(nodeId, hello);
   }
 
-  /** On the same port as before, if there was one. */
+  /** A restart reuses the previous port. */
   async start(): Promise<void> {
     const server = new Server();
     this.#server = server;

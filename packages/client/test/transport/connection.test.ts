@@ -1,5 +1,5 @@
-// Goal: a connection whose other end is gone without a word is given up, also while nobody calls;
-// one that answers stays. Method: real sockets, only the interval between two looks is faked.
+// Keepalive closes a connection whose peer has silently vanished, even while it is idle, and keeps
+// one that responds. The sockets are real; only the keepalive timer is faked.
 import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer, type Server } from 'node:net';
@@ -35,7 +35,7 @@ async function connectTo(other: Server): Promise<void> {
   await once(connection.session, 'connect');
 }
 
-it('may be closed in the moment in which it is there', async () => {
+it('can be closed at the moment it connects', async () => {
   await dial(createHttp2Server());
   const { session } = connection;
   const closed = once(session, 'close');
@@ -44,7 +44,7 @@ it('may be closed in the moment in which it is there', async () => {
   expect(session.destroyed).toBe(true);
 });
 
-it('ends after two looks without an answer', async () => {
+it('closes after two keepalive checks without a response', async () => {
   await connectTo(createServer((socket) => socket.on('error', () => {}).resume()));
   time.advance(2 * lookMs);
   expect(connection.session.destroyed).toBe(false);
@@ -53,11 +53,12 @@ it('ends after two looks without an answer', async () => {
   expect(String((await ended)[0])).toContain('no response to a ping for 10000 ms');
 });
 
-it('stays while the node answers', async () => {
+it('stays open while the node responds', async () => {
   await connectTo(createHttp2Server());
   for (let look = 0; look < 5; look++) {
     time.advance(lookMs);
-    // Answers come in order: after this one the look has its own.
+    // Pings are acknowledged in order, so after this one the keepalive ping has been acknowledged
+    // too.
     await new Promise((resolve) => connection.session.ping(resolve));
   }
   expect(connection.session.destroyed).toBe(false);

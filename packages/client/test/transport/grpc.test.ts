@@ -1,5 +1,5 @@
-// Goal: the client's own gRPC speaks what the generated code of the protocol speaks, however the
-// bytes arrive, and gives up on what no node sends.
+// The client's hand-written gRPC is compatible with the generated code, however the bytes are
+// chunked, and rejects malformed input.
 import {
   ClusterService,
   KVService,
@@ -14,13 +14,13 @@ import { FrameReader, framed } from '../../src/transport/framing.js';
 import { sessionPath, watchTopologyPath } from '../../src/transport/session-connector.js';
 import { decodeTopology } from '../../src/transport/topology.js';
 
-it('the paths are those of the services', () => {
+it('the paths match the service definitions', () => {
   expect(sessionPath).toBe(KVService.session.path);
   expect(watchTopologyPath).toBe(ClusterService.watchTopology.path);
 });
 
 describe('messages', () => {
-  it('are the same however their frames are cut', () => {
+  it('are reassembled however their frames are split', () => {
     const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 6 });
     fc.assert(
       fc.property(messages, fc.infiniteStream(fc.integer({ min: 1, max: 30 })), (sent, sizes) => {
@@ -37,13 +37,13 @@ describe('messages', () => {
     );
   });
 
-  it('that are compressed or too long are refused at their first bytes', () => {
+  it('that are compressed or too long are rejected from their prefix', () => {
     expect(() => new FrameReader(9).read(Buffer.from([1, 0, 0, 0, 1]))).toThrow(/compressed/);
     expect(() => new FrameReader(9).read(Buffer.from([0, 0, 0, 0, 10]))).toThrow(/10 bytes/);
   });
 });
 
-it('a topology is read as the generated code writes it', () => {
+it('decodes a topology that the generated code encoded', () => {
   const member: Member = {
     nodeId: 'n1',
     nodeUid: 'u1',

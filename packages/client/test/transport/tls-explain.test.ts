@@ -1,5 +1,5 @@
-// Goal: what Node.js says when TLS meets plain text, a certificate does not verify or a server is
-// at its bound reads as such.
+// Node's errors for a TLS mismatch, an invalid certificate or a server limit become helpful
+// messages.
 import { describe, expect, it } from '@jest/globals';
 import { explained } from '../../src/transport/explain.js';
 
@@ -25,7 +25,7 @@ describe('a failed connection', () => {
     expect(explained(new Error(message), 'h:1', false)).toMatch(text);
   });
 
-  it('is told by its reason, and for every address of a name', () => {
+  it('is explained by its root cause, for each address of a host', () => {
     const tried = new AggregateError([new Error('no ::1'), new Error('no 127.0.0.1')]);
     const cancelled = new Error('The pending stream has been canceled', { cause: tried });
     expect(explained(cancelled, 'h:1', false)).toBe('no ::1, no 127.0.0.1');

@@ -40,7 +40,7 @@ class Cluster {
     return { pause() {}, resume() {}, close };
   }
 
-  /** Stays in a state for so long; an `up` cluster sends a heartbeat every five seconds. */
+  /** Stays in a state for `ms`. An `up` cluster sends a heartbeat every five seconds. */
   run(state, ms) {
     this.state = state;
     if (state !== 'down') for (const run of this.waiters) this.waiters.delete(run) && run();

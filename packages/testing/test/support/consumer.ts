@@ -1,5 +1,5 @@
-// What a program could write with all of the client and of this package. The packaging test
-// compiles it from the packed packages, as ESM and as CommonJS.
+// A program that uses the whole API of the client and of this package. The packaging test compiles
+// it against the packed packages, as ESM and as CommonJS.
 import {
   bytesCodec,
   type Cashe,

@@ -1,13 +1,15 @@
 /**
- * What a program may expect of a client, whatever is behind it: the same cases run over the cluster
- * in memory and over real nodes.
+ * The client's API contract. The same cases run against the in-memory cluster and against real
+ * nodes.
  */
 import { type Cashe, CasheError, nearCache } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 
 export interface Place {
   connect(): Promise<Cashe>;
-  /** Time goes by: at once where the test has the clock, else with the calls made meanwhile. */
+  /**
+   * Lets `ms` pass: instantly on the in-memory cluster's clock, and in real time with real nodes.
+   */
   pass(ms: number): Promise<void>;
   close(): Promise<void>;
 }
@@ -25,7 +27,7 @@ interface World {
   readonly other: Cashe;
 }
 
-/** Time passes until it is so. */
+/** Lets time pass until the condition holds. */
 async function until(place: Place, holds: () => Promise<boolean>): Promise<void> {
   while (!(await holds())) await place.pass(50);
 }
@@ -33,7 +35,7 @@ async function until(place: Place, holds: () => Promise<boolean>): Promise<void>
 type Case = (world: World) => Promise<void>;
 
 const cases: Readonly<Record<string, Case>> = {
-  'writes, reads and removes, for all clients': async ({ cashe, other }) => {
+  'writes, reads and deletes keys that all clients see': async ({ cashe, other }) => {
     const { revision } = await cashe.set('a', '1');
     expect(await other.getEntry('a')).toMatchObject({ value: '1', revision, version: 1 });
     expect(await other.delete('a')).toBe(true);
@@ -43,7 +45,7 @@ const cases: Readonly<Record<string, Case>> = {
     expect(await other.get('b', { as: 'bytes' })).toEqual(new Uint8Array([0xff]));
     await expect(other.get('b')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT', key: 'b' });
   },
-  'writes under conditions, and counts within bounds': async ({ cashe, other }) => {
+  'writes conditionally, and increments within bounds': async ({ cashe, other }) => {
     const { revision } = await cashe.set('c', '1', { ifAbsent: true });
     expect(await other.set('c', '2', { ifAbsent: true })).toEqual({ revision, applied: false });
     expect(await other.set('c', '2', { ifRevision: revision })).toMatchObject({ applied: true });
@@ -52,7 +54,7 @@ const cases: Readonly<Record<string, Case>> = {
     expect(await other.increment('n', 2, { max: 3 })).toMatchObject({ count: 2, applied: false });
     await expect(cashe.increment('c', 0.5)).rejects.toBeInstanceOf(CasheError);
   },
-  'counts in 64 bits for who counts with bigints': async ({ cashe, other }) => {
+  'uses 64-bit counters with bigints': async ({ cashe, other }) => {
     const exact = 2n ** 53n;
     expect(await cashe.increment('wide', 1n)).toMatchObject({ count: 1n, applied: true });
     expect(await other.increment('wide', exact)).toMatchObject({ count: exact + 1n });
@@ -66,7 +68,7 @@ const cases: Readonly<Record<string, Case>> = {
     });
     expect(results).toMatchObject([{ count: 1n }, '1']);
   },
-  'gives what is taken to one, and counts in a namespace': async ({ cashe, other }) => {
+  'gives a deleted value to one caller; namespace counters': async ({ cashe, other }) => {
     await cashe.set('job', 'work');
     const takes = [cashe, other].map((from) => from.delete('job', { returnPrevious: true }));
     const taken = (await Promise.all(takes)).map(({ previous }) => previous?.value);
@@ -77,7 +79,7 @@ const cases: Readonly<Record<string, Case>> = {
     expect(await other.namespace<number>('calls').get('ada')).toBe(2);
     expect(await other.ttl('calls:ada')).toBeGreaterThan(0);
   },
-  'lets keys expire, and not before': async ({ place, cashe, other }) => {
+  'expires keys at their TTL, and not before': async ({ place, cashe, other }) => {
     await cashe.set('short', '1', { ttlMs: 200 });
     await cashe.set('long', '1', { ttlMs: 3_600_000 });
     await until(place, async () => (await other.get('short')) === undefined);
@@ -85,7 +87,7 @@ const cases: Readonly<Record<string, Case>> = {
     expect(await cashe.touch('long', { ttlMs: null })).toBe(true);
     expect((await other.getEntry('long'))?.ttlMs).toBeUndefined();
   },
-  'takes many at once, and lists them in order': async ({ cashe, other }) => {
+  'writes many keys, and scans them in order': async ({ cashe, other }) => {
     await cashe.setMany({ 'm:2': 'b', 'm:1': 'a', 'm:3': 'c' });
     expect(await other.getMany(['m:3', 'm:4', 'm:1'])).toEqual(['c', undefined, 'a']);
     const keys = (await listed(other.scan({ prefix: 'm:' }))).map(({ key }) => key);
@@ -95,7 +97,7 @@ const cases: Readonly<Record<string, Case>> = {
     expect(await listed(space.keys({ end: '1' }))).toEqual(['0']);
     expect(await cashe.deleteMany(['m:1', 'm:9'])).toEqual([true, false]);
   },
-  'does several ops as one, or none of them': async ({ cashe, other }) => {
+  'runs a transaction atomically': async ({ cashe, other }) => {
     const claim = {
       if: [{ key: '{t}state', exists: false }],
       then: [
@@ -121,7 +123,7 @@ const cases: Readonly<Record<string, Case>> = {
     const apart = cashe.transaction({ then: [{ delete: 'a' }, { delete: 'b' }] });
     await expect(apart).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   },
-  'lets all keys go that have a tag, and says so to who watches': async ({ cashe, other }) => {
+  'invalidates keys by tag, and reports that to watches': async ({ cashe, other }) => {
     await using watch = other.watch({ prefix: 'tag:' });
     await watch.ready;
     await cashe.set('tag:1', 'a', { tags: ['red', 'round'] });
@@ -146,7 +148,7 @@ const cases: Readonly<Record<string, Case>> = {
       ['set', 'clear'],
     ]);
   },
-  'tells what changes in keys that are watched': async ({ place, cashe, other }) => {
+  'reports changes of watched keys': async ({ place, cashe, other }) => {
     const watch = other.watch({ prefix: 'w:', previousValues: true });
     await watch.ready;
     await cashe.set('w:1', 'a');
@@ -172,11 +174,7 @@ const cases: Readonly<Record<string, Case>> = {
     await other.set('w:2', 'c');
     expect((await again.next()).value).toMatchObject({ kind: 'set', key: 'w:2', value: 'c' });
   },
-  'loads once what is missing, for all clients where that is wanted': async ({
-    place,
-    cashe,
-    other,
-  }) => {
+  'loads a missing key once, optionally across all clients': async ({ place, cashe, other }) => {
     let loads = 0;
     const load = async (): Promise<string> => {
       loads += 1;
@@ -229,7 +227,7 @@ const cases: Readonly<Record<string, Case>> = {
     await both;
     expect(led.sort()).toEqual(['ada', 'grace']);
   },
-  'keeps values near, and hears when others change them': async ({ place, cashe, other }) => {
+  'keeps a near cache up to date with remote changes': async ({ place, cashe, other }) => {
     await cashe.set('near', '1');
     await using near = nearCache(other, { prefix: 'near' });
     await near.ready;
@@ -240,7 +238,7 @@ const cases: Readonly<Record<string, Case>> = {
     await until(place, async () => (await near.get('near')) === undefined);
   },
 
-  'tells who leads, and each change of that': async ({ place, cashe, other }) => {
+  'reports the elected leader and each change': async ({ place, cashe, other }) => {
     const seen: (string | undefined)[] = [];
     const controller = new AbortController();
     const follows = (async (): Promise<void> => {
@@ -259,7 +257,7 @@ const cases: Readonly<Record<string, Case>> = {
     await follows;
   },
 
-  'refuses what makes no sense, and everything once it is closed': async ({ place, cashe }) => {
+  'rejects invalid calls, and all calls after close': async ({ place, cashe }) => {
     await expect(cashe.set('', 'v')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
     await expect(cashe.set('k', 'x'.repeat(2 ** 20 + 1))).rejects.toMatchObject({
       code: 'TOO_LARGE',

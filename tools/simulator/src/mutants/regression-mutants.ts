@@ -69,7 +69,7 @@ export const curedMutants: readonly Mutant[] = [
     name: 'stale-reader-kept',
     breaks: 'stale reads return to a node that cannot answer them',
     standsFor: 'R31',
-    test: 'is left for another one by stale reads',
+    test: 'is skipped by stale reads when only node',
     find: 'if (isStale && node === this.routeStale()) this.#staleReader += 1;',
     put: '',
   },
