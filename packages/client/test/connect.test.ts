@@ -249,10 +249,10 @@ describe('a connection', () => {
 
   it('can use a YAML or JSON file of initial members', async () => {
     directory = mkdtempSync(join(tmpdir(), 'cashe-client-'));
-    const founder = { id: 'n1', client: server.address, raft: 'localhost:1' };
+    const member = { id: 'n1', client: server.address, raft: 'localhost:1' };
     const json = join(directory, 'a.json');
     const yaml = join(directory, 'a.yaml');
-    writeFileSync(json, JSON.stringify({ node: {}, cluster: { genesis: [founder] } }));
+    writeFileSync(json, JSON.stringify({ node: {}, cluster: { genesis: [member] } }));
     writeFileSync(yaml, `cluster:\n  genesis:\n    - id: n1\n      client: ${server.address}\n`);
     for (const config of [json, yaml]) {
       const cashe = await client({ endpoints: [], config });

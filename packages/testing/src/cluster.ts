@@ -119,13 +119,13 @@ export class TestCluster {
   stop(): void {
     this.#isStopped = true;
     for (const link of [...this.#links]) link.end(stopped);
-    this.#node.watches.refuse(stopped);
+    this.#node.watches.setFailure(stopped);
   }
 
   /** Ends the outage that `stop` began. */
   start(): void {
     this.#isStopped = false;
-    this.#node.watches.refuse(undefined);
+    this.#node.watches.setFailure(undefined);
   }
 
   #connector(): Connector {

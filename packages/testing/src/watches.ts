@@ -39,7 +39,7 @@ export class TestWatches implements WatchConnector {
   }
 
   /** Fails all current and new watches with `failure`, until it is called with undefined. */
-  refuse(failure: LinkFailure | undefined): void {
+  setFailure(failure: LinkFailure | undefined): void {
     this.#failure = failure;
     if (failure !== undefined) for (const watch of [...this.#open]) watch.end(failure);
   }
@@ -71,7 +71,7 @@ class TestWatch implements WatchStream {
     this.#isWoken = true;
     deferTask(() => {
       this.#isWoken = false;
-      if (!this.#isOver && !this.#isPaused) this.#tell();
+      if (!this.#isOver && !this.#isPaused) this.#deliver();
     });
   }
 
@@ -94,7 +94,7 @@ class TestWatch implements WatchStream {
     deferTask(() => this.#watched.handler.onEnded(failure));
   }
 
-  #tell(): void {
+  #deliver(): void {
     const { handler, position, query } = this.#watched;
     const changes = this.#changes.filter((change) => {
       return !isBefore(change, position) && isIn(query, Buffer.from(change.key).toString());
@@ -103,11 +103,11 @@ class TestWatch implements WatchStream {
     if (last !== undefined) {
       this.#watched.position = { revision: last.revision, ordinal: last.ordinal + 1 };
     }
-    const shown = query.previousValues
+    const events = query.previousValues
       ? changes
       : changes.map((change) => ({ ...change, previousValue: undefined }));
     const positions = [{ group: 0, ...this.#watched.position }];
-    handler.onPart({ changes: shown, positions, gap: undefined });
+    handler.onPart({ changes: events, positions, gap: undefined });
   }
 }
 
@@ -118,7 +118,7 @@ function isBefore(one: ChangePosition, other: ChangePosition): boolean {
 
 function isIn({ end = '', isKey = false, prefix, start = '' }: WatchQuery, key: string): boolean {
   if (isKey) return key === prefix;
-  const isBehindEnd = end !== '' && Buffer.compare(Buffer.from(key), Buffer.from(end)) >= 0;
+  const isAfterEnd = end !== '' && Buffer.compare(Buffer.from(key), Buffer.from(end)) >= 0;
   const isBeforeStart = Buffer.compare(Buffer.from(key), Buffer.from(start)) < 0;
-  return key.startsWith(prefix) && !isBehindEnd && !isBeforeStart;
+  return key.startsWith(prefix) && !isAfterEnd && !isBeforeStart;
 }

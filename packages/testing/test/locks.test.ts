@@ -7,11 +7,11 @@ import { TestCluster } from '../src/index.js';
 it('a released lock goes to a waiter, also for a cluster-wide load', async () => {
   const cluster = new TestCluster();
   const [holder, waiter] = [cluster.connect(), cluster.connect()];
-  const asks = jest.spyOn(waiter, 'set');
+  const attempts = jest.spyOn(waiter, 'set');
   const lock = await holder.lock('l');
   const next = waiter.lock('l', { timeoutMs: 3_600_000 });
   await cluster.advance(600_000);
-  expect(asks.mock.calls.length).toBeLessThan(100);
+  expect(attempts.mock.calls.length).toBeLessThan(100);
   expect(await lock.release()).toBe(true);
   expect((await next).token).toBeGreaterThan(lock.token);
 
@@ -23,10 +23,10 @@ it('a released lock goes to a waiter, also for a cluster-wide load', async () =>
   const how = { lock: 'cluster', timeoutMs: 3_600_000 } as const;
   const loaded = holder.getOrSet('k', load, how);
   await cluster.advance(10);
-  const before = asks.mock.calls.length;
+  const before = attempts.mock.calls.length;
   const waited = waiter.getOrSet('k', () => 'another', how);
   await cluster.advance(50_000);
-  expect(asks.mock.calls.length - before).toBeLessThan(40);
+  expect(attempts.mock.calls.length - before).toBeLessThan(40);
   finish('value');
   expect(await Promise.all([loaded, waited])).toEqual(['value', 'value']);
   await cluster.close();

@@ -31,7 +31,7 @@ async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
 }
 
 /** Returns whether a `get` goes to the cluster, which must be stopped. */
-async function asks(near: NearCache<string>, key: string): Promise<boolean> {
+async function readsCluster(near: NearCache<string>, key: string): Promise<boolean> {
   const answered = near.get(key).then(
     () => false,
     () => true,
@@ -53,7 +53,7 @@ describe('a near cache', () => {
     await near.get('u:2');
     cluster.stop();
     expect(await near.get('u:2')).toBe('b');
-    expect(await asks(near, 'u:3')).toBe(true);
+    expect(await readsCluster(near, 'u:3')).toBe(true);
     await expect(near.get('other')).rejects.toThrow('must start with u:');
   });
 
@@ -70,7 +70,7 @@ describe('a near cache', () => {
     expect(await closed.get('u:1')).toBe('a');
     expect(closed.size).toBe(0);
     cluster.stop();
-    expect(await asks(near, 'u:1')).toBe(true);
+    expect(await readsCluster(near, 'u:1')).toBe(true);
   });
 
   it('stays within its limits by evicting the least recently used values', async () => {
@@ -83,7 +83,7 @@ describe('a near cache', () => {
     }
     cluster.stop();
     expect([await few.get('u:1'), await few.get('u:3')]).toEqual(['a', 'c']);
-    expect(await asks(few, 'u:2')).toBe(true);
+    expect(await readsCluster(few, 'u:2')).toBe(true);
     expect(() => nearCache(cashe, { maxEntries: -1 })).toThrow(/maxEntries/);
   });
 
@@ -99,11 +99,11 @@ describe('a near cache', () => {
 
   it('caches no read that an event or a gap has overtaken', async () => {
     const events: WatchEvent<string>[] = [];
-    let answer = (_entry: Entry<string>): void => undefined;
+    let respond = (_entry: Entry<string>): void => undefined;
     const source = {
       getEntry: () =>
         new Promise<Entry<string>>((resolve) => {
-          answer = resolve;
+          respond = resolve;
         }),
       watch: () => watchOf(events),
     };
@@ -111,19 +111,19 @@ describe('a near cache', () => {
     await near.ready;
     const entry = { value: 'old', revision: 5, version: 1, ttlMs: undefined };
     const changed = { key: 'k', previousRevision: 5, previousValue: undefined };
-    const tell: readonly WatchEvent<string>[] = [
+    const overtaking: readonly WatchEvent<string>[] = [
       { kind: 'delete', revision: 6, ...changed },
       { kind: 'gap', reason: 'overflow' },
     ];
-    for (const event of tell) {
+    for (const event of overtaking) {
       const read = near.get('k');
       events.push(event);
       await until(() => events.length === 0);
-      answer(entry);
+      respond(entry);
       expect([await read, near.size]).toEqual(['old', 0]);
     }
     const read = near.get('k');
-    answer(entry);
+    respond(entry);
     expect([await read, near.size]).toEqual(['old', 1]);
     events.push({ kind: 'gap', reason: 'compacted' });
     await until(() => events.length === 0);
@@ -135,7 +135,7 @@ describe('a near cache', () => {
 /** A stub watch that yields the events in the array and removes each once it is consumed. */
 function watchOf(events: WatchEvent<string>[]): Watching<string> {
   let isOver = false;
-  const told = (async function* (): AsyncGenerator<WatchEvent<string>, undefined> {
+  const stream = (async function* (): AsyncGenerator<WatchEvent<string>, undefined> {
     while (!isOver) {
       const [event] = events;
       if (event !== undefined) {
@@ -152,5 +152,5 @@ function watchOf(events: WatchEvent<string>[]): Watching<string> {
     isOver = true;
   };
   const ready = Promise.resolve();
-  return Object.assign(told, { ready, position: '', silentMs: 0, [Symbol.asyncDispose]: end });
+  return Object.assign(stream, { ready, position: '', silentMs: 0, [Symbol.asyncDispose]: end });
 }

@@ -43,14 +43,14 @@ beforeAll(() => {
 });
 afterAll(() => cluster.close());
 
-async function call(target: object, verb: string, args: readonly unknown[]): Promise<unknown> {
-  const made: unknown = Reflect.apply(Reflect.get(target, verb), target, args);
+async function call(target: object, method: string, args: readonly unknown[]): Promise<unknown> {
+  const made: unknown = Reflect.apply(Reflect.get(target, method), target, args);
   const isLoop = typeof made === 'object' && made !== null && 'return' in made;
   if (!isLoop) return made;
   const loop = made as AsyncGenerator<unknown>;
   const first = loop.next();
   // A valid watch would never finish, so end it. An invalid one has already failed.
-  if (verb === 'watch') await loop.return(undefined);
+  if (method === 'watch') await loop.return(undefined);
   return first;
 }
 
@@ -59,11 +59,11 @@ it.each(['a client', 'a namespace'])(
   async (who) => {
     const cashe = cluster.connect({ timeoutMs: 60_000 });
     const target = who === 'a client' ? cashe : cashe.namespace('n');
-    const verbs = Object.getOwnPropertyNames(Object.getPrototypeOf(target)).filter((name) => {
+    const methods = Object.getOwnPropertyNames(Object.getPrototypeOf(target)).filter((name) => {
       return !left.includes(name);
     });
     const strange = new Set<string>();
-    for (const verb of verbs) {
+    for (const method of methods) {
       const calls = odd.flatMap((one) => [
         [one],
         ...odd.flatMap((other) => [
@@ -72,11 +72,12 @@ it.each(['a client', 'a namespace'])(
         ]),
       ]);
       const failures = calls.map(async (args) => {
-        const error: unknown = await call(target, verb, args).then(
+        const error: unknown = await call(target, method, args).then(
           () => undefined,
           (reason: unknown) => reason,
         );
-        if (error !== undefined && !(error instanceof CasheError)) strange.add(`${verb}: ${error}`);
+        if (error !== undefined && !(error instanceof CasheError))
+          strange.add(`${method}: ${error}`);
       });
       await Promise.all(failures);
     }

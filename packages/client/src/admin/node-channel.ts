@@ -4,7 +4,7 @@ import { type CallEnd, type CallTarget, GrpcCall } from '../transport/call.js';
 import { Connection } from '../transport/connection.js';
 import type { Endpoint } from '../transport/endpoint.js';
 import { explained } from '../transport/explain.js';
-import type { TlsFrame } from '../transport/tls-source.js';
+import type { TlsSettings } from '../transport/tls-source.js';
 import { RpcError, statusName } from './rpc-error.js';
 
 const outcomes: ReadonlyMap<unknown, CasheOutcome> = new Map([
@@ -28,7 +28,7 @@ export class NodeChannel {
   /** The handshake or ping in flight. */
   #probe: Promise<void> | undefined;
 
-  constructor(address: string, endpoint: Endpoint, tls: TlsFrame | undefined) {
+  constructor(address: string, endpoint: Endpoint, tls: TlsSettings | undefined) {
     this.#address = address;
     this.#isTls = tls !== undefined;
     this.#connection = new Connection(endpoint, tls);

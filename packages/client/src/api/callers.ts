@@ -11,7 +11,7 @@ export interface Conversion<T> {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): T;
   read(key: string, result: ReadResult): T;
 }
@@ -21,10 +21,10 @@ export interface CallSpan extends CallTrace {
 }
 
 /** Returns undefined if the call is not traced. */
-export type StartSpan = (verb: string, opCount: number) => CallSpan | undefined;
+export type StartSpan = (method: string, opCount: number) => CallSpan | undefined;
 
 /** The deadline, consistency and failure mode of one call. */
-export interface Waiting {
+export interface CallPolicy {
   readonly deadlineMs: number;
   readonly isStale: boolean;
   /** If the cluster is unavailable, the call returns a cache miss instead of failing. */
@@ -35,7 +35,7 @@ export interface Waiting {
  * Whether the error means that the cluster is unreachable or overloaded, so that a later call may
  * succeed.
  */
-export function isAway({ code }: CasheError): boolean {
+export function isUnavailable({ code }: CasheError): boolean {
   return code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED' || code === 'RESOURCE_EXHAUSTED';
 }
 
@@ -67,14 +67,14 @@ export class SingleCaller<T> implements Caller {
 
   constructor(
     key: string,
-    waiting: Waiting,
+    policy: CallPolicy,
     conversion: Conversion<T>,
     settle: { resolve(value: T): void; reject(error: unknown): void },
     span: CallSpan | undefined,
   ) {
-    this.deadlineMs = waiting.deadlineMs;
-    this.isStale = waiting.isStale;
-    this.#failsOpen = waiting.failsOpen;
+    this.deadlineMs = policy.deadlineMs;
+    this.isStale = policy.isStale;
+    this.#failsOpen = policy.failsOpen;
     this.trace = span;
     this.#key = key;
     this.#conversion = conversion;
@@ -87,12 +87,12 @@ export class SingleCaller<T> implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): void {
     this.unwatch?.();
     this.trace?.ended(undefined);
     try {
-      this.#resolve(this.#conversion.written(this.#key, revision, found, isApplied, told));
+      this.#resolve(this.#conversion.written(this.#key, revision, found, isApplied, payload));
     } catch (error) {
       this.#reject(error);
     }
@@ -111,7 +111,8 @@ export class SingleCaller<T> implements Caller {
   onFailed(_index: number, error: CasheError): void {
     this.unwatch?.();
     this.trace?.ended(error);
-    if (this.#failsOpen && isAway(error)) this.#resolve(this.#conversion.read(this.#key, absent));
+    if (this.#failsOpen && isUnavailable(error))
+      this.#resolve(this.#conversion.read(this.#key, absent));
     else this.#reject(error);
   }
 }

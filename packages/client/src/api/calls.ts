@@ -7,10 +7,10 @@ import type { ReadOptions } from '../options/options.js';
 import type { OwnWrites } from '../recipes/own-writes.js';
 import {
   abortedError,
+  type CallPolicy,
   type Conversion,
   SingleCaller,
   type StartSpan,
-  type Waiting,
   watchSignal,
 } from './callers.js';
 import { ManyCaller } from './many-caller.js';
@@ -53,14 +53,14 @@ export class Calls {
     return new Promise((resolve, reject) => {
       requireKey(key);
       const options = given === noOptions ? given : checkedOptions(given, table, key);
-      const waiting = this.waiting(options, key, table);
+      const policy = this.policy(options, key, table);
       const op = makeOp(options);
       const span = this.#settings.startSpan?.(table.name, 1);
       this.#settings.ownWrites?.started(op);
       const { isForAll, isRemoval } = opRule(op.kind);
       const settle =
         isForAll || isRemoval ? this.#reporting([op], { resolve, reject }) : { resolve, reject };
-      const caller = new SingleCaller(key, waiting, conversion, settle, span);
+      const caller = new SingleCaller(key, policy, conversion, settle, span);
       const call = this.#core.submit(caller, op, 0);
       const { signal } = options;
       if (signal === undefined || call.isSettled) return;
@@ -76,7 +76,7 @@ export class Calls {
   ): Promise<T[]> {
     return new Promise((resolve, reject) => {
       const options = given === noOptions ? given : checkedOptions(given, table);
-      const waiting = this.waiting(options, undefined, table);
+      const policy = this.policy(options, undefined, table);
       const ops = makeOps(options);
       for (const { key } of ops) requireKey(key);
       if (ops.length === 0) {
@@ -86,7 +86,7 @@ export class Calls {
       const span = this.#settings.startSpan?.(table.name, ops.length);
       for (const op of ops) this.#settings.ownWrites?.started(op);
       const settle = this.#reporting(ops, { resolve, reject });
-      const caller = new ManyCaller(this.#core, ops, waiting, conversion, settle, span);
+      const caller = new ManyCaller(this.#core, ops, policy, conversion, settle, span);
       const { signal } = options;
       if (signal !== undefined) caller.unwatch = watchSignal(signal, () => caller.abort());
       caller.start();
@@ -112,7 +112,7 @@ export class Calls {
    * Derives the deadline and failure mode from validated options. Throws if the signal is already
    * aborted.
    */
-  waiting(options: ReadOptions, key: string | undefined, table: OptionTable): Waiting {
+  policy(options: ReadOptions, key: string | undefined, table: OptionTable): CallPolicy {
     const { consistency, failOpen = this.#settings.failOpen, signal, timeoutMs } = options;
     if (signal?.aborted) throw abortedError(signal, key);
     return {

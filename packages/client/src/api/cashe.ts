@@ -7,7 +7,7 @@ import {
   invalid,
   optionTables,
   requireKey,
-  touchedMs,
+  touchTtlMs,
 } from '../options/known-options.js';
 import type {
   CallOptions,
@@ -19,7 +19,7 @@ import type {
   DeleteResult,
   ElectOptions,
   Entry,
-  Formatted,
+  FormatOption,
   GetOptions,
   GetOrSetOptions,
   IncrementOptions,
@@ -42,7 +42,7 @@ import type {
 } from '../options/options.js';
 import type { Time } from '../platform/time.js';
 import { Elections } from '../recipes/election.js';
-import { acquire, type LockVerbs } from '../recipes/lock.js';
+import { acquire, type LockClient } from '../recipes/lock.js';
 import { LockMonitor } from '../recipes/lock-monitor.js';
 import { LockWaitQueues } from '../recipes/lock-wait-queue.js';
 import { OwnWrites } from '../recipes/own-writes.js';
@@ -64,7 +64,14 @@ import {
 import { incrementOp } from './increment.js';
 import { Namespace } from './namespace.js';
 import { entriesOf, type Page, rangeOf } from './scan.js';
-import { checkedTags, deleteOps, listed, setOp, setOps, withTerms } from './set-entries.js';
+import {
+  checkedTags,
+  deleteOps,
+  requireIterable,
+  setOp,
+  setOps,
+  withWriteOptions,
+} from './set-entries.js';
 import { prepared, type TransactionRequest, type TransactionResult } from './transaction.js';
 import type { ValueFormat, ValueOf } from './values.js';
 
@@ -87,8 +94,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #values: F;
   readonly #calls: Calls;
   readonly #ownWrites: OwnWrites;
-  readonly #lines: LockWaitQueues;
-  readonly #lockVerbs: LockVerbs;
+  readonly #waitQueues: LockWaitQueues;
+  readonly #lockClient: LockClient;
   readonly #readThrough: ReadThrough;
   readonly #elections: Elections;
   readonly #closeTimeoutMs: number;
@@ -112,10 +119,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const ownWrites = new OwnWrites((scope, name) => this.#readThrough.written(scope, name));
     this.#ownWrites = ownWrites;
     this.#calls = new Calls(core, { ...settings, ownWrites });
-    this.#lines = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
+    this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
     // The monitor's reads are not the application's calls, so they make no spans.
     const untraced = new Calls(core, { ...settings, startSpan: undefined });
-    this.#lockVerbs = {
+    this.#lockClient = {
       set: (key, value, options) => this.set(key, value, options),
       getEntry: (key, options) => this.getEntry(key, options),
       delete: (key, options) => this.delete(key, options),
@@ -130,9 +137,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
         );
       }),
     };
-    this.#readThrough = new ReadThrough(this, this.#lines);
+    this.#readThrough = new ReadThrough(this, this.#waitQueues);
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
-    this.#elections = new Elections(this.#lockVerbs, this.#lines, watch);
+    this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#watches = new Watches(core, settings.watches && { ...settings.watches, ownWrites });
     this.admin = createAdmin(async () => {
@@ -154,7 +161,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: SetOptions<A> = noOptions,
   ): Promise<SetResult<ValueOf<A>>> {
     const makeOp = (checked: SetOptions): Op => {
-      const op = withTerms(setOp({ key, value }, checked), checked);
+      const op = withWriteOptions(setOp({ key, value }, checked), checked);
       return (options as LockFlagged)[lockFlag] ? asLock(op) : op;
     };
     const conversion = this.#conversions(options).set as Conversion<SetResult<ValueOf<A>>>;
@@ -204,8 +211,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options = checkedOptions(options, optionTables.getOrSet);
     if (options.tags !== undefined) checkedTags(options.tags);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
-    const waiting = this.#calls.waiting(options, key, optionTables.getOrSet);
-    const value = await this.#readThrough.get(key, load, options, waiting);
+    const policy = this.#calls.policy(options, key, optionTables.getOrSet);
+    const value = await this.#readThrough.get(key, load, options, policy);
     const convert = converts[options.as ?? this.#values];
     // The value is undefined only if `load` returned undefined, in which case R includes it.
     return (value && convert(key, value)) as ValueOf<A> | Extract<R, undefined>;
@@ -240,7 +247,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     key: string,
     options: DeleteOptions = noOptions,
   ): Promise<boolean | DeleteResult<string | Uint8Array>> {
-    const makeOp = (checked: DeleteOptions): Op => withTerms(opFor.delete(key), checked);
+    const makeOp = (checked: DeleteOptions): Op => withWriteOptions(opFor.delete(key), checked);
     const conversion = options?.returnPrevious ? this.#conversions(options).removed : existence;
     return this.#calls.single<boolean | DeleteResult<string | Uint8Array>, DeleteOptions>(
       optionTables.delete,
@@ -276,7 +283,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * the key exists.
    */
   touch(key: string, options: TouchOptions): Promise<boolean> {
-    const makeOp = (checked: TouchOptions): Op => opFor.touch(key, touchedMs('touch', checked));
+    const makeOp = (checked: TouchOptions): Op => opFor.touch(key, touchTtlMs('touch', checked));
     return this.#calls.single(optionTables.touch, key, makeOp, existence, options);
   }
 
@@ -286,11 +293,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
    */
   getAndTouch<A extends ValueFormat = F>(
     key: string,
-    options: TouchOptions & Formatted<A>,
+    options: TouchOptions & FormatOption<A>,
   ): Promise<ValueOf<A> | undefined> {
     const conversion = this.#conversions(options).found as Conversion<Value<A>>;
     const makeOp = (checked: TouchOptions): Op =>
-      opFor.getAndTouch(key, touchedMs('getAndTouch', checked));
+      opFor.getAndTouch(key, touchTtlMs('getAndTouch', checked));
     return this.#calls.single(optionTables.getAndTouch, key, makeOp, conversion, options);
   }
 
@@ -390,7 +397,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: GetOptions<A> = noOptions,
   ): Promise<(ValueOf<A> | undefined)[]> {
     const conversion = this.#conversions(options).value;
-    const ops = (): Op[] => Array.from(listed(keys), (key) => opFor.get(key));
+    const ops = (): Op[] => Array.from(requireIterable(keys), (key) => opFor.get(key));
     return this.#calls.many(optionTables.getMany, ops, conversion as Conversion<Value<A>>, options);
   }
 
@@ -421,14 +428,14 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * otherwise. If an op is rejected, nothing takes effect, and the error names the op and the
    * reason.
    */
-  async transaction<const Asked extends TransactionRequest, A extends ValueFormat = F>(
-    asked: Asked,
-    options: CallOptions & Formatted<A> = noOptions,
-  ): Promise<TransactionResult<Asked, ValueOf<A>>> {
+  async transaction<const Request extends TransactionRequest, A extends ValueFormat = F>(
+    request: Request,
+    options: CallOptions & FormatOption<A> = noOptions,
+  ): Promise<TransactionResult<Request, ValueOf<A>>> {
     const convert = converts[options?.as ?? this.#values];
-    const { conversion, key, op } = prepared<Asked, ValueOf<A>>(asked, convert);
+    const { conversion, key, op } = prepared<Request, ValueOf<A>>(request, convert);
     const makeOp = (): Op => {
-      this.#ownWrites.startedTransaction(asked);
+      this.#ownWrites.startedTransaction(request);
       return op;
     };
     return this.#calls.single(optionTables.transaction, key, makeOp, conversion, options);
@@ -454,8 +461,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options = checkedOptions(options, optionTables.lock);
     const { signal } = options;
     const ttlMs = lockTtlOf(options);
-    const { deadlineMs } = this.#calls.waiting(options, key, optionTables.lock);
-    return acquire(this.#lockVerbs, key, ttlMs, { deadlineMs, signal }, this.#lines);
+    const { deadlineMs } = this.#calls.policy(options, key, optionTables.lock);
+    return acquire(this.#lockClient, key, ttlMs, { deadlineMs, signal }, this.#waitQueues);
   }
 
   /**
@@ -532,8 +539,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#isClosed = true;
     this.#adminInvoker?.then((invoker) => invoker.close()).catch(() => undefined);
     this.#watches.end();
-    const handedOver = this.#elections.end(this.#closeTimeoutMs);
-    if (handedOver !== undefined) await handedOver;
+    const resigned = this.#elections.end(this.#closeTimeoutMs);
+    if (resigned !== undefined) await resigned;
     await new Promise<void>((resolve) => this.#core.close(resolve));
   }
 
@@ -542,7 +549,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /** Never throws. Invalid options are reported later, by rejecting the call's promise. */
-  #conversions(options: Formatted<ValueFormat>): (typeof conversions)[ValueFormat] {
+  #conversions(options: FormatOption<ValueFormat>): (typeof conversions)[ValueFormat] {
     return conversions[options?.as ?? this.#values] ?? conversions.string;
   }
 }

@@ -36,13 +36,13 @@ export function incrementedAs(by: number | bigint): Conversion<IncrementResult<n
 }
 
 function countedAs<N extends number | bigint>(
-  shown: (count: Count) => N,
+  convertCount: (count: Count) => N,
 ): Conversion<IncrementResult<N>> {
   return {
-    written: (_key, _revision, _found, applied, told) => {
-      const counted = told?.counted;
+    written: (_key, _revision, _found, applied, payload) => {
+      const counted = payload?.counted;
       if (counted === undefined) throw new Error('the increment response has no counter value');
-      return { count: shown(counted.count), ttlMs: counted.ttlMs, applied };
+      return { count: convertCount(counted.count), ttlMs: counted.ttlMs, applied };
     },
     read: mismatch,
   };
@@ -113,20 +113,21 @@ function conversionsFor<V>(convert: Convert<V>): Conversions<V> {
     },
     page: { written: mismatch, read: (_key, { value }) => pageOf(value, convert) },
     set: {
-      written: (key, revision, _found, applied, told) => {
-        const previous = previousOf(key, told, convert);
+      written: (key, revision, _found, applied, payload) => {
+        const previous = previousOf(key, payload, convert);
         return previous === undefined ? { revision, applied } : { revision, applied, previous };
       },
       read: mismatch,
     },
     removed: {
-      written: (key, _revision, found, applied, told) => {
-        return { applied: found && applied, previous: previousOf(key, told, convert) };
+      written: (key, _revision, found, applied, payload) => {
+        return { applied: found && applied, previous: previousOf(key, payload, convert) };
       },
       read: mismatch,
     },
     found: {
-      written: (key, _revision, _found, _applied, told) => previousOf(key, told, convert)?.value,
+      written: (key, _revision, _found, _applied, payload) =>
+        previousOf(key, payload, convert)?.value,
       read: mismatch,
     },
   };
@@ -134,17 +135,21 @@ function conversionsFor<V>(convert: Convert<V>): Conversions<V> {
 
 function previousOf<V>(
   key: string,
-  told: OpPayload | undefined,
+  payload: OpPayload | undefined,
   convert: Convert<V>,
 ): Previous<V> | undefined {
-  const previous = told?.previous;
+  const previous = payload?.previous;
   if (previous === undefined) return undefined;
   const { revision, value } = previous;
   try {
     return { value: convert(key, value), revision };
   } catch (error) {
     if (!(error instanceof CasheError)) throw error;
-    throw lostPrevious(key, ownedBytes(value), "it is not UTF-8 text: use { as: 'bytes' }");
+    throw undecodablePreviousError(
+      key,
+      ownedBytes(value),
+      "it is not UTF-8 text: use { as: 'bytes' }",
+    );
   }
 }
 
@@ -152,7 +157,7 @@ function previousOf<V>(
  * The error for a committed write whose previous value cannot be decoded. The raw bytes go into
  * `cause`, because they may no longer exist in the cache.
  */
-export function lostPrevious(key: string, bytes: Uint8Array, why: string): CasheError {
+export function undecodablePreviousError(key: string, bytes: Uint8Array, why: string): CasheError {
   const problem = 'the write completed, but the previous value cannot be decoded';
   const message = `${problem} (error.cause has its bytes), because ${why}`;
   return new CasheError('INVALID_ARGUMENT', message, { outcome: 'committed', key, cause: bytes });

@@ -9,11 +9,17 @@ export function incrementOp(
   options: IncrementOptions<number | bigint>,
 ): Op {
   const { ttlMs } = options;
-  return opFor.increment(key, stepOf({ ...options, by }), ttlMs === 0 ? -1 : ttlMs);
+  return opFor.increment(key, incrementInputOf({ ...options, by }), ttlMs === 0 ? -1 : ttlMs);
 }
 
 /** Validates the arguments and fills in the 64-bit bounds for bigints. Throws INVALID_ARGUMENT. */
-export function stepOf({ by = 1, initial, max, min, renewTtl }: IncrementInput): IncrementInput {
+export function incrementInputOf({
+  by = 1,
+  initial,
+  max,
+  min,
+  renewTtl,
+}: IncrementInput): IncrementInput {
   const isBig = typeof by === 'bigint';
   const others = Object.entries({ initial, min, max });
   const odd = others.find(([, value]) => {

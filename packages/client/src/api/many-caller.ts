@@ -7,7 +7,13 @@ import {
   type OpCall,
 } from '../core/index.js';
 import { realTimers } from '../core/real-timers.js';
-import { absent, type CallSpan, type Conversion, isAway, type Waiting } from './callers.js';
+import {
+  absent,
+  type CallPolicy,
+  type CallSpan,
+  type Conversion,
+  isUnavailable,
+} from './callers.js';
 
 /**
  * Maximum ops submitted to the core per event-loop iteration, so that a large call does not block
@@ -34,23 +40,23 @@ export class ManyCaller<T> implements Caller {
   readonly #calls: OpCall[] = [];
   #isAborted = false;
   /** The deadline passed while the call was waiting for queue capacity. */
-  #isLate = false;
+  #isTimedOut = false;
   #settledCount = 0;
   unwatch: (() => void) | undefined;
 
   constructor(
     core: Core,
     ops: readonly Op[],
-    waiting: Waiting,
+    policy: CallPolicy,
     conversion: Conversion<T>,
     settle: { resolve(values: T[]): void; reject(error: unknown): void },
     span: CallSpan | undefined,
   ) {
     this.#core = core;
     this.#ops = ops;
-    this.deadlineMs = waiting.deadlineMs;
-    this.isStale = waiting.isStale;
-    this.#failsOpen = waiting.failsOpen;
+    this.deadlineMs = policy.deadlineMs;
+    this.isStale = policy.isStale;
+    this.#failsOpen = policy.failsOpen;
     this.trace = span;
     this.#conversion = conversion;
     this.#settle = settle;
@@ -67,10 +73,10 @@ export class ManyCaller<T> implements Caller {
       const index = this.#calls.length;
       const op = this.#ops[index];
       if (op === undefined) return;
-      const isOver = this.#isAborted || this.#isLate;
+      const isOver = this.#isAborted || this.#isTimedOut;
       if (!isOver && !this.#core.hasRoom(op.value.length)) {
         this.#core.onceRoom(this.deadlineMs, (hasRoom) => {
-          this.#isLate = !hasRoom;
+          this.#isTimedOut = !hasRoom;
           this.start();
         });
         return;
@@ -98,17 +104,17 @@ export class ManyCaller<T> implements Caller {
     revision: number,
     found: boolean,
     isApplied: boolean,
-    told: OpPayload | undefined,
+    payload: OpPayload | undefined,
   ): void {
     const { written } = this.#conversion;
-    this.#answered(index, (key) => written(key, revision, found, isApplied, told));
+    this.#onResult(index, (key) => written(key, revision, found, isApplied, payload));
   }
 
   onRead(index: number, result: ReadResult): void {
-    this.#answered(index, (key) => this.#conversion.read(key, result));
+    this.#onResult(index, (key) => this.#conversion.read(key, result));
   }
 
-  #answered(index: number, convert: (key: string) => T): void {
+  #onResult(index: number, convert: (key: string) => T): void {
     try {
       this.#results[index] = convert(this.#ops[index]?.key ?? '');
       this.#settleOne();
@@ -119,7 +125,7 @@ export class ManyCaller<T> implements Caller {
   }
 
   onFailed(index: number, error: CasheError): void {
-    if (this.#failsOpen && isAway(error)) {
+    if (this.#failsOpen && isUnavailable(error)) {
       this.onRead(index, absent);
       return;
     }

@@ -33,8 +33,8 @@ import type {
   WatchOptions,
 } from '../options/options.js';
 import { NamespaceWatch } from '../watch/namespace-watch.js';
-import { lostPrevious } from './conversions.js';
-import { checkedTags, listed, requireEntries } from './set-entries.js';
+import { undecodablePreviousError } from './conversions.js';
+import { checkedTags, requireEntries, requireIterable } from './set-entries.js';
 import {
   type AnyTransactionResult,
   type TransactionOptions,
@@ -45,7 +45,7 @@ import {
 import type { ValueFormat, ValueOf } from './values.js';
 
 /** The client methods that a namespace is built on, with values as bytes. */
-interface BytesVerbs {
+interface BytesClient {
   set(
     key: string,
     value: string | Uint8Array,
@@ -87,7 +87,7 @@ interface BytesVerbs {
   count(options: CountOptions): Promise<number>;
   clear(options: ClearOptions): Promise<number>;
   transaction(
-    asked: TransactionRequest,
+    request: TransactionRequest,
     options: AsBytes<TransactionOptions>,
   ): Promise<AnyTransactionResult>;
   invalidateTag(tag: string, options?: CallOptions): Promise<void>;
@@ -121,12 +121,12 @@ type NamespaceRange = CountOptions;
 export class Namespace<T, Given = T> {
   /** The prefix of all keys in the namespace, `NAME:`. */
   readonly prefix: string;
-  readonly #cashe: BytesVerbs;
+  readonly #cashe: BytesClient;
   readonly #codec: ValueCodec<T, Given>;
   readonly #ttlMs: number | null | undefined;
 
   /** @internal */
-  constructor(cashe: BytesVerbs, name: string, options: NamespaceOptions<T, Given>) {
+  constructor(cashe: BytesClient, name: string, options: NamespaceOptions<T, Given>) {
     if (typeof name !== 'string' || name === '')
       throw invalid('a namespace needs a non-empty name');
     this.prefix = `${name}:`;
@@ -137,10 +137,10 @@ export class Namespace<T, Given = T> {
   }
 
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
-    const full = this.#full(key);
+    const full = this.#fullKey(key);
     const bytes = this.#encode(full, value);
-    const result = await this.#cashe.set(full, bytes, this.#expiring(options, optionTables.set));
-    return this.#telling(full, result);
+    const result = await this.#cashe.set(full, bytes, this.#setOptions(options, optionTables.set));
+    return this.#decodeSetResult(full, result);
   }
 
   async get(key: string, options: ReadOptions = {}): Promise<T | undefined> {
@@ -149,13 +149,13 @@ export class Namespace<T, Given = T> {
 
   /** Returns the value with its revision, version and remaining TTL. */
   async getEntry(key: string, options: ReadOptions = {}): Promise<Entry<T> | undefined> {
-    const full = this.#full(key);
+    const full = this.#fullKey(key);
     const entry = await this.#cashe.getEntry(full, asBytes(options, optionTables.getEntry));
     return entry && { ...entry, value: this.#decode(full, entry.value) };
   }
 
   async has(key: string, options?: ReadOptions): Promise<boolean> {
-    return this.#cashe.has(this.#full(key), options);
+    return this.#cashe.has(this.#fullKey(key), options);
   }
 
   /** Like `Cashe.delete`. With `returnPrevious` it also returns the deleted value. */
@@ -165,24 +165,27 @@ export class Namespace<T, Given = T> {
     key: string,
     options: Decoded<DeleteOptions> = {},
   ): Promise<boolean | DeleteResult<T>> {
-    const full = this.#full(key);
-    if (!isTelling(options)) return this.#cashe.delete(full, options);
-    return this.#removed(full, await this.#cashe.delete(full, { ...options, as: 'bytes' }));
+    const full = this.#fullKey(key);
+    if (!returnsPrevious(options)) return this.#cashe.delete(full, options);
+    return this.#decodeDeleteResult(
+      full,
+      await this.#cashe.delete(full, { ...options, as: 'bytes' }),
+    );
   }
 
   async touch(key: string, options: TouchOptions): Promise<boolean> {
-    return this.#cashe.touch(this.#full(key), options);
+    return this.#cashe.touch(this.#fullKey(key), options);
   }
 
   /** Atomically returns the value and sets a new TTL. */
   async getAndTouch(key: string, options: TouchOptions): Promise<T | undefined> {
-    const full = this.#full(key);
+    const full = this.#fullKey(key);
     const bytes = await this.#cashe.getAndTouch(full, asBytes(options, optionTables.getAndTouch));
     return bytes && this.#decode(full, bytes);
   }
 
   async ttl(key: string, options?: ReadOptions): Promise<number | null | undefined> {
-    return this.#cashe.ttl(this.#full(key), options);
+    return this.#cashe.ttl(this.#fullKey(key), options);
   }
 
   /**
@@ -201,18 +204,18 @@ export class Namespace<T, Given = T> {
     options: IncrementOptions<number | bigint> = {},
   ): Promise<IncrementResult<number | bigint>> {
     const { ttlMs = this.#ttlMs, ...rest } = checkedOptions(options, optionTables.increment);
-    return this.#cashe.increment(this.#full(key), by, { ...rest, ttlMs });
+    return this.#cashe.increment(this.#fullKey(key), by, { ...rest, ttlMs });
   }
 
   /** Deletes all keys of the namespace, or only those that start with `prefix`. */
   async clear(options: Omit<ClearOptions, 'all'> = {}): Promise<number> {
     const { prefix = '', ...rest } = checkedOptions(options, optionTables.clear);
-    return this.#cashe.clear({ ...rest, prefix: this.#full(prefix) });
+    return this.#cashe.clear({ ...rest, prefix: this.#fullKey(prefix) });
   }
 
   /** Counts the keys of the namespace, or of a range within it. */
   async count(range: NamespaceRange = {}): Promise<number> {
-    return this.#cashe.count(this.#inside(range, optionTables.count));
+    return this.#cashe.count(this.#prefixedRange(range, optionTables.count));
   }
 
   async setMany(
@@ -220,19 +223,19 @@ export class Namespace<T, Given = T> {
     options: Decoded<SetOptions> = {},
   ): Promise<SetResult<T>[]> {
     const encoded = entriesOf(entries).map((entry) => {
-      const full = this.#full(entry.key);
+      const full = this.#fullKey(entry.key);
       const tags = entry.tags && this.#tags(entry.tags);
       return { ...entry, key: full, value: this.#encode(full, entry.value), tags };
     });
     const results = await this.#cashe.setMany(
       encoded,
-      this.#expiring(options, optionTables.setMany),
+      this.#setOptions(options, optionTables.setMany),
     );
-    return results.map((result, at) => this.#telling(encoded[at]?.key ?? '', result));
+    return results.map((result, at) => this.#decodeSetResult(encoded[at]?.key ?? '', result));
   }
 
   async getMany(keys: Iterable<string>, options: ReadOptions = {}): Promise<(T | undefined)[]> {
-    const full = Array.from(listed(keys), (key) => this.#full(key));
+    const full = Array.from(requireIterable(keys), (key) => this.#fullKey(key));
     const values = await this.#cashe.getMany(full, asBytes(options, optionTables.getMany));
     return values.map((value, at) => value && this.#decode(full[at] ?? '', value));
   }
@@ -249,14 +252,14 @@ export class Namespace<T, Given = T> {
     keys: Iterable<string | DeleteEntry>,
     options: Decoded<DeleteManyOptions> = {},
   ): Promise<(boolean | DeleteResult<T>)[]> {
-    const full = Array.from(listed(keys), (item) => {
-      if (typeof item !== 'object') return { key: this.#full(item) };
+    const full = Array.from(requireIterable(keys), (item) => {
+      if (typeof item !== 'object') return { key: this.#fullKey(item) };
       const entry = checkedOptions(item, optionTables.deleteEntry);
-      return { ...entry, key: this.#full(entry.key) };
+      return { ...entry, key: this.#fullKey(entry.key) };
     });
-    if (!isTelling(options)) return this.#cashe.deleteMany(full, options);
+    if (!returnsPrevious(options)) return this.#cashe.deleteMany(full, options);
     const results = await this.#cashe.deleteMany(full, { ...options, as: 'bytes' });
-    return results.map((result, at) => this.#removed(full[at]?.key ?? '', result));
+    return results.map((result, at) => this.#decodeDeleteResult(full[at]?.key ?? '', result));
   }
 
   /**
@@ -268,63 +271,63 @@ export class Namespace<T, Given = T> {
     load: (key: string) => R | Promise<R>,
     options: GetOrSetOptions = {},
   ): Promise<T | Extract<R, undefined>> {
-    const full = this.#full(key);
+    const full = this.#fullKey(key);
     if (typeof load !== 'function') throw invalid('getOrSet needs a loader function');
     const encoded = async (): Promise<Loaded> => {
       const value = await load(key);
       return value === undefined ? undefined : this.#encode(full, value);
     };
     const { ttlMs = this.#ttlMs, tags, ...rest } = asBytes(options, optionTables.getOrSet);
-    const how = { ...rest, ttlMs, tags: tags && this.#tags(tags) };
+    const loadOptions = { ...rest, ttlMs, tags: tags && this.#tags(tags) };
     const decoded = (bytes: Uint8Array | undefined): T | Extract<R, undefined> =>
       // The bytes are undefined only if `load` returned undefined, in which case R includes it.
       bytes === undefined ? (undefined as Extract<R, undefined>) : this.#decode(full, bytes);
-    const bytes = await this.#cashe.getOrSet(full, encoded, how);
+    const bytes = await this.#cashe.getOrSet(full, encoded, loadOptions);
     try {
       return decoded(bytes);
     } catch {
       await this.#cashe.delete(full);
-      return decoded(await this.#cashe.getOrSet(full, encoded, how));
+      return decoded(await this.#cashe.getOrSet(full, encoded, loadOptions));
     }
   }
 
   /** Like `Cashe.transaction`, with the keys and the value type of the namespace. */
-  async transaction<const Asked extends TransactionRequest<Given>>(
-    asked: Asked,
+  async transaction<const Request extends TransactionRequest<Given>>(
+    request: Request,
     options: CallOptions = {},
-  ): Promise<TransactionResult<Asked, T>> {
+  ): Promise<TransactionResult<Request, T>> {
     const full = transactionWithin(
-      asked,
-      (key) => this.#full(key),
+      request,
+      (key) => this.#fullKey(key),
       (key, value) => this.#encode(key, value as Given),
     );
     const done = await this.#cashe.transaction(full, asBytes(options, optionTables.transaction));
     const steps = (done.succeeded ? full.then : full.else) ?? [];
-    const results = done.results.map((answer, at) => {
+    const results = done.results.map((response, at) => {
       const step = steps[at];
-      const isValue = answer instanceof Uint8Array && step !== undefined && 'get' in step;
-      return isValue ? this.#decode(step.get, answer) : answer;
+      const isValue = response instanceof Uint8Array && step !== undefined && 'get' in step;
+      return isValue ? this.#decode(step.get, response) : response;
     });
-    const shown: unknown = { ...done, results };
-    return shown as TransactionResult<Asked, T>;
+    const decodedResult: unknown = { ...done, results };
+    return decodedResult as TransactionResult<Request, T>;
   }
 
   /** Invalidates the keys that currently have the tag. Tags are scoped to the namespace. */
   async invalidateTag(tag: string, options?: CallOptions): Promise<void> {
-    return this.#cashe.invalidateTag(this.#full(tag), options);
+    return this.#cashe.invalidateTag(this.#fullKey(tag), options);
   }
 
   /** Iterates over the keys in order, without the namespace prefix. */
   async *keys(range: NamespaceRange = {}): AsyncIterableIterator<string> {
     const { prefix } = this;
-    const options = { ...this.#within(range), keysOnly: true } as const;
+    const options = { ...this.#scanOptions(range), keysOnly: true } as const;
     for await (const { key } of this.#cashe.scan(options)) yield key.slice(prefix.length);
   }
 
   /** Iterates over `[key, value]` pairs in key order, without the namespace prefix. */
   async *entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
     const { prefix } = this;
-    for await (const { key, value } of this.#cashe.scan(this.#within(range))) {
+    for await (const { key, value } of this.#cashe.scan(this.#scanOptions(range))) {
       yield [key.slice(prefix.length), this.#decode(key, value)];
     }
   }
@@ -333,15 +336,15 @@ export class Namespace<T, Given = T> {
   watch(options: Omit<WatchOptions<'bytes'>, 'as'> = {}): Watching<T> {
     const { key, prefix = '', start, end, ...rest } = asBytes(options, optionTables.watch);
     const full = (text: string | undefined): string | undefined => {
-      return text === undefined ? undefined : this.#full(text);
+      return text === undefined ? undefined : this.#fullKey(text);
     };
-    const within = key === undefined ? { prefix: this.#full(prefix) } : { key: full(key) };
+    const within = key === undefined ? { prefix: this.#fullKey(prefix) } : { key: full(key) };
     const range = { start: full(start), end: full(end), ...within };
     const watch = this.#cashe.watch({ ...rest, ...range });
-    return new NamespaceWatch(watch, (event) => this.#shown(event));
+    return new NamespaceWatch(watch, (event) => this.#decodeEvent(event));
   }
 
-  #shown(event: WatchEvent<Uint8Array>): WatchEvent<T> {
+  #decodeEvent(event: WatchEvent<Uint8Array>): WatchEvent<T> {
     if (event.kind === 'gap') return event;
     const { previousValue: previous } = event;
     const key = event.key.slice(this.prefix.length);
@@ -350,51 +353,56 @@ export class Namespace<T, Given = T> {
     return { ...event, ...changed, value: this.#decode(event.key, event.value) };
   }
 
-  #within(range: NamespaceRange): AsBytes<ScanOptions<'bytes'>> {
-    return { ...this.#inside(range, optionTables.scan), as: 'bytes' };
+  #scanOptions(range: NamespaceRange): AsBytes<ScanOptions<'bytes'>> {
+    return { ...this.#prefixedRange(range, optionTables.scan), as: 'bytes' };
   }
 
-  #inside(range: NamespaceRange, table: OptionTable): CountOptions {
+  #prefixedRange(range: NamespaceRange, table: OptionTable): CountOptions {
     const { prefix = '', start, end, ...rest } = checkedOptions(range, table);
     return {
       ...rest,
-      prefix: this.#full(prefix),
-      start: start === undefined ? undefined : this.#full(start),
-      end: end === undefined ? undefined : this.#full(end),
+      prefix: this.#fullKey(prefix),
+      start: start === undefined ? undefined : this.#fullKey(start),
+      end: end === undefined ? undefined : this.#fullKey(end),
     };
   }
 
-  #full(key: string): string {
+  #fullKey(key: string): string {
     if (typeof key !== 'string') throw invalid('a key must be a string');
     return this.prefix + key;
   }
 
-  #expiring(given: Decoded<SetOptions>, table: OptionTable): AsBytes<SetOptions> {
+  #setOptions(given: Decoded<SetOptions>, table: OptionTable): AsBytes<SetOptions> {
     const options = checkedOptions(given, table);
-    const isStated = options.ttlMs !== undefined || options.keepTtl === true;
-    const { ttlMs = isStated ? undefined : this.#ttlMs } = options;
+    const hasOwnExpiry = options.ttlMs !== undefined || options.keepTtl === true;
+    const { ttlMs = hasOwnExpiry ? undefined : this.#ttlMs } = options;
     return { ...options, ttlMs, tags: options.tags && this.#tags(options.tags), as: 'bytes' };
   }
 
   #tags(tags: readonly string[]): readonly string[] {
-    return checkedTags(tags).map((tag) => this.#full(tag));
+    return checkedTags(tags).map((tag) => this.#fullKey(tag));
   }
 
-  #telling(key: string, result: SetResult<Uint8Array>): SetResult<T> {
+  #decodeSetResult(key: string, result: SetResult<Uint8Array>): SetResult<T> {
     const { previous, ...rest } = result;
-    return previous === undefined ? rest : { ...rest, previous: this.#previous(key, previous) };
+    return previous === undefined
+      ? rest
+      : { ...rest, previous: this.#decodePrevious(key, previous) };
   }
 
-  #removed(key: string, { applied, previous }: DeleteResult<Uint8Array>): DeleteResult<T> {
-    return { applied, previous: previous && this.#previous(key, previous) };
+  #decodeDeleteResult(
+    key: string,
+    { applied, previous }: DeleteResult<Uint8Array>,
+  ): DeleteResult<T> {
+    return { applied, previous: previous && this.#decodePrevious(key, previous) };
   }
 
   /** The write is already committed, so if decoding fails, the error carries the raw bytes. */
-  #previous(key: string, { revision, value }: Previous<Uint8Array>): Previous<T> {
+  #decodePrevious(key: string, { revision, value }: Previous<Uint8Array>): Previous<T> {
     try {
       return { revision, value: this.#codec.decode(value) };
     } catch {
-      throw lostPrevious(key, value, 'the codec of the namespace rejected it');
+      throw undecodablePreviousError(key, value, 'the codec of the namespace rejected it');
     }
   }
 
@@ -402,7 +410,7 @@ export class Namespace<T, Given = T> {
     try {
       return this.#codec.encode(value);
     } catch (cause) {
-      throw unusable(`the value for ${quoted(key)} cannot be written`, key, cause);
+      throw invalidValueError(`the value for ${quoted(key)} cannot be written`, key, cause);
     }
   }
 
@@ -410,7 +418,7 @@ export class Namespace<T, Given = T> {
     try {
       return this.#codec.decode(bytes);
     } catch (cause) {
-      throw unusable(`the value of ${quoted(key)} cannot be read`, key, cause);
+      throw invalidValueError(`the value of ${quoted(key)} cannot be read`, key, cause);
     }
   }
 }
@@ -420,13 +428,13 @@ function asBytes<O extends object>(options: O, table: OptionTable): O & { readon
   return { ...checkedOptions(options, table), as: 'bytes' };
 }
 
-function isTelling<O extends { readonly returnPrevious?: boolean | undefined }>(
+function returnsPrevious<O extends { readonly returnPrevious?: boolean | undefined }>(
   options: O,
 ): options is O & ReturnPrevious {
   return options?.returnPrevious === true;
 }
 
-function unusable(what: string, key: string, cause: unknown): CasheError {
+function invalidValueError(what: string, key: string, cause: unknown): CasheError {
   const reason = cause instanceof Error ? cause.message : String(cause);
   const details = { outcome: 'notCommitted', key, cause } as const;
   return new CasheError('INVALID_VALUE', `${what}: ${reason}`, details);

@@ -32,11 +32,11 @@ export function pageOf<V>(
 
 /** Yields the entries of all pages. A page is fetched only after the previous one is consumed. */
 export async function* entriesOf<V>(
-  ask: (start: string | undefined) => Promise<Page<V>>,
+  fetchPage: (start: string | undefined) => Promise<Page<V>>,
 ): AsyncIterableIterator<ScannedEntry<V>> {
   let start: string | undefined;
   do {
-    const { cursor, entries } = await ask(start);
+    const { cursor, entries } = await fetchPage(start);
     yield* entries;
     start = cursor;
   } while (start !== undefined);

@@ -5,14 +5,14 @@ import type {
   Condition,
   DeleteEntry,
   Expiry,
-  Previously,
+  PreviousValueOption,
   SetEntries,
   SetEntry,
   Tagged,
 } from '../options/options.js';
 import { bytesOf } from './values.js';
 
-type Terms = Condition & Previously & Tagged;
+type WriteOptions = Condition & PreviousValueOption & Tagged;
 
 export function requireEntries(entries: unknown): void {
   if (typeof entries === 'object' && entries !== null) return;
@@ -20,41 +20,43 @@ export function requireEntries(entries: unknown): void {
 }
 
 /** Builds one set op per entry. An entry's own expiry or condition overrides that of the call. */
-export function setOps(entries: SetEntries, given: Expiry & Terms): Op[] {
+export function setOps(entries: SetEntries, given: Expiry & WriteOptions): Op[] {
   requireEntries(entries);
   const ops: Op[] = [];
   for (const item of isIterable(entries) ? entries : Object.entries(entries)) {
     const entry = isPair(item) ? ofPair(item) : checkedOptions(item, optionTables.entry);
     const op = setOp(entry, entry.ttlMs === undefined && !entry.keepTtl ? given : entry);
-    ops.push(withTerms(op, termsOf(entry, given)));
+    ops.push(withWriteOptions(op, mergedOptions(entry, given)));
   }
   return ops;
 }
 
 /** Rejects a single string, which JavaScript would otherwise iterate character by character. */
-export function listed<Item>(keys: Iterable<Item>): Iterable<Item> {
+export function requireIterable<Item>(keys: Iterable<Item>): Iterable<Item> {
   if (typeof keys === 'object' && keys !== null && Symbol.iterator in keys) return keys;
   throw invalid("the keys must be an array or another iterable, such as ['a', 'b']");
 }
 
-export function deleteOps(keys: Iterable<string | DeleteEntry>, given: Previously): Op[] {
-  return Array.from(listed(keys), (item) => {
-    if (typeof item !== 'object') return withTerms(opFor.delete(item), given);
+export function deleteOps(keys: Iterable<string | DeleteEntry>, given: PreviousValueOption): Op[] {
+  return Array.from(requireIterable(keys), (item) => {
+    if (typeof item !== 'object') return withWriteOptions(opFor.delete(item), given);
     const entry = checkedOptions(item, optionTables.deleteEntry);
-    return withTerms(opFor.delete(entry.key), termsOf(entry, given));
+    return withWriteOptions(opFor.delete(entry.key), mergedOptions(entry, given));
   });
 }
 
-function termsOf(entry: Terms, given: Terms): Terms {
+function mergedOptions(entry: WriteOptions, given: WriteOptions): WriteOptions {
   const { returnPrevious = given.returnPrevious, tags = given.tags } = entry;
   return { ...(isConditional(entry) ? entry : given), returnPrevious, tags };
 }
 
 /** Adds the condition, `returnPrevious` and the tags from the options to the op. */
-export function withTerms(op: Op, given: Terms): Op {
+export function withWriteOptions(op: Op, given: WriteOptions): Op {
   const conditional = withCondition(op, given);
-  const telling = given.returnPrevious ? returningPrevious(conditional) : conditional;
-  return given.tags && op.kind === 'set' ? tagged(telling, checkedTags(given.tags)) : telling;
+  const withPrevious = given.returnPrevious ? returningPrevious(conditional) : conditional;
+  return given.tags && op.kind === 'set'
+    ? tagged(withPrevious, checkedTags(given.tags))
+    : withPrevious;
 }
 
 export function checkedTags(tags: readonly string[]): readonly string[] {
@@ -76,8 +78,10 @@ export function setOp({ key, value }: SetEntry, { ttlMs, keepTtl }: Expiry): Op 
 function withCondition(op: Op, given: Condition): Op {
   if (!isConditional(given)) return op;
   const { ifAbsent, ifPresent, ifRevision } = given;
-  const stated = Number(ifAbsent ?? 0) + Number(ifPresent ?? 0) + Number(ifRevision !== undefined);
-  if (stated > 1) throw invalid('ifAbsent, ifPresent and ifRevision are mutually exclusive');
+  const conditionCount =
+    Number(ifAbsent ?? 0) + Number(ifPresent ?? 0) + Number(ifRevision !== undefined);
+  if (conditionCount > 1)
+    throw invalid('ifAbsent, ifPresent and ifRevision are mutually exclusive');
   if (ifRevision !== 0) return provided(op, given);
   if (op.kind !== 'set') throw invalid('ifRevision must be at least 1 for a delete');
   return provided(op, { ifAbsent: true });

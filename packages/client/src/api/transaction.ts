@@ -13,21 +13,21 @@ import {
   checkedOptions,
   invalid,
   requireKey,
-  touchedMs,
+  touchTtlMs,
   transactionTables,
 } from '../options/known-options.js';
 import type {
   CallOptions,
   Expiry,
-  Formatted,
+  FormatOption,
   IncrementOptions,
   IncrementResult,
   SetResult,
   Tagged,
 } from '../options/options.js';
 import type { Conversion } from './callers.js';
-import { stepOf } from './increment.js';
-import { setOp, withTerms } from './set-entries.js';
+import { incrementInputOf } from './increment.js';
+import { setOp, withWriteOptions } from './set-entries.js';
 import { bytesOf, type ValueFormat } from './values.js';
 
 /** A condition on one key. Every property that is specified must match. */
@@ -70,7 +70,7 @@ export interface TransactionRequest<V = string | Uint8Array> {
 
 export interface TransactionOptions<F extends ValueFormat = ValueFormat>
   extends CallOptions,
-    Formatted<F> {}
+    FormatOption<F> {}
 
 type ResponseTo<Step, V> = Step extends { readonly get: string }
   ? V | undefined
@@ -85,7 +85,7 @@ type Responses<Steps, V> = Steps extends readonly unknown[]
   ? { readonly [At in keyof Steps]: ResponseTo<Steps[At], V> }
   : readonly [];
 
-interface Done<Succeeded, Results> {
+interface BranchResult<Succeeded, Results> {
   /** True if all conditions held and `then` ran; false if `else` ran. */
   readonly succeeded: Succeeded;
   /** The revision that all writes of the transaction share. */
@@ -94,17 +94,17 @@ interface Done<Succeeded, Results> {
 }
 
 /** The result of a transaction. Without conditions, `succeeded` is always true. */
-export type TransactionResult<Asked extends TransactionRequest<unknown>, V> =
-  | Done<true, Responses<Asked['then'], V>>
-  | (Asked extends { readonly if: readonly unknown[] }
-      ? Done<false, Responses<Asked['else'], V>>
+export type TransactionResult<Request extends TransactionRequest<unknown>, V> =
+  | BranchResult<true, Responses<Request['then'], V>>
+  | (Request extends { readonly if: readonly unknown[] }
+      ? BranchResult<false, Responses<Request['else'], V>>
       : never);
 
 /** The result of a transaction whose ops are not known at compile time. */
-export type AnyTransactionResult = Done<boolean, readonly unknown[]>;
+export type AnyTransactionResult = BranchResult<boolean, readonly unknown[]>;
 
-const verbs = ['get', 'set', 'delete', 'touch', 'increment'] as const;
-type Verb = (typeof verbs)[number];
+const commands = ['get', 'set', 'delete', 'touch', 'increment'] as const;
+type Command = (typeof commands)[number];
 type Step = TransactionStep;
 
 /** A validated transaction op, with the conversion for its result. */
@@ -114,41 +114,41 @@ interface PreparedTransaction<Result> {
   readonly conversion: Conversion<Result>;
 }
 
-export function prepared<Asked extends TransactionRequest, V>(
-  asked: TransactionRequest,
+export function prepared<Request extends TransactionRequest, V>(
+  input: TransactionRequest,
   convert: (key: string, value: Uint8Array) => unknown,
-): PreparedTransaction<TransactionResult<Asked, V>> {
-  const request = checkedOptions(asked, transactionTables.request);
+): PreparedTransaction<TransactionResult<Request, V>> {
+  const request = checkedOptions(input, transactionTables.request);
   const { if: conditions = [], then: steps = [], else: elseSteps = [] } = request;
-  const stated = {
+  const spec = {
     conditions: conditions.map(conditionOf),
     ops: steps.map(opOf),
     elseOps: elseSteps.map(opOf),
   };
-  const [big, elseBig] = [steps.map(isCountedBig), elseSteps.map(isCountedBig)];
-  const problem = transactionError(stated);
-  if (problem !== undefined) throw invalid(problem);
-  const [first] = [...stated.conditions, ...stated.ops, ...stated.elseOps];
+  const [big, elseBig] = [steps.map(usesBigint), elseSteps.map(usesBigint)];
+  const error = transactionError(spec);
+  if (error !== undefined) throw invalid(error);
+  const [first] = [...spec.conditions, ...spec.ops, ...spec.elseOps];
   const key = first?.key ?? '';
-  type Result = TransactionResult<Asked, V>;
+  type Result = TransactionResult<Request, V>;
   const conversion: Conversion<Result> = {
-    written: (_key, _revision, _found, _applied, told) => {
-      if (told?.result === undefined) throw new Error('the transaction response has no result');
-      const { results, revision, succeeded } = decodeTransactionResult(told.result);
-      const done = succeeded ? stated.ops : stated.elseOps;
+    written: (_key, _revision, _found, _applied, payload) => {
+      if (payload?.result === undefined) throw new Error('the transaction response has no result');
+      const { results, revision, succeeded } = decodeTransactionResult(payload.result);
+      const done = succeeded ? spec.ops : spec.elseOps;
       const isBig = succeeded ? big : elseBig;
-      const answers = results.map(({ count = 0, ...result }, at) => {
-        const shown = { ...result, count: isBig[at] ? BigInt(count) : Number(count) };
-        return answerTo(done[at], shown, revision, convert);
+      const responses = results.map(({ count = 0, ...result }, at) => {
+        const converted = { ...result, count: isBig[at] ? BigInt(count) : Number(count) };
+        return responseOf(done[at], converted, revision, convert);
       });
-      const shown: unknown = { succeeded, revision, results: answers };
-      return shown as Result;
+      const converted: unknown = { succeeded, revision, results: responses };
+      return converted as Result;
     },
     read: () => {
       throw new Error('a transaction received a read result');
     },
   };
-  return { key, op: opFor.transaction(key, encodeTransaction(stated)), conversion };
+  return { key, op: opFor.transaction(key, encodeTransaction(spec)), conversion };
 }
 
 /**
@@ -156,22 +156,22 @@ export function prepared<Asked extends TransactionRequest, V>(
  * values.
  */
 export function transactionWithin<V>(
-  asked: TransactionRequest<V>,
+  input: TransactionRequest<V>,
   keyOf: (key: string) => string,
   encode: (key: string, value: V) => string | Uint8Array,
 ): TransactionRequest {
-  const request = checkedOptions(asked, transactionTables.request);
+  const request = checkedOptions(input, transactionTables.request);
   const within = (given: TransactionStep<V>): Step => {
-    const verb = verbOf(given);
-    const step = checkedOptions(given, transactionTables[verb]);
-    const key = keyOf(Reflect.get(step, verb));
+    const command = commandOf(given);
+    const step = checkedOptions(given, transactionTables[command]);
+    const key = keyOf(Reflect.get(step, command));
     const tags = 'set' in step && step.tags ? { tags: step.tags.map(keyOf) } : {};
     const value = 'set' in step ? { value: encode(key, step.value) } : {};
-    return { ...step, [verb]: key, ...value, ...tags } as Step;
+    return { ...step, [command]: key, ...value, ...tags } as Step;
   };
   return {
-    if: request.if?.map((stated) => {
-      const { value, ...rest } = checkedOptions(stated, transactionTables.condition);
+    if: request.if?.map((spec) => {
+      const { value, ...rest } = checkedOptions(spec, transactionTables.condition);
       const key = keyOf(rest.key);
       return { ...rest, key, ...(value !== undefined && { value: encode(key, value) }) };
     }),
@@ -180,39 +180,41 @@ export function transactionWithin<V>(
   };
 }
 
-function conditionOf(stated: KeyCondition): CodecCondition {
-  const { value, ...rest } = checkedOptions(stated, transactionTables.condition);
+function conditionOf(spec: KeyCondition): CodecCondition {
+  const { value, ...rest } = checkedOptions(spec, transactionTables.condition);
   requireKey(rest.key);
   return value === undefined ? rest : { ...rest, value: bytesOf(rest.key, value) };
 }
 
-function verbOf(step: TransactionStep<unknown>): Verb {
-  const named = verbs.filter((verb) => typeof step === 'object' && step !== null && verb in step);
-  const [verb] = named;
-  if (verb !== undefined && named.length === 1) return verb;
-  throw invalid(`a transaction op needs exactly one of the properties ${verbs.join(', ')}`);
+function commandOf(step: TransactionStep<unknown>): Command {
+  const named = commands.filter(
+    (command) => typeof step === 'object' && step !== null && command in step,
+  );
+  const [command] = named;
+  if (command !== undefined && named.length === 1) return command;
+  throw invalid(`a transaction op needs exactly one of the properties ${commands.join(', ')}`);
 }
 
 function opOf(given: Step): Op {
-  const verb = verbOf(given);
-  const step = checkedOptions(given, transactionTables[verb]);
-  requireKey(Reflect.get(step, verb));
+  const command = commandOf(given);
+  const step = checkedOptions(given, transactionTables[command]);
+  requireKey(Reflect.get(step, command));
   if ('get' in step) return opFor.get(step.get);
   if ('set' in step) {
     const { set: key, value } = step;
-    return withTerms(setOp({ key, value }, step), { tags: step.tags });
+    return withWriteOptions(setOp({ key, value }, step), { tags: step.tags });
   }
   if ('delete' in step) return opFor.delete(step.delete);
-  if ('touch' in step) return opFor.touch(step.touch, touchedMs('touch', step));
+  if ('touch' in step) return opFor.touch(step.touch, touchTtlMs('touch', step));
   const { increment: key, ttlMs, ...count } = step;
-  return opFor.increment(key, stepOf(count), ttlMs);
+  return opFor.increment(key, incrementInputOf(count), ttlMs);
 }
 
-function isCountedBig(step: Step): boolean {
+function usesBigint(step: Step): boolean {
   return 'increment' in step && typeof step.by === 'bigint';
 }
 
-function answerTo(
+function responseOf(
   op: Op | undefined,
   { count, found, ttlMs, value }: StepResult,
   revision: number,

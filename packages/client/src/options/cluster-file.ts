@@ -56,8 +56,8 @@ async function parseDocument(text: string): Promise<unknown> {
   }
 }
 
-function clientAddress(founder: unknown, index: number): string {
-  const address = member(founder, 'client');
+function clientAddress(entry: unknown, index: number): string {
+  const address = member(entry, 'client');
   if (typeof address === 'string' && address !== '') return address;
   throw new Error(`cluster.genesis[${index}].client must be a host:port address`);
 }

@@ -286,7 +286,7 @@ export function requireKey(key: unknown): void {
   if (typeof key !== 'string') throw invalid('a key must be a string');
 }
 
-export function touchedMs(verb: string, { ttlMs }: TouchOptions): number {
+export function touchTtlMs(method: string, { ttlMs }: TouchOptions): number {
   if (ttlMs || ttlMs === null) return ttlMs ?? 0;
-  throw invalid(`${verb} needs ttlMs: an integer of at least 1, or null for no expiry`);
+  throw invalid(`${method} needs ttlMs: an integer of at least 1, or null for no expiry`);
 }

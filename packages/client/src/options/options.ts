@@ -103,12 +103,12 @@ export interface ReadOptions extends CallOptions {
 }
 
 /** The option of calls that return values. */
-export interface Formatted<F extends ValueFormat> {
+export interface FormatOption<F extends ValueFormat> {
   /** The type in which this call returns values. Default: the `values` option of `connect`. */
   readonly as?: F | undefined;
 }
 
-export interface GetOptions<F extends ValueFormat> extends ReadOptions, Formatted<F> {}
+export interface GetOptions<F extends ValueFormat> extends ReadOptions, FormatOption<F> {}
 
 /** A key range. Keys are ordered by their UTF-8 bytes. The default is all keys. */
 export interface CountOptions extends CallOptions {
@@ -252,7 +252,7 @@ export interface Condition {
 }
 
 /** An option of writes. It requires the read permission on the key as well. */
-export interface Previously {
+export interface PreviousValueOption {
   /** Returns the key's previous value, even if the condition does not hold. */
   readonly returnPrevious?: boolean | undefined;
 }
@@ -266,9 +266,9 @@ export interface SetOptions<F extends ValueFormat = ValueFormat>
   extends CallOptions,
     Expiry,
     Condition,
-    Previously,
+    PreviousValueOption,
     Tagged,
-    Formatted<F> {}
+    FormatOption<F> {}
 
 export interface DeleteOptions<F extends ValueFormat = ValueFormat>
   extends DeleteManyOptions<F>,
@@ -276,8 +276,8 @@ export interface DeleteOptions<F extends ValueFormat = ValueFormat>
 
 export interface DeleteManyOptions<F extends ValueFormat = ValueFormat>
   extends CallOptions,
-    Previously,
-    Formatted<F> {}
+    PreviousValueOption,
+    FormatOption<F> {}
 
 /** A key for `deleteMany`, with its own condition. */
 export interface DeleteEntry {
@@ -459,7 +459,7 @@ export interface ScannedEntry<V> extends Entry<V> {
   readonly isFolder: boolean;
 }
 
-export interface SetEntry extends Expiry, Condition, Previously, Tagged {
+export interface SetEntry extends Expiry, Condition, PreviousValueOption, Tagged {
   readonly key: string;
   readonly value: string | Uint8Array;
 }

@@ -13,7 +13,7 @@ export interface Time {
  * Sleeps until the delay has passed, the signal is aborted, or the function passed to `begun` is
  * called.
  */
-export function paused(
+export function sleep(
   time: Time,
   delayMs: number,
   signal: AbortSignal | undefined,
@@ -32,14 +32,14 @@ export function paused(
   });
 }
 
-const PAUSE_MIN_MS = 10;
-const PAUSE_MAX_MS = 500;
+const RETRY_DELAY_MS_MIN = 10;
+const RETRY_DELAY_MS_MAX = 500;
 
 /** Exponential backoff with jitter, for polling a held lock and for retrying failed calls. */
-export class Pauses {
+export class RetryDelays {
   readonly #time: Time;
   readonly #signal: AbortSignal | undefined;
-  #nextMs = PAUSE_MIN_MS;
+  #nextMs = RETRY_DELAY_MS_MIN;
 
   constructor(time: Time, signal: AbortSignal | undefined) {
     this.#time = time;
@@ -47,13 +47,13 @@ export class Pauses {
   }
 
   async next(leftMs: number): Promise<void> {
-    await paused(this.#time, Math.min(leftMs, this.nextMs()), this.#signal);
+    await sleep(this.#time, Math.min(leftMs, this.nextMs()), this.#signal);
   }
 
   /** Returns the next delay in ms, and doubles the base delay up to its maximum. */
   nextMs(): number {
     const pauseMs = this.#nextMs * (0.5 + Math.random() / 2);
-    this.#nextMs = Math.min(2 * this.#nextMs, PAUSE_MAX_MS);
+    this.#nextMs = Math.min(2 * this.#nextMs, RETRY_DELAY_MS_MAX);
     return pauseMs;
   }
 }

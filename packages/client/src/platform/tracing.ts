@@ -20,12 +20,12 @@ type Globals = Partial<Record<symbol, { readonly trace?: TracerProvider }>>;
 /** Each span is a child of the active span. */
 export function spanStarter(): StartSpan {
   const globals = globalThis as Globals;
-  return (verb, opCount) => {
+  return (method, opCount) => {
     // Looked up for each request, because the application can register or replace it at any time.
     const provider = globals[REGISTRY]?.trace;
     if (provider === undefined) return undefined;
     const options = { kind: SPAN_KIND_CLIENT, attributes: { 'cashe.ops': opCount } };
-    const span = provider.getTracer('@cashe/client').startSpan(`cashe.${verb}`, options);
+    const span = provider.getTracer('@cashe/client').startSpan(`cashe.${method}`, options);
     const { traceId, spanId, traceFlags } = span.spanContext();
     const sampled = (traceFlags & FLAG_SAMPLED) !== 0;
     if (sampled) return new SampledSpan(span, formatTraceparent({ traceId, spanId, sampled }));

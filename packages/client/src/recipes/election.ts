@@ -14,13 +14,13 @@ import type {
   WatchEvent,
   Watching,
 } from '../options/options.js';
-import { Pauses, paused, type Time } from '../platform/time.js';
-import { type LockVerbs, tryToAcquire } from './lock.js';
+import { RetryDelays, sleep, type Time } from '../platform/time.js';
+import { type LockClient, tryToAcquire } from './lock.js';
 import { isLockQuotaError } from './lock-errors.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
 /** Errors that retrying cannot fix. */
-const FINAL: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
+const PERMANENT_ERRORS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'INVALID_ARGUMENT',
   'TOO_LARGE',
   'PERMISSION_DENIED',
@@ -34,7 +34,7 @@ const ID_CHARACTERS = 37;
 type Watch = (options: { readonly key: string; readonly signal: AbortSignal }) => Watching<string>;
 
 /** The lock's value and revision as last observed. `holder` is undefined if the lock was free. */
-interface Seen {
+interface HolderState {
   readonly holder: string | undefined;
   readonly revision: number;
 }
@@ -48,17 +48,17 @@ interface Candidacy {
 
 /** The elections in which one client takes part. */
 export class Elections {
-  readonly #verbs: LockVerbs;
+  readonly #client: LockClient;
   readonly #time: Time;
-  readonly #lines: LockWaitQueues;
+  readonly #waitQueues: LockWaitQueues;
   readonly #watch: Watch;
   readonly #closed: AbortController = new AbortController();
-  readonly #underWay: Set<Promise<unknown>> = new Set();
+  readonly #campaigns: Set<Promise<unknown>> = new Set();
 
-  constructor(verbs: LockVerbs, lines: LockWaitQueues, watch: Watch) {
-    this.#verbs = verbs;
-    this.#time = lines.time;
-    this.#lines = lines;
+  constructor(client: LockClient, waitQueues: LockWaitQueues, watch: Watch) {
+    this.#client = client;
+    this.#time = waitQueues.time;
+    this.#waitQueues = waitQueues;
     this.#watch = watch;
   }
 
@@ -74,16 +74,16 @@ export class Elections {
     if (typeof candidate !== 'string' || Buffer.byteLength(candidate) > CANDIDATE_BYTES_MAX) {
       throw invalid(`candidate must be a string of at most ${CANDIDATE_BYTES_MAX} bytes`);
     }
-    const elected = this.#stand({ key, candidate, ttlMs, stop: this.#until(signal) }, lead);
-    this.#underWay.add(elected);
-    const forget = (): boolean => this.#underWay.delete(elected);
+    const elected = this.#campaign({ key, candidate, ttlMs, stop: this.#stopSignal(signal) }, lead);
+    this.#campaigns.add(elected);
+    const forget = (): boolean => this.#campaigns.delete(elected);
     elected.then(forget, forget);
     return elected;
   }
 
   /** Returns the current leader's candidate name, or undefined if there is no leader. */
   async elected(key: string, options: CallOptions): Promise<string | undefined> {
-    const entry = await this.#verbs.getEntry(key, { ...options, as: 'string', failOpen: false });
+    const entry = await this.#client.getEntry(key, { ...options, as: 'string', failOpen: false });
     return entry?.value.slice(ID_CHARACTERS);
   }
 
@@ -91,17 +91,17 @@ export class Elections {
    * Yields the current leader and each change, until the signal is aborted or the client closes.
    */
   async *follow(key: string, signal?: AbortSignal): AsyncIterableIterator<string | undefined> {
-    const stop = this.#until(signal);
+    const stop = this.#stopSignal(signal);
     const changes = this.#watch({ key, signal: stop });
     try {
       await changes.ready;
-      let seen = await this.#seen(key, stop);
+      let seen = await this.#readHolder(key, stop);
       if (stop.aborted) return;
       yield seen.holder?.slice(ID_CHARACTERS);
       for await (const event of changes) {
         if (event.kind !== 'gap' && event.revision <= seen.revision) continue;
         const { holder } = seen;
-        if (event.kind === 'gap') seen = await this.#seen(key, stop);
+        if (event.kind === 'gap') seen = await this.#readHolder(key, stop);
         else seen = { holder: holderAfter(event), revision: event.revision };
         // An aborted read says nothing about the leader.
         if (stop.aborted) return;
@@ -119,41 +119,41 @@ export class Elections {
   end(withinMs: number): Promise<unknown> | undefined {
     const details = { outcome: 'notCommitted' } as const;
     this.#closed.abort(new CasheError('CLOSED', 'the client is being closed', details));
-    if (this.#underWay.size === 0) return undefined;
+    if (this.#campaigns.size === 0) return undefined;
     const isOver = new AbortController();
-    const late = paused(this.#time, withinMs, isOver.signal);
-    const handedOver = Promise.allSettled(this.#underWay);
-    return Promise.race([handedOver, late]).finally(() => isOver.abort());
+    const late = sleep(this.#time, withinMs, isOver.signal);
+    const resigned = Promise.allSettled(this.#campaigns);
+    return Promise.race([resigned, late]).finally(() => isOver.abort());
   }
 
-  #until(signal: AbortSignal | undefined): AbortSignal {
+  #stopSignal(signal: AbortSignal | undefined): AbortSignal {
     const closed = this.#closed.signal;
     return signal === undefined ? closed : AbortSignal.any([closed, signal]);
   }
 
   /** Reads the lock's current holder, retrying transient errors until `stop` is aborted. */
-  async #seen(key: string, stop: AbortSignal): Promise<Seen> {
-    const pauses = new Pauses(this.#time, stop);
+  async #readHolder(key: string, stop: AbortSignal): Promise<HolderState> {
+    const delays = new RetryDelays(this.#time, stop);
     while (!stop.aborted) {
       try {
         const options = { signal: stop, as: 'string', failOpen: false } as const;
-        const entry = await this.#verbs.getEntry(key, options);
+        const entry = await this.#client.getEntry(key, options);
         return { holder: entry?.value, revision: entry?.revision ?? 0 };
       } catch (error) {
-        if (!stop.aborted && isFinal(error)) throw error;
+        if (!stop.aborted && isPermanent(error)) throw error;
       }
-      await pauses.next(Number.POSITIVE_INFINITY);
+      await delays.next(Number.POSITIVE_INFINITY);
     }
     return { holder: undefined, revision: 0 };
   }
 
-  async #stand<T>(
+  async #campaign<T>(
     candidacy: Candidacy,
     lead: (leadership: Leadership) => T | Promise<T>,
   ): Promise<T | undefined> {
     const { key, stop } = candidacy;
     for (let isNew = true; ; isNew = false) {
-      const lock = await this.#win(candidacy, isNew);
+      const lock = await this.#acquire(candidacy, isNew);
       if (lock === undefined) return undefined;
       const signal = AbortSignal.any([lock.signal, stop]);
       try {
@@ -161,7 +161,7 @@ export class Elections {
         const result = await lead({ key, token: lock.token, signal });
         if (!lock.signal.aborted) return result;
       } catch (error) {
-        if (!isOf(signal, error)) throw error;
+        if (!isAbortError(signal, error)) throw error;
       } finally {
         // Release only after `lead` has returned, so that two leaders never overlap. If the release
         // fails, the lock expires.
@@ -175,34 +175,34 @@ export class Elections {
    * full lock quota fails a new candidacy, so that the caller learns of it. An established
    * candidate retries, or one spike would end all candidacies.
    */
-  async #win(
+  async #acquire(
     { key, candidate, ttlMs, stop }: Candidacy,
     isNew: boolean,
   ): Promise<Lock | undefined> {
     let isEstablished = !isNew;
     const time = this.#time;
-    const place = this.#lines.place(key, stop);
-    const pauses = new Pauses(time, stop);
+    const waiter = this.#waitQueues.createWaiter(key, stop);
+    const delays = new RetryDelays(time, stop);
     try {
       while (!stop.aborted) {
         // Each attempt has its own id, so that the late cleanup of a failed attempt cannot release
         // the lock of the next one.
         const claim = { owner: `${randomUUID()} ${candidate}`, ttlMs, time };
-        const patience = { deadlineMs: time.nowMs() + ttlMs, signal: stop };
+        const limits = { deadlineMs: time.nowMs() + ttlMs, signal: stop };
         try {
-          const lock = await tryToAcquire(this.#verbs, key, claim, patience);
+          const lock = await tryToAcquire(this.#client, key, claim, limits);
           if (lock !== undefined) return lock;
           isEstablished = true;
-          await place.next(Number.POSITIVE_INFINITY);
+          await waiter.next(Number.POSITIVE_INFINITY);
         } catch (error) {
-          if (!stop.aborted && isFinal(error)) throw error;
+          if (!stop.aborted && isPermanent(error)) throw error;
           if (!isEstablished && isLockQuotaError(error)) throw error;
-          await pauses.next(ttlMs);
+          await delays.next(ttlMs);
         }
       }
       return undefined;
     } finally {
-      place.end();
+      waiter.end();
     }
   }
 }
@@ -211,12 +211,12 @@ function holderAfter(event: Exclude<WatchEvent<string>, { kind: 'gap' }>): strin
   return event.kind === 'set' ? event.value : undefined;
 }
 
-function isFinal(error: unknown): boolean {
-  return !(error instanceof CasheError) || FINAL.has(error.code);
+function isPermanent(error: unknown): boolean {
+  return !(error instanceof CasheError) || PERMANENT_ERRORS.has(error.code);
 }
 
 /** Whether the error is only the result of the signal being aborted. */
-function isOf(signal: AbortSignal, error: unknown): boolean {
+function isAbortError(signal: AbortSignal, error: unknown): boolean {
   if (!signal.aborted) return false;
   if (error === signal.reason) return true;
   if (error instanceof CasheError) return error.code === 'ABORTED' || error.code === 'CLOSED';

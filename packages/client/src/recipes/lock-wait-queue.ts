@@ -4,30 +4,30 @@
  * that the lock's key was removed. While no watch is established, it polls with backoff.
  */
 import type { Watching } from '../options/options.js';
-import { Pauses, paused, type Time } from '../platform/time.js';
+import { RetryDelays, sleep, type Time } from '../platform/time.js';
 
 type OpenWatch = (key: string) => Watching<unknown>;
 
 /** Maximum lock keys that one client watches. Waiters for further locks poll. */
 const WATCHES_MAX = 64;
 /** An empty queue keeps its watch this long, so that the next waiter can reuse it. */
-const LEFT_MS = 5_000;
+const IDLE_WATCH_MS = 5_000;
 /**
  * Nodes report a watch's progress every five seconds. A watch that is silent for longer than this
  * is not relied on.
  */
 const SILENT_MS_MAX = 10_000;
 /** Fallback polling intervals despite a working watch: for the first waiter, and for the others. */
-const LOOK_MS = 10_000;
-const OTHERS_LOOK_MS = 60_000;
+const POLL_MS = 10_000;
+const OTHERS_POLL_MS = 60_000;
 /** The delay before a rejected or ended watch is opened again. */
-const REJECTED_MS = 60_000;
+const WATCH_RETRY_MS = 60_000;
 
 export class LockWaitQueues {
   readonly time: Time;
   readonly #openWatch: OpenWatch | undefined;
-  readonly #lines: Map<string, Line> = new Map();
-  readonly #watched: Set<Line> = new Set();
+  readonly #waitQueues: Map<string, WaitQueue> = new Map();
+  readonly #watched: Set<WaitQueue> = new Set();
 
   /** Without `openWatch`, the waiters poll. */
   constructor(time: Time, openWatch?: OpenWatch) {
@@ -39,85 +39,85 @@ export class LockWaitQueues {
    * Creates a waiter for a lock. It joins a queue and opens a watch only if its first retry fails
    * too.
    */
-  place(key: string, signal: AbortSignal | undefined): Place {
-    return new Place(this.time, signal, () => this.#lineFor(key));
+  createWaiter(key: string, signal: AbortSignal | undefined): LockWaiter {
+    return new LockWaiter(this.time, signal, () => this.#queueFor(key));
   }
 
-  #lineFor(key: string): Line {
-    const known = this.#lines.get(key);
+  #queueFor(key: string): WaitQueue {
+    const known = this.#waitQueues.get(key);
     if (known !== undefined) return known;
-    const line: Line = new Line(this.time, {
-      watch: () => this.#watchFor(line, key),
-      unwatched: () => this.#watched.delete(line),
-      ended: () => this.#lines.delete(key),
+    const queue: WaitQueue = new WaitQueue(this.time, {
+      watch: () => this.#watchFor(queue, key),
+      unwatched: () => this.#watched.delete(queue),
+      ended: () => this.#waitQueues.delete(key),
     });
-    this.#lines.set(key, line);
-    return line;
+    this.#waitQueues.set(key, queue);
+    return queue;
   }
 
-  #watchFor(line: Line, key: string): Watching<unknown> | undefined {
+  #watchFor(queue: WaitQueue, key: string): Watching<unknown> | undefined {
     if (this.#watched.size >= WATCHES_MAX) {
       const left = [...this.#watched].find(({ isEmpty }) => isEmpty);
       if (left === undefined) return undefined;
       left.end();
     }
     const watch = this.#openWatch?.(key);
-    if (watch !== undefined) this.#watched.add(line);
+    if (watch !== undefined) this.#watched.add(queue);
     return watch;
   }
 }
 
-interface LinePorts {
+interface WaitQueuePorts {
   /** Returns undefined if the client has reached its limit of lock watches. */
   watch(): Watching<unknown> | undefined;
   unwatched(): void;
   ended(): void;
 }
 
-class Line {
+class WaitQueue {
   readonly #time: Time;
-  readonly #ports: LinePorts;
+  readonly #ports: WaitQueuePorts;
   /** In arrival order. */
-  readonly #places: Set<Place> = new Set();
+  readonly #waiters: Set<LockWaiter> = new Set();
   #watch: Watching<unknown> | undefined;
   #rejectedUntilMs = Number.NEGATIVE_INFINITY;
   #cancelEnd: (() => void) | undefined;
 
-  constructor(time: Time, ports: LinePorts) {
+  constructor(time: Time, ports: WaitQueuePorts) {
     this.#time = time;
     this.#ports = ports;
   }
 
   get isEmpty(): boolean {
-    return this.#places.size === 0;
+    return this.#waiters.size === 0;
   }
 
   /** Whether a working watch will report the removal of the key. */
-  get isTold(): boolean {
+  get isWatched(): boolean {
     return this.#watch !== undefined && this.#watch.silentMs <= SILENT_MS_MAX;
   }
 
-  join(place: Place): void {
+  join(waiter: LockWaiter): void {
     this.#cancelEnd?.();
     // The lock may have been released since this waiter's last attempt, while the queue was empty
     // and the event woke nobody.
-    if (this.isEmpty && this.isTold) place.wake();
-    this.#places.add(place);
+    if (this.isEmpty && this.isWatched) waiter.wake();
+    this.#waiters.add(waiter);
   }
 
-  leave(place: Place): void {
-    this.#places.delete(place);
+  leave(waiter: LockWaiter): void {
+    this.#waiters.delete(waiter);
     // The leaving waiter may have consumed a wake-up without acquiring the lock, so pass it on.
     this.#wakeFirst();
-    if (this.isEmpty) this.#cancelEnd = this.#time.after(LEFT_MS, () => this.end());
+    if (this.isEmpty) this.#cancelEnd = this.#time.after(IDLE_WATCH_MS, () => this.end());
   }
 
   /** How long the waiter may sleep unless it is woken. Opens the watch for the first waiter. */
-  sleepMs(place: Place, pauses: Pauses): number {
-    const [first] = this.#places;
-    if (first !== place) return OTHERS_LOOK_MS;
+  sleepMs(waiter: LockWaiter, delays: RetryDelays): number {
+    const [first] = this.#waiters;
+    if (first !== waiter) return OTHERS_POLL_MS;
     if (this.#watch === undefined && this.#time.nowMs() >= this.#rejectedUntilMs) this.#open();
-    return this.isTold ? LOOK_MS : pauses.nextMs();
+    return this.isWatched ? POLL_MS : delays.nextMs();
   }
 
   end(): void {
@@ -127,7 +127,7 @@ class Line {
   }
 
   #wakeFirst(): void {
-    const [first] = this.#places;
+    const [first] = this.#waiters;
     first?.wake();
   }
 
@@ -137,7 +137,7 @@ class Line {
     this.#watch = watch;
     const isOver = (): void => {
       this.#watch = undefined;
-      this.#rejectedUntilMs = this.#time.nowMs() + REJECTED_MS;
+      this.#rejectedUntilMs = this.#time.nowMs() + WATCH_RETRY_MS;
       this.#ports.unwatched();
       this.#wakeFirst();
     };
@@ -155,21 +155,21 @@ class Line {
 }
 
 /** One caller that waits for a lock between its attempts to acquire it. */
-export class Place {
+export class LockWaiter {
   readonly #time: Time;
   readonly #signal: AbortSignal | undefined;
-  readonly #pauses: Pauses;
-  readonly #lineFor: () => Line;
-  #line: Line | undefined;
+  readonly #delays: RetryDelays;
+  readonly #queueFor: () => WaitQueue;
+  #queue: WaitQueue | undefined;
   #hasPaused = false;
   #isWoken = false;
   #endSleep: (() => void) | undefined;
 
-  constructor(time: Time, signal: AbortSignal | undefined, lineFor: () => Line) {
+  constructor(time: Time, signal: AbortSignal | undefined, queueFor: () => WaitQueue) {
     this.#time = time;
     this.#signal = signal;
-    this.#pauses = new Pauses(time, signal);
-    this.#lineFor = lineFor;
+    this.#delays = new RetryDelays(time, signal);
+    this.#queueFor = queueFor;
   }
 
   /**
@@ -181,16 +181,16 @@ export class Place {
       // Most locks are held only briefly, so retry once before joining the queue and opening a
       // watch.
       this.#hasPaused = true;
-      await this.#pauses.next(leftMs);
+      await this.#delays.next(leftMs);
       return;
     }
-    if (this.#line === undefined) {
-      this.#line = this.#lineFor();
-      this.#line.join(this);
+    if (this.#queue === undefined) {
+      this.#queue = this.#queueFor();
+      this.#queue.join(this);
     }
-    const sleepMs = Math.min(leftMs, this.#line.sleepMs(this, this.#pauses));
+    const sleepMs = Math.min(leftMs, this.#queue.sleepMs(this, this.#delays));
     if (!this.#isWoken) {
-      await paused(this.#time, sleepMs, this.#signal, (end) => {
+      await sleep(this.#time, sleepMs, this.#signal, (end) => {
         this.#endSleep = end;
       });
     }
@@ -205,7 +205,7 @@ export class Place {
 
   /** Leaves the queue, after acquiring the lock or giving up. */
   end(): void {
-    this.#line?.leave(this);
-    this.#line = undefined;
+    this.#queue?.leave(this);
+    this.#queue = undefined;
   }
 }

@@ -22,7 +22,7 @@ import type { LockMonitor } from './lock-monitor.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
 /** The client methods that locks are built on. */
-export interface LockVerbs {
+export interface LockClient {
   set(
     key: string,
     value: string | Uint8Array,
@@ -48,7 +48,7 @@ interface Claim {
   readonly tags?: readonly string[] | undefined;
 }
 
-export interface Patience {
+export interface WaitLimits {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
   /** An earlier attempt of the same call found the lock held. */
@@ -59,54 +59,54 @@ export interface Patience {
  * The fraction of the TTL for which the holder considers the lock valid. The remaining 1% is a
  * margin for clock drift.
  */
-const HELD_PART = 0.99;
+const VALIDITY_FRACTION = 0.99;
 /** The renewal interval and timeout, as a fraction of the TTL. It leaves time for retries. */
-const RENEWAL_PART = 1 / 3;
+const RENEWAL_FRACTION = 1 / 3;
 /** The delay before a failed renewal is retried, as a fraction of the TTL. */
-const RETRY_PART = 1 / 30;
+const RETRY_FRACTION = 1 / 30;
 /** An attempt that times out with less time than this is no evidence of an unreachable cluster. */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
 
 /** Retries until the lock is acquired. Rejects with DEADLINE_EXCEEDED at the deadline. */
 export async function acquire(
-  verbs: LockVerbs,
+  client: LockClient,
   key: string,
   ttlMs: number,
-  patience: Patience,
-  lines: LockWaitQueues,
+  limits: WaitLimits,
+  waitQueues: LockWaitQueues,
 ): Promise<Lock> {
-  const { time } = lines;
+  const { time } = waitQueues;
   const claim = { ttlMs, time, owner: randomUUID() };
-  const place = lines.place(key, patience.signal);
+  const waiter = waitQueues.createWaiter(key, limits.signal);
   try {
-    const leftMs = (): number => patience.deadlineMs - time.nowMs();
+    const leftMs = (): number => limits.deadlineMs - time.nowMs();
     let wasHeld = false;
     do {
-      const lock = await tryToAcquire(verbs, key, claim, { ...patience, wasHeld });
+      const lock = await tryToAcquire(client, key, claim, { ...limits, wasHeld });
       if (lock !== undefined) return lock;
       wasHeld = true;
       // If the signal is aborted during the wait, the next attempt reports that.
-      if (leftMs() > 0) await place.next(leftMs());
+      if (leftMs() > 0) await waiter.next(leftMs());
     } while (leftMs() > 0);
     const details = { outcome: 'notCommitted', key } as const;
     throw new CasheError('DEADLINE_EXCEEDED', 'another owner holds the lock', details);
   } finally {
-    place.end();
+    waiter.end();
   }
 }
 
 /** Makes one attempt. Returns undefined if another owner holds the lock. */
 export async function tryToAcquire(
-  verbs: LockVerbs,
+  client: LockClient,
   key: string,
   claim: Claim,
-  { deadlineMs, signal, wasHeld }: Patience,
+  { deadlineMs, signal, wasHeld }: WaitLimits,
 ): Promise<Lock | undefined> {
   const { owner, tags, time, ttlMs } = claim;
   const sentMs = time.nowMs();
   const write = (isFlagged: boolean): Promise<SetResult> => {
     const timeoutMs = Math.max(1, deadlineMs - time.nowMs());
-    return verbs.set(key, owner, {
+    return client.set(key, owner, {
       timeoutMs,
       signal,
       ttlMs,
@@ -120,7 +120,7 @@ export async function tryToAcquire(
     const isUnknown = error.outcome === 'unknown';
     // The write may have acquired the lock, so release it in the background. The read in that
     // release either sees the write, or the write will never be applied.
-    if (isUnknown) giveBack(verbs, key, owner).catch(() => false);
+    if (isUnknown) releaseIfOwner(client, key, owner).catch(() => false);
     if (error.code === 'CLOSED') throw error;
     const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
     if (isTimeout && wasHeld && deadlineMs - sentMs < CONCLUSIVE_ATTEMPT_MS) return undefined;
@@ -132,7 +132,7 @@ export async function tryToAcquire(
       cause: error,
     });
   });
-  return written?.applied ? new HeldLock(verbs, { key, ...claim }, written, sentMs) : undefined;
+  return written?.applied ? new HeldLock(client, { key, ...claim }, written, sentMs) : undefined;
 }
 
 /**
@@ -152,16 +152,16 @@ async function withFallback(
 }
 
 /** Deletes the key if this owner holds the lock. */
-async function giveBack(verbs: LockVerbs, key: string, owner: string): Promise<boolean> {
-  const entry = await verbs.getEntry(key, { as: 'string', failOpen: false });
-  return entry?.value === owner && verbs.delete(key, { ifRevision: entry.revision });
+async function releaseIfOwner(client: LockClient, key: string, owner: string): Promise<boolean> {
+  const entry = await client.getEntry(key, { as: 'string', failOpen: false });
+  return entry?.value === owner && client.delete(key, { ifRevision: entry.revision });
 }
 
 class HeldLock implements Lock {
   readonly key: string;
   readonly token: number;
-  readonly #verbs: LockVerbs;
-  readonly #terms: Claim;
+  readonly #client: LockClient;
+  readonly #claim: Claim;
   readonly #lost: AbortController = new AbortController();
   /** The revision of this holder's last acknowledged write. */
   #revision: number;
@@ -172,17 +172,17 @@ class HeldLock implements Lock {
   #isRenewing = false;
 
   constructor(
-    verbs: LockVerbs,
-    terms: Claim & { readonly key: string },
+    client: LockClient,
+    claim: Claim & { readonly key: string },
     { revision }: SetResult,
     sentMs: number,
   ) {
-    this.key = terms.key;
+    this.key = claim.key;
     this.token = revision;
-    this.#verbs = verbs;
-    this.#terms = terms;
+    this.#client = client;
+    this.#claim = claim;
     this.#revision = revision;
-    this.#stopMonitoring = verbs.monitor?.add(this.key, (seen) => this.#onRevision(seen));
+    this.#stopMonitoring = client.monitor?.add(this.key, (seen) => this.#onRevision(seen));
     this.#hold(revision, sentMs);
   }
 
@@ -196,8 +196,8 @@ class HeldLock implements Lock {
     await this.#renewal;
     if (!wasHeld) return false;
     const { key } = this;
-    if (await this.#verbs.delete(key, { ifRevision: this.#revision })) return true;
-    return giveBack(this.#verbs, key, this.#terms.owner);
+    if (await this.#client.delete(key, { ifRevision: this.#revision })) return true;
+    return releaseIfOwner(this.#client, key, this.#claim.owner);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -205,15 +205,15 @@ class HeldLock implements Lock {
   }
 
   #hold(revision: number, sentMs: number): void {
-    const { time, ttlMs } = this.#terms;
+    const { time, ttlMs } = this.#claim;
     this.#revision = revision;
     this.#cancelExpiry?.();
-    const leftMs = sentMs + ttlMs * HELD_PART - time.nowMs();
+    const leftMs = sentMs + ttlMs * VALIDITY_FRACTION - time.nowMs();
     const late = (): void => this.#end('the lock could not be renewed in time');
     if (leftMs <= 0) late();
     if (this.signal.aborted) return;
     this.#cancelExpiry = time.after(leftMs, late);
-    this.#renewIn(ttlMs * RENEWAL_PART);
+    this.#renewIn(ttlMs * RENEWAL_FRACTION);
   }
 
   #onRevision(revision: number | undefined): void {
@@ -232,17 +232,17 @@ class HeldLock implements Lock {
         this.#isRenewing = false;
       });
     };
-    this.#cancelNext = this.#terms.time.after(delayMs, renew);
+    this.#cancelNext = this.#claim.time.after(delayMs, renew);
   }
 
   async #renew(): Promise<void> {
-    const { owner, tags, time, ttlMs } = this.#terms;
+    const { owner, tags, time, ttlMs } = this.#claim;
     const sentMs = time.nowMs();
-    const timeoutMs = ttlMs * RENEWAL_PART;
+    const timeoutMs = ttlMs * RENEWAL_FRACTION;
     try {
       const options = { ttlMs, timeoutMs, tags, ifRevision: this.#revision };
       const { applied, revision } = await withFallback(
-        (isFlagged) => this.#verbs.set(this.key, owner, { ...options, [lockFlag]: isFlagged }),
+        (isFlagged) => this.#client.set(this.key, owner, { ...options, [lockFlag]: isFlagged }),
         // The quota rejects a renewal only if the lock was taken before the cluster was upgraded.
         (error) => isLockFlagUnsupported(error) || isLockQuotaError(error),
       );
@@ -251,7 +251,7 @@ class HeldLock implements Lock {
         return;
       }
       // The revision may have changed through an earlier renewal whose response was lost.
-      const entry = await this.#verbs.getEntry(this.key, {
+      const entry = await this.#client.getEntry(this.key, {
         timeoutMs,
         as: 'string',
         failOpen: false,
@@ -263,7 +263,7 @@ class HeldLock implements Lock {
       if (error instanceof CasheError && error.code === 'CLOSED')
         this.#end('the client was closed');
     }
-    this.#renewIn(ttlMs * RETRY_PART);
+    this.#renewIn(ttlMs * RETRY_FRACTION);
   }
 
   #end(why: string): void {

@@ -47,13 +47,13 @@ export interface NearCacheSource<V> {
   watch(options: { readonly prefix?: string | undefined }): Watching<V>;
 }
 
-interface Kept<V> {
+interface CacheEntry<V> {
   readonly value: V;
   readonly revision: number;
   readonly bytes: number;
   /** When the value was last read or received, and so known to be current. */
   readonly readMs: number;
-  readonly dueMs: number;
+  readonly expiryMs: number;
 }
 
 /** Approximate overhead per entry, in addition to its key and value. */
@@ -74,14 +74,14 @@ export class NearCache<V> {
   readonly #sizeOf: (value: V) => number;
   readonly #watch: Watching<V>;
   /** In LRU order, least recently used first. */
-  readonly #kept: Map<string, Kept<V>> = new Map();
+  readonly #entries: Map<string, CacheEntry<V>> = new Map();
   /**
    * For each key with a read in flight: the newest revision that the watch reported during the
    * read.
    */
   readonly #reading: Map<string, { revision: number; readers: number }> = new Map();
   #bytes = 0;
-  #isTold = false;
+  #isWatching = false;
 
   /** @internal */
   constructor(source: NearCacheSource<V>, options: NearCacheOptions<V>) {
@@ -96,7 +96,7 @@ export class NearCache<V> {
     this.#watch = watch;
     watch.onOwnWrite?.((scope, name) => this.#invalidate(scope, prefix + name));
     this.ready = this.#watch.ready.then(() => {
-      this.#isTold = true;
+      this.#isWatching = true;
     });
     // If the watch fails, every `get` reads from the cluster. Only callers that await `ready` see
     // the error.
@@ -106,7 +106,7 @@ export class NearCache<V> {
 
   /** The number of cached values. */
   get size(): number {
-    return this.#kept.size;
+    return this.#entries.size;
   }
 
   /**
@@ -116,11 +116,11 @@ export class NearCache<V> {
   async get(key: string, options?: ReadOptions): Promise<V | undefined> {
     if (!key.startsWith(this.#prefix))
       throw invalid(`the keys of this near cache must start with ${this.#prefix}`);
-    const kept = this.#kept.get(key);
-    if (kept === undefined || !this.#isFresh(kept)) return this.#read(key, options);
-    this.#kept.delete(key);
-    this.#kept.set(key, kept);
-    return kept.value;
+    const cached = this.#entries.get(key);
+    if (cached === undefined || !this.#isFresh(cached)) return this.#read(key, options);
+    this.#entries.delete(key);
+    this.#entries.set(key, cached);
+    return cached.value;
   }
 
   /** Ends the watch and drops all cached values. Afterwards every `get` reads from the cluster. */
@@ -133,15 +133,15 @@ export class NearCache<V> {
     return this.close();
   }
 
-  #isFresh({ dueMs, readMs }: Kept<V>): boolean {
+  #isFresh({ expiryMs, readMs }: CacheEntry<V>): boolean {
     const nowMs = realTimers.nowMs();
     const silentMs = Math.min(this.#watch.silentMs, nowMs - readMs);
-    return nowMs < dueMs && silentMs <= this.#staleMsMax;
+    return nowMs < expiryMs && silentMs <= this.#staleMsMax;
   }
 
   async #read(key: string, options: ReadOptions | undefined): Promise<V | undefined> {
     const readMs = realTimers.nowMs();
-    const isTold = this.#isTold && options?.consistency !== 'stale';
+    const isCacheable = this.#isWatching && options?.consistency !== 'stale';
     const change = this.#reading.get(key) ?? { revision: 0, readers: 0 };
     this.#reading.set(key, change);
     change.readers += 1;
@@ -149,8 +149,8 @@ export class NearCache<V> {
       const entry = await this.#source.getEntry(key, options);
       // A watch event can overtake a read's response, so do not cache a value that is already
       // outdated.
-      if (entry === undefined) this.#forget(key);
-      else if (isTold && entry.revision >= change.revision) this.#keep(key, entry, readMs);
+      if (entry === undefined) this.#remove(key);
+      else if (isCacheable && entry.revision >= change.revision) this.#store(key, entry, readMs);
       return entry?.value;
     } finally {
       change.readers -= 1;
@@ -159,11 +159,11 @@ export class NearCache<V> {
   }
 
   async #follow(): Promise<void> {
-    for await (const event of this.#watch) this.#learn(event);
+    for await (const event of this.#watch) this.#onEvent(event);
     this.#end();
   }
 
-  #learn(event: WatchEvent<V>): void {
+  #onEvent(event: WatchEvent<V>): void {
     if (event.kind === 'gap') {
       // Events were missed, so any key may have changed.
       this.#invalidate('prefix', '');
@@ -172,11 +172,11 @@ export class NearCache<V> {
     const { key, revision } = event;
     const change = this.#reading.get(key);
     if (change !== undefined) change.revision = Math.max(change.revision, revision);
-    const kept = this.#kept.get(key);
+    const cached = this.#entries.get(key);
     // A read may already have cached this revision or a newer one.
-    if (kept === undefined || kept.revision >= revision) return;
-    if (event.kind === 'set') this.#keep(key, event, realTimers.nowMs());
-    else this.#forget(key);
+    if (cached === undefined || cached.revision >= revision) return;
+    if (event.kind === 'set') this.#store(key, event, realTimers.nowMs());
+    else this.#remove(key);
   }
 
   /** Drops values, and keeps reads in flight from storing theirs. Later reads are unaffected. */
@@ -184,47 +184,49 @@ export class NearCache<V> {
     // Reads do not return tags, so any cached value may have the invalidated tag.
     const isAffected = (key: string): boolean => scope === 'tag' || key.startsWith(name);
     const keys =
-      scope === 'key' ? [name] : [...this.#kept.keys(), ...this.#reading.keys()].filter(isAffected);
+      scope === 'key'
+        ? [name]
+        : [...this.#entries.keys(), ...this.#reading.keys()].filter(isAffected);
     for (const key of keys) {
-      this.#forget(key);
+      this.#remove(key);
       const change = this.#reading.get(key);
       if (change !== undefined) change.revision = Number.POSITIVE_INFINITY;
       this.#reading.delete(key);
     }
   }
 
-  #keep(
+  #store(
     key: string,
     { revision, ttlMs, value }: Pick<Entry<V>, 'revision' | 'ttlMs' | 'value'>,
     readMs: number,
   ): void {
-    const there = this.#kept.get(key);
-    if (!this.#isTold || (there !== undefined && there.revision > revision)) return;
-    this.#forget(key);
+    const existing = this.#entries.get(key);
+    if (!this.#isWatching || (existing !== undefined && existing.revision > revision)) return;
+    this.#remove(key);
     const bytes = this.#sizeOf(value) + 2 * key.length + ENTRY_BYTES;
     if (bytes > this.#bytesMax) return;
-    const dueMs = readMs + (ttlMs ?? Number.POSITIVE_INFINITY);
-    this.#kept.set(key, { value, revision, bytes, readMs, dueMs });
+    const expiryMs = readMs + (ttlMs ?? Number.POSITIVE_INFINITY);
+    this.#entries.set(key, { value, revision, bytes, readMs, expiryMs });
     this.#bytes += bytes;
-    for (const oldest of this.#kept.keys()) {
-      if (this.#kept.size <= this.#entriesMax && this.#bytes <= this.#bytesMax) return;
-      this.#forget(oldest);
+    for (const oldest of this.#entries.keys()) {
+      if (this.#entries.size <= this.#entriesMax && this.#bytes <= this.#bytesMax) return;
+      this.#remove(oldest);
     }
   }
 
-  #forget(key: string): void {
-    this.#bytes -= this.#kept.get(key)?.bytes ?? 0;
-    this.#kept.delete(key);
+  #remove(key: string): void {
+    this.#bytes -= this.#entries.get(key)?.bytes ?? 0;
+    this.#entries.delete(key);
   }
 
-  #forgetAll(): void {
-    this.#kept.clear();
+  #removeAll(): void {
+    this.#entries.clear();
     this.#bytes = 0;
   }
 
   #end(): void {
-    this.#isTold = false;
-    this.#forgetAll();
+    this.#isWatching = false;
+    this.#removeAll();
   }
 }
 

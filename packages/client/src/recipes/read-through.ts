@@ -7,7 +7,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { hashTag } from '@cashe/codec';
-import { isAway, type Waiting } from '../api/callers.js';
+import { type CallPolicy, isUnavailable } from '../api/callers.js';
 import { bytesOf, type ValueFormat, type ValueOf } from '../api/values.js';
 import { CasheError, type CasheErrorCode } from '../core/index.js';
 import { invalid } from '../options/known-options.js';
@@ -19,15 +19,15 @@ import type {
   ReadOptions,
   SetResult,
 } from '../options/options.js';
-import { Pauses, type Time } from '../platform/time.js';
+import { RetryDelays, type Time } from '../platform/time.js';
 import { Flight, JOINED_MS_MAX, LoadsInFlight } from './loads-in-flight.js';
-import { type LockVerbs, type Patience, tryToAcquire } from './lock.js';
+import { type LockClient, tryToAcquire, type WaitLimits } from './lock.js';
 import { isLockQuotaError } from './lock-errors.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { WriteScope } from './own-writes.js';
 
 /** The client methods that read-through caching is built on. */
-interface Cache extends LockVerbs {
+interface Cache extends LockClient {
   getEntry<A extends ValueFormat>(
     key: string,
     options: ReadOptions & { readonly as: A },
@@ -56,7 +56,7 @@ function lockOf(key: string): string {
  * Errors from storing a loaded value that are reported to the caller. After any other error the
  * value is returned without being cached.
  */
-const MISTAKES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
+const REPORTED_ERRORS: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
   'INVALID_ARGUMENT',
   'TOO_LARGE',
   'PERMISSION_DENIED',
@@ -67,14 +67,14 @@ const MISTAKES: ReadonlySet<CasheErrorCode> = new Set<CasheErrorCode>([
 export class ReadThrough {
   readonly #cache: Cache;
   readonly #time: Time;
-  readonly #lines: LockWaitQueues;
+  readonly #waitQueues: LockWaitQueues;
   readonly #loads: LoadsInFlight = new LoadsInFlight();
   #isStoring = false;
 
-  constructor(cache: Cache, lines: LockWaitQueues) {
+  constructor(cache: Cache, waitQueues: LockWaitQueues) {
     this.#cache = cache;
-    this.#time = lines.time;
-    this.#lines = lines;
+    this.#time = waitQueues.time;
+    this.#waitQueues = waitQueues;
   }
 
   /** Called for each write of this client, before it is submitted. */
@@ -86,7 +86,7 @@ export class ReadThrough {
     key: string,
     load: Load,
     options: GetOrSetOptions,
-    { deadlineMs, failsOpen }: Pick<Waiting, 'deadlineMs' | 'failsOpen'>,
+    { deadlineMs, failsOpen }: Pick<CallPolicy, 'deadlineMs' | 'failsOpen'>,
   ): Promise<Uint8Array | undefined> {
     const { signal } = options;
     const whileMs = graceOf('staleWhileRevalidateMs', options);
@@ -95,16 +95,16 @@ export class ReadThrough {
     if (graceMs > 0 && typeof options.ttlMs !== 'number') {
       throw invalid('getOrSet needs ttlMs to know when a value is stale');
     }
-    const patience = { deadlineMs, signal };
-    const entry = await this.#there(key, patience, failsOpen);
-    if (entry === 'away') {
-      const alone = { graceMs, revision: undefined, failsOpen };
-      return this.#until(patience, key, this.#load(key, load, alone, deadlineMs));
+    const limits = { deadlineMs, signal };
+    const entry = await this.#readEntry(key, limits, failsOpen);
+    if (entry === 'unavailable') {
+      const uncached = { graceMs, revision: undefined, failsOpen };
+      return this.#waitFor(limits, key, this.#load(key, load, uncached, deadlineMs));
     }
     const leftMs = entry?.ttlMs ?? Number.POSITIVE_INFINITY;
     if (entry !== undefined && leftMs > graceMs) return entry.value;
-    const how = { ...options, failsOpen, graceMs, revision: entry?.revision ?? 0 };
-    const flight = this.#load(key, load, how, deadlineMs);
+    const plan = { ...options, failsOpen, graceMs, revision: entry?.revision ?? 0 };
+    const flight = this.#load(key, load, plan, deadlineMs);
     const isServed = (graceOfOne: number): boolean => leftMs > graceMs - graceOfOne;
     if (entry !== undefined && isServed(whileMs)) {
       // No caller waits for a background refresh, so its failure is ignored. The next call loads
@@ -113,7 +113,7 @@ export class ReadThrough {
       return entry.value;
     }
     try {
-      return await this.#until(patience, key, flight);
+      return await this.#waitFor(limits, key, flight);
     } catch (error) {
       if (entry !== undefined && isServed(onErrorMs)) return entry.value;
       throw error;
@@ -124,31 +124,31 @@ export class ReadThrough {
    * Reads the cached entry. With `failOpen` the read gets only half of the remaining time, which
    * leaves the rest for the loader.
    */
-  async #there(
+  async #readEntry(
     key: string,
-    { deadlineMs, signal }: Patience,
+    { deadlineMs, signal }: WaitLimits,
     failsOpen: boolean,
-  ): Promise<Entry<Uint8Array> | 'away' | undefined> {
+  ): Promise<Entry<Uint8Array> | 'unavailable' | undefined> {
     const leftMs = deadlineMs - this.#time.nowMs();
     const timeoutMs = failsOpen ? leftMs / 2 : leftMs;
     const options = { timeoutMs, signal, as: 'bytes', failOpen: false } as const;
-    return this.#cache.getEntry(key, options).catch(awayIf(failsOpen));
+    return this.#cache.getEntry(key, options).catch(catchUnavailable(failsOpen));
   }
 
-  #load(key: string, load: Load, how: Keeping, deadlineMs: number): Flight {
+  #load(key: string, load: Load, plan: StorePlan, deadlineMs: number): Flight {
     const nowMs = this.#time.nowMs();
-    const joined = this.#loads.joinable(key, how, nowMs);
+    const joined = this.#loads.joinable(key, plan, nowMs);
     if (joined !== undefined) {
       joined.deadlineMs = Math.max(joined.deadlineMs, deadlineMs);
       return joined;
     }
     // Registered before the loader runs, so that a write inside the loader is noticed.
-    const flight = new Flight(how, nowMs, deadlineMs);
+    const flight = new Flight(plan, nowMs, deadlineMs);
     this.#loads.add(key, flight);
     const loaded =
-      how.lock === 'cluster'
-        ? this.#loadAlone(key, load, how, flight)
-        : this.#loadAndKeep(key, load, how, flight);
+      plan.lock === 'cluster'
+        ? this.#loadExclusively(key, load, plan, flight)
+        : this.#loadAndStore(key, load, plan, flight);
     flight.run(loaded.finally(() => this.#loads.remove(key, flight)));
     return flight;
   }
@@ -157,46 +157,48 @@ export class ReadThrough {
    * Loads under the cluster-wide lock, or waits for the process that holds it, until the last
    * caller's deadline.
    */
-  async #loadAlone(
+  async #loadExclusively(
     key: string,
     load: Load,
-    how: Keeping,
+    plan: StorePlan,
     flight: Flight,
   ): Promise<Uint8Array | undefined> {
     const time = this.#time;
-    const claim = { owner: randomUUID(), ttlMs: LOCK_TTL_MS, time, tags: how.tags };
-    const place = this.#lines.place(lockOf(key), undefined);
-    const pauses = new Pauses(time, undefined);
+    const claim = { owner: randomUUID(), ttlMs: LOCK_TTL_MS, time, tags: plan.tags };
+    const waiter = this.#waitQueues.createWaiter(lockOf(key), undefined);
+    const delays = new RetryDelays(time, undefined);
     try {
       for (;;) {
         const nowMs = time.nowMs();
         const leftMs = flight.deadlineMs - nowMs;
-        const deadlineMs = nowMs + (how.failsOpen ? leftMs / 2 : leftMs);
-        const patience = { deadlineMs, signal: undefined, wasHeld: flight.blockedBy !== undefined };
-        const asked = tryToAcquire(this.#cache, lockOf(key), claim, patience);
-        const lock = await asked.catch(awayIf(how.failsOpen)).catch((error: unknown) => {
-          if (isLockQuotaError(error) && flight.deadlineMs > time.nowMs()) return error;
-          throw error;
-        });
+        const deadlineMs = nowMs + (plan.failsOpen ? leftMs / 2 : leftMs);
+        const limits = { deadlineMs, signal: undefined, wasHeld: flight.blockedBy !== undefined };
+        const attempt = tryToAcquire(this.#cache, lockOf(key), claim, limits);
+        const lock = await attempt
+          .catch(catchUnavailable(plan.failsOpen))
+          .catch((error: unknown) => {
+            if (isLockQuotaError(error) && flight.deadlineMs > time.nowMs()) return error;
+            throw error;
+          });
         if (lock instanceof CasheError) {
           // Loads that finish free the quota, so a burst of misses waits instead of failing.
           flight.blockedBy = lock.message;
-          await pauses.next(flight.deadlineMs - time.nowMs());
+          await delays.next(flight.deadlineMs - time.nowMs());
           continue;
         }
         flight.blockedBy = lock === undefined ? LOCK_HELD : undefined;
-        if (lock === 'away')
-          return this.#loadAndKeep(key, load, { ...how, revision: undefined }, flight);
+        if (lock === 'unavailable')
+          return this.#loadAndStore(key, load, { ...plan, revision: undefined }, flight);
         // Leave the wait queue before loading, so that the next local waiter is woken when the lock
         // is free.
-        if (lock !== undefined) place.end();
+        if (lock !== undefined) waiter.end();
         try {
           // The previous lock holder may have stored the value.
           const entry = await this.#cache.getEntry(key, { as: 'bytes', failOpen: false });
           const revision = entry?.revision ?? 0;
-          if (entry !== undefined && revision !== how.revision) return entry.value;
+          if (entry !== undefined && revision !== plan.revision) return entry.value;
           if (lock !== undefined)
-            return await this.#loadHolding(lock, key, load, { ...how, revision }, flight);
+            return await this.#loadHolding(lock, key, load, { ...plan, revision }, flight);
         } finally {
           // If the release fails, the lock expires.
           await lock?.release().catch(() => false);
@@ -205,10 +207,10 @@ export class ReadThrough {
           const details = { outcome: 'notCommitted', key } as const;
           throw new CasheError('DEADLINE_EXCEEDED', LOCK_HELD, details);
         }
-        await place.next(flight.deadlineMs - time.nowMs());
+        await waiter.next(flight.deadlineMs - time.nowMs());
       }
     } finally {
-      place.end();
+      waiter.end();
     }
   }
 
@@ -220,7 +222,7 @@ export class ReadThrough {
     lock: Lock,
     key: string,
     load: Load,
-    how: Keeping,
+    plan: StorePlan,
     flight: Flight,
   ): Promise<Uint8Array | undefined> {
     const release = (): void => void lock.release().catch(() => false);
@@ -228,16 +230,16 @@ export class ReadThrough {
     // Callers that need a fresh value must not wait for an outdated load.
     flight.onOutdated = release;
     try {
-      return await this.#loadAndKeep(key, load, { ...how, held: lock }, flight);
+      return await this.#loadAndStore(key, load, { ...plan, held: lock }, flight);
     } finally {
       cancel();
     }
   }
 
-  async #loadAndKeep(
+  async #loadAndStore(
     key: string,
     load: Load,
-    how: Keeping,
+    plan: StorePlan,
     flight: Flight,
   ): Promise<Uint8Array | undefined> {
     flight.hasStarted = true;
@@ -246,23 +248,23 @@ export class ReadThrough {
     flight.onOutdated = undefined;
     if (loaded === undefined) return undefined;
     const value = bytesOf(key, loaded);
-    const { graceMs, held, revision, tags, ttlMs } = how;
+    const { graceMs, held, revision, tags, ttlMs } = plan;
     if (revision === undefined) return value;
-    const keptMs = typeof ttlMs === 'number' ? ttlMs + graceMs : ttlMs;
+    const storedTtlMs = typeof ttlMs === 'number' ? ttlMs + graceMs : ttlMs;
     try {
       if (!flight.isOutdated) {
         // The write is conditional, because a value that was written during the load is newer.
-        const options = { ttlMs: keptMs, ifRevision: revision, tags };
+        const options = { ttlMs: storedTtlMs, ifRevision: revision, tags };
         const written = await this.#withoutDetaching(() => this.#cache.set(key, value, options));
         if (written.applied) {
-          if (held !== undefined && tags?.length) await this.#keepIfHeld(key, written, held);
+          if (held !== undefined && tags?.length) await this.#deleteIfLockLost(key, written, held);
           return value;
         }
       }
       const entry = await this.#cache.getEntry(key, { as: 'bytes', failOpen: false });
       return entry === undefined || entry.revision === revision ? value : entry.value;
     } catch (error) {
-      if (error instanceof CasheError && !MISTAKES.has(error.code)) return value;
+      if (error instanceof CasheError && !REPORTED_ERRORS.has(error.code)) return value;
       throw error;
     }
   }
@@ -271,7 +273,7 @@ export class ReadThrough {
    * Deletes the stored value if the lock was lost. The lock has the value's tags, so losing it may
    * mean that a tag was invalidated during the load.
    */
-  async #keepIfHeld(key: string, { revision }: SetResult, held: Lock): Promise<void> {
+  async #deleteIfLockLost(key: string, { revision }: SetResult, held: Lock): Promise<void> {
     const isHeld = await held.release().catch(() => false);
     if (isHeld) return;
     await this.#withoutDetaching(() => this.#cache.delete(key, { ifRevision: revision }));
@@ -294,31 +296,31 @@ export class ReadThrough {
    * Waits for the load until this caller's deadline or abort. The load itself continues, for the
    * other callers and to fill the cache.
    */
-  #until({ deadlineMs, signal }: Patience, key: string, flight: Flight): Flight['value'] {
+  #waitFor({ deadlineMs, signal }: WaitLimits, key: string, flight: Flight): Flight['value'] {
     return new Promise((resolve, reject) => {
-      const give = (code: 'DEADLINE_EXCEEDED' | 'ABORTED', message: string): void => {
+      const fail = (code: 'DEADLINE_EXCEEDED' | 'ABORTED', message: string): void => {
         const cause: unknown = signal?.reason;
         reject(new CasheError(code, message, { outcome: 'notCommitted', key, cause }));
       };
-      const late = (): void => {
+      const onTimeout = (): void => {
         const reason = flight.blockedBy === undefined ? '' : `: ${flight.blockedBy}`;
-        give('DEADLINE_EXCEEDED', `the value was not loaded in time${reason}`);
+        fail('DEADLINE_EXCEEDED', `the value was not loaded in time${reason}`);
       };
-      const left = (): void => give('ABORTED', 'the call was aborted');
-      const cancel = this.#time.after(deadlineMs - this.#time.nowMs(), late);
-      signal?.addEventListener('abort', left, { once: true });
+      const onAbort = (): void => fail('ABORTED', 'the call was aborted');
+      const cancel = this.#time.after(deadlineMs - this.#time.nowMs(), onTimeout);
+      signal?.addEventListener('abort', onAbort, { once: true });
       // The signal may have been aborted during the initial read.
-      if (signal?.aborted) left();
+      if (signal?.aborted) onAbort();
       flight.value.then(resolve, reject).finally(() => {
         cancel();
-        signal?.removeEventListener('abort', left);
+        signal?.removeEventListener('abort', onAbort);
       });
     });
   }
 }
 
 /** How a loaded value is stored. */
-interface Keeping extends Pick<GetOrSetOptions, 'ttlMs' | 'lock' | 'tags'> {
+interface StorePlan extends Pick<GetOrSetOptions, 'ttlMs' | 'lock' | 'tags'> {
   readonly graceMs: number;
   /**
    * The revision that the loaded value replaces: 0 on a miss. Undefined if the read failed; the
@@ -334,9 +336,9 @@ interface Keeping extends Pick<GetOrSetOptions, 'ttlMs' | 'lock' | 'tags'> {
  * Returns a rejection handler that, when failing open, turns an unavailable cluster into a marker
  * value.
  */
-function awayIf(failsOpen: boolean): (error: unknown) => 'away' {
+function catchUnavailable(failsOpen: boolean): (error: unknown) => 'unavailable' {
   return (error) => {
-    if (failsOpen && error instanceof CasheError && isAway(error)) return 'away';
+    if (failsOpen && error instanceof CasheError && isUnavailable(error)) return 'unavailable';
     throw error;
   };
 }

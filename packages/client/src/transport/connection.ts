@@ -8,7 +8,7 @@ import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import { realTimers } from '../core/real-timers.js';
 import type { Time } from '../platform/time.js';
 import type { Endpoint } from './endpoint.js';
-import type { TlsFrame } from './tls-source.js';
+import type { TlsSettings } from './tls-source.js';
 
 /**
  * The HTTP/2 flow-control window. The default of 64 KiB limits throughput to 3 MiB/s at a
@@ -18,7 +18,7 @@ const windowBytes = 4 * 1024 * 1024;
 /** The interval between keepalive checks. */
 const keepaliveMs = 5_000;
 /** The connection is closed after this many keepalive checks without a ping response. */
-const unansweredMax = 2;
+const missedChecksMax = 2;
 /** How long buffered data may take to be flushed after `close`. */
 const lingerMs = 1_000;
 
@@ -28,11 +28,11 @@ export class Connection {
   readonly #time: Pick<Time, 'after'>;
   #cancelKeepalive: () => void;
   /** Keepalive checks since the outstanding ping was sent, or 0 if no ping is outstanding. */
-  #unanswered = 0;
+  #missedChecks = 0;
 
   constructor(
     endpoint: Endpoint,
-    tls: TlsFrame | undefined,
+    tls: TlsSettings | undefined,
     time: Pick<Time, 'after'> = realTimers,
   ) {
     this.#time = time;
@@ -52,7 +52,7 @@ export class Connection {
     // These errors can be ignored, because the session's streams fail with the same error.
     this.session.on('error', () => {});
     socket.on('error', () => {});
-    this.#cancelKeepalive = time.after(keepaliveMs, () => this.#look());
+    this.#cancelKeepalive = time.after(keepaliveMs, () => this.#checkKeepalive());
   }
 
   close(): void {
@@ -67,18 +67,18 @@ export class Connection {
    * Counts checks instead of elapsed time, because after this process was paused, the ping response
    * may be waiting unread.
    */
-  #look(): void {
+  #checkKeepalive(): void {
     if (this.session.destroyed) return;
-    this.#cancelKeepalive = this.#time.after(keepaliveMs, () => this.#look());
+    this.#cancelKeepalive = this.#time.after(keepaliveMs, () => this.#checkKeepalive());
     if (this.session.connecting) return;
-    if (this.#unanswered === 0) {
+    if (this.#missedChecks === 0) {
       this.session.ping(() => {
-        this.#unanswered = 0;
+        this.#missedChecks = 0;
       });
     }
-    this.#unanswered += 1;
-    if (this.#unanswered > unansweredMax) {
-      const message = `no response to a ping for ${unansweredMax * keepaliveMs} ms`;
+    this.#missedChecks += 1;
+    if (this.#missedChecks > missedChecksMax) {
+      const message = `no response to a ping for ${missedChecksMax * keepaliveMs} ms`;
       this.session.destroy(new Error(message));
     }
   }
@@ -88,7 +88,7 @@ export class Connection {
  * The server's certificate must be valid for `serverName` if it is set, and otherwise for the
  * endpoint's host.
  */
-function openTls(endpoint: Endpoint, { context, serverName }: TlsFrame): Socket {
+function openTls(endpoint: Endpoint, { context, serverName }: TlsSettings): Socket {
   const name = serverName ?? endpoint.host;
   return connectTls({
     ...endpoint,

@@ -5,14 +5,14 @@
 export function explained(error: unknown, address: string, isTls: boolean): string {
   const text = textOf(error);
   const server = `the server at ${address}`;
-  if (atBound.test(text))
+  if (resourceLimitError.test(text))
     return `${server} reset the stream: this client exceeded a resource limit`;
   const reason = isTls ? withTls(text) : withoutTls(text);
   return reason === undefined ? text : reason.replace('SERVER', server);
 }
 
 /** Matches the HTTP/2 error ENHANCE_YOUR_CALM, on a stream or on a connection. */
-const atBound = /closed with error code (NGHTTP2_ENHANCE_YOUR_CALM|11$)/;
+const resourceLimitError = /closed with error code (NGHTTP2_ENHANCE_YOUR_CALM|11$)/;
 
 /**
  * Returns the message of the root cause. A pending stream's error wraps the connection error, and a

@@ -12,7 +12,7 @@ import { Connection } from './connection.js';
 import { endpointOf } from './endpoint.js';
 import { explained } from './explain.js';
 import { LateLink } from './late-link.js';
-import type { TlsFrame, TlsSource } from './tls-source.js';
+import type { TlsSettings, TlsSource } from './tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from './token.js';
 import { decodeTopology } from './topology.js';
 
@@ -57,7 +57,7 @@ function open(
   address: string,
   handler: LinkHandler,
   authorization: string | undefined,
-  tls: TlsFrame | undefined,
+  tls: TlsSettings | undefined,
 ): Link {
   const endpoint = endpointOf(address);
   if (endpoint === undefined) {

@@ -23,7 +23,7 @@ export interface TlsOptions {
 }
 
 /** The TLS settings for one connection. */
-export interface TlsFrame {
+export interface TlsSettings {
   readonly context: SecureContext;
   readonly serverName: string | undefined;
 }
@@ -33,9 +33,9 @@ const parts: readonly Part[] = ['ca', 'cert', 'key'];
 
 export class TlsSource {
   readonly #options: TlsOptions;
-  #frame: TlsFrame | undefined;
+  #frame: TlsSettings | undefined;
   /** The files' metadata (inode, size, times) at the last successful load, to detect changes. */
-  #seen = '';
+  #loadedStamp = '';
 
   /** `true` selects TLS with the CAs that Node.js trusts. */
   constructor(tls: TlsOptions | true) {
@@ -50,12 +50,12 @@ export class TlsSource {
    * fails, the previous settings stay in use. If the first load fails, it rejects with a CasheError
    * that names the file.
    */
-  async frame(): Promise<TlsFrame> {
-    const seen = await this.#appearance();
-    if (this.#frame !== undefined && seen === this.#seen) return this.#frame;
+  async frame(): Promise<TlsSettings> {
+    const stamp = await this.#fileStamps();
+    if (this.#frame !== undefined && stamp === this.#loadedStamp) return this.#frame;
     try {
       this.#frame = await this.#read();
-      this.#seen = seen;
+      this.#loadedStamp = stamp;
     } catch (error) {
       // During a rotation, only one of the certificate and the key may have been replaced so far.
       // The next connection tries again.
@@ -64,7 +64,7 @@ export class TlsSource {
     return this.#frame;
   }
 
-  async #read(): Promise<TlsFrame> {
+  async #read(): Promise<TlsSettings> {
     const [ca, cert, key] = await Promise.all(parts.map((part) => this.#pem(part)));
     const { serverName } = this.#options;
     const given = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
@@ -87,10 +87,10 @@ export class TlsSource {
     }
   }
 
-  async #appearance(): Promise<string> {
+  async #fileStamps(): Promise<string> {
     const files = parts.map((part) => fileOf(this.#options[part]) ?? '');
-    const looks = await Promise.all(files.map((file) => (file === '' ? '' : appearanceOf(file))));
-    return looks.join(' ');
+    const stamps = await Promise.all(files.map((file) => (file === '' ? '' : fileStampOf(file))));
+    return stamps.join(' ');
   }
 
   #names(): string {
@@ -104,7 +104,7 @@ function fileOf(given: string | Uint8Array | undefined): string | undefined {
   return typeof given === 'string' && !given.includes('-----BEGIN') ? given : undefined;
 }
 
-async function appearanceOf(file: string): Promise<string> {
+async function fileStampOf(file: string): Promise<string> {
   try {
     const { dev, ino, size, mtimeMs, ctimeMs } = await stat(file);
     return [dev, ino, size, mtimeMs, ctimeMs].join('/');

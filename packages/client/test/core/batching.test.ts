@@ -4,7 +4,14 @@
 import { Code, Consistency, opFor, returningPrevious } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { type FakeNode, testLimits } from '../support/fake-net.js';
-import { answerWrite, describeWrite, Harness, lead, openOnly, serve } from '../support/harness.js';
+import {
+  describeWrite,
+  Harness,
+  lead,
+  openOnly,
+  respondToWrite,
+  serve,
+} from '../support/harness.js';
 import { decodedOps, ModelGroup } from '../support/model-group.js';
 
 let harness: Harness;
@@ -170,7 +177,7 @@ describe('the session window', () => {
       harness.time.settle();
     }
     expect(node.of('write')).toHaveLength(testLimits.sessionWindow);
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     harness.time.settle();
     expect(describeWrite(node.of('write').at(-1)!)).toBe('7/5 k4,k5,k6,k7');
     expect(node.of('write').at(-1)).toMatchObject({ firstOutstanding: 2 });
@@ -186,7 +193,7 @@ describe('the session window', () => {
     harness.get('k4');
     harness.time.settle();
     expect(node.of('read')).toEqual([]);
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     harness.time.settle();
     expect(node.of('read')).toMatchObject([{ afterSequence: 5 }]);
   });
@@ -200,11 +207,11 @@ describe('the session window', () => {
       harness.time.settle();
     }
     expect(node.of('write')).toHaveLength(2);
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     harness.time.settle();
     expect(node.of('write')).toHaveLength(3);
-    answerWrite(node, node.of('write')[1]!);
-    answerWrite(node, node.of('write')[2]!);
+    respondToWrite(node, node.of('write')[1]!);
+    respondToWrite(node, node.of('write')[2]!);
     for (const key of ['x', 'y', 'z']) harness.set(key, 'v'.repeat(40_000));
     harness.time.settle();
     const bytes = node
@@ -212,7 +219,7 @@ describe('the session window', () => {
       .slice(3)
       .map(({ ops }) => ops.length);
     expect(bytes.reduce((sum, one) => sum + one, 0)).toBeLessThanOrEqual(100_000);
-    answerWrite(node, node.of('write')[3]!);
+    respondToWrite(node, node.of('write')[3]!);
     harness.time.settle();
     expect(node.of('write')).toHaveLength(5);
   });

@@ -2,7 +2,7 @@
 // runs against a scripted node with two shards in virtual time.
 import { expect, it } from '@jest/globals';
 import { type CoreOptions, coreDefaults } from '../../src/core/index.js';
-import { answerWrite, Harness, lead, openOnly } from '../support/harness.js';
+import { Harness, lead, openOnly, respondToWrite } from '../support/harness.js';
 
 const { gatherMs } = coreDefaults;
 
@@ -20,17 +20,17 @@ function busy(callers: number, groupCount = 3, options: Partial<CoreOptions> = {
   const call = (value = 'v'): void => {
     for (let at = 0; at < callers; at++) harness.set(`key${at}`, value);
   };
-  const answer = (batch: number): void => answerWrite(node, node.of('write')[batch]!);
+  const respond = (batch: number): void => respondToWrite(node, node.of('write')[batch]!);
   call();
   expect(sent()).toBe(Math.max(1, groupCount - 1));
   /** Both shards respond after `ms`, and the callers make their next calls. */
   const round = (ms: number): void => {
     const count = sent(ms);
-    answer(count - 2);
-    answer(count - 1);
+    respond(count - 2);
+    respond(count - 1);
     call();
   };
-  return { answer, call, harness, node, round, sent };
+  return { respond, call, harness, node, round, sent };
 }
 
 type Busy = ReturnType<typeof busy>;
@@ -38,12 +38,12 @@ type Busy = ReturnType<typeof busy>;
 /**
  * Returns how many ms new calls wait for a late shard, after responses with the given latencies.
  */
-function waitAfter(answersMs: readonly number[], meanwhile?: (client: Busy) => void): number {
+function waitAfter(latenciesMs: readonly number[], meanwhile?: (client: Busy) => void): number {
   const client = busy(40);
-  const { answer, call, round, sent } = client;
-  for (const ms of answersMs) round(ms);
-  const before = sent(answersMs.at(-1));
-  answer(before - 2);
+  const { respond, call, round, sent } = client;
+  for (const ms of latenciesMs) round(ms);
+  const before = sent(latenciesMs.at(-1));
+  respond(before - 2);
   call();
   meanwhile?.(client);
   let waitedMs = 0;
@@ -54,21 +54,21 @@ function waitAfter(answersMs: readonly number[], meanwhile?: (client: Busy) => v
 const often = (ms: number): number[] => new Array<number>(30).fill(ms);
 
 it('sends new calls once all shards have responded', () => {
-  const { answer, call, sent } = busy(40);
-  answer(0);
+  const { respond, call, sent } = busy(40);
+  respond(0);
   call();
   expect(sent()).toBe(2);
-  answer(1);
+  respond(1);
   expect(sent()).toBe(4);
 });
 
 it('waits gatherMs for a late response, but only once for each', () => {
-  const { answer, call, sent } = busy(40);
-  answer(0);
+  const { respond, call, sent } = busy(40);
+  respond(0);
   call();
   expect([sent(gatherMs - 1), sent(1)]).toEqual([2, 4]);
-  answer(2);
-  answer(3);
+  respond(2);
+  respond(3);
   call();
   expect(sent()).toBe(6);
 });
@@ -78,8 +78,8 @@ it.each([
   ['ten times gatherMs at most', [1, ...often(200)], 10 * gatherMs],
   ['only gatherMs for nodes with high network latency', often(50), gatherMs],
   ['only gatherMs once the queues have drained', [1, ...often(21), ...often(1)], gatherMs],
-])('waits %s', (_, answersMs, waitedMs) => {
-  expect(waitAfter(answersMs)).toBe(waitedMs);
+])('waits %s', (_, latenciesMs, waitedMs) => {
+  expect(waitAfter(latenciesMs)).toBe(waitedMs);
 });
 
 it.each<[string, (client: Busy) => void]>([

@@ -5,8 +5,8 @@ import type { FakeNode } from '../support/fake-net.js';
 import { Harness, lead, serve } from '../support/harness.js';
 import { ModelGroup } from '../support/model-group.js';
 
-const refusal = { code: Code.NOT_LEADER, message: 'no leader is known for group 0' };
-const reason = `(NOT_LEADER: ${refusal.message})`;
+const rejection = { code: Code.NOT_LEADER, message: 'no leader is known for group 0' };
+const reason = `(NOT_LEADER: ${rejection.message})`;
 let harness: Harness;
 let node: FakeNode;
 
@@ -18,7 +18,10 @@ beforeEach(() => {
 
 function rejectAll(): void {
   node.onRequest = ({ kind, ...request }, link) => {
-    const head = { ...refusal, transmission: 'transmission' in request ? request.transmission : 0 };
+    const head = {
+      ...rejection,
+      transmission: 'transmission' in request ? request.transmission : 0,
+    };
     const outcome = Outcome.NOT_COMMITTED;
     if (kind === 'open') link.reply({ kind: 'session', ...head, session: 0 });
     if (kind === 'read') link.reply({ kind, ...head, revision: 0, ageMs: 0, results: [] });
@@ -36,9 +39,9 @@ it('a read after a write reports why no session could be opened', () => {
 
 it.each(['get', 'set'] as const)(
   'a %s that times out during a backoff reports its cause',
-  (verb) => {
+  (method) => {
     const call = (waitMs: number) => {
-      return verb === 'get' ? harness.get('a', { waitMs }) : harness.set('a', '1', { waitMs });
+      return method === 'get' ? harness.get('a', { waitMs }) : harness.set('a', '1', { waitMs });
     };
     serve(node, new ModelGroup(4));
     call(100);

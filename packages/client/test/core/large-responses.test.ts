@@ -3,7 +3,7 @@
 import { BATCH_OPS_MAX } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { coreDefaults } from '../../src/core/index.js';
-import { answerWrite, Harness, openOnly, timeoutMs } from '../support/harness.js';
+import { Harness, openOnly, respondToWrite, timeoutMs } from '../support/harness.js';
 
 const batches = 4;
 
@@ -22,16 +22,16 @@ function waiting(callsPerBatch: number) {
   return {
     node,
     time: harness.time,
-    answerAll: () => {
-      for (const write of node.of('write')) answerWrite(node, write);
+    respondToAll: () => {
+      for (const write of node.of('write')) respondToWrite(node, write);
     },
     written: () => lasts.filter(({ summary }) => summary.startsWith('written')).length,
   };
 }
 
 it('yields to the event loop between two large responses', () => {
-  const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
-  answerAll();
+  const { respondToAll, time, written } = waiting(BATCH_OPS_MAX);
+  respondToAll();
   const seen = [written()];
   time.defer(() => seen.push(written()));
   time.settle();
@@ -39,28 +39,28 @@ it('yields to the event loop between two large responses', () => {
 });
 
 it('delivers small responses immediately', () => {
-  const { answerAll, written } = waiting(100);
-  answerAll();
+  const { respondToAll, written } = waiting(100);
+  respondToAll();
   expect(written()).toBe(batches);
 });
 
 it('delivers responses that arrived before the stream ended', () => {
-  const { answerAll, node, written } = waiting(BATCH_OPS_MAX);
-  answerAll();
+  const { respondToAll, node, written } = waiting(BATCH_OPS_MAX);
+  respondToAll();
   node.down();
   expect(written()).toBe(batches);
 });
 
 it('delivers all responses before checking deadlines after a process pause', () => {
-  const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
-  time.standStill(2 * timeoutMs, answerAll);
+  const { respondToAll, time, written } = waiting(BATCH_OPS_MAX);
+  time.standStill(2 * timeoutMs, respondToAll);
   expect(written()).toBe(batches);
 });
 
 it('delivers queued responses instead of timing their calls out', () => {
-  const { answerAll, time, written } = waiting(BATCH_OPS_MAX);
+  const { respondToAll, time, written } = waiting(BATCH_OPS_MAX);
   time.advance(timeoutMs - 1);
-  answerAll();
+  respondToAll();
   // Handling the first response takes until the deadline, and timers run before the next iteration.
   time.runTimersAfter(coreDefaults.sweepMs);
   expect(written()).toBe(batches);

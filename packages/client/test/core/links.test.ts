@@ -5,12 +5,12 @@ import { Code } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode } from '../support/fake-net.js';
 import {
-  answerWrite,
   describeWrite,
   Harness,
   lead,
   leaderOf,
   openOnly,
+  respondToWrite,
   serve,
 } from '../support/harness.js';
 import { ModelGroup } from '../support/model-group.js';
@@ -70,8 +70,8 @@ describe('routing to the leader', () => {
     harness.time.settle();
     expect(writesOf(nodes[1])).toEqual(['7/1 a']);
     expect(nodes[1].of('read')).toHaveLength(1);
-    answerWrite(nodes[0], nodes[0].of('write')[0]!, Code.OK, { firstRevision: 3 });
-    answerWrite(nodes[1], nodes[1].of('write')[0]!, Code.OK, { firstRevision: 3 });
+    respondToWrite(nodes[0], nodes[0].of('write')[0]!, Code.OK, { firstRevision: 3 });
+    respondToWrite(nodes[1], nodes[1].of('write')[0]!, Code.OK, { firstRevision: 3 });
     expect(call.settled).toHaveLength(1);
     expect(call.summary).toBe('written 3');
     expect(read.summary).toBe('pending');
@@ -336,10 +336,10 @@ describe('status events', () => {
     nodes[0].links[0]?.topology({ ...topology(nodes[0]), slots: [1_024, 0] });
     nodes[0].links[0]?.topology({ ...topology(nodes[0]), slots: [512, 2, 1_024, 1] });
     harness.time.settle();
-    const told = harness.events.flatMap((event) => {
+    const reported = harness.events.flatMap((event) => {
       return event.kind === 'topology' ? [event.topology.slots] : [];
     });
-    expect(told).toEqual([
+    expect(reported).toEqual([
       [{ group: 0, first: 0, end: 1_024 }],
       [
         { group: 2, first: 0, end: 512 },

@@ -3,7 +3,7 @@
 import { Code, encodeScanPage, type OpException, Outcome, opFor, packSlots } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode, Request } from '../support/fake-net.js';
-import { answerWrite, describeWrite, Harness, openOnly } from '../support/harness.js';
+import { describeWrite, Harness, openOnly, respondToWrite } from '../support/harness.js';
 import { decodedOps } from '../support/model-group.js';
 
 let harness: Harness;
@@ -21,7 +21,7 @@ function written(skipped = 0): string[] {
   return batches.map((batch) => `${batch.group}: ${describeWrite(batch)}`);
 }
 
-function refuse({ transmission }: Request<'write'>, indexes: readonly number[], group = 1): void {
+function redirect({ transmission }: Request<'write'>, indexes: readonly number[], group = 1): void {
   const exceptions: OpException[] = indexes.map((index) => {
     return { index, code: Code.WRONG_GROUP, message: '', revision: group };
   });
@@ -38,7 +38,7 @@ describe('a slot that migrated to another shard', () => {
     const second = harness.set('a', '2');
     harness.time.settle();
     expect(written()).toEqual(['0: 7/1 a,b', '0: 7/2 a']);
-    refuse(node.of('write')[0]!, [0]);
+    redirect(node.of('write')[0]!, [0]);
     expect(other.summary).toBe('written 1');
     // The second write has not been rejected yet, and later ops on its key must not overtake it.
     const third = harness.set('a', '3');
@@ -46,12 +46,12 @@ describe('a slot that migrated to another shard', () => {
     harness.set('b', '2');
     harness.time.settle();
     expect(written(2)).toEqual(['0: 7/3 b']);
-    refuse(node.of('write')[1]!, [0]);
+    redirect(node.of('write')[1]!, [0]);
     expect(written(3)).toEqual(['1: 8/1 a,a,a']);
     const values = decodedOps(node.of('write')[3]!.ops, 'write').map(({ value }) => String(value));
     expect(values).toEqual(['1', '2', '3']);
     expect(node.of('read')).toMatchObject([{ group: 1, session: 8, afterSequence: 1 }]);
-    answerWrite(node, node.of('write')[3]!, Code.OK, { firstRevision: 5 });
+    respondToWrite(node, node.of('write')[3]!, Code.OK, { firstRevision: 5 });
     expect([first, second, third].map(({ summary }) => summary)).toEqual([
       'written 5',
       'written 6',
@@ -69,7 +69,7 @@ describe('a slot that migrated to another shard', () => {
     harness.time.settle();
     harness.set('b', '1');
     harness.time.settle();
-    refuse(node.of('write')[0]!, [0]);
+    redirect(node.of('write')[0]!, [0]);
     expect(written(2)).toEqual(['1: 8/1 a']);
   });
 
@@ -80,7 +80,7 @@ describe('a slot that migrated to another shard', () => {
     for (let answered = 0; call.summary === 'pending'; ) {
       const batches = node.of('write');
       for (; answered < batches.length; answered += 1) {
-        refuse(batches[answered]!, [0], batches[answered]!.group === 0 ? 1 : 0);
+        redirect(batches[answered]!, [0], batches[answered]!.group === 0 ? 1 : 0);
       }
       harness.time.advance(1);
     }
@@ -102,13 +102,13 @@ describe('a slot that migrated to another shard', () => {
 describe('a scan during a slot migration', () => {
   it('retries until one page covers every slot', () => {
     const half = new Uint16Array(1024).fill(1, 512);
-    const asked: number[] = [];
+    const queried: number[] = [];
     node.onRequest = (request, link) => {
       if (request.kind !== 'read') return;
       const { group, transmission } = request;
-      asked.push(group);
+      queried.push(group);
       // At the first request, the second shard does not serve the migrated slots yet.
-      const isOpen = group === 0 || asked.filter((one) => one === 1).length > 1;
+      const isOpen = group === 0 || queried.filter((one) => one === 1).length > 1;
       const slots = packSlots(isOpen ? half : new Uint16Array(1024));
       const key = new Uint8Array([97 + group]);
       const shown = { key, isFolder: false, value: key, revision: 1, version: 1, ttlMs: undefined };
@@ -122,7 +122,7 @@ describe('a scan during a slot migration', () => {
     const scan = harness.submit(opFor.scan('', {}));
     harness.time.advance(50);
     expect(scan.summary).toContain('read');
-    expect(asked.slice(-2).sort()).toEqual([0, 1]);
-    expect(asked.length).toBeLessThan(9);
+    expect(queried.slice(-2).sort()).toEqual([0, 1]);
+    expect(queried.length).toBeLessThan(9);
   });
 });

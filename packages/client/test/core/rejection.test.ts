@@ -18,7 +18,7 @@ beforeEach(() => {
 const refusal = { code: 'UNAUTHENTICATED', message: 'the token is not known' } as const;
 
 /** Makes the node close its open links, and every new link at its first message. */
-function refuse(node: FakeNode): void {
+function rejectCredentials(node: FakeNode): void {
   node.receive = (_request, link) => link.break(refusal);
   for (const link of node.links) link.break(refusal);
 }
@@ -32,7 +32,7 @@ const start = (): void => void harness.start(nodes.map(({ address }) => address)
 
 describe('credentials that every node rejects', () => {
   it('fail pending calls after one retry, and new calls immediately', () => {
-    for (const node of nodes) refuse(node);
+    for (const node of nodes) rejectCredentials(node);
     start();
     const waiting = [harness.set('a', 'v'), harness.get('a')];
     harness.time.settle();
@@ -47,7 +47,7 @@ describe('credentials that every node rejects', () => {
   });
 
   it('fail calls even if other nodes are unreachable', () => {
-    refuse(nodes[0]);
+    rejectCredentials(nodes[0]);
     nodes[1].isUp = false;
     start();
     harness.time.advance(150);
@@ -61,14 +61,14 @@ describe('credentials that every node rejects', () => {
     const sent = harness.set('a', 'v');
     harness.time.settle();
     expect(nodes[0].of('write')).toHaveLength(1);
-    for (const node of nodes) refuse(node);
+    for (const node of nodes) rejectCredentials(node);
     harness.time.advance(300);
     expect(sent.summary).toBe('UNKNOWN_OUTCOME unknown');
     expect(sent.error?.message).toContain('the token is not known');
   });
 
   it('work again once a node accepts them', () => {
-    for (const node of nodes) refuse(node);
+    for (const node of nodes) rejectCredentials(node);
     start();
     harness.time.advance(150);
     accept(nodes[1], new ModelGroup(4));
@@ -84,7 +84,7 @@ describe('credentials that every node rejects', () => {
 
 describe('credentials that one node accepts', () => {
   it('are sufficient, because the other nodes may be lagging', () => {
-    refuse(nodes[0]);
+    rejectCredentials(nodes[0]);
     serve(nodes[1], new ModelGroup(4));
     start();
     lead(nodes[1], 1);

@@ -5,7 +5,7 @@
 import { Code, Outcome } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { FakeNode } from '../support/fake-net.js';
-import { answerWrite, describeWrite, Harness, lead, openOnly } from '../support/harness.js';
+import { describeWrite, Harness, lead, openOnly, respondToWrite } from '../support/harness.js';
 
 let harness: Harness;
 let node: FakeNode;
@@ -57,7 +57,7 @@ describe('a session', () => {
       const [write] = node.of('write').slice(-1);
       const previous = { value: new Uint8Array(bytes), revision: 1 };
       const exception = { index: 0, code: Code.OK, message: '', revision: 0, previous };
-      answerWrite(node, write!, Code.OK, { exceptions: [exception] });
+      respondToWrite(node, write!, Code.OK, { exceptions: [exception] });
     };
     setInTurns('a');
     answered(100);
@@ -88,22 +88,22 @@ describe('a rejected batch', () => {
   it('is resent unchanged, followed by all later batches', () => {
     const calls = setInTurns('a', 'b', 'c');
     const [a, b, c] = node.of('write');
-    answerWrite(node, a!, Code.BUSY);
-    answerWrite(node, b!, Code.OUT_OF_ORDER);
-    answerWrite(node, c!, Code.OUT_OF_ORDER);
+    respondToWrite(node, a!, Code.BUSY);
+    respondToWrite(node, b!, Code.OUT_OF_ORDER);
+    respondToWrite(node, c!, Code.OUT_OF_ORDER);
     harness.time.advance(10);
     expect(writes().slice(3)).toEqual(['7/1 a', '7/2 b', '7/3 c']);
     const again = node.of('write').slice(3);
     expect(again.map(({ ops }) => ops)).toEqual([a, b, c].map((one) => one?.ops));
     for (const [index, write] of again.entries()) {
-      answerWrite(node, write, Code.OK, { firstRevision: index + 1 });
+      respondToWrite(node, write, Code.OK, { firstRevision: index + 1 });
     }
     expect(calls.map(({ summary }) => summary)).toEqual(['written 1', 'written 2', 'written 3']);
   });
 
   it('that arrived out of order triggers a resend of an earlier pending batch', () => {
     setInTurns('a', 'b');
-    answerWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
+    respondToWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
     harness.time.settle();
     expect(writes().slice(2)).toEqual(['7/1 a', '7/2 b']);
   });
@@ -114,7 +114,7 @@ describe('a rejected batch', () => {
         const { transmission } = request;
         link.reply({ kind: 'session', transmission, code: Code.OK, message: '', session: 7 });
       }
-      if (request.kind === 'write') answerWrite(link, request, Code.BUSY);
+      if (request.kind === 'write') respondToWrite(link, request, Code.BUSY);
     };
     setInTurns('a');
     harness.time.advance(4_000);
@@ -125,7 +125,7 @@ describe('a rejected batch', () => {
 
   it('is resent immediately when a leader is announced', () => {
     setInTurns('a');
-    answerWrite(node, node.of('write')[0]!, Code.NOT_LEADER);
+    respondToWrite(node, node.of('write')[0]!, Code.NOT_LEADER);
     lead(node, 2);
     harness.time.settle();
     expect(writes()).toEqual(['7/1 a', '7/1 a']);
@@ -133,9 +133,9 @@ describe('a rejected batch', () => {
 
   it('fails immediately if resending cannot help', () => {
     const [a, b] = setInTurns('a', 'b');
-    answerWrite(node, node.of('write')[0]!, Code.INVALID_ARGUMENT);
+    respondToWrite(node, node.of('write')[0]!, Code.INVALID_ARGUMENT);
     expect(a?.summary).toBe('INVALID_ARGUMENT notCommitted');
-    answerWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
+    respondToWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
     harness.time.settle();
     expect(node.of('write').at(-1)).toMatchObject({ sequence: 2, firstOutstanding: 2 });
     expect(b?.summary).toBe('pending');
@@ -143,9 +143,9 @@ describe('a rejected batch', () => {
 
   it('does not fail while another transmission of it may have executed', () => {
     const [a] = setInTurns('a');
-    answerWrite(node, node.of('write')[0]!, Code.UNKNOWN_OUTCOME, { outcome: Outcome.UNKNOWN });
+    respondToWrite(node, node.of('write')[0]!, Code.UNKNOWN_OUTCOME, { outcome: Outcome.UNKNOWN });
     harness.time.settle();
-    answerWrite(node, node.of('write')[1]!, Code.PERMISSION_DENIED);
+    respondToWrite(node, node.of('write')[1]!, Code.PERMISSION_DENIED);
     expect(a?.summary).toBe('pending');
     harness.time.advance(5_100);
     expect(a?.summary).toBe('UNKNOWN_OUTCOME unknown');
@@ -163,7 +163,7 @@ describe('a deadline', () => {
 
   it('after every transmission was rejected means not committed', () => {
     node.onRequest = (request, link) => {
-      if (request.kind === 'write') answerWrite(link, request, Code.BUSY);
+      if (request.kind === 'write') respondToWrite(link, request, Code.BUSY);
       if (request.kind !== 'open') return;
       const { transmission } = request;
       link.reply({ kind: 'session', transmission, code: Code.OK, message: '', session: 7 });
@@ -187,11 +187,11 @@ describe('a deadline', () => {
     const short = harness.set('a', 'v', { waitMs: 100 });
     const long = harness.set('b', 'v');
     harness.time.settle();
-    answerWrite(node, node.of('write')[0]!, Code.NOT_LEADER);
+    respondToWrite(node, node.of('write')[0]!, Code.NOT_LEADER);
     node.onRequest = () => {};
     harness.time.advance(200);
     expect(short.summary).toBe('UNKNOWN_OUTCOME unknown');
-    answerWrite(node, node.of('write').at(-1)!, Code.OK);
+    respondToWrite(node, node.of('write').at(-1)!, Code.OK);
     expect(long.summary).toBe('written 2');
   });
 
@@ -204,17 +204,17 @@ describe('a deadline', () => {
     expect(short.summary).toBe('UNKNOWN_OUTCOME unknown');
     const last = harness.set('c', 'v', { waitMs: 60_000 });
     harness.time.settle();
-    answerWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
-    answerWrite(node, node.of('write')[2]!, Code.OUT_OF_ORDER);
+    respondToWrite(node, node.of('write')[1]!, Code.OUT_OF_ORDER);
+    respondToWrite(node, node.of('write')[2]!, Code.OUT_OF_ORDER);
     harness.time.advance(0);
     expect(writes().slice(3)).toEqual(['7/1 a', '7/2 b', '7/3 c']);
-    answerWrite(node, node.of('write')[3]!);
-    answerWrite(node, node.of('write')[5]!, Code.OUT_OF_ORDER);
+    respondToWrite(node, node.of('write')[3]!);
+    respondToWrite(node, node.of('write')[5]!, Code.OUT_OF_ORDER);
     harness.time.settle();
     // The first batch has settled, so the abandoned batch is no longer needed to fill a gap.
     expect(writes().slice(6)).toEqual(['7/3 c']);
     expect(node.of('write').at(-1)).toMatchObject({ firstOutstanding: 3 });
-    answerWrite(node, node.of('write').at(-1)!);
+    respondToWrite(node, node.of('write').at(-1)!);
     expect([long, last].map(({ summary }) => summary)).toEqual(['written 1', 'written 1']);
   });
 
@@ -225,20 +225,20 @@ describe('a deadline', () => {
     harness.time.settle();
     node.onRequest = (request, link) => {
       if (request.kind === 'write' && request.sequence === 2) {
-        answerWrite(link, request, Code.BUSY);
+        respondToWrite(link, request, Code.BUSY);
       }
     };
-    answerWrite(node, node.of('write')[1]!, Code.BUSY);
+    respondToWrite(node, node.of('write')[1]!, Code.BUSY);
     harness.time.advance(150);
     expect(short.summary).toBe('DEADLINE_EXCEEDED notCommitted');
     const sent = node.of('write').length;
     const next = harness.set('c', 'v', { waitMs: 60_000 });
     harness.time.advance(500);
     expect(node.of('write')).toHaveLength(sent);
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     harness.time.settle();
     expect(node.of('write').at(-1)).toMatchObject({ sequence: 3, firstOutstanding: 3 });
-    answerWrite(node, node.of('write').at(-1)!);
+    respondToWrite(node, node.of('write').at(-1)!);
     expect([long, next].map(({ summary }) => summary)).toEqual(['written 1', 'written 1']);
   });
 
@@ -249,11 +249,11 @@ describe('a deadline', () => {
       harness.time.settle();
       return call;
     });
-    answerWrite(node, node.of('write')[1]!, Code.BUSY);
-    answerWrite(node, node.of('write')[2]!, Code.OUT_OF_ORDER);
+    respondToWrite(node, node.of('write')[1]!, Code.BUSY);
+    respondToWrite(node, node.of('write')[2]!, Code.OUT_OF_ORDER);
     node.onRequest = (request, link) => {
       if (request.kind !== 'write' || request.sequence === 1) return;
-      answerWrite(link, request, request.sequence === 2 ? Code.BUSY : Code.OUT_OF_ORDER);
+      respondToWrite(link, request, request.sequence === 2 ? Code.BUSY : Code.OUT_OF_ORDER);
     };
     harness.time.advance(150);
     expect(calls[1]?.summary).toBe('DEADLINE_EXCEEDED notCommitted');
@@ -261,7 +261,7 @@ describe('a deadline', () => {
     harness.time.advance(2_000);
     expect(node.of('write')).toHaveLength(sent);
     node.onRequest = () => {};
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     harness.time.settle();
     expect(node.of('write').slice(sent)).toMatchObject([{ sequence: 3, firstOutstanding: 3 }]);
   });
@@ -270,20 +270,20 @@ describe('a deadline', () => {
 describe('an evicted session', () => {
   it('is replaced, and rejected batches move to the new one in call order', () => {
     const calls = setInTurns('a', 'b');
-    for (const write of node.of('write')) answerWrite(node, write, Code.SESSION_UNKNOWN);
+    for (const write of node.of('write')) respondToWrite(node, write, Code.SESSION_UNKNOWN);
     harness.time.settle();
     expect(writes().slice(2)).toEqual(['8/1 a', '8/2 b']);
-    for (const write of node.of('write').slice(2)) answerWrite(node, write);
+    for (const write of node.of('write').slice(2)) respondToWrite(node, write);
     expect(calls.map(({ summary }) => summary)).toEqual(['written 1', 'written 1']);
   });
 
   it('gives batches that may have executed an unknown outcome', () => {
     const [a, b] = setInTurns('a', 'b');
-    answerWrite(node, node.of('write')[0]!, Code.UNKNOWN_OUTCOME, { outcome: Outcome.UNKNOWN });
+    respondToWrite(node, node.of('write')[0]!, Code.UNKNOWN_OUTCOME, { outcome: Outcome.UNKNOWN });
     harness.time.settle();
-    answerWrite(node, node.of('write').at(-1)!, Code.SESSION_UNKNOWN);
+    respondToWrite(node, node.of('write').at(-1)!, Code.SESSION_UNKNOWN);
     expect(a?.summary).toBe('pending');
-    answerWrite(node, node.of('write')[1]!, Code.SESSION_UNKNOWN);
+    respondToWrite(node, node.of('write')[1]!, Code.SESSION_UNKNOWN);
     harness.time.settle();
     expect(a?.summary).toBe('UNKNOWN_OUTCOME unknown');
     expect(b?.summary).toBe('pending');
@@ -292,13 +292,13 @@ describe('an evicted session', () => {
 
   it('waits for responses in flight before moving batches, to keep order', () => {
     setInTurns('k', 'k');
-    answerWrite(node, node.of('write')[1]!, Code.SESSION_UNKNOWN);
+    respondToWrite(node, node.of('write')[1]!, Code.SESSION_UNKNOWN);
     harness.time.settle();
     expect(node.of('open')).toHaveLength(1);
     const read = harness.get('k');
     harness.time.settle();
     expect(node.of('read')).toEqual([]);
-    answerWrite(node, node.of('write')[0]!, Code.SESSION_UNKNOWN);
+    respondToWrite(node, node.of('write')[0]!, Code.SESSION_UNKNOWN);
     harness.time.settle();
     expect(writes().slice(2)).toEqual(['8/1 k', '8/2 k']);
     expect(node.of('read')).toMatchObject([{ session: 8, afterSequence: 2 }]);
@@ -318,7 +318,7 @@ describe('an evicted session', () => {
       ageMs: 0,
       results: [],
     });
-    answerWrite(node, node.of('write')[0]!, Code.SESSION_UNKNOWN);
+    respondToWrite(node, node.of('write')[0]!, Code.SESSION_UNKNOWN);
     harness.time.advance(20);
     expect(writes().at(-1)).toBe('8/1 a');
     expect(node.of('read').at(-1)).toMatchObject({ session: 8, afterSequence: 1 });
@@ -329,7 +329,7 @@ describe('an evicted session', () => {
     ['that skipped the sequence number', Code.STALE],
   ])('%s is replaced too', (_name, code) => {
     setInTurns('a');
-    answerWrite(node, node.of('write')[0]!, code);
+    respondToWrite(node, node.of('write')[0]!, code);
     harness.time.settle();
     expect(writes()).toEqual(['7/1 a', '8/1 a']);
   });
@@ -342,7 +342,7 @@ describe('a read', () => {
     harness.time.settle();
     const [read] = node.of('read');
     expect(read).toMatchObject({ afterSequence: 1 });
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     const retry = { kind: 'read', code: Code.RETRY, message: '' } as const;
     node.reply({ ...retry, transmission: read!.transmission, revision: 0, ageMs: 0, results: [] });
     harness.time.settle();

@@ -5,7 +5,7 @@ import { opFor } from '@cashe/codec';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { ManyCaller } from '../../src/api/many-caller.js';
 import type { FakeNode } from '../support/fake-net.js';
-import { answerFrom, answerWrite, Harness, openOnly, serve } from '../support/harness.js';
+import { Harness, openOnly, respondToWrite, responseFrom, serve } from '../support/harness.js';
 import { ModelGroup } from '../support/model-group.js';
 
 let harness: Harness;
@@ -49,7 +49,7 @@ describe('an op', () => {
     const group = new ModelGroup(4);
     node.onRequest = (request, link) => {
       if (request.kind === 'hello') return;
-      const answer = answerFrom(group, request);
+      const answer = responseFrom(group, request);
       if (request.kind === 'open') link.reply(answer);
       else answers.push(() => link.reply(answer));
     };
@@ -101,7 +101,7 @@ describe('an abort', () => {
     expect(call.summary).toBe('ABORTED notCommitted');
     node.up();
     harness.time.advance(500);
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     expect(kept.summary).toBe('written 1');
   });
 
@@ -112,7 +112,7 @@ describe('an abort', () => {
     harness.time.settle();
     harness.core.abort(calls[0]!.call!, 'stop');
     harness.core.abort(calls[0]!.call!, 'stop');
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     expect(calls.map(({ summary }) => summary)).toEqual(['UNKNOWN_OUTCOME unknown', 'written 2']);
     expect(calls[0]?.settled).toHaveLength(1);
   });
@@ -139,13 +139,13 @@ describe('queued ops', () => {
       'RESOURCE_EXHAUSTED notCommitted',
     ]);
     expect(harness.core.hasRoom(1)).toBe(false);
-    let told = 0;
+    let reported = 0;
     harness.core.onceRoom(Infinity, () => {
-      told += 1;
+      reported += 1;
     });
     harness.core.abort(calls[0]!.call!, 'stop');
     harness.time.settle();
-    expect(told).toBe(1);
+    expect(reported).toBe(1);
     expect(harness.core.hasRoom(1)).toBe(true);
   });
 
@@ -236,7 +236,7 @@ describe('close', () => {
     expect(harness.set('b', 'v').summary).toBe('CLOSED notCommitted');
     harness.time.settle();
     expect(node.of('close')).toEqual([]);
-    answerWrite(node, node.of('write')[0]!);
+    respondToWrite(node, node.of('write')[0]!);
     harness.time.settle();
     expect(call.summary).toBe('written 1');
     expect(node.of('close')).toMatchObject([{ session: 7 }]);

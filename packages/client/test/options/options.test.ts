@@ -42,7 +42,7 @@ const loose = {
   connect: (...args) => Reflect.apply(connect, undefined, args),
 } satisfies Loose;
 
-async function refusal(call: () => Promise<unknown>): Promise<string> {
+async function rejection(call: () => Promise<unknown>): Promise<string> {
   submitted = 0;
   const error: CasheError = await call().then(
     () => {
@@ -124,8 +124,8 @@ describe('a call rejects', () => {
     ['deleteMany', [['k'], { timeoutms: 5 }], /did you mean timeoutMs\?/],
     ['deleteMany', ['key'], /the keys must be an array/],
     ['getMany', ['key'], /the keys must be an array/],
-  ])('%s(%j)', async (verb, args, message) => {
-    expect(await refusal(() => loose[verb](...args))).toMatch(message);
+  ])('%s(%j)', async (method, args, message) => {
+    expect(await rejection(() => loose[method](...args))).toMatch(message);
   });
 
   it('no property that was added to Object.prototype', async () => {
@@ -161,6 +161,6 @@ describe('connect rejects', () => {
     [{ endpoints, tuning: { linkMax: 1 } }, /tuning has no option "linkMax"; did you mean links/],
     [{ endpoints, tuning: { linksMax: 'all' } }, /linksMax of tuning must be a number/],
   ])('%j', async (options, message) => {
-    expect(await refusal(() => loose.connect(options))).toMatch(message);
+    expect(await rejection(() => loose.connect(options))).toMatch(message);
   });
 });

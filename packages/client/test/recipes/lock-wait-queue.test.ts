@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Lock, WatchEvent, Watching } from '../../src/options/options.js';
 import { acquire } from '../../src/recipes/lock.js';
-import { LockWaitQueues, type Place } from '../../src/recipes/lock-wait-queue.js';
+import { type LockWaiter, LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime as time } from '../support/global-time.js';
 import { SmallCache } from '../support/small-cache.js';
 
@@ -15,7 +15,7 @@ class TestWatch {
   readonly #told: Kind[] = [];
   #wake: () => void = () => undefined;
 
-  tell(kind: Kind): void {
+  emit(kind: Kind): void {
     this.#told.push(kind);
     this.#wake();
   }
@@ -47,12 +47,12 @@ class TestWatch {
 
 const hourMs = 3_600_000;
 let watches: TestWatch[];
-let lines: LockWaitQueues;
+let waitQueues: LockWaitQueues;
 
 beforeEach(() => {
   jest.useFakeTimers();
   watches = [];
-  lines = new LockWaitQueues(time, () => {
+  waitQueues = new LockWaitQueues(time, () => {
     const watch = new TestWatch();
     watches.push(watch);
     return watch.watching();
@@ -64,11 +64,11 @@ afterEach(() => {
 
 /** Waits for the lock and counts its attempts. */
 class Waiter {
-  asks = 0;
-  readonly #place: Place;
+  attempts = 0;
+  readonly #place: LockWaiter;
   #hasLeft = false;
 
-  constructor(place: Place) {
+  constructor(place: LockWaiter) {
     this.#place = place;
     this.#wait().catch(() => undefined);
   }
@@ -81,7 +81,7 @@ class Waiter {
   async #wait(): Promise<void> {
     while (!this.#hasLeft) {
       await this.#place.next(hourMs);
-      this.asks += 1;
+      this.attempts += 1;
     }
   }
 }
@@ -89,19 +89,19 @@ class Waiter {
 describe('the waiters for a lock', () => {
   it('acquire it in turn as soon as it is free, with few attempts', async () => {
     const caller = new SmallCache().caller();
-    const asks = jest.spyOn(caller, 'set');
-    const patience = { deadlineMs: time.nowMs() + hourMs, signal: undefined };
+    const attempts = jest.spyOn(caller, 'set');
+    const limits = { deadlineMs: time.nowMs() + hourMs, signal: undefined };
     const held: Lock[] = [];
     const take = async (): Promise<void> => {
-      held.push(await acquire(caller, 'k', 2 * hourMs, patience, lines));
+      held.push(await acquire(caller, 'k', 2 * hourMs, limits, waitQueues));
     };
     const taken = Array.from({ length: 5 }, take);
     await jest.advanceTimersByTimeAsync(600_000);
     expect([held.length, watches.length]).toEqual([1, 1]);
-    expect(asks.mock.calls.length).toBeLessThan(150);
+    expect(attempts.mock.calls.length).toBeLessThan(150);
     for (let count = 1; count < 5; count += 1) {
       await held.at(-1)?.release();
-      watches[0]?.tell('delete');
+      watches[0]?.emit('delete');
       await jest.advanceTimersByTimeAsync(1);
       expect(held).toHaveLength(count + 1);
     }
@@ -109,47 +109,47 @@ describe('the waiters for a lock', () => {
   });
 
   it('are woken when the first waiter leaves or the watch has a gap', async () => {
-    const first = new Waiter(lines.place('k', undefined));
+    const first = new Waiter(waitQueues.createWaiter('k', undefined));
     await jest.advanceTimersByTimeAsync(100);
-    const second = new Waiter(lines.place('k', undefined));
+    const second = new Waiter(waitQueues.createWaiter('k', undefined));
     await jest.advanceTimersByTimeAsync(1_000);
-    const before = { first: first.asks, second: second.asks };
-    watches[0]?.tell('set');
+    const before = { first: first.attempts, second: second.attempts };
+    watches[0]?.emit('set');
     await jest.advanceTimersByTimeAsync(1);
-    expect([first.asks, second.asks]).toEqual([before.first, before.second]);
-    watches[0]?.tell('gap');
+    expect([first.attempts, second.attempts]).toEqual([before.first, before.second]);
+    watches[0]?.emit('gap');
     await jest.advanceTimersByTimeAsync(1);
-    expect([first.asks, second.asks]).toEqual([before.first + 1, before.second]);
+    expect([first.attempts, second.attempts]).toEqual([before.first + 1, before.second]);
     first.leave();
     await jest.advanceTimersByTimeAsync(1);
-    expect(second.asks).toBe(before.second + 1);
+    expect(second.attempts).toBe(before.second + 1);
   });
 
   it('poll while the watch is rejected or silent', async () => {
     let rejections = 0;
-    const refusing = new LockWaitQueues(time, () => {
+    const rejecting = new LockWaitQueues(time, () => {
       rejections += 1;
       return new TestWatch().watching(Promise.reject(new Error('you may not watch')));
     });
-    const refused = new Waiter(refusing.place('k', undefined));
-    const told = new Waiter(lines.place('k', undefined));
+    const rejected = new Waiter(rejecting.createWaiter('k', undefined));
+    const payload = new Waiter(waitQueues.createWaiter('k', undefined));
     await jest.advanceTimersByTimeAsync(30_000);
-    expect(refused.asks).toBeGreaterThan(50);
-    expect([rejections, told.asks < 10]).toEqual([1, true]);
+    expect(rejected.attempts).toBeGreaterThan(50);
+    expect([rejections, payload.attempts < 10]).toEqual([1, true]);
     const [watch] = watches;
     if (watch !== undefined) watch.silentMs = 11_000;
     await jest.advanceTimersByTimeAsync(60_000);
-    expect(told.asks).toBeGreaterThan(50);
+    expect(payload.attempts).toBeGreaterThan(50);
     expect(rejections).toBe(2);
   });
 
   it('share a limited number of watches and release unused ones', async () => {
     const waiters = Array.from({ length: 70 }, (_, at) => {
-      return new Waiter(lines.place(`k${at}`, undefined));
+      return new Waiter(waitQueues.createWaiter(`k${at}`, undefined));
     });
     await jest.advanceTimersByTimeAsync(30_000);
     expect(watches).toHaveLength(64);
-    expect(waiters.filter(({ asks }) => asks > 50)).toHaveLength(6);
+    expect(waiters.filter(({ attempts }) => attempts > 50)).toHaveLength(6);
     waiters[0]?.leave();
     await jest.advanceTimersByTimeAsync(1_000);
     const open = (): number => watches.filter(({ isOpen }) => isOpen).length;

@@ -24,7 +24,7 @@ class Contender {
   readonly caller: SmallCaller;
   readonly #tokens: number[];
   #lock: Lock | undefined;
-  #isAsking = false;
+  #isAcquiring = false;
 
   /** `tokens` collects the fencing tokens of all contenders, in acquisition order. */
   constructor(caller: SmallCaller, tokens: number[]) {
@@ -37,12 +37,12 @@ class Contender {
   }
 
   ask(): void {
-    if (this.#isAsking || this.holds) return;
-    this.#isAsking = true;
-    const patience = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
-    const asked = acquire(this.caller, 'k', ttlMs, patience, new LockWaitQueues(globalTime));
+    if (this.#isAcquiring || this.holds) return;
+    this.#isAcquiring = true;
+    const limits = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
+    const asked = acquire(this.caller, 'k', ttlMs, limits, new LockWaitQueues(globalTime));
     const end = (lock?: Lock): void => {
-      this.#isAsking = false;
+      this.#isAcquiring = false;
       this.#lock = lock;
       if (lock !== undefined) this.#tokens.push(lock.token);
     };
@@ -76,7 +76,7 @@ it('a lock has one holder at a time, with increasing fencing tokens', async () =
       const one = all[who] as Contender;
       if (does === 'ask') one.ask();
       else if (does === 'release') one.release();
-      else if (does === 'lose') one.caller.unanswered = 1;
+      else if (does === 'lose') one.caller.responsesToDrop = 1;
       else one.caller.isGone = does === 'cut';
       for (let waited = 0; waited <= waitMs; waited += lookMs) {
         await jest.advanceTimersByTimeAsync(lookMs);

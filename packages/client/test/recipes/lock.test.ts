@@ -6,7 +6,7 @@ import { lockFlag } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { CasheError } from '../../src/index.js';
 import type { Lock } from '../../src/options/options.js';
-import { paused } from '../../src/platform/time.js';
+import { sleep } from '../../src/platform/time.js';
 import { acquire } from '../../src/recipes/lock.js';
 import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { globalTime } from '../support/global-time.js';
@@ -41,10 +41,10 @@ describe('the holder of a lock', () => {
   });
 
   it('recognizes its own renewal after a lost response', async () => {
-    caller.unanswered = 2;
+    caller.responsesToDrop = 2;
     await jest.advanceTimersByTimeAsync(2 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
-    caller.unanswered = 1;
+    caller.responsesToDrop = 1;
     await jest.advanceTimersByTimeAsync(ttlMs / 3);
     expect(await lock.release()).toBe(true);
   });
@@ -76,7 +76,7 @@ describe('the holder of a lock', () => {
 
   it('is never a caller whose acquisition was reported as failed', async () => {
     await lock.release();
-    caller.unanswered = 1;
+    caller.responsesToDrop = 1;
     const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
     const late = acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
     await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
@@ -114,7 +114,7 @@ describe('a caller that times out on a held lock', () => {
     const { set } = waiter;
     waiter.set = async (key, value, options) => {
       const neededMs = delayMs();
-      await paused(time, Math.min(neededMs, options.timeoutMs), undefined);
+      await sleep(time, Math.min(neededMs, options.timeoutMs), undefined);
       if (neededMs <= options.timeoutMs) return set.call(waiter, key, value, options);
       throw new CasheError('UNKNOWN_OUTCOME', 'no response', { outcome: 'unknown' });
     };

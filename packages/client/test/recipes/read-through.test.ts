@@ -3,7 +3,7 @@
 // getOrSet is tested against a real node.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Load } from '../../src/options/options.js';
-import { paused } from '../../src/platform/time.js';
+import { sleep } from '../../src/platform/time.js';
 import { LockWaitQueues } from '../../src/recipes/lock-wait-queue.js';
 import { ReadThrough } from '../../src/recipes/read-through.js';
 import { globalTime } from '../support/global-time.js';
@@ -21,7 +21,7 @@ it('callers join a hung load for one minute, then start a new one', async () => 
     empty,
     new LockWaitQueues({ ...globalTime, nowMs: () => nowMs }),
   );
-  const ask = (name: string, value: Promise<string>): Promise<Uint8Array | undefined> => {
+  const getOrLoad = (name: string, value: Promise<string>): Promise<Uint8Array | undefined> => {
     const load = (): Promise<string> => {
       loads.push(name);
       return value;
@@ -29,11 +29,11 @@ it('callers join a hung load for one minute, then start a new one', async () => 
     return readThrough.get('k', load, {}, { deadlineMs: nowMs + 20, failsOpen: false });
   };
   const never = new Promise<string>(() => undefined);
-  await expect(ask('first', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+  await expect(getOrLoad('first', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
   nowMs = 59_999;
-  await expect(ask('second', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
+  await expect(getOrLoad('second', never)).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
   nowMs = 60_000;
-  expect(await ask('third', Promise.resolve('v'))).toEqual(Buffer.from('v'));
+  expect(await getOrLoad('third', Promise.resolve('v'))).toEqual(Buffer.from('v'));
   expect(loads).toEqual(['first', 'third']);
 });
 
@@ -74,7 +74,7 @@ describe('a load under the cluster-wide lock', () => {
   });
 
   /** Calls getOrSet as a separate process would. */
-  function ask(
+  function getOrLoad(
     name: string,
     load: Load,
     waitMs = 60_000,
@@ -99,24 +99,24 @@ describe('a load under the cluster-wide lock', () => {
   const slow =
     (value: string, ms: number): Load =>
     async () => {
-      await paused(time, ms, undefined);
+      await sleep(time, ms, undefined);
       return value;
     };
 
   it('runs once, and the other processes get its result', async () => {
-    const asked = ['a', 'b', 'c', 'd'].map((name) => ask(name, slow(name, 25_000)));
+    const pending = ['a', 'b', 'c', 'd'].map((name) => getOrLoad(name, slow(name, 25_000)));
     await jest.advanceTimersByTimeAsync(26_000);
     expect(loads).toEqual(['a']);
-    expect(await Promise.all(asked)).toEqual(['a', 'a', 'a', 'a']);
+    expect(await Promise.all(pending)).toEqual(['a', 'a', 'a', 'a']);
     expect(cluster.at('loading:{k}')).toBeUndefined();
   });
 
   it('is taken over if its process dies', async () => {
     const dies = cluster.caller();
-    ask('a', slow('a', 1_000_000), 1_000, dies).catch(() => undefined);
+    getOrLoad('a', slow('a', 1_000_000), 1_000, dies).catch(() => undefined);
     await jest.advanceTimersByTimeAsync(100);
     dies.isGone = true;
-    const next = ask('b', slow('b', 10));
+    const next = getOrLoad('b', slow('b', 10));
     await jest.advanceTimersByTimeAsync(9_000);
     expect(loads).toEqual(['a']);
     await jest.advanceTimersByTimeAsync(5_000);
@@ -125,17 +125,17 @@ describe('a load under the cluster-wide lock', () => {
   });
 
   it('is taken over if it fails, and only its own caller sees the error', async () => {
-    const fails = ask('a', () => Promise.reject(new Error('the source is down')));
-    const next = ask('b', slow('b', 10));
+    const fails = getOrLoad('a', () => Promise.reject(new Error('the source is down')));
+    const next = getOrLoad('b', slow('b', 10));
     await expect(fails).rejects.toThrow('the source is down');
     await jest.advanceTimersByTimeAsync(1_000);
     expect(await next).toBe('b');
   });
 
   it('lets waiters time out, and is taken over after one minute', async () => {
-    ask('a', slow('late', 90_000), 1_000).catch(() => undefined);
-    const left = ask('b', slow('b', 10), 5_000).catch((error: Error) => error.message);
-    const stays = ask('c', slow('c', 10), 70_000);
+    getOrLoad('a', slow('late', 90_000), 1_000).catch(() => undefined);
+    const left = getOrLoad('b', slow('b', 10), 5_000).catch((error: Error) => error.message);
+    const stays = getOrLoad('c', slow('c', 10), 70_000);
     await jest.advanceTimersByTimeAsync(6_000);
     expect(await left).toMatch(/^DEADLINE_EXCEEDED: /);
     await jest.advanceTimersByTimeAsync(56_000);

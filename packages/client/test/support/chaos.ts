@@ -1,7 +1,7 @@
 import { Code, Outcome } from '@cashe/codec';
 import type { FakeLink, FakeNode, Request } from './fake-net.js';
 import { type Harness, leaderOf, serve } from './harness.js';
-import { type ModelGroup, readRefusal, refusal } from './model-group.js';
+import { type ModelGroup, readRejection, rejection } from './model-group.js';
 import type { SeededRandom } from './virtual-time.js';
 
 const rejections = [Code.NOT_LEADER, Code.BUSY, Code.UNAVAILABLE, Code.ABORTED] as const;
@@ -74,7 +74,7 @@ export class Chaos {
     const kind = this.#random.below(20);
     if (kind === 0) {
       const code = rejections[this.#random.below(rejections.length)]!;
-      this.#later(() => this.#answer(request, link, refusal(code)));
+      this.#later(() => this.#respond(request, link, rejection(code)));
       return;
     }
     if (kind === 1) {
@@ -84,7 +84,7 @@ export class Chaos {
     if (kind === 2) this.#later(() => this.#group.write(request));
     if (kind === 3 || kind === 4) {
       this.#later(() => {
-        this.#answer(request, link, refusal(Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN));
+        this.#respond(request, link, rejection(Code.UNKNOWN_OUTCOME, Outcome.UNKNOWN));
       });
     }
     if (kind === 3) return;
@@ -93,14 +93,14 @@ export class Chaos {
       // A duplicate of this batch was or will be executed, so a rejection would be untrue.
       if (kind === 4 || (kind === 2 && body.code !== Code.OK)) return;
       if (kind === 5) link.break({ code: 'UNAVAILABLE', message: 'reset' });
-      else this.#later(() => this.#answer(request, link, body));
+      else this.#later(() => this.#respond(request, link, body));
     });
   }
 
-  #answer(
+  #respond(
     { transmission }: Request<'write'>,
     link: FakeLink,
-    body: ReturnType<typeof refusal>,
+    body: ReturnType<typeof rejection>,
   ): void {
     link.reply({ kind: 'write', transmission, ...body });
   }
@@ -111,7 +111,7 @@ export class Chaos {
     this.#later(() => {
       const body =
         kind === 0
-          ? readRefusal(rejections[this.#random.below(rejections.length)]!)
+          ? readRejection(rejections[this.#random.below(rejections.length)]!)
           : this.#group.read(request);
       this.#later(() => {
         if (kind === 1) link.break({ code: 'UNAVAILABLE', message: 'reset' });
@@ -122,10 +122,10 @@ export class Chaos {
 
   #onSession(request: Request<'open'> | Request<'close'>, link: FakeLink): void {
     const { transmission } = request;
-    const refuses = this.#random.below(5) === 0;
+    const isRejected = this.#random.below(5) === 0;
     this.#later(() => {
-      const code = refuses ? Code.NOT_LEADER : Code.OK;
-      const session = refuses ? 0 : this.#sessionFor(request);
+      const code = isRejected ? Code.NOT_LEADER : Code.OK;
+      const session = isRejected ? 0 : this.#sessionFor(request);
       link.reply({ kind: 'session', transmission, code, message: '', session });
     });
   }

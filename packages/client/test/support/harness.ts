@@ -125,7 +125,7 @@ export class Harness {
 }
 
 /** Returns the response of a leader that commits and applies immediately. */
-export function answerFrom(
+export function responseFrom(
   group: ModelGroup,
   request: Exclude<SessionRequest, { kind: 'hello' }>,
 ): SessionResponse {
@@ -140,7 +140,7 @@ export function answerFrom(
 /** Makes the node respond to every request from the model shard. */
 export function serve(node: FakeNode, group: ModelGroup): void {
   node.onRequest = (request, link) => {
-    if (request.kind !== 'hello') link.reply(answerFrom(group, request));
+    if (request.kind !== 'hello') link.reply(responseFrom(group, request));
   };
 }
 
@@ -168,7 +168,7 @@ export function leaderOf(
   return { kind: 'leader', group, term, nodeId, clientAddress: node?.address ?? '' };
 }
 
-export function answerWrite(
+export function respondToWrite(
   link: FakeLink | FakeNode,
   { transmission }: Request<'write'>,
   code: Code = Code.OK,

@@ -17,7 +17,7 @@ type Body = Omit<WriteAnswer, 'kind' | 'transmission'>;
 
 interface ModelSession {
   firstOutstanding: number;
-  readonly executed: Map<number, { readonly bytes: string; readonly answer: Body }>;
+  readonly executed: Map<number, { readonly bytes: string; readonly response: Body }>;
 }
 
 export interface AppliedOp {
@@ -73,24 +73,24 @@ export class ModelGroup {
 
   write({ session, sequence, firstOutstanding, ops }: Write): Body {
     const state = this.#sessions.get(session);
-    if (state === undefined) return refusal(Code.SESSION_UNKNOWN);
+    if (state === undefined) return rejection(Code.SESSION_UNKNOWN);
     state.firstOutstanding = Math.max(state.firstOutstanding, firstOutstanding);
     for (const known of state.executed.keys()) {
       if (known < state.firstOutstanding) state.executed.delete(known);
     }
-    if (sequence < state.firstOutstanding) return refusal(Code.STALE);
-    if (sequence >= state.firstOutstanding + this.#window) return refusal(Code.TOO_MANY);
+    if (sequence < state.firstOutstanding) return rejection(Code.STALE);
+    if (sequence >= state.firstOutstanding + this.#window) return rejection(Code.TOO_MANY);
     const bytes = Buffer.from(ops).toString('hex');
     const known = state.executed.get(sequence);
     if (known !== undefined) {
-      return known.bytes === bytes ? known.answer : refusal(Code.SESSION_CONFLICT);
+      return known.bytes === bytes ? known.response : rejection(Code.SESSION_CONFLICT);
     }
     for (let earlier = state.firstOutstanding; earlier < sequence; earlier++) {
-      if (!state.executed.has(earlier)) return refusal(Code.OUT_OF_ORDER);
+      if (!state.executed.has(earlier)) return rejection(Code.OUT_OF_ORDER);
     }
-    const answer = this.#execute(ops);
-    state.executed.set(sequence, { bytes, answer });
-    return answer;
+    const response = this.#execute(ops);
+    state.executed.set(sequence, { bytes, response });
+    return response;
   }
 
   /** Returns undefined if the read must wait for earlier writes of its session. */
@@ -101,9 +101,9 @@ export class ModelGroup {
   }: Request<'read'>): Omit<ReadAnswer, 'kind' | 'transmission'> {
     if (afterSequence > 0) {
       const state = this.#sessions.get(session);
-      if (state === undefined) return readRefusal(Code.SESSION_UNKNOWN);
+      if (state === undefined) return readRejection(Code.SESSION_UNKNOWN);
       for (let earlier = state.firstOutstanding; earlier <= afterSequence; earlier++) {
-        if (!state.executed.has(earlier)) return readRefusal(Code.RETRY);
+        if (!state.executed.has(earlier)) return readRejection(Code.RETRY);
       }
     }
     const decoded = decodedOps(ops, 'read', this.#valueBytesMax);
@@ -145,11 +145,11 @@ export function decodedOps(bytes: Uint8Array, kind: OpsKind, valueBytesMax = 64 
   });
 }
 
-export function refusal(code: Code, outcome: Outcome = Outcome.NOT_COMMITTED): Body {
+export function rejection(code: Code, outcome: Outcome = Outcome.NOT_COMMITTED): Body {
   return { code, outcome, message: '', firstRevision: 0, exceptions: [] };
 }
 
-export function readRefusal(code: Code): Omit<ReadAnswer, 'kind' | 'transmission'> {
+export function readRejection(code: Code): Omit<ReadAnswer, 'kind' | 'transmission'> {
   return { code, message: '', revision: 0, ageMs: 0, results: [] };
 }
 

@@ -49,7 +49,7 @@ export class SmallCache {
 
 export class SmallCaller {
   /** The number of upcoming sets that are applied but whose responses are lost. */
-  unanswered = 0;
+  responsesToDrop = 0;
   isGone = false;
   readonly #cache: SmallCache;
 
@@ -64,8 +64,8 @@ export class SmallCaller {
     const isAsExpected = ifAbsent ? there === 0 : ifRevision === undefined || there === ifRevision;
     if (!isAsExpected) return { revision: there, applied: false };
     const revision = this.#cache.put(key, Buffer.from(value).toString(), ttlMs ?? undefined);
-    if (this.unanswered > 0) {
-      this.unanswered -= 1;
+    if (this.responsesToDrop > 0) {
+      this.responsesToDrop -= 1;
       throw failed;
     }
     return { revision, applied: true };

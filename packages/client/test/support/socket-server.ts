@@ -10,7 +10,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { helloOf } from './fake-net.js';
-import { answerFrom } from './harness.js';
+import { responseFrom } from './harness.js';
 import type { ModelGroup } from './model-group.js';
 
 const sessionService: ServiceDefinition = {
@@ -87,7 +87,7 @@ export class SocketServer {
     stream.on('data', (request: SessionRequest) => {
       if (this.isSilent) return;
       this.requests.push(request);
-      const response = request.kind === 'hello' ? this.hello : answerFrom(this.#group, request);
+      const response = request.kind === 'hello' ? this.hello : responseFrom(this.#group, request);
       stream.write(response);
     });
     stream.on('error', () => this.#streams.delete(stream));

@@ -136,13 +136,13 @@ const cases: Readonly<Record<string, Case>> = {
     await other.set('tag:1', 'e', { tags: ['red'] });
     expect(await cashe.get('tag:1')).toBe('e');
     expect(await other.clear({ prefix: 'tag:' })).toBe(2);
-    const told = new Map(keys.map((key) => [key, [] as string[]]));
-    while ([...told.values()].flat().length < 9) {
+    const received = new Map(keys.map((key) => [key, [] as string[]]));
+    while ([...received.values()].flat().length < 9) {
       const { value } = await watch.next();
       if (value === undefined || value.kind === 'gap') throw new Error('the watch missed changes');
-      told.get(value.key)?.push(value.kind);
+      received.get(value.key)?.push(value.kind);
     }
-    expect([...told.values()]).toEqual([
+    expect([...received.values()]).toEqual([
       ['set', 'invalidate', 'set', 'clear'],
       ['set', 'set', 'invalidate'],
       ['set', 'clear'],
@@ -154,16 +154,16 @@ const cases: Readonly<Record<string, Case>> = {
     await cashe.set('w:1', 'a');
     await cashe.set('not watched', 'x');
     await cashe.set('w:1', 'b', { ttlMs: 100 });
-    const told: object[] = [];
+    const received: object[] = [];
     const last = (async () => {
       for await (const { kind, ...rest } of watch) {
-        told.push({ kind, ...rest });
+        received.push({ kind, ...rest });
         if (kind === 'expire') return;
       }
     })();
-    await until(place, async () => told.length === 3);
+    await until(place, async () => received.length === 3);
     await last;
-    expect(told).toMatchObject([
+    expect(received).toMatchObject([
       { kind: 'set', key: 'w:1', value: 'a', previousValue: undefined, version: 1 },
       { kind: 'set', key: 'w:1', value: 'b', previousValue: 'a', version: 2, ttlMs: 100 },
       { kind: 'expire', key: 'w:1', previousValue: 'b' },
@@ -181,11 +181,11 @@ const cases: Readonly<Record<string, Case>> = {
       await other.get('loaded');
       return 'v';
     };
-    const ask = (from: Cashe): Promise<string> =>
+    const getOrLoad = (from: Cashe): Promise<string> =>
       from.getOrSet('loaded', load, { ttlMs: 60_000, lock: 'cluster' });
-    const asked = Promise.all([cashe, cashe, other, other].map(ask));
+    const pending = Promise.all([cashe, cashe, other, other].map(getOrLoad));
     let values: readonly string[] | undefined;
-    asked.then((all) => {
+    pending.then((all) => {
       values = all;
     }, fail);
     await until(place, async () => values !== undefined);
@@ -200,10 +200,12 @@ const cases: Readonly<Record<string, Case>> = {
     };
     for (const key of ['old', '{shop}old']) {
       loads = 0;
-      const ask = (): Promise<string> =>
+      const getOrLoad = (): Promise<string> =>
         cashe.getOrSet(key, load, { tags: ['stock'], lock: 'cluster' });
-      expect([await ask(), await other.get(key)]).toEqual(['load 1', undefined]);
-      expect([await ask(), await other.get(key), await ask()]).toEqual(Array(3).fill('load 2'));
+      expect([await getOrLoad(), await other.get(key)]).toEqual(['load 1', undefined]);
+      expect([await getOrLoad(), await other.get(key), await getOrLoad()]).toEqual(
+        Array(3).fill('load 2'),
+      );
     }
   },
   'has one holder of a lock, and one leader, and then the next': async ({

@@ -47,8 +47,8 @@ export const clientMutants: readonly Mutant[] = [
     breaks: 'who gets a lock counts its time from the answer, not from when it asked',
     standsFor: 'B49',
     test: 'gets an aborted signal if the grant arrives after the TTL',
-    find: 'const leftMs = sentMs + ttlMs * HELD_PART - time.nowMs();',
-    put: 'const leftMs = ttlMs * HELD_PART + 0 * sentMs;',
+    find: 'const leftMs = sentMs + ttlMs * VALIDITY_FRACTION - time.nowMs();',
+    put: 'const leftMs = ttlMs * VALIDITY_FRACTION + 0 * sentMs;',
     isSimulated: false,
   },
 ];
