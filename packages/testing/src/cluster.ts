@@ -159,7 +159,7 @@ class TestLink implements Link {
     // Respond asynchronously, as over a network, and not at all if the link has closed by then.
     deferTask(() => {
       if (!this.#isOpen) return;
-      for (const response of this.#node.answer(request, ADDRESS)) this.#handler.onMessage(response);
+      for (const response of this.#node.handle(request, ADDRESS)) this.#handler.onMessage(response);
     });
   }
 

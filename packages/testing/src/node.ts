@@ -56,8 +56,8 @@ export class TestNode {
   readonly #clock: Clock;
   readonly #startMs: number;
   /** The cluster time for which the expiry timer is set. */
-  #lookMs = Number.POSITIVE_INFINITY;
-  #cancelLook: (() => void) | undefined;
+  #expiryTimerMs = Number.POSITIVE_INFINITY;
+  #cancelExpiryTimer: (() => void) | undefined;
   readonly #hints = new RecencyHints();
   readonly watches: TestWatches;
 
@@ -82,7 +82,7 @@ export class TestNode {
     while (this.#store.nextExpiryMs() <= this.#clusterTimeMs()) this.#apply({});
   }
 
-  answer(request: SessionRequest, address: string): readonly SessionResponse[] {
+  handle(request: SessionRequest, address: string): readonly SessionResponse[] {
     if (request.kind === 'hello') {
       const leader = { group: 0, term: 1, nodeId: NODE, clientAddress: address };
       return [this.#hello(), { kind: 'leader', ...leader }];
@@ -126,22 +126,22 @@ export class TestNode {
     };
     const data = encodeEntry({ header, batches });
     const applied = this.#store.apply(this.#store.appliedIndex + 1, data, undefined);
-    this.#lookInTime();
+    this.#scheduleExpiry();
     return applied;
   }
 
   /** Sets a timer for the next expiry, so that watches report it on time even without requests. */
-  #lookInTime(): void {
+  #scheduleExpiry(): void {
     const dueMs = this.#store.nextExpiryMs();
-    if (dueMs === this.#lookMs) return;
-    this.#cancelLook?.();
-    this.#lookMs = dueMs;
+    if (dueMs === this.#expiryTimerMs) return;
+    this.#cancelExpiryTimer?.();
+    this.#expiryTimerMs = dueMs;
     const delayMs = dueMs - this.#clusterTimeMs() + 1;
     if (delayMs > TIMER_MS_MAX) return;
-    this.#cancelLook = this.#clock.after(delayMs, () => {
-      this.#lookMs = Number.POSITIVE_INFINITY;
+    this.#cancelExpiryTimer = this.#clock.after(delayMs, () => {
+      this.#expiryTimerMs = Number.POSITIVE_INFINITY;
       this.expire();
-      this.#lookInTime();
+      this.#scheduleExpiry();
     });
   }
 
@@ -151,40 +151,40 @@ export class TestNode {
 
   /** A session's id is the index of the entry that opened it. */
   #command(command: EntryCommand, transmission: number): SessionAnswer {
-    const { command: answer } = this.#apply({ command });
-    const { code, message } = answer ?? { code: Code.OK, message: '' };
+    const { command: response } = this.#apply({ command });
+    const { code, message } = response ?? { code: Code.OK, message: '' };
     return { kind: 'session', transmission, code, message, session: this.#store.appliedIndex };
   }
 
   #write(batch: WriteBatch): WriteAnswer {
     const { firstOutstanding, ops, sequence, session, transmission } = batch;
-    const answer = { kind: 'write', transmission, message: '', firstRevision: 0 } as const;
-    const refused = { ...answer, outcome: Outcome.NOT_COMMITTED, exceptions: [] };
+    const response = { kind: 'write', transmission, message: '', firstRevision: 0 } as const;
+    const rejected = { ...response, outcome: Outcome.NOT_COMMITTED, exceptions: [] };
     const decoded = decodeOps(ops, { kind: 'write', limits: this.#limits, nodeId: NODE });
     if (decoded.kind === 'refused') {
-      return { ...refused, code: decoded.code, message: decoded.message };
+      return { ...rejected, code: decoded.code, message: decoded.message };
     }
     const { format, verdicts } = decoded;
     const opCount = decoded.ops.length;
     const numbers = { session, sequence, firstOutstanding, crc: crc32(ops) };
     const envelope = { ...numbers, principal: PRINCIPAL, opCount, verdicts };
     const { answers } = this.#apply({ formatVersion: format, envelopes: [envelope] }, [ops]);
-    const [told] = answers;
-    if (told?.code !== Code.OK) return { ...refused, code: told?.code ?? Code.UNAVAILABLE };
-    const exceptions = told.exceptions.map((one) => {
+    const [result] = answers;
+    if (result?.code !== Code.OK) return { ...rejected, code: result?.code ?? Code.UNAVAILABLE };
+    const exceptions = result.exceptions.map((one) => {
       const message = verdicts.find(({ index }) => index === one.index)?.message;
       return { ...one, message: message ?? one.message };
     });
-    const { firstRevision } = told;
-    return { ...answer, code: Code.OK, outcome: Outcome.COMMITTED, firstRevision, exceptions };
+    const { firstRevision } = result;
+    return { ...response, code: Code.OK, outcome: Outcome.COMMITTED, firstRevision, exceptions };
   }
 
   #read({ ops, transmission }: ReadBatch): ReadAnswer {
-    const answer = { kind: 'read', transmission, message: '', ageMs: 0 } as const;
+    const response = { kind: 'read', transmission, message: '', ageMs: 0 } as const;
     const decoded = decodeOps(ops, { kind: 'read', limits: this.#limits, nodeId: NODE });
     if (decoded.kind === 'refused') {
       const { code, message } = decoded;
-      return { ...answer, code, message, revision: 0, results: [] };
+      return { ...response, code, message, revision: 0, results: [] };
     }
     this.expire();
     const results = decoded.ops.map((op) => this.#result(op));
@@ -192,7 +192,7 @@ export class TestNode {
       results[index] = { ...nothing, code, message };
     }
     const { revision } = this.#store.stats();
-    return { ...answer, code: Code.OK, revision, results };
+    return { ...response, code: Code.OK, revision, results };
   }
 
   #result(op: DecodedOp | undefined): ReadResult {

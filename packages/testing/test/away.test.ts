@@ -57,8 +57,10 @@ describe('failOpen', () => {
       loads += 1;
       return 'loaded';
     };
-    const asked = [{}, { lock: 'cluster' } as const].map((how) => cashe.getOrSet('new', load, how));
-    expect(await after(1_900, Promise.all(asked))).toEqual(['loaded', 'loaded']);
+    const pending = [{}, { lock: 'cluster' } as const].map((how) =>
+      cashe.getOrSet('new', load, how),
+    );
+    expect(await after(1_900, Promise.all(pending))).toEqual(['loaded', 'loaded']);
     expect(loads).toBeLessThanOrEqual(2);
     cluster.start();
     await cluster.advance(5_000);
@@ -82,16 +84,16 @@ describe('a cluster that is known to be away', () => {
   });
 
   it('is not waited for, but by one call now and then', async () => {
-    const refused =
+    const breakerOpen =
       /^UNAVAILABLE: no node has responded for \d+ ms .*the test has stopped the cluster/;
-    expect(await after(0, cashe.get('k'))).toMatch(refused);
+    expect(await after(0, cashe.get('k'))).toMatch(breakerOpen);
     // Those that waited have failed by then, and nobody tries.
     await cluster.advance(3_400);
     for (const round of [1, 2]) {
       expect([round, await after(0, cashe.get('k'))]).toEqual([round, 'waits']);
-      expect(await after(0, cashe.set('k', 'w'))).toMatch(refused);
+      expect(await after(0, cashe.set('k', 'w'))).toMatch(breakerOpen);
       await cluster.advance(3_100);
-      expect(await after(0, cashe.get('k'))).toMatch(refused);
+      expect(await after(0, cashe.get('k'))).toMatch(breakerOpen);
       await cluster.advance(500);
     }
   });

@@ -12,11 +12,11 @@ type Kind = WatchEvent<unknown>['kind'];
 class TestWatch {
   silentMs = 0;
   isOpen = true;
-  readonly #told: Kind[] = [];
+  readonly #pending: Kind[] = [];
   #wake: () => void = () => undefined;
 
   emit(kind: Kind): void {
-    this.#told.push(kind);
+    this.#pending.push(kind);
     this.#wake();
   }
 
@@ -36,7 +36,7 @@ class TestWatch {
 
   async *#events(): AsyncGenerator<{ readonly kind: Kind }, undefined> {
     while (this.isOpen) {
-      for (const kind of this.#told.splice(0)) yield { kind };
+      for (const kind of this.#pending.splice(0)) yield { kind };
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -132,14 +132,14 @@ describe('the waiters for a lock', () => {
       return new TestWatch().watching(Promise.reject(new Error('you may not watch')));
     });
     const rejected = new Waiter(rejecting.createWaiter('k', undefined));
-    const payload = new Waiter(waitQueues.createWaiter('k', undefined));
+    const notified = new Waiter(waitQueues.createWaiter('k', undefined));
     await jest.advanceTimersByTimeAsync(30_000);
     expect(rejected.attempts).toBeGreaterThan(50);
-    expect([rejections, payload.attempts < 10]).toEqual([1, true]);
+    expect([rejections, notified.attempts < 10]).toEqual([1, true]);
     const [watch] = watches;
     if (watch !== undefined) watch.silentMs = 11_000;
     await jest.advanceTimersByTimeAsync(60_000);
-    expect(payload.attempts).toBeGreaterThan(50);
+    expect(notified.attempts).toBeGreaterThan(50);
     expect(rejections).toBe(2);
   });
 
