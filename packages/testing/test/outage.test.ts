@@ -1,5 +1,5 @@
-// Goal: a program that can do without its cache is neither stopped nor slowed down by one that is
-// away, and uses it again when it is back. Method: the cluster in memory, on the clock of the test.
+// With failOpen and the circuit breaker, an outage neither stops nor slows an application, and the
+// client uses the cluster again once it is back. The test uses the in-memory cluster and its clock.
 import type { Cashe } from '@cashe/client';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../src/index.js';
@@ -14,7 +14,7 @@ beforeEach(async () => {
 
 afterEach(() => cluster.close());
 
-/** What became of it by then: calls that still wait are `waits`. */
+/** Returns the call's result or error message after `ms`, or `waits` if it is still pending. */
 async function after<T>(ms: number, call: Promise<T>): Promise<T | string> {
   let seen: T | string = 'waits';
   call.then(
@@ -36,7 +36,7 @@ describe('failOpen', () => {
     cluster.stop();
   });
 
-  it('reads as if there were no value, while writes fail', async () => {
+  it('returns misses for reads, while writes fail', async () => {
     const missing = { get: undefined, entry: undefined, has: false, many: [undefined, undefined] };
     const read = Promise.all([
       cashe.get('k'),
@@ -51,7 +51,7 @@ describe('failOpen', () => {
     expect(await after(2_100, space.getMany(['a']))).toEqual([undefined]);
   });
 
-  it('loads in time, once for all who ask, and keeps nothing', async () => {
+  it('runs a shared load before the deadline, and caches nothing', async () => {
     let loads = 0;
     const load = async (): Promise<string> => {
       loads += 1;
@@ -67,14 +67,14 @@ describe('failOpen', () => {
     expect([await cashe.get('new'), await cashe.get('k')]).toEqual([undefined, 'v']);
   });
 
-  it('hides no mistakes', async () => {
+  it('still reports invalid arguments', async () => {
     cluster.start();
     await cluster.advance(5_000);
     await expect(cashe.get('')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
   });
 });
 
-describe('a cluster that is known to be away', () => {
+describe('the circuit breaker', () => {
   beforeEach(async () => {
     cashe = cluster.connect({ breakAfterMs: 1_000, timeoutMs: 3_000 });
     expect(await cashe.get('k')).toBe('v');
@@ -83,11 +83,11 @@ describe('a cluster that is known to be away', () => {
     expect(await after(800, cashe.get('k'))).toBe('waits');
   });
 
-  it('is not waited for, but by one call now and then', async () => {
+  it('fails calls immediately, except for an occasional probe', async () => {
     const breakerOpen =
       /^UNAVAILABLE: no node has responded for \d+ ms .*the test has stopped the cluster/;
     expect(await after(0, cashe.get('k'))).toMatch(breakerOpen);
-    // Those that waited have failed by then, and nobody tries.
+    // By then the pending calls have failed, and no probe is in flight.
     await cluster.advance(3_400);
     for (const round of [1, 2]) {
       expect([round, await after(0, cashe.get('k'))]).toEqual([round, 'waits']);
@@ -98,14 +98,14 @@ describe('a cluster that is known to be away', () => {
     }
   });
 
-  it('is used again as soon as it answers', async () => {
+  it('closes as soon as the cluster responds', async () => {
     await Promise.all([0, 1].map(() => after(0, cashe.get('k'))));
     cluster.start();
     await cluster.advance(4_000);
     expect(await Promise.all([0, 1, 2].map(() => cashe.get('k')))).toEqual(['v', 'v', 'v']);
   });
 
-  it('is waited for by who did not ask for anything else', async () => {
+  it('is disabled by default', async () => {
     const patient = cluster.connect({ timeoutMs: 60_000 });
     expect(await after(50_000, patient.get('k'))).toBe('waits');
     expect(await after(5_000, patient.get('k'))).toBe('waits');
