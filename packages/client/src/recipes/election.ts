@@ -15,8 +15,7 @@ import type {
   Watching,
 } from '../options/options.js';
 import { RetryDelays, sleep, type Time } from '../platform/time.js';
-import { type LockClient, tryToAcquire } from './lock.js';
-import { isLockQuotaError } from './lock-errors.js';
+import { isLockQuotaError, type LockClient, tryToAcquire } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
 /** Errors that retrying cannot fix. */

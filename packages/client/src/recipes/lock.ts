@@ -17,7 +17,6 @@ import type {
   SetResult,
 } from '../options/options.js';
 import type { Time } from '../platform/time.js';
-import { isLockFlagUnsupported, isLockQuotaError } from './lock-errors.js';
 import type { LockMonitor } from './lock-monitor.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 
@@ -149,6 +148,18 @@ async function withFallback(
     if (!needsFallback(error)) throw error;
     return write(false);
   }
+}
+
+/** Whether a write with the lock flag was rejected because of the shard's lock quota. */
+export function isLockQuotaError(error: unknown): error is CasheError {
+  if (!(error instanceof CasheError)) return false;
+  return error.code === 'RESOURCE_EXHAUSTED' && error.message.includes('lock quota');
+}
+
+/** Whether a write with the lock flag was rejected because a member runs a release without it. */
+function isLockFlagUnsupported(error: unknown): boolean {
+  if (!(error instanceof CasheError)) return false;
+  return error.code === 'INVALID_ARGUMENT' && error.message.includes('does not know');
 }
 
 /** Deletes the key if this owner holds the lock. */

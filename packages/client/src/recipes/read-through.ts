@@ -21,8 +21,7 @@ import type {
 } from '../options/options.js';
 import { RetryDelays, type Time } from '../platform/time.js';
 import { Flight, JOINED_MS_MAX, LoadsInFlight } from './loads-in-flight.js';
-import { type LockClient, tryToAcquire, type WaitLimits } from './lock.js';
-import { isLockQuotaError } from './lock-errors.js';
+import { isLockQuotaError, type LockClient, tryToAcquire, type WaitLimits } from './lock.js';
 import type { LockWaitQueues } from './lock-wait-queue.js';
 import type { WriteScope } from './own-writes.js';
 
