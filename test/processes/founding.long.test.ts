@@ -99,7 +99,7 @@ describe('an initial member that lost its directory', () => {
   it('serves again with the right directory, and keeps the settings of the cluster', async () => {
     const node = hand.start('n1', file, '--capacity=7');
     await node.serves();
-    expect(await node.logged('a stated setting is not in force')).toMatchObject({
+    expect(await node.logged('configured setting overridden by the cluster')).toMatchObject({
       level: 'warn',
       difference: expect.stringMatching(/capacity.* is 7, but the cluster has 500/),
     });

@@ -34,7 +34,7 @@ it('three nodes start by one command, serve, and stop at Ctrl-C', async () => {
   for (const id of ['raft0', 'raft1', 'raft2']) {
     const log = readFileSync(`${hand.directory}/local/${id}.log`, 'utf8');
     expect(log).toContain('serving');
-    const warned = log.match(/no security fixes for this Node\.js/g) ?? [];
+    const warned = log.match(/this Node\.js version no longer gets security fixes/g) ?? [];
     expect(warned).toHaveLength(abandoned ? 1 : 0);
   }
 });

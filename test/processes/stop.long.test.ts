@@ -73,7 +73,7 @@ describe('SIGTERM', () => {
     const log = leader.logTail();
     // On a slow machine it may have lost leadership just before the signal.
     if (ledWhenAsked(log))
-      expect(log).toContain('"message":"leadership handed over","complete":true');
+      expect(log).toContain('"message":"leadership transferred","complete":true');
     for (const client of [health, kv]) client.close();
     await writer.close();
   });

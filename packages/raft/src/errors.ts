@@ -5,7 +5,7 @@ export class InvariantError extends Error {
 
 /** Throws an InvariantError unless `condition` holds; for our bugs, never for peer input. */
 export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new InvariantError(message);
+  if (!condition) throw new InvariantError(`assertion failed: ${message}`);
 }
 
 /** Exhaustiveness check for a switch over a union: a missing case fails to compile. */

@@ -39,7 +39,10 @@ export function checkCheap(state: RaftState): void {
   if (state.role === 'leader' || state.role === 'candidate') {
     assert(state.votedFor === self, 'leader and candidate voted for themselves');
   }
-  assert((state.role === 'leader') === (state.leaderId === self), 'self is the leader iff leading');
+  assert(
+    (state.role === 'leader') === (state.leaderId === self),
+    'leaderId is the own id exactly when the role is leader',
+  );
   if (state.role === 'leader') {
     assert(state.durableTerm === state.currentTerm, 'a leader has a durable term');
   }
@@ -83,7 +86,7 @@ export function checkTransition(before: Checkpoint, state: RaftState): void {
   assert(state.durableTerm >= before.durableTerm, 'durableTerm never decreases');
   assert(log.commitIndex >= before.commitIndex, 'commitIndex never decreases');
   assert(log.appliedIndex >= before.appliedIndex, 'appliedIndex never decreases');
-  assert(state.gone || !before.gone, 'gone is final');
+  assert(state.gone || !before.gone, 'a removed replica stays removed');
   const commitTerm = log.termAt(before.commitIndex);
   if (commitTerm !== undefined) {
     assert(commitTerm === before.commitTerm, 'a committed entry never changes');
@@ -92,7 +95,7 @@ export function checkTransition(before: Checkpoint, state: RaftState): void {
   assert(before.votedFor === 0 || state.votedFor === before.votedFor, 'one vote per term');
   if (before.role !== 'leader') return;
   // Raft paper, section 5.2: a former leader never campaigns again in the term it led.
-  assert(state.role !== 'candidate', 'no campaign in a term it led');
+  assert(state.role !== 'candidate', 'a replica never campaigns in a term that it led');
   if (state.role !== 'leader') return;
   assert(state.reads.round >= before.readRound, 'read rounds never decrease');
   assert(log.lastIndex >= before.lastIndex, 'a leader only appends (section 5.3)');
@@ -142,7 +145,10 @@ function checkLeader(state: RaftState): void {
     assert(item.matchIndex <= log.lastIndex, 'matchIndex <= lastIndex');
     assert(item.nextIndex <= log.lastIndex + 1, 'nextIndex <= lastIndex + 1');
     assert(item.readRound <= reads.round, 'no member confirms a round that was not sent');
-    assert(item.state === 'replicate' || item.inflights.count === 0, 'only replicate pipelines');
+    assert(
+      item.state === 'replicate' || item.inflights.count === 0,
+      'only a follower in the replicate state has appends in flight',
+    );
     assert(item.fetchNumber <= state.fetchNumber, 'a pending fetch was issued');
     assert((item.state === 'snapshot') === item.pendingSnapshotIndex > 0, 'pending snapshot');
   }

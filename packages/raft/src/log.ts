@@ -216,7 +216,7 @@ export class Log {
 
   /** Removes `index` and all later entries, and reverts the configurations they contained. */
   truncateFrom(index: LogIndex): void {
-    assert(index > this.#commitIndex, 'truncation of a committed entry');
+    assert(index > this.#commitIndex, 'cannot truncate a committed entry');
     const keep = this.#head + index - this.#baseIndex - 1;
     for (let i = keep; i < this.#entries.length; i += 1) {
       this.#bytes -= entryBytes(this.#entries[i] ?? DROPPED);

@@ -7,7 +7,7 @@ import type { ProposeResult } from './types.js';
 
 /** Appends one entry per payload, all or none. The next Ready replicates them. */
 export function propose(state: RaftState, payloads: readonly Uint8Array[]): ProposeResult {
-  assert(payloads.length > 0, 'propose without a payload');
+  assert(payloads.length > 0, 'a proposal has a payload');
   if (state.role !== 'leader') return { kind: 'notLeader', leaderId: state.leaderId };
   if (transferBlocksProposals(state)) return { kind: 'busy', reason: 'transferring' };
   if (!trimToFit(state, payloads)) return { kind: 'busy', reason: 'tailFull' };

@@ -21,7 +21,7 @@ import type { StateMachine } from './types.js';
 /** Throws a StateMachineError that names the first invariant that does not hold. */
 export function checkInvariants(machine: StateMachine): void {
   if (!(machine instanceof Store))
-    throw new StateMachineError('not a state machine of this package');
+    throw new StateMachineError('the state machine was not created by @cashe/store');
   const settings = machine.settings();
   // A lowered limit is reached gradually, so usage may exceed the limits after a settings change.
   const hasInitialSettings = machine.settingsRevision() === 1;
@@ -146,12 +146,12 @@ function liveRecords({ list, locks, records }: Engine): number[] {
   let preImages = 0;
   let before = NONE;
   for (let record = list.first(); record !== NONE; record = list.next(record)) {
-    equal('links go both ways', records.word(record, Word.prev), before);
+    equal('next and previous links agree', records.word(record, Word.prev), before);
     const stamp = records.counter(record, Counter.stamp);
     if (before !== NONE) {
       const stampBefore = records.counter(before, Counter.stamp);
       const followsPreImage = records.sealOf(before) !== 0 && stamp === stampBefore;
-      holds('stamps ascend', stamp > stampBefore || followsPreImage);
+      holds('LRU stamps ascend', stamp > stampBefore || followsPreImage);
     }
     holds('no stamp exceeds the latest one', stamp <= list.moves);
     if (records.sealOf(record) === 0) live.push(record);
@@ -160,7 +160,7 @@ function liveRecords({ list, locks, records }: Engine): number[] {
   }
   equal('pre-images', list.preImageCount, preImages);
   const evictable = live.find((record) => !locks.has(record));
-  equal('the coldest is the first evictable record', list.coldest(), evictable ?? NONE);
+  equal('the eviction cursor is at the first evictable record', list.coldest(), evictable ?? NONE);
   return live;
 }
 
@@ -240,10 +240,10 @@ function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
   let preImages = 0;
   let before: N | undefined;
   for (let node = list.first(); node !== undefined; node = node.next) {
-    holds('links go both ways', node.prev === before);
+    holds('next and previous links agree', node.prev === before);
     if (before !== undefined) {
       const isClone = before.preImageOf !== 0 && node.stamp === before.stamp;
-      holds('stamps ascend', node.stamp > before.stamp || isClone);
+      holds('LRU stamps ascend', node.stamp > before.stamp || isClone);
     }
     if (node.preImageOf === 0) live.push(node);
     else preImages++;
@@ -251,7 +251,7 @@ function liveOf<N extends Linked<N>>(list: SealableList<N>): N[] {
   }
   equal('pre-images', list.preImageCount, preImages);
   holds('no stamp exceeds the latest one', before === undefined || before.stamp <= list.moves);
-  holds('the coldest is the first live node', list.coldest() === live[0]);
+  holds('the eviction cursor is at the first live node', list.coldest() === live[0]);
   return live;
 }
 

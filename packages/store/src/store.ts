@@ -278,14 +278,15 @@ export class Store implements StateMachine {
   }
 
   seal(): void {
-    if (this.sealedScan !== undefined) throw new StateMachineError('a seal is already held');
+    if (this.sealedScan !== undefined)
+      throw new StateMachineError('a snapshot is already in progress');
     this.engine.seal();
     this.sessions.list.seal();
     this.sealedScan = new SealedScan(this);
   }
 
   scanSealed(bytesMax: number): Uint8Array | undefined {
-    if (this.sealedScan === undefined) throw new StateMachineError('nothing is sealed');
+    if (this.sealedScan === undefined) throw new StateMachineError('no snapshot is in progress');
     const bytes = this.sealedScan.next(bytesMax);
     if (bytes === undefined) this.unseal();
     return bytes;
@@ -360,7 +361,10 @@ export class Store implements StateMachine {
     const { groupId } = this.genesis;
     if (command.kind === 'setAccess') return this.accessTable.apply(command, groupId);
     if (groupId !== 0) {
-      return { code: Code.INVALID_ARGUMENT, message: 'only group 0 records nodes' };
+      return {
+        code: Code.INVALID_ARGUMENT,
+        message: 'membership commands are valid only in group 0',
+      };
     }
     const isAutoSplit = command.kind === 'splitGroup' && command.isAutomatic;
     if (isAutoSplit && !allowsAutoSplit(this.settings(), this.groups().count)) {

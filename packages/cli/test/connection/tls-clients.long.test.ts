@@ -131,7 +131,7 @@ describe('the SDK', () => {
       /the server at 127\.0\.0\.1:\d+ speaks TLS: connect with tls/,
     );
     expect(log.lines).toContainEqual(
-      expect.stringMatching(/^warn a client spoke plain text .*"remote":"127\.0\.0\.1:\d+"/),
+      expect.stringMatching(/^warn a client used plaintext .*"remote":"127\.0\.0\.1:\d+"/),
     );
   });
 
@@ -140,7 +140,7 @@ describe('the SDK', () => {
       /the server at 127\.0\.0\.1:\d+ does not speak TLS: connect without tls/,
     );
     expect(log.lines).toContainEqual(
-      expect.stringMatching(/^warn a client spoke TLS .*"remote":"127\.0\.0\.1:\d+"/),
+      expect.stringMatching(/^warn a client used TLS .*"remote":"127\.0\.0\.1:\d+"/),
     );
   });
 

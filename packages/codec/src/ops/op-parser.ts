@@ -94,7 +94,7 @@ export class OpParser implements Cursor {
     const layout = layouts[this.bytes[start]!];
     this.pos = start + 1;
     const length = readLength(this, end);
-    if (length < 0) return this.#reject('the op is cut off');
+    if (length < 0) return this.#reject('the op is truncated');
     if (this.pos + length !== end) return this.#reject('the op has more than one field');
     if (layout === undefined) {
       this.#failUnknown('this op');
@@ -167,7 +167,7 @@ export class OpParser implements Cursor {
   #readValue(op: DecodedOp, end: number): boolean {
     const length = readLength(this, end);
     const bytesMax = this.#valueBytesMax;
-    if (length < 0) return this.#fail('the value is cut off');
+    if (length < 0) return this.#fail('the value is truncated');
     if (length > bytesMax) return this.#failTooLarge('value', length, bytesMax);
     op.valueStart = this.pos;
     this.pos += length;
@@ -177,7 +177,7 @@ export class OpParser implements Cursor {
 
   #readKey(op: DecodedOp, end: number): boolean {
     const length = readLength(this, end);
-    if (length < 0) return this.#fail('the key is cut off');
+    if (length < 0) return this.#fail('the key is truncated');
     if (length === 0) return this.#fail('the key is empty');
     if (length > KEY_BYTES_MAX) return this.#failTooLarge('key', length, KEY_BYTES_MAX);
     op.keyStart = this.pos;
@@ -188,13 +188,13 @@ export class OpParser implements Cursor {
 
   #readTags(op: DecodedOp, end: number): boolean {
     const length = readLength(this, end);
-    if (length < 0) return this.#fail('the tags are cut off');
+    if (length < 0) return this.#fail('the tags are truncated');
     const tagsEnd = this.pos + length;
     const tags: string[] = [];
     while (this.pos < tagsEnd) {
       const field = this.bytes[this.pos++];
       const tagBytes = readLength(this, tagsEnd);
-      if (field !== TAG_NAME || tagBytes < 0) return this.#fail('the tags are cut off');
+      if (field !== TAG_NAME || tagBytes < 0) return this.#fail('the tags are truncated');
       const start = this.pos;
       this.pos += tagBytes;
       if (!isUtf8(this.bytes, start, this.pos)) return this.#fail('a tag is not UTF-8');

@@ -48,7 +48,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     return tooLarge(`the batch has ${bytes.length} bytes, more than ${batchBytesMax}`);
   }
   const end = kind === 'write' ? bytes.length - TAG_BYTES : bytes.length;
-  if (end <= 0) return malformed(end < 0 ? 'the batch has no tag' : 'the batch has no ops');
+  if (end <= 0) return malformed(end < 0 ? 'the batch has no nonce' : 'the batch has no ops');
   const parser = new OpParser(bytes, limits.valueBytesMax, nodeId);
   const ops: (DecodedOp | undefined)[] = [];
   const verdicts: RejectedOp[] = [];
@@ -57,7 +57,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     if (weight >= batchOpsMax) return tooLarge(`the batch has more than ${batchOpsMax} ops`);
     parser.pos = start;
     const length = readLength(parser, end);
-    if (length < 0) return malformed(`op ${ops.length} is cut off`);
+    if (length < 0) return malformed(`op ${ops.length} is truncated`);
     start = parser.pos;
     if (length > 0 && isOtherKind(bytes[start]!, kind)) {
       return malformed(`op ${ops.length} is not a ${kind}`);
@@ -96,7 +96,7 @@ export function decodeOpsForApply(
   while (start < end && ops.length < opCount) {
     parser.pos = start;
     const length = readLength(parser, end);
-    if (length < 0) throw new CodecError(`op ${ops.length} is cut off`);
+    if (length < 0) throw new CodecError(`op ${ops.length} is truncated`);
     start = parser.pos;
     if (verdicts[verdict]?.index === ops.length) {
       verdict++;
@@ -107,9 +107,10 @@ export function decodeOpsForApply(
     start += length;
   }
   if (start !== end || ops.length !== opCount) {
-    throw new CodecError(`the batch does not hold ${opCount} ops and a tag`);
+    throw new CodecError(`the batch does not hold ${opCount} ops and a nonce`);
   }
-  if (verdict !== verdicts.length) throw new CodecError('a verdict names no op of the batch');
+  if (verdict !== verdicts.length)
+    throw new CodecError('a per-op rejection refers to an op outside the batch');
   return ops;
 }
 

@@ -147,7 +147,7 @@ export class OpsEncoder {
   /** Returns a copy of the batch, with the nonce appended if given. Does not reset the encoder. */
   finish(tag: Uint8Array | undefined): Uint8Array {
     if (tag !== undefined && tag.length !== TAG_BYTES) {
-      throw new CodecError(`a tag has ${TAG_BYTES} bytes, not ${tag.length}`);
+      throw new CodecError(`a batch nonce must have ${TAG_BYTES} bytes, not ${tag.length}`);
     }
     const result = allocate(this.#pos + (tag === undefined ? 0 : TAG_BYTES));
     result.set(this.#bytes.subarray(0, this.#pos));

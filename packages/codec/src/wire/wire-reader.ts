@@ -39,13 +39,13 @@ export class WireReader implements Cursor {
   /** uint64 as a number: 0 to 2^53 - 1. */
   uint(): number {
     const value = readVarint(this, this.#end);
-    if (value < 0) throw new CodecError('an integer is cut off or above 2^53 - 1');
+    if (value < 0) throw new CodecError('an integer is truncated or above 2^53 - 1');
     return value;
   }
 
   int64(): Count {
     const value = readInt64(this, this.#end);
-    if (value === undefined) throw new CodecError('an integer is cut off');
+    if (value === undefined) throw new CodecError('an integer is truncated');
     return value;
   }
 
@@ -107,7 +107,7 @@ export class WireReader implements Cursor {
   }
 
   leave(outer: number): void {
-    if (this.pos !== this.#end) throw new CodecError('a message was not read to its end');
+    if (this.pos !== this.#end) throw new CodecError('a message has unread trailing bytes');
     this.#end = outer;
   }
 
@@ -137,7 +137,7 @@ export class WireReader implements Cursor {
     while (this.pos < last) {
       if (this.bytes[this.pos++]! < 0x80) return;
     }
-    throw new CodecError('an integer is cut off');
+    throw new CodecError('an integer is truncated');
   }
 
   #textStart(): number {
@@ -153,7 +153,7 @@ export class WireReader implements Cursor {
   }
 
   #advance(bytes: number): void {
-    if (bytes > this.#end - this.pos) throw new CodecError('a field is cut off');
+    if (bytes > this.#end - this.pos) throw new CodecError('a field is truncated');
     this.pos += bytes;
   }
 }

@@ -68,7 +68,7 @@ describe('increment arguments', () => {
   it('from a client are accepted in any valid encoding', () => {
     const unknown = Uint8Array.of(0x08, 0x82, 0x80, 0x00, 0x72, 1, 7);
     expect([readStep(unknown), decodeStep(unknown)]).toEqual([{ by: 2 }, undefined]);
-    expect(() => readStep(Uint8Array.of(0x08, 0xff))).toThrow('cut off');
+    expect(() => readStep(Uint8Array.of(0x08, 0xff))).toThrow('truncated');
   });
 
   it('must be integers in range', () => {
@@ -109,7 +109,7 @@ it('encodes and decodes any int64 like protobuf', () => {
     expect([...bytes]).toEqual([8, ...groups, Number(rest)]);
     const reader = createReader(bytes);
     expect([reader.next(), reader.int64(), reader.next()]).toEqual([8, count, 0]);
-    expect(() => createReader(bytes.subarray(1, -1)).int64()).toThrow('cut off');
+    expect(() => createReader(bytes.subarray(1, -1)).int64()).toThrow('truncated');
   };
   for (const count of edges) check(count);
   holds(fc.property(fc.oneof(int64, fc.maxSafeInteger()), check));

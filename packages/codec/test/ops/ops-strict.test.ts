@@ -49,8 +49,8 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   ['two kinds', [...goodSet, ...goodDelete], 'INVALID_ARGUMENT: the op has more than one field'],
   ['one kind twice', [...goodSet, ...goodSet], 'INVALID_ARGUMENT: the op has more than one field'],
   ['trailing bytes', [...goodSet, 0], 'INVALID_ARGUMENT: the op has more than one field'],
-  ['a length beyond the op', [0x0a, 9, ...key], 'INVALID_ARGUMENT: the op is cut off'],
-  ['a tag alone', [0x0a], 'INVALID_ARGUMENT: the op is cut off'],
+  ['a length beyond the op', [0x0a, 9, ...key], 'INVALID_ARGUMENT: the op is truncated'],
+  ['a tag alone', [0x0a], 'INVALID_ARGUMENT: the op is truncated'],
   ['a padded tag', [0x8a, 0, ...key], 'INVALID_ARGUMENT: the op'],
   ['a set without fields', set(), 'INVALID_ARGUMENT: the key is empty'],
   ['a set without a key', set(value), 'INVALID_ARGUMENT: the key is empty'],
@@ -77,12 +77,12 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
     set(numberField(1, 7), value),
     'INVALID_ARGUMENT: this node does not know field 1 of set',
   ],
-  ['a key cut off', set([0x0a, 4, 97]), 'INVALID_ARGUMENT: the key is cut off'],
-  ['a key length cut off', set([0x0a, 0x83]), 'INVALID_ARGUMENT: the key is cut off'],
+  ['a key cut off', set([0x0a, 4, 97]), 'INVALID_ARGUMENT: the key is truncated'],
+  ['a key length cut off', set([0x0a, 0x83]), 'INVALID_ARGUMENT: the key is truncated'],
   [
     'a key length of six bytes',
     set([0x0a, ...paddedVarint(1, 6), 97]),
-    'INVALID_ARGUMENT: the key is cut off',
+    'INVALID_ARGUMENT: the key is truncated',
   ],
   [
     'a key of 1,025 bytes',
@@ -100,7 +100,7 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
     set(bytesField(1, [0xc0, 0x80])),
     'INVALID_ARGUMENT: the key is not UTF-8',
   ],
-  ['a value cut off', set(key, [0x12, 9, 1]), 'INVALID_ARGUMENT: the value is cut off'],
+  ['a value cut off', set(key, [0x12, 9, 1]), 'INVALID_ARGUMENT: the value is truncated'],
   [
     'a value of 1,025 bytes',
     set(key, bytesField(2, new Uint8Array(1025))),
@@ -241,27 +241,27 @@ describe('unusual but valid encodings', () => {
 describe('the whole batch is rejected', () => {
   const goodGet = bytesField(3, key);
   it.each<readonly [string, Uint8Array, OpsKind, string]>([
-    ['no bytes', bytesOf(), 'write', 'INVALID_ARGUMENT: the batch has no tag'],
+    ['no bytes', bytesOf(), 'write', 'INVALID_ARGUMENT: the batch has no nonce'],
     ['no bytes to read', bytesOf(), 'read', 'INVALID_ARGUMENT: the batch has no ops'],
-    ['seven bytes', bytesOf([1, 2, 3, 4, 5, 6, 7]), 'write', 'the batch has no tag'],
+    ['seven bytes', bytesOf([1, 2, 3, 4, 5, 6, 7]), 'write', 'the batch has no nonce'],
     ['a tag alone', bytesOf([...tag]), 'write', 'INVALID_ARGUMENT: the batch has no ops'],
     [
       'the tag left out',
       writeBatchOf(goodSet).subarray(0, -8),
       'write',
-      'INVALID_ARGUMENT: op 0 is cut off',
+      'INVALID_ARGUMENT: op 0 is truncated',
     ],
     [
       'an op beyond the end',
       bytesOf(varint(40), goodSet, [...tag]),
       'write',
-      'INVALID_ARGUMENT: op 0 is cut off',
+      'INVALID_ARGUMENT: op 0 is truncated',
     ],
     [
       'a length of six bytes',
       bytesOf(paddedVarint(goodSet.length, 6), goodSet, [...tag]),
       'write',
-      'INVALID_ARGUMENT: op 0 is cut off',
+      'INVALID_ARGUMENT: op 0 is truncated',
     ],
     [
       'a get among writes',

@@ -37,7 +37,7 @@ export class Quotas {
 
   /** The error message for a client that is over quota. */
   get refusal(): string {
-    return `at most ${this.#max()} ${sharedLimits[this.#limit]}, and your share is in use`;
+    return `at most ${this.#max()} ${sharedLimits[this.#limit]}, and your quota is used up`;
   }
 
   /** Total usage of all clients. */

@@ -123,7 +123,7 @@ export class DesiredState {
     this.#updating.add(group);
     const queued = replica.command(command, deadlineMs, ({ code, message }) => {
       this.#updating.delete(group);
-      this.#parts.log.info('a group was told', { group, kind, code, message });
+      this.#parts.log.info('configuration sent to a shard', { group, kind, code, message });
     });
     if (!queued) this.#updating.delete(group);
   }
@@ -180,7 +180,8 @@ export class DesiredState {
     if (revision === this.#checkedRevision) return;
     this.#checkedRevision = revision;
     const problem = memoryBudgetError(store.settings(), [this.#parts.ownMemoryBudget]);
-    if (problem !== undefined) this.#parts.log.warn('settings do not fit this node', { problem });
+    if (problem !== undefined)
+      this.#parts.log.warn('cache limit exceeds the memory budget of this node', { problem });
   }
 
   #executeNow(call: DesiredStateCall, caller: Caller, done: Done): void {
@@ -236,7 +237,7 @@ export class DesiredState {
   /** Rejects a policy that would revoke the caller's own admin permission and so lock them out. */
   #lockOut(policy: AccessPolicy, principal: string): string | undefined {
     if (permissionsOf(policy, principal, this.#parts.tlsOn).allows('admin', '')) return undefined;
-    const loss = `this policy would take admin away from ${principal}, the caller`;
+    const loss = `this policy would remove the admin permission from ${principal}, the caller`;
     return `${loss}: bind it to a role with admin on "", or use an admin certificate`;
   }
 
@@ -246,7 +247,7 @@ export class DesiredState {
     const settings = changedSettings(before, changes);
     const isEmpty = Object.values(changes).every((value) => value === undefined);
     const problem = isEmpty
-      ? 'no setting is stated'
+      ? 'no settings were provided to change'
       : (validateSettings(settings) ??
         this.#parts.settingsError?.(changes) ??
         this.#memoryBudgetError(before, settings));

@@ -42,5 +42,5 @@ export function memoryBudgetError(
       ? `cache.max_bytes is ${taken}`
       : `cache.max_bytes is ${settings.bytesMax}, but small entries can use ${taken} bytes ` +
         `unless cache.entry_bytes is ${initialSettings.entryBytes}`;
-  return `${asks}; the memory of node ${small.nodeId} has room for ${small.roomBytes}`;
+  return `${asks}; the memory budget of node ${small.nodeId} is only ${small.roomBytes}`;
 }

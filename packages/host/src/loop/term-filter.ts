@@ -36,7 +36,14 @@ export class TermFilter {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#warnedAtMs >= WARNING_MS) {
       const messages = this.#rejectedCount;
-      this.#log.warn('term too far ahead', { group, kind, from, term, currentTerm, messages });
+      this.#log.warn('ignored a message with an implausibly high term', {
+        group,
+        kind,
+        from,
+        term,
+        currentTerm,
+        messages,
+      });
       this.#warnedAtMs = nowMs;
       this.#rejectedCount = 0;
     }

@@ -111,12 +111,12 @@ export class Admission {
     if (old !== undefined) {
       // Skip the ban, because removing a node must also work during a rolling upgrade.
       const reason = `${old.nodeId} runs an older release`;
-      this.#parts.log.warn('a removed id can join again', { nodeId, reason });
+      this.#parts.log.warn('removed node id could not be banned', { nodeId, reason });
       next();
       return;
     }
     runCommand(this.#meta, command, deadlineMs, done, () => {
-      this.#parts.log.info(barred ? 'id kept out' : 'id readmitted', { nodeId });
+      this.#parts.log.info(barred ? 'node id banned' : 'node id readmitted', { nodeId });
       next();
     });
   }

@@ -51,7 +51,8 @@ export function takeMembershipStep(
   const { group, raft } = replica;
   if (action.kind === 'transfer') {
     const result = raft.transferLeadership(action.to);
-    if (result === 'started') log.info('handing over leadership to leave', { group, ...action });
+    if (result === 'started')
+      log.info('transferring leadership before leaving', { group, ...action });
     return;
   }
   const result = raft.changeMembership(action.change, raft.status().configurationIndex);

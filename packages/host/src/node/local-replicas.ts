@@ -130,7 +130,7 @@ export class LocalReplicas {
       const restored = { hardState: NO_STATE, base, ...nothing };
       const stamp = new LogStamp(undefined, 0, 0);
       this.#run({ group, replicaId, restored, store, stamp, marker });
-      this.#ports.log.info('a replica begins here', { group, replicaId });
+      this.#ports.log.info('replica created', { group, replicaId });
     });
   }
 
@@ -149,7 +149,7 @@ export class LocalReplicas {
     this.#host.retire(group);
     this.#write({ ...recordsOf(group, replicaId), tombstone: true }, () => {
       this.#ended.set(group, replica);
-      this.#ports.log.info('a replica was moved away and ends here', { group, replicaId });
+      this.#ports.log.info('replica removed after moving to another node', { group, replicaId });
     });
   }
 
@@ -174,7 +174,7 @@ export class LocalReplicas {
         this.#changing.delete(group);
         this.#ended.delete(group);
         if (error === undefined) return;
-        this.#ports.log.warn('old snapshots not deleted', { group, error: error.message });
+        this.#ports.log.warn('failed to delete old snapshots', { group, error: error.message });
       });
     }
   }

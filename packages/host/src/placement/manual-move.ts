@@ -22,7 +22,9 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   if (group < 1 || group >= input.groupCount) {
     const { groupCount } = input;
     const others =
-      groupCount > 1 ? `only groups 1 to ${groupCount - 1} can` : 'the only group is on every node';
+      groupCount > 1
+        ? `only groups 1 to ${groupCount - 1} can be moved`
+        : 'the only group is on every node';
     return invalid(`group ${group} cannot be moved; ${others}`);
   }
   const [source, target] = [from, to].map((id) => input.hosts.find((one) => one.nodeId === id));
@@ -58,7 +60,7 @@ export function decideMove(input: PlacementInput, { group, from, to }: ReplicaMo
   const { nodeUid } = target;
   if (!hasCapacity(input, group, nodeUid)) {
     const room = `the cache limits allow ${input.groupsPerNode} ${unit} per node`;
-    const remedy = `choose a node with fewer, or run cashe leave ${from}, which adjusts the limits`;
+    const remedy = `choose an emptier node, or run cashe leave ${from}, which adjusts the limits`;
     return invalid(`${to} would exceed its capacity, because ${room}: ${remedy}`);
   }
   return { kind: 'step', step: { kind: 'place', group, nodeUid, leaves: here.replicaId } };

@@ -128,7 +128,7 @@ export class Splits {
     this.#sinceMs = nowMs;
     this.start({ group, into: 0, isAutomatic: true }, nowMs + RECORD_MS, (response) => {
       if (response.result === 'refused') {
-        log.info('a group is not split for more nodes', { group, reason: response.message });
+        log.info('automatic split rejected', { group, reason: response.message });
       } else if (known === this.#hosts) {
         // The nodes have not changed, so the next split need not wait again.
         this.#sinceMs = nowMs - splitAfterMs;

@@ -94,7 +94,7 @@ function queueWrite(
   };
   if (replica.write({ ...write, released })) return;
   released();
-  done(rejectedWrite({ batch }, Code.BUSY, 'too many batches wait to be proposed'));
+  done(rejectedWrite({ batch }, Code.BUSY, 'the proposal queue is full'));
 }
 
 /**

@@ -318,7 +318,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#ports.snapshots.retain(group, files, (error) => {
       this.#retaining = false;
       if (error === undefined) return;
-      this.#context.log.warn('old snapshots not deleted', { group, error: error.message });
+      this.#context.log.warn('failed to delete old snapshots', { group, error: error.message });
     });
   }
 
@@ -336,7 +336,7 @@ export class Snapshots implements ReplicaSnapshots {
     this.#releasedIndex = releaseIndex;
     this.#ports.wal.release(group, releaseIndex);
     if (givenUp.length === 0) return;
-    this.#context.log.warn('the log is kept no longer for replicas far behind', { group, givenUp });
+    this.#context.log.warn('log retention limit reached for lagging replicas', { group, givenUp });
   }
 
   send(message: InstallSnapshotRequest): void {

@@ -104,7 +104,7 @@ describe("settings that exceed a node's memory", () => {
       const call = { kind: 'changeSettings', changes } as const;
       intended(meta, bytesMax / 4).execute(call, caller, (answer) => answers.push(answer));
     }
-    const message = `cache.max_bytes is ${2 * bytesMax}; the memory of node own has room for`;
+    const message = `cache.max_bytes is ${2 * bytesMax}; the memory budget of node own is only`;
     expect(answers).toMatchObject([{ message: expect.stringContaining(message) }]);
     expect(meta.queued).toHaveLength(1);
   });

@@ -13,7 +13,7 @@ describe('cache limits and node memory', () => {
     ];
     expect(memoryBudgetError(settings, rooms)).toBeUndefined();
     expect(memoryBudgetError(settings, [...rooms, { nodeId: 'small', roomBytes: 999_999 }])).toBe(
-      'cache.max_bytes is 1000000; the memory of node small has room for 999999',
+      'cache.max_bytes is 1000000; the memory budget of node small is only 999999',
     );
   });
 
@@ -22,7 +22,7 @@ describe('cache limits and node memory', () => {
     const room = [{ nodeId: 'n', roomBytes: 1_500_000 }];
     expect(memoryBudgetError(before, room)).toBe(
       'cache.max_bytes is 1000000, but small entries can use 1553824 bytes unless ' +
-        'cache.entry_bytes is 72; the memory of node n has room for 1500000',
+        'cache.entry_bytes is 72; the memory budget of node n is only 1500000',
     );
     expect(memoryBudgetError({ ...before, entriesMax: 10_000 }, room)).toBeUndefined();
   });

@@ -46,7 +46,7 @@ describe('a manual replica move', () => {
   });
 
   it.each<[string, Partial<ReplicaMove>, string]>([
-    ['group 0', { group: 0 }, 'group 0 cannot be moved; only groups 1 to 6 can'],
+    ['group 0', { group: 0 }, 'group 0 cannot be moved; only groups 1 to 6 can be moved'],
     ['an unknown node', { to: 'nobody' }, 'no member has the id nobody'],
     ['a missing replica', { from: 'TO' }, 'has no replica of group'],
     ['a duplicate replica', { to: 'OTHER' }, 'has a replica of group'],

@@ -120,7 +120,8 @@ function readNodes(tree: Tree, errors: ConfigError[]): readonly Node[] | undefin
     const fields = fieldsAt(tree, at, nodeFields, errors);
     return fields === undefined ? [] : [{ name, ...fields }];
   });
-  if (names.length === 0) errors.push(tree.error('nodes', tree.line(['nodes']), 'names no node'));
+  if (names.length === 0)
+    errors.push(tree.error('nodes', tree.line(['nodes']), 'does not list any node'));
   return nodes.length === names.length && names.length > 0 ? nodes : undefined;
 }
 

@@ -55,7 +55,7 @@ export function parseAddress(text: string, use: AddressUse): ParsedAddress {
     return refuse(`${JSON.stringify(host)} is not a host name or IP address`);
   }
   if (use === 'advertise' && (host === '' || isUnspecified(host))) {
-    return refuse(`${JSON.stringify(text)} has no host that others could dial`);
+    return refuse(`${JSON.stringify(text)} has no host that other nodes could connect to`);
   }
   return { ok: true, address: { host, port } };
 }

@@ -50,7 +50,7 @@ export class GrpcConnections {
       limits,
       hasAge: tls !== undefined,
       onNoRequest: (session) => {
-        const detail = `none within ${limits.firstRequestTimeoutMs} ms`;
+        const detail = `no request within ${limits.firstRequestTimeoutMs} ms`;
         onRejected({ reason: 'noRequest', remote: remoteOf(session.socket), detail });
       },
       onAged: (session) => onAged?.(session),

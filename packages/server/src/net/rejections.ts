@@ -25,8 +25,8 @@ const LOG_INTERVAL_MS = 10_000;
 const texts: Readonly<Record<RejectionReason, string>> = {
   handshakeLimit: 'a connection was closed: too many TLS handshakes',
   handshakeFailed: 'a TLS handshake failed',
-  plainOnTls: 'a client spoke plain text to this port, which speaks TLS',
-  tlsOnPlain: 'a client spoke TLS to this port, which does not',
+  plainOnTls: 'a client used plaintext on a TLS port',
+  tlsOnPlain: 'a client used TLS on a plaintext port',
   certificate: 'a client was refused because of its certificate',
   noRequest: 'a connection was closed: it made no request in time',
 };

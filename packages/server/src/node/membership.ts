@@ -58,10 +58,12 @@ export function keepRecordCurrent(
       (response) => {
         if (response.result !== 'refused') {
           busy = false;
-          log.info('own record updated', { clientAddress, raftAddress, zone });
+          log.info('membership record of this node updated', { clientAddress, raftAddress, zone });
           return;
         }
-        log.warn('own record not updated', { reason: response.message });
+        log.warn('failed to update the membership record of this node', {
+          reason: response.message,
+        });
         void pause(pausing, UPDATE_AGAIN_MS, pausing.signal).then(() => {
           busy = false;
           check();
@@ -94,7 +96,7 @@ export async function leaveCluster(
     throw new Error('the node stopped before it was removed');
   }
   if (response.result === 'removed') return;
-  if (response.result !== 'refused') throw new Error('not removed');
+  if (response.result !== 'refused') throw new Error('unexpected response to the leave request');
   const isUnknown = response.outcome === Outcome.UNKNOWN;
   if (isUnknown && (await endOf(closed, GONE_NOTICE_MS))?.kind === 'removed') return;
   throw new Error(response.message);
@@ -154,7 +156,7 @@ export async function handOver(host: LeadingHost, options: LeaderTransferOptions
     const timer = realScheduler.every(LEADER_TRANSFER_STEP_MS, step);
     step();
   });
-  options.log.info('leadership handed over', { complete: led.every(isTransferred) });
+  options.log.info('leadership transferred', { complete: led.every(isTransferred) });
   if (!led.some(isTransferred)) return;
   const restMs = Math.min(SUCCESSOR_MS, options.deadlineMs - realClock.nowMs());
   if (restMs > 0) await new Promise<void>((resolve) => realScheduler.after(restMs, resolve));

@@ -391,7 +391,7 @@ export class NodeRuntime implements RunningNode {
     this.#calls.onServing((serving) => {
       this.#waitingFor = serving ? '' : 'a leader';
       if (serving) this.#resolveReady();
-      this.#log.info(serving ? 'serving' : 'not serving: no leader was heard in time');
+      this.#log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
     });
   }
 
@@ -462,7 +462,7 @@ export class NodeRuntime implements RunningNode {
         await this.leave();
         return;
       } catch (error) {
-        this.#log.warn('could not leave: stopping as a member', {
+        this.#log.warn('could not leave the cluster: stopping while still a member', {
           error: (error as Error).message,
         });
       }

@@ -9,6 +9,8 @@ export function warnAtStart(log: Logger, insecure: boolean, nodeVersion: string)
   const warning = insecureWarning(insecure);
   if (warning !== undefined) log.warn(warning);
   if (abandonedMajors.has(Number.parseInt(nodeVersion, 10))) {
-    log.warn('no security fixes for this Node.js any more: use 24', { node: nodeVersion });
+    log.warn('this Node.js version no longer gets security fixes: upgrade to 24', {
+      node: nodeVersion,
+    });
   }
 }

@@ -252,7 +252,7 @@ export class PeerLink {
     const clusterId = this.#hellos.attachment?.clusterId ?? '';
     const problem = checkResponse(hello, clusterId, this.peer);
     if (problem !== undefined || hello === undefined) {
-      this.#onEnd(attempt.stream, problem ?? 'no hello');
+      this.#onEnd(attempt.stream, problem ?? 'the peer sent no hello');
       return;
     }
     const before = this.#state;
@@ -339,7 +339,7 @@ export class PeerLink {
     endAttempt(next);
     const ageTimer = this.#renewAfter(this.#options.limits.reconnectDelayMsMax);
     this.#state = { ...state, next: undefined, ageTimer };
-    this.#options.logger.warn('connection to a peer not renewed', { nodeId, address, reason });
+    this.#options.logger.warn('failed to renew a peer connection', { nodeId, address, reason });
   }
 
   #retry(problem: string): void {

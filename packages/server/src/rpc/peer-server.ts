@@ -47,7 +47,7 @@ export class PeerServer {
       windowBytes,
       onRejected: (rejection) => rejections.note(rejection),
       onRefused: (address) => {
-        logger.warn('a connection of a peer was refused', { address, connectionsMax });
+        logger.warn('peer connection rejected', { address, connectionsMax });
       },
     });
     this.#guardTraffic();
@@ -61,7 +61,7 @@ export class PeerServer {
     const { limits, logger } = this.#options;
     const streaming = Object.values(rawRaftService).filter(({ requestStream }) => requestStream);
     const onRefused = quietly((reason: TrafficRejection) => {
-      logger.warn('a stream of a peer was ended', { reason });
+      logger.warn('peer stream reset', { reason });
     });
     const guard = new TrafficGuard({
       limits: limits.traffic,
@@ -71,7 +71,7 @@ export class PeerServer {
       onRefused,
     });
     if (!guard.watch(this.#server)) {
-      logger.warn('what peers may make this node hold is not bounded: grpc-js is not as known');
+      logger.warn('peer buffer limits are not enforced: unsupported grpc-js version');
     }
   }
 

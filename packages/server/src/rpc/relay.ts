@@ -104,7 +104,7 @@ export class PeerRelay {
       finish(() => {
         // Only errors meant for the client have this trailer. Other errors concern the peer link.
         if (metadata.get('cashe-code').length === 0) {
-          unavailable(code === status.UNIMPLEMENTED ? 'upgrade it' : plainReason(details));
+          unavailable(code === status.UNIMPLEMENTED ? 'upgrade that node' : plainReason(details));
         } else {
           metadata.remove('content-type');
           metadata.remove('date');

@@ -225,7 +225,7 @@ class Upload {
     const every = snapshotIdleMsMax / CHECKS_PER_TIMEOUT;
     const idleMsMax = this.#finishing ? snapshotFinishMsMax : snapshotIdleMsMax;
     if (this.#idleChecks * every <= idleMsMax) return;
-    this.fail({ code: status.DEADLINE_EXCEEDED, details: 'no progress' });
+    this.fail({ code: status.DEADLINE_EXCEEDED, details: 'the snapshot transfer stalled' });
   }
 }
 

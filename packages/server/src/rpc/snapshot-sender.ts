@@ -109,7 +109,8 @@ export class SnapshotSender {
 
   #check(): void {
     this.#idleChecks++;
-    if (this.#idleChecks > CHECKS_PER_TIMEOUT && !this.#wroteAll) this.abort('no progress');
+    if (this.#idleChecks > CHECKS_PER_TIMEOUT && !this.#wroteAll)
+      this.abort('the snapshot transfer stalled');
   }
 
   #onResponse(error: ServiceError | null, bytes: Buffer | undefined): void {

@@ -179,7 +179,7 @@ export class PeerTransport implements Transport {
   };
 
   setPeers(peers: readonly PeerIdentity[]): void {
-    if (this.#hellos.attachment === undefined) throw new Error('setPeers before attach');
+    if (this.#hellos.attachment === undefined) throw new Error('setPeers was called before attach');
     const { identity, peerRoutes } = this.#options;
     const opened: PeerLink[] = [];
     this.#registry.replace(

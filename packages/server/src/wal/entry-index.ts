@@ -91,7 +91,7 @@ export class EntryIndex {
   }
 
   #at(item: number): number {
-    assert(item >= 0 && item < this.length, 'the item exists');
+    assert(item >= 0 && item < this.length, 'the entry index position is in range');
     return this.#start + item;
   }
 

@@ -48,7 +48,7 @@ function isObject(value: unknown): value is object {
 
 /** Throws on a broken invariant. Crashing is safer than writing to a log in an unknown state. */
 export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new AssertionFailure(message);
+  if (!condition) throw new AssertionFailure(`assertion failed: ${message}`);
 }
 
 export class AssertionFailure extends Error {

@@ -31,8 +31,8 @@ export function advance(frontier: Frontier, records: GroupRecords): Frontier | s
   const { snapshot, entries } = records;
   if (snapshot !== undefined) {
     const index = snapshot.meta.lastIncludedIndex;
-    if (!isStorableName(snapshot.file)) return 'the snapshot has no plain file name';
-    if (index < snapshotIndex) return 'snapshots do not go back';
+    if (!isStorableName(snapshot.file)) return 'the snapshot file name is invalid';
+    if (index < snapshotIndex) return 'the snapshot is older than the previous one';
     if (!snapshot.replacesLog && index > lastIndex) return 'the snapshot is not within the log';
     if (snapshot.replacesLog) lastIndex = index;
     snapshotIndex = index;
@@ -42,7 +42,7 @@ export function advance(frontier: Frontier, records: GroupRecords): Frontier | s
   if (first !== undefined && last !== undefined) {
     if (last.index - first.index !== entries.length - 1) return 'the entries are not contiguous';
     if (first.index > lastIndex + 1) return 'the entries leave a gap';
-    if (first.index <= snapshotIndex) return 'the entries replace what a snapshot contains';
+    if (first.index <= snapshotIndex) return 'the entries overwrite indexes covered by a snapshot';
     lastIndex = last.index;
   }
   const replicaId = records.tombstone ? 0 : entered.replicaId;

@@ -20,9 +20,12 @@ export async function openWal(options: OpenWalOptions): Promise<FileWal> {
   const { segmentBytes, blockBytesMax, walBytesMax } = options;
   // A checkpoint has the same size limit as any other block.
   const segmentBytesMin = 2 * blockBytes(blockBytesMax);
-  assert(segmentBytes % PAGE_BYTES === 0, 'a segment is a number of pages');
+  assert(segmentBytes % PAGE_BYTES === 0, 'the segment size is a multiple of the page size');
   assert(segmentBytes >= segmentBytesMin, 'a segment holds a checkpoint and the largest block');
-  assert(blockBytesMax > BLOCK_HEADER_BYTES && walBytesMax >= 2 * segmentBytes, 'sizes make sense');
+  assert(
+    blockBytesMax > BLOCK_HEADER_BYTES && walBytesMax >= 2 * segmentBytes,
+    'WAL size limits are consistent',
+  );
   const directory = await result<Directory>((done) => {
     options.parent.directory(WAL_DIRECTORY, done);
   });

@@ -22,7 +22,7 @@ const HEAD_BYTES = 12;
 const RECORD_BYTES_MAX = 1 << 20;
 
 export function encodeRecordFile(bytes: Uint8Array): Uint8Array {
-  assert(bytes.length <= RECORD_BYTES_MAX, 'a record file is small');
+  assert(bytes.length <= RECORD_BYTES_MAX, 'a record file is within its size limit');
   const writer = new ByteWriter(new Uint8Array(HEAD_BYTES + bytes.length));
   writer.u32(MAGIC);
   writer.u32(bytes.length);

@@ -55,7 +55,10 @@ export class SegmentPreparer {
 
   /** Passes a durable, zero-filled segment to `done`. Only one call may be in flight. */
   prepare(name: SegmentName, options: { readonly waitForSpace: boolean }, done: SegmentDone): void {
-    assert(this.#job === undefined && this.#onStopped === undefined, 'one segment at a time');
+    assert(
+      this.#job === undefined && this.#onStopped === undefined,
+      'only one segment is prepared at a time',
+    );
     const { waitForSpace } = options;
     this.#job = {
       name,

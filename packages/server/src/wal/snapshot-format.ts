@@ -38,7 +38,7 @@ export interface SnapshotTrailer {
 export function encodeHead(head: SnapshotHead): Uint8Array {
   const { lastIncludedIndex, lastIncludedTerm, configuration } = head.meta;
   const length = HEAD_FIXED_BYTES + configurationBytes(configuration);
-  assert(length <= HEAD_BYTES_MAX, 'a configuration fits the head of a snapshot');
+  assert(length <= HEAD_BYTES_MAX, 'the configuration fits in the snapshot header');
   const writer = new ByteWriter(new Uint8Array(length));
   writer.u32(MAGIC);
   writer.u16(VERSION);

@@ -42,8 +42,8 @@ export class FileSnapshotWriter implements SnapshotWriter {
   }
 
   write(chunk: Uint8Array, done: StorageDone): void {
-    assert(chunk.length > 0, 'a chunk holds something');
-    assert(chunk.length <= SNAPSHOT_CHUNK_BYTES_MAX, 'a chunk is within its bound');
+    assert(chunk.length > 0, 'a snapshot chunk is not empty');
+    assert(chunk.length <= SNAPSHOT_CHUNK_BYTES_MAX, 'a snapshot chunk is within its size limit');
     this.#begin();
     const frame = encodeFrame(this.#frame, chunk, this.#frameCount);
     this.#put(frame, (error) => {
@@ -95,7 +95,7 @@ export class FileSnapshotWriter implements SnapshotWriter {
   }
 
   #begin(): void {
-    assert(!this.#busy && !this.#ended, 'one call at a time, none after the end');
+    assert(!this.#busy && !this.#ended, 'snapshot writes do not overlap or follow the end');
     this.#busy = true;
   }
 

@@ -37,7 +37,7 @@ export class SyncThread {
     { fd, offset }: { readonly fd: number; readonly offset: number },
     done: SyncDone,
   ): void {
-    assert(this.#waiting.length < JOBS_MAX, 'the sync thread has room for the job');
+    assert(this.#waiting.length < JOBS_MAX, 'the sync queue is not full');
     const { buffer, byteOffset: start, length } = data;
     assert(buffer instanceof SharedArrayBuffer, 'the data are in shared memory');
     this.#waiting.push(done);

@@ -74,7 +74,7 @@ describe('unfinished calls from unknown peers', () => {
     }
     await until(() => rejectedCount(other) >= 3, 'the bytes to be too many');
     const { lines } = node.logger;
-    expect(lines.filter((line) => line.includes('a stream of a peer was ended'))).toHaveLength(1);
+    expect(lines.filter((line) => line.includes('peer stream reset'))).toHaveLength(1);
   });
 });
 

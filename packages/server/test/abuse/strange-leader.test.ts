@@ -83,7 +83,11 @@ describe('a node that receives messages from an unknown leader', () => {
     const { clusterId } = await groupOf();
     const value = { leaderCommit: 0, commitIndex: 0, readRound: 1, clusterTimeMs: 0 };
     void say(clusterId, Number.MAX_SAFE_INTEGER, { $case: 'heartbeatRequest', value });
-    await until(() => log.lines.some((line) => line.includes('term too far ahead')), 'the warning');
+    await until(
+      () =>
+        log.lines.some((line) => line.includes('ignored a message with an implausibly high term')),
+      'the warning',
+    );
     await cashe.set('key', 'after');
     expect(await cashe.get('key')).toBe('after');
     expect((await groupOf()).group.term).toBe(1);

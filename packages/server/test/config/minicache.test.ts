@@ -162,7 +162,7 @@ describe("an error is reported with minicache's key and line", () => {
       10,
       'nodes.node1.host: is missing: must be a host',
     ],
-    ['{\n"nodes": {}}', 2, 'nodes: names no node'],
+    ['{\n"nodes": {}}', 2, 'nodes: does not list any node'],
     ['{\n"nodes": {"a": {}}}', 2, 'nodes.a.id: is missing'],
   ])('%#', (content, line, message) => {
     const run = (): unknown => read(content, { 'node.id': 'node0' });

@@ -48,7 +48,7 @@ describe('an address', () => {
   it.each([':3000', '0.0.0.0:3000', '[::]:3000', '[0:0::0]:3000'])(
     'to advertise cannot be %s, which other machines cannot dial',
     (text) => {
-      expect(read(text, 'advertise')).toContain('has no host that others could dial');
+      expect(read(text, 'advertise')).toContain('has no host that other nodes could connect to');
     },
   );
 

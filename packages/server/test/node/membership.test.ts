@@ -66,7 +66,7 @@ describe('a leader that stops', () => {
     const replica = new Leading();
     replica.onOffer = (to) => setImmediate(() => replica.followedBy(to));
     const lines = await ended(replica, () => true);
-    expect(lines).toEqual(['info leadership handed over {"complete":true}']);
+    expect(lines).toEqual(['info leadership transferred {"complete":true}']);
     expect(new Set(replica.offers)).toEqual(new Set([3]));
   });
 
@@ -84,7 +84,7 @@ describe('a leader that stops', () => {
     const replica = new Leading();
     replica.able = able;
     const lines = await ended(replica, () => connected);
-    expect(lines).toEqual(['info leadership handed over {"complete":false}']);
+    expect(lines).toEqual(['info leadership transferred {"complete":false}']);
     expect(replica.offers).toEqual([]);
   });
 
@@ -96,13 +96,13 @@ describe('a leader that stops', () => {
       connected = false;
     };
     const lines = await ended(replica, () => connected);
-    expect(lines).toEqual(['info leadership handed over {"complete":false}']);
+    expect(lines).toEqual(['info leadership transferred {"complete":false}']);
   });
 
   it('gives up at the deadline', async () => {
     const replica = new Leading();
     const lines = await ended(replica, () => true, 30);
-    expect(lines).toEqual(['info leadership handed over {"complete":false}']);
+    expect(lines).toEqual(['info leadership transferred {"complete":false}']);
     expect(replica.leads).toBe(true);
   });
 });

@@ -52,7 +52,7 @@ describe('a cluster of nodes with little memory', () => {
     expect(await small.closed).toEqual({
       kind: 'failed',
       message: expect.stringContaining(
-        `cache.max_bytes is ${room}; the memory of node raft1 has room for ${(25.6 * MIB) | 0}`,
+        `cache.max_bytes is ${room}; the memory budget of node raft1 is only ${(25.6 * MIB) | 0}`,
       ),
     });
   });
@@ -62,7 +62,7 @@ describe('a cluster of nodes with little memory', () => {
     const join = first.clientAddress;
     await place.node({ id: 'raft1', join, ...having(512) });
     await expect(setBytesMax(first, 1024 * MIB)).rejects.toThrow(
-      `cache.max_bytes is ${1024 * MIB}; the memory of node raft1 has room for`,
+      `cache.max_bytes is ${1024 * MIB}; the memory budget of node raft1 is only`,
     );
     await setBytesMax(first, 64 * MIB);
     expect(await bytesMaxOf(first)).toBe(64 * MIB);
@@ -71,14 +71,16 @@ describe('a cluster of nodes with little memory', () => {
   it('rejects too large a limit at bootstrap, but restarts with less memory', async () => {
     const stated = { id: 'raft0', maxBytes: 1024 * MIB };
     const refused = await place.start({ ...stated, ...having(512) });
-    const message = expect.stringContaining('the memory of node raft0 has room for');
+    const message = expect.stringContaining('the memory budget of node raft0 is only');
     expect(await refused.closed).toEqual({ kind: 'failed', message });
     const founded = await place.node({ ...stated, ...having(4096) });
     await founded.stop();
     const log = fakeLogger();
     await place.node({ ...stated, ...having(512), log });
     const isTold = (): boolean =>
-      log.lines.some((line) => line.startsWith('warn settings do not fit this node'));
+      log.lines.some((line) =>
+        line.startsWith('warn cache limit exceeds the memory budget of this node'),
+      );
     await until(isTold, 'the warning');
   });
 });

@@ -94,7 +94,9 @@ describe('a cluster whose addresses have all changed', () => {
         await start('n1', 4, through(3)),
         await start('n2', 5, through(3)),
       ];
-      await Promise.all(nodes.map((node) => logged(node, /own record updated/)));
+      await Promise.all(
+        nodes.map((node) => logged(node, /membership record of this node updated/)),
+      );
       expect(await withClient(5, (cashe) => cashe.get('k'))).toBe('v');
     },
     WAIT_MS,

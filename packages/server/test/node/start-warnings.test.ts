@@ -13,6 +13,8 @@ it.each([
 ])('a start on Node.js %s warns %d times', (version, times) => {
   const log = fakeLogger();
   warnAtStart(log, false, version);
-  expect(log.lines.filter((line) => line.startsWith('warn no security fixes'))).toHaveLength(times);
+  expect(log.lines.filter((line) => line.startsWith('warn this Node.js version'))).toHaveLength(
+    times,
+  );
   expect(log.lines).toHaveLength(times);
 });

@@ -294,7 +294,7 @@ describe('invalid entries', () => {
     ['bytes that are none', /tag 118/, 'normal', Buffer.from('value')],
     ['nothing', /no header/, 'normal', new Uint8Array(0)],
     ['a newer format', /format 99 is newer/, 'normal', newer],
-    ['a batch that is cut off', /cut off|exceeds/, 'normal', sound.subarray(0, -1)],
+    ['a batch that is cut off', /truncated|exceeds/, 'normal', sound.subarray(0, -1)],
     ['a read among writes', /op 0/, 'normal', read],
     ['a no-op that holds something', /no-op/, 'noop', sound],
     ['a configuration of other bytes', /configuration/, 'configuration', sound],

@@ -90,7 +90,7 @@ describe('a connection between nodes', () => {
   it('stays in use if it cannot be renewed', async () => {
     const limits = { connectionAgeMs: 100, reconnectDelayMsMax: 20, connectionsMax: 1 };
     const [one] = (await nodes.startConnected(2, { tls, limits })) as [TestNode, TestNode];
-    const told = (): boolean => one.logger.lines.some((line) => line.includes('not renewed'));
+    const told = (): boolean => one.logger.lines.some((line) => line.includes('failed to renew'));
     await until(told, 'the reason');
     expect(one.transport.isConnected({ group: 0, replicaId: 2 })).toBe(true);
   });

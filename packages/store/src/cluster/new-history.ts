@@ -34,7 +34,7 @@ export interface ClusterStart {
 
 export function beginHistory(machine: StateMachine, start: HistoryStart): void {
   if (!(machine instanceof Store)) {
-    throw new StateMachineError('not a state machine of this package');
+    throw new StateMachineError('the state machine was not created by @cashe/store');
   }
   const { index, revision, cluster, slots } = start;
   if (index < machine.appliedIndex || revision < machine.engine.revision) {

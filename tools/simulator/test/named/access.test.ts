@@ -166,7 +166,7 @@ describe('the access policy', () => {
     const lost = await ask(scenario, node, setAccess(2), 'client/boss');
     expect(lost).toMatchObject({
       code: Code.INVALID_ARGUMENT,
-      message: expect.stringContaining('take admin away from client/boss'),
+      message: expect.stringContaining('remove the admin permission from client/boss'),
     });
     const kept = { roles, bindings: [...bindings, { principal: 'client/x', role: 'boss' }] };
     const grown = setAccess(2, { ...kept, tokens: [] });
@@ -201,7 +201,10 @@ describe('settings', () => {
     const scenario = await Scenario.start();
     const node = await scenario.leader();
     const none = await ask(scenario, node, { kind: 'changeSettings', changes: {} });
-    expect(none).toMatchObject({ code: Code.INVALID_ARGUMENT, message: 'no setting is stated' });
+    expect(none).toMatchObject({
+      code: Code.INVALID_ARGUMENT,
+      message: 'no settings were provided to change',
+    });
     const changes = { replicationFactor: 10 };
     const wide = await ask(scenario, node, { kind: 'changeSettings', changes });
     expect(wide).toMatchObject({ code: Code.INVALID_ARGUMENT });

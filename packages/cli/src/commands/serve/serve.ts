@@ -107,7 +107,7 @@ async function startOrStop(
 ): Promise<Started | Late> {
   const first = await Promise.race([starting, stopRequest]);
   if (first.kind !== 'asked') return first;
-  logger.info('asked to stop before the start was complete', { by: first.by });
+  logger.info('shutdown requested during startup', { by: first.by });
   return within(starting, options.drainMs, host);
 }
 

@@ -134,7 +134,7 @@ describe('cashe access', () => {
     [['bind', 'client/x', 'nothing'], 'no role'],
     [['bind', 'somebody', 'app'], 'it must be anonymous, or client/'],
     [['token', 'add', 'a b'], 'it must be 1 to 64 of'],
-    [['role', 'remove', 'root'], 'would take admin away from token/root'],
+    [['role', 'remove', 'root'], 'would remove the admin permission from token/root'],
   ])('rejects %j with the reason', async (words, message) => {
     const { code, errorLines } = await cashe(words);
     expect([code, errorLines]).toEqual([5, expect.stringContaining(message)]);

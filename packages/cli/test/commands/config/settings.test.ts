@@ -99,7 +99,10 @@ describe('ChangeSettings', () => {
       'INVALID_ARGUMENT',
       'eviction is 9; EVICTION_LRU and EVICTION_NOEVICTION are allowed',
     ]);
-    expect(await refusal(change({}))).toEqual(['INVALID_ARGUMENT', 'no setting is stated']);
+    expect(await refusal(change({}))).toEqual([
+      'INVALID_ARGUMENT',
+      'no settings were provided to change',
+    ]);
     const missing = answer((done) => cluster.changeSettings({ changes: undefined }, done));
     expect(await refusal(missing)).toEqual(['INVALID_ARGUMENT', 'changes is missing']);
   });
@@ -158,7 +161,7 @@ describe('ConfigureNode', () => {
     const refused = await new Promise<ServiceError>((resolve) => second.once('error', resolve));
     expect([refused.code, refused.details]).toEqual([
       status.RESOURCE_EXHAUSTED,
-      expect.stringMatching(/^at most 1 streams of .*WatchTopology, .*your share is in use$/),
+      expect.stringMatching(/^at most 1 streams of .*WatchTopology, .*your quota is used up$/),
     ]);
     first.cancel();
     await configure({ watchStreamsMax: before.watchStreamsMax });
@@ -264,7 +267,7 @@ describe('a restart with settings that differ from the stored ones', () => {
     const quiet = (): void => undefined;
     const warned = new Promise<unknown>((resolve) => {
       const warn = (message: string, fields?: object): void => {
-        if (message === 'a stated setting is not in force') resolve(fields);
+        if (message === 'configured setting overridden by the cluster') resolve(fields);
       };
       const log = { error: quiet, warn, info: quiet, debug: quiet };
       void start({ capacity: 100, log }).then((started) => {

@@ -156,7 +156,7 @@ export class GrpcServer {
 
   #guardTraffic(): void {
     const logRejection = quietly((reason: TrafficRejection) => {
-      this.#log.warn('a stream was ended', { reason });
+      this.#log.warn('client stream reset', { reason });
     });
     const guard = new TrafficGuard({
       limits: this.#limits.traffic,
@@ -174,9 +174,7 @@ export class GrpcServer {
       serve: (stream, headers) => this.#unaryStreams.serve(stream, headers),
     });
     if (!guard.watch(this.#server)) {
-      this.#log.warn(
-        'what clients may make this node hold is not bounded: grpc-js is not as known',
-      );
+      this.#log.warn('client buffer limits are not enforced: unsupported grpc-js version');
     }
   }
 

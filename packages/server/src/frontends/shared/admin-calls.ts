@@ -62,7 +62,7 @@ export function moveReplicaCall({
 }
 
 export function splitGroupCall({ group, into }: Request<'splitGroup'>): CallOf<'splitGroup'> {
-  if (into === 1) throw invalidArgument('into is 1; a split makes 2 groups or more');
+  if (into === 1) throw invalidArgument('into is 1; a split must produce at least 2 groups');
   return { kind: 'splitGroup', group, into };
 }
 

@@ -85,7 +85,7 @@ const notYet: Authentication = {
   failure: {
     code: 'UNAVAILABLE',
     outcome: 'notCommitted',
-    message: 'this node does not serve yet and cannot check tokens: retry, or use another node',
+    message: 'this node is not serving yet and cannot check tokens: retry, or use another node',
     retryAfterMs: RETRY_AFTER_MS,
   },
 };

@@ -83,7 +83,7 @@ export const outcomeTexts: Readonly<Record<CasheOutcome, OutcomeText>> = {
 export function notInCluster(calls: Pick<Calls, 'status'>): CallFailure {
   const { waitingFor } = calls.status();
   const reason = waitingFor === '' ? '' : `; it waits for ${waitingFor}`;
-  const message = `this node does not serve yet${reason}`;
+  const message = `this node is not serving yet${reason}`;
   return { code: 'UNAVAILABLE', outcome: 'notCommitted', message };
 }
 

@@ -66,7 +66,7 @@ export async function addByAddress(
   const timeoutMs = Math.min(CALL_TIMEOUT_MS, remainingMs);
   const found = await resultOrMessage(ports.introduce(raftAddress, request, timeoutMs));
   if (typeof found === 'string') {
-    return rejected(Code.UNAVAILABLE, `no node answers at ${raftAddress} (${found})`);
+    return rejected(Code.UNAVAILABLE, `no node responds at ${raftAddress} (${found})`);
   }
   const problem = rejectionOf(found, added, hello.clusterId);
   if (problem !== undefined) return problem;

@@ -31,7 +31,7 @@ export function checkSettings(
       if (response.result === 'settings') {
         stop();
         for (const difference of settingDifferences(settings, response.settings)) {
-          log.warn('a stated setting is not in force', { difference });
+          log.warn('configured setting overridden by the cluster', { difference });
         }
         return;
       }

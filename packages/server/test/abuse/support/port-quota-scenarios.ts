@@ -126,7 +126,7 @@ export function unaryCalls(): Promise<void> {
         { ...call, onCancelled },
         () => new Promise(() => {}),
       );
-      served.catch((error: unknown) => expect(String(error)).toContain('your share'));
+      served.catch((error: unknown) => expect(String(error)).toContain('your quota'));
     }
     await expectServed(port);
   });
@@ -151,7 +151,7 @@ export function callBytes(): Promise<void> {
       const large = opFor.set('a', new Uint8Array(size), 0, false);
       expect(() => {
         while (greedy.length < 1_000) greedy.push(run(1, large));
-      }).toThrow(/your share/);
+      }).toThrow(/your quota/);
     }
     const honest = TIMES.map(() => run(2, opFor.get('b')));
     calls.release();

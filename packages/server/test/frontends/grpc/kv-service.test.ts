@@ -198,7 +198,7 @@ describe('failures', () => {
     fixture.calls.helloView = undefined;
     const error = await failure((done) => kv.set(set('k'), done));
     expectError(error, status.UNAVAILABLE, 'UNAVAILABLE', 'not_committed');
-    expect(error.details).toBe('this node does not serve yet; it waits for founder raft1');
+    expect(error.details).toBe('this node is not serving yet; it waits for founder raft1');
   });
 
   it('of a read that times out are DEADLINE_EXCEEDED, with an outcome', async () => {

@@ -97,7 +97,7 @@ describe('a guarded stream', () => {
     };
     const first = open();
     open();
-    expect(errors).toEqual([expect.stringMatching(/^at most 1 streams .* your share is in use$/)]);
+    expect(errors).toEqual([expect.stringMatching(/^at most 1 streams .* your quota is used up$/)]);
     first.emit('cancelled');
     open();
     expect(errors).toHaveLength(1);

@@ -156,7 +156,7 @@ describe('members', () => {
   });
 
   it.each([
-    ['r9', '127.0.0.1:1', 503, 'no node answers at 127.0.0.1:1'],
+    ['r9', '127.0.0.1:1', 503, 'no node responds at 127.0.0.1:1'],
     ['r9', 'nowhere', 400, 'raft_address'],
     ['no/id', '127.0.0.1:1', 400, 'body/node_id'],
   ])('%s at %s cannot be added: %d', async (nodeId, address, status, message) => {

@@ -156,7 +156,7 @@ describe('an initial member', () => {
     const founded = { admission: { genesis: { settings: { bytesMax: 5_000_000 } } } };
     expect(await found({})).toMatchObject(founded);
     await expect(found({ bytesMax: 2 ** 30 })).rejects.toThrow(
-      'the memory of node n2 has room for 5000000',
+      'the memory budget of node n2 is only 5000000',
     );
   });
 
