@@ -1,35 +1,31 @@
-/** Bugs of the log, of snapshot files and of what is written when. */
+/** Mutants of the WAL, snapshot files and the order of disk writes. */
 import type { Mutant } from './mutant.js';
 
 export const logMutants: readonly Mutant[] = [
   {
     name: 'crc-ignored',
-    breaks: 'a block of the log is accepted whatever its CRC',
-    standsFor: 'R37',
+    breaks: 'a WAL block is accepted without checking its CRC',
     test: 'with any flipped bit in header or payload is not valid',
     find: 'return stored === crc32(bytes.subarray(CRC_FROM, end));',
     put: 'return stored >= 0;',
   },
   {
     name: 'torn-end-left',
-    breaks: 'what a crash left behind the last block is not zeroed',
-    standsFor: 'R37',
+    breaks: 'a torn write after the last valid WAL block is not zeroed',
     test: 'is zeroed and overwritten, whichever page of the block is missing',
     find: 'for (const end of log.tornEnds) await zero(end);',
     put: '',
   },
   {
     name: 'first-piece-durable',
-    breaks: 'a write in pieces counts as durable after the first of them',
-    standsFor: 'B20, R37',
+    breaks: 'a write that is split into chunks counts as durable after the first chunk',
     test: 'reports a split Ready durable only after its last chunk',
     find: 'number: last ? number : 0, done',
     put: 'number, done',
   },
   {
     name: 'snapshot-unsynced',
-    breaks: 'a snapshot file gets its name before its bytes are on the disk',
-    standsFor: 'B26, R38',
+    breaks: 'a snapshot file is renamed into place before it is synced',
     test: 'is complete if it is listed after a crash',
     find:
       'file.datasync((syncError) => { if (syncError !== undefined) ' +
@@ -40,24 +36,21 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: 'older-snapshot-wins',
-    breaks: 'an own snapshot replaces a newer one that arrived while it was being written',
-    standsFor: 'B27',
+    breaks: 'a local snapshot replaces a newer one received while it was being written',
     test: 'supersedes a local snapshot that was still being written',
     find: 'if (meta.lastIncludedIndex <= this.#index) {',
     put: 'if (meta.lastIncludedIndex < 0) {',
   },
   {
     name: 'log-released-too-far',
-    breaks: 'entries behind the snapshot are deleted with those it covers',
-    standsFor: 'B28, R38',
+    breaks: 'log compaction also deletes entries that the snapshot does not cover',
     test: 'are not released beyond the durable snapshot',
     find: 'const to = Math.min(index, this.snapshotIndex);',
     put: 'const to = this.#lastIndex;',
   },
   {
     name: 'snapshot-not-read-back',
-    breaks: 'the log goes that a snapshot covers, whether its file can be read or not',
-    standsFor: 'B26, R38',
+    breaks: 'the log is compacted without verifying that the snapshot is readable',
     test: 'stops its node before any log or older snapshot is deleted',
     find: 'verifySnapshot(files, this.#file, (error) => {',
     put:
@@ -66,8 +59,7 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: 'failed-transfer-kept',
-    breaks: 'a snapshot transfer that was cut off is never given up',
-    standsFor: 'B32, R6',
+    breaks: 'an interrupted snapshot transfer is never reported as failed',
     test: 'a failed snapshot transfer',
     find: 'this.#replica.raft.reportSnapshot(to, delivered);',
     put: '',
@@ -75,7 +67,6 @@ export const logMutants: readonly Mutant[] = [
   {
     name: 'tombstone-forgotten',
     breaks: 'a removed replica leaves no tombstone in its log',
-    standsFor: 'B36, R8',
     test: 'of a group can be replaced only after a tombstone, by a higher id',
     find: 'this.#tombstonedReplicaId = this.#replicaId; this.#forgetReplica();',
     put: 'this.#forgetReplica();',

@@ -59,6 +59,6 @@ function printResult({ mutant, seeds, test }: Trial): void {
   say(`${mutant.name.padEnd(28)} ${ends.join('; ')}`);
 }
 
-function titleOf({ name, breaks, standsFor }: Mutant): string {
-  return `${name.padEnd(28)} ${breaks} (${standsFor})`;
+function titleOf({ name, breaks }: Mutant): string {
+  return `${name.padEnd(28)} ${breaks}`;
 }

@@ -9,12 +9,10 @@ export interface Mutant extends Exchange {
   readonly name: string;
   /** The incorrect behaviour that the mutant causes. */
   readonly breaks: string;
-  /** The invariant, past bug or section of the Raft paper that the mutant exercises. */
-  readonly standsFor: string;
   /** A second edit, for when two independent guards each prevent the bug. */
   readonly also?: Exchange;
   /** The test that kills the mutant: its title, or a fragment that occurs in only one test file. */
-  readonly test?: string;
+  readonly test: string;
   /** False if the simulator does not run this code, so only a test can kill the mutant. */
   readonly isSimulated?: boolean;
 }

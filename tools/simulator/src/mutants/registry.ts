@@ -7,7 +7,7 @@ import { hostMutants } from './host-mutants.js';
 import { leaseMutants } from './lease-mutants.js';
 import { logMutants } from './log-mutants.js';
 import type { Mutant } from './mutant.js';
-import { curedMutants } from './regression-mutants.js';
+import { regressionMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
 import { storeMutants } from './store-mutants.js';
 import { transactionMutants } from './transaction-mutants.js';
@@ -24,6 +24,6 @@ export const mutants: readonly Mutant[] = [
   ...transactionMutants,
   ...watchMutants,
   ...clientMutants,
-  ...curedMutants,
+  ...regressionMutants,
   ...edgeMutants.map((mutant) => ({ ...mutant, isSimulated: false })),
 ];

@@ -1,19 +1,17 @@
-/** Bugs of transactions and tags. */
+/** Mutants of transactions and tag invalidation. */
 import type { Mutant } from './mutant.js';
 
 export const transactionMutants: readonly Mutant[] = [
   {
     name: 'transaction-in-parts',
-    breaks: 'evictions for the first writes of a transaction take its later reads',
-    standsFor: 'R13',
+    breaks: "a transaction's writes evict keys that it reads later",
     test: 'evicts other keys to fit its writes, never its own',
     find: "for (const step of ops) if (step.kind === 'get') engine.use(step);",
     put: '',
   },
   {
     name: 'tag-outlives',
-    breaks: 'keys whose tag was invalidated are there until their memory is given back',
-    standsFor: 'R60',
+    breaks: 'keys with an invalidated tag stay readable until their memory is reclaimed',
     test: 'hides its current keys from every kind of op',
     find: 'if (this.tags.isInvalid(record)) return true;',
     put: '',

@@ -52,9 +52,7 @@ export class Trials {
    * nothing.
    */
   async checkTests(mutants: readonly Mutant[]): Promise<void> {
-    const tests = mutants
-      .flatMap(({ test }) => test ?? [])
-      .map((name) => findTest(this.#tests, name));
+    const tests = mutants.map(({ test }) => findTest(this.#tests, test));
     if (tests.length === 0 || (await pass(this.#control, tests))) return;
     const paths = [...new Set(tests.map(({ path }) => path))];
     throw new Error(`a test fails on the unmodified code: run npx jest ${paths.join(' ')}`);
@@ -82,8 +80,8 @@ export class Trials {
     return join(this.#home, 'control');
   }
 
-  async #test(copy: string, name: string | undefined): Promise<boolean | undefined> {
-    return name === undefined ? undefined : !(await pass(copy, [findTest(this.#tests, name)]));
+  async #test(copy: string, name: string): Promise<boolean> {
+    return !(await pass(copy, [findTest(this.#tests, name)]));
   }
 
   async #hunt(copy: string): Promise<Verdict> {

@@ -1,51 +1,45 @@
-/** Bugs of watches. */
+/** Mutants of watches. */
 import type { Mutant } from './mutant.js';
 
 export const watchMutants: readonly Mutant[] = [
   {
     name: 'watch-hears-twice',
-    breaks: 'a watch asks again for what it was told',
-    standsFor: 'B45, R23',
+    breaks: 'a watch receives the same change twice',
     test: 'reports each kind of change in its range, with the previous value',
     find: 'if (isTaken) this.#advance(position);',
     put: '',
   },
   {
     name: 'watch-hides-the-past',
-    breaks: 'changes that nobody remembers any more are left out without a word',
-    standsFor: 'B45, R23',
+    breaks: 'changes that are no longer in the watch history are skipped without a gap event',
     test: 'gets a gap if no replica has the missed changes, then continues',
     find: 'const isFeed = begun instanceof ChangeFeed;',
     put: 'const isFeed = begun instanceof ChangeFeed; begun = { revision: 1, ordinal: 0 };',
   },
   {
     name: 'watch-hides-slowness',
-    breaks: 'what a slow watcher missed is left out without a word',
-    standsFor: 'B45, R23',
+    breaks: 'changes that a slow watcher missed are skipped without a gap event',
     test: 'that is read too slowly gets a gap and stays within its quota',
     find: 'this.#since = behind(change);',
     put: '',
   },
   {
     name: 'watch-known-to-one',
-    breaks: 'a watch begins before another replica remembers its range',
-    standsFor: 'B45, R23',
+    breaks: 'a watch starts before a second replica has registered its range',
     test: 'resumes elsewhere if its node fails right after it began',
     find: 'else this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));',
     put: 'else this.#respondWithHead(read);',
   },
   {
     name: 'watch-out-of-touch',
-    breaks: 'a node that is cut off from the others goes on saying that nothing changes',
-    standsFor: 'B45, R23',
+    breaks: 'a partitioned node keeps its watches open and reports no changes',
     test: 'ends on a node that has lost contact with the others',
     find: 'return (this.#replica.ageMs() ?? Infinity) <= AGE_MS_MAX;',
     put: 'return true;',
   },
   {
     name: 'watch-after-revocation',
-    breaks: 'a watch goes on after its right was taken away',
-    standsFor: 'B51, R23, R40',
+    breaks: 'a watch continues after its permission is revoked',
     test: 'end it when revoked, before another change is delivered',
     find: 'const denied = this.#denialOf(read); const gap = feed.gapAfter(after);',
     put: 'const denied = undefined as ReadResult | undefined; const gap = feed.gapAfter(after);',

@@ -23,7 +23,7 @@ describe('the registry', () => {
         expect(text).not.toBe(sources.find((source) => source.path === path)?.text);
         expect(() => parseSync(text, { syntax: 'typescript', target: 'es2022' })).not.toThrow();
       }
-      if (mutant.test !== undefined) expect(findTest(tests, mutant.test).name).toBe(mutant.test);
+      expect(findTest(tests, mutant.test).name).toBe(mutant.test);
     },
   );
 
@@ -36,7 +36,7 @@ describe('the registry', () => {
 const mutant: Mutant = {
   name: 'm',
   breaks: 'all',
-  standsFor: 'R1',
+  test: 'a test title',
   find: 'if (a) b();',
   put: 'b();',
 };
