@@ -27,7 +27,6 @@ export {
   validateAccessPolicy,
 } from './access/access-rules.js';
 export {
-  askedError,
   type ChangeableSetting,
   type ChoiceRule,
   changeableSettings,
@@ -36,6 +35,7 @@ export {
   formatOfSettings,
   initialSettings,
   type NumberRule,
+  requestedSettingsError,
   type SettingName,
   type SettingRule,
   type SettingRules,
@@ -238,7 +238,7 @@ export {
   type ForwardResponse,
   type Origin,
 } from './session/forward.js';
-export { payloadOfCount, telling, writeException } from './session/response-bodies.js';
+export { parseCounter, telling, writeException } from './session/response-bodies.js';
 export {
   decodeSessionRequest,
   decodeSessionResponse,

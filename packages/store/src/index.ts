@@ -9,12 +9,12 @@ export {
   EVICTIONS_PER_ENTRY_MAX,
   EXPIRE_PER_ENTRY_MAX,
   GROUPS_MAX,
-  LEASES_PER_ENTRY_MAX,
   LOCKS_MAX,
   NODES_MAX,
   RESTORE_BUFFER_BYTES_MAX,
   RESTORE_PER_STEP_MAX,
   SESSIONS_EVICTED_PER_STEP_MAX,
+  TTL_RESTARTS_PER_ENTRY_MAX,
 } from './limits.js';
 export { encodeAccessPolicy } from './log/access-policy.js';
 export {

@@ -10,7 +10,7 @@ export const EVICTIONS_PER_ENTRY_MAX = 2000;
 /** Idle sessions that one step evicts, to free space or to reach a lowered limit. */
 export const SESSIONS_EVICTED_PER_STEP_MAX = 256;
 /** Records that one log entry visits during a TTL restart. */
-export const LEASES_PER_ENTRY_MAX = 8192;
+export const TTL_RESTARTS_PER_ENTRY_MAX = 8192;
 /** Locks of one shard. One entry restarts the TTLs of all of them after a full restart. */
 export const LOCKS_MAX = 65_536;
 /** Records that one log entry visits to drop the pre-images of an aborted snapshot. */

@@ -39,8 +39,8 @@ export interface NumberRule<Key = string | undefined> extends Rule<Key> {
   readonly min: number;
   readonly max: number;
   /** The narrower range accepted in new requests; existing logs may hold values outside it. */
-  readonly askedMin?: number;
-  readonly askedMax?: number;
+  readonly requestMin?: number;
+  readonly requestMax?: number;
   /** The value 0 disables the setting. */
   readonly none?: true;
   /** The cluster manages this setting itself; operators cannot set it. */
@@ -99,7 +99,7 @@ export const settingRules: SettingRules = {
     initial: 256 * MIB,
     min: 1,
     max: INTEGER_MAX,
-    askedMin: KIB,
+    requestMin: KIB,
     about: 'Maximum size of the cache, including per-entry overhead.',
   },
   replicationFactor: {
@@ -130,7 +130,7 @@ export const settingRules: SettingRules = {
     initial: 16_384,
     min: 1,
     max: 65_536,
-    askedMin: 64,
+    requestMin: 64,
     about: 'Maximum number of open sessions per group.',
   },
   sessionWindow: {
@@ -150,7 +150,7 @@ export const settingRules: SettingRules = {
     initial: 64 * MIB,
     min: 1,
     max: 1024 * MIB,
-    askedMin: MIB,
+    requestMin: MIB,
     about: 'Maximum bytes of responses that a group caches to deduplicate retries.',
   },
   // Long enough that no client is still waiting for a response, short enough that the sessions of
@@ -162,8 +162,8 @@ export const settingRules: SettingRules = {
     initial: 10 * MINUTE_MS,
     min: 1,
     max: INTEGER_MAX,
-    askedMin: MINUTE_MS,
-    askedMax: 1440 * MINUTE_MS,
+    requestMin: MINUTE_MS,
+    requestMax: 1440 * MINUTE_MS,
     about: 'Inactivity after which a session may be evicted.',
   },
   eviction: {
@@ -195,7 +195,7 @@ export const settingRules: SettingRules = {
     initial: 72,
     min: 0,
     max: 1024,
-    askedMin: 64,
+    requestMin: 64,
     about: 'Overhead charged per entry in addition to its key and value; 0: legacy accounting.',
   },
   reads: {
@@ -227,7 +227,7 @@ export const settingRules: SettingRules = {
     initial: 0,
     min: 0,
     max: INTEGER_MAX,
-    askedMin: MINUTE_MS,
+    requestMin: MINUTE_MS,
     none: true,
     about: 'Time after which an unreachable node is removed permanently; 0: never.',
   },
@@ -367,7 +367,7 @@ export function validateSettings(settings: Settings): string | undefined {
 }
 
 /** Validates a bootstrap or change request against the stricter ranges for new requests. */
-export function askedError(changes: SettingsChanges): string | undefined {
+export function requestedSettingsError(changes: SettingsChanges): string | undefined {
   for (const name of changeableSettings) {
     const rule: SettingRule = settingRules[name];
     const value = changes[name];
@@ -376,9 +376,9 @@ export function askedError(changes: SettingsChanges): string | undefined {
       return `${rule.key} is set by the cluster: to release a hold, set cluster.auto_split to on`;
     }
     if (rule.isOwn) return `${rule.key} is derived from replica placement and cannot be set`;
-    const { min, max, askedMin = min, askedMax = max } = rule;
+    const { min, max, requestMin = min, requestMax = max } = rule;
     if (rule.none === true && value === 0) continue;
-    const problem = rangeError(name, value, askedMin, askedMax);
+    const problem = rangeError(name, value, requestMin, requestMax);
     if (problem !== undefined) return problem;
   }
   return undefined;

@@ -105,13 +105,13 @@ function readException(reader: WireReader, count: number): OpException {
     else reader.skip(tag);
   }
   reader.leave(outer);
-  const counted = countText === '' ? undefined : { count: payloadOfCount(countText), ttlMs };
+  const counted = countText === '' ? undefined : { count: parseCounter(countText), ttlMs };
   const previous = value && { value, revision: valueRevision };
   return telling({ index, code, message, revision }, { counted, previous, result });
 }
 
 /** Parses the counter in a per-op result, from a response or a snapshot. */
-export function payloadOfCount(text: string): Count {
+export function parseCounter(text: string): Count {
   const count = countOfText(text);
   if (count === undefined) throw new CodecError('a counter is not a 64-bit integer');
   return count;

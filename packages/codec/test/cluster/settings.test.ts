@@ -4,11 +4,11 @@ import { Buffer } from 'node:buffer';
 import { decodeEntry, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import {
-  askedError,
   changeableSettings,
   FORMAT_VERSION,
   formatVersionOf,
   initialSettings,
+  requestedSettingsError,
   type SettingRule,
   type SettingsChanges,
   settingNames,
@@ -84,19 +84,19 @@ describe('a requested setting', () => {
     ['sessionIdleMs', 60_000, 86_400_000],
   ] as const)('%s is rejected if it would block writes', (name, min, max) => {
     for (const value of [min, max]) {
-      expect(askedError({ [name]: value })).toBeUndefined();
+      expect(requestedSettingsError({ [name]: value })).toBeUndefined();
     }
     for (const value of [1, min - 1, max + 1]) {
-      expect(askedError({ [name]: value })).toBe(
+      expect(requestedSettingsError({ [name]: value })).toBe(
         `${name} is ${value}; it must be an integer from ${min} to ${max}`,
       );
     }
     const own = { groupsPerNode: undefined, slotsPerNode: undefined, splitHolds: undefined };
-    expect(askedError({ ...initialSettings, ...own })).toBeUndefined();
+    expect(requestedSettingsError({ ...initialSettings, ...own })).toBeUndefined();
   });
 
   it('is rejected if the cluster manages it', () => {
     const message = 'cluster.groups_per_node is derived from replica placement and cannot be set';
-    expect(askedError({ groupsPerNode: 3 })).toBe(message);
+    expect(requestedSettingsError({ groupsPerNode: 3 })).toBe(message);
   });
 });

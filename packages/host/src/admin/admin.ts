@@ -271,7 +271,7 @@ export class Admin {
       done({ kind: 'admin', result: 'members', members, ...groups, ...moves });
     };
     if (this.#meta.barrier(deadlineMs, confirmed, origin)) return;
-    done(rejection(Code.BUSY, this.#meta.readRefusal));
+    done(rejection(Code.BUSY, this.#meta.readQuotaMessage));
   }
 
   // ---- removal ----

@@ -30,7 +30,7 @@ import { rejection } from './rejection.js';
 /** The part of Replica that this module uses. */
 export type StateReplica = Pick<
   Replica,
-  'group' | 'leads' | 'store' | 'barrier' | 'readRefusal' | 'command'
+  'group' | 'leads' | 'store' | 'barrier' | 'readQuotaMessage' | 'command'
 >;
 
 type DesiredStateCall = Extract<
@@ -108,7 +108,7 @@ export class DesiredState {
       else if (caller.signal?.aborted !== true) this.#executeNow(call, caller, done);
     };
     if (this.#meta.barrier(caller.deadlineMs, confirmed, caller.origin)) return;
-    done(rejection(Code.BUSY, this.#meta.readRefusal));
+    done(rejection(Code.BUSY, this.#meta.readQuotaMessage));
   }
 
   /** Copies the meta group's policy and settings to a shard that this node leads. */

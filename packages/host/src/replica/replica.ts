@@ -189,7 +189,7 @@ export class Replica implements ReplicaView {
   }
 
   /** The error message for a read or barrier that was over quota. */
-  get readRefusal(): string {
+  get readQuotaMessage(): string {
     return this.#reads.refusal;
   }
 

@@ -126,7 +126,7 @@ function rejectForbidden(replica: Replica, quotas: GroupQuotas, write: QueuedWri
     else queueWrite(replica, quotas, judged, rejectedCount);
   };
   if (replica.barrier(deadlineMs, confirmed, origin)) return;
-  respond(rejectedWrite(write, Code.BUSY, replica.readRefusal));
+  respond(rejectedWrite(write, Code.BUSY, replica.readQuotaMessage));
 }
 
 /** Each op gets its own error, and the first denial becomes the batch's message. */
@@ -159,7 +159,7 @@ export function submitRead(
     done(serveStale(replica, context, read));
     return;
   }
-  if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readRefusal));
+  if (!replica.read(read)) done(rejectedRead(batch, Code.BUSY, replica.readQuotaMessage));
 }
 
 /** Opens a session. Its id is the index of its log entry. */

@@ -53,7 +53,7 @@ export function openBackup(
       else begin(reader, saved, { group, timeMs }, done);
     });
   });
-  if (!isQueued) refuse(Code.BUSY, replica.readRefusal);
+  if (!isQueued) refuse(Code.BUSY, replica.readQuotaMessage);
   return () => {
     isLeft = true;
     giveUp();

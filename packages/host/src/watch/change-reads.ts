@@ -30,7 +30,7 @@ interface WatchedReplica extends ReplicaView {
   readonly access: Pick<AccessGuard, 'checkOps'>;
   ageMs(): number | undefined;
   barrier(deadlineMs: number, done: BarrierDone, origin?: Origin): boolean;
-  readonly readRefusal: string;
+  readonly readQuotaMessage: string;
 }
 
 interface Waiting {
@@ -245,7 +245,7 @@ export class ChangeReads {
       this.#respond(read, [this.#partAt(this.#head())]);
     };
     if (this.#replica.barrier(read.deadlineMs, confirmed, read.origin)) return;
-    this.#reject(read, Code.BUSY, this.#replica.readRefusal);
+    this.#reject(read, Code.BUSY, this.#replica.readQuotaMessage);
   }
 
   #readAfter(read: QueuedRead, feed: ChangeFeed, after: ChangePosition, waitMs = 0): void {

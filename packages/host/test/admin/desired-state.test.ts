@@ -48,7 +48,7 @@ class Double implements StateReplica {
     return !this.isFull;
   }
 
-  readonly readRefusal = 'never';
+  readonly readQuotaMessage = 'never';
 
   barrier(_deadlineMs: number, done: (code: Code, message: string) => void): boolean {
     done(Code.OK, '');

@@ -40,10 +40,11 @@ function choiceOption({ choices, initial }: ChoiceRule): SettingOption<string> {
 }
 
 function numberOption({ kind, initial, none, ...range }: NumberRule): SettingOption<number> {
-  const { askedMin = range.min, askedMax = range.max } = range;
+  const { requestMin = range.min, requestMax = range.max } = range;
   const common = { fallback: initial, replicated: true } as const;
-  if (kind === 'bytes') return { ...common, schema: bytes(askedMin, askedMax), format: bytesText };
-  if (none !== true) return { ...common, schema: integer(askedMin, askedMax) };
-  const schema = integer(askedMin, askedMax, new Map([['none', 0]]));
+  if (kind === 'bytes')
+    return { ...common, schema: bytes(requestMin, requestMax), format: bytesText };
+  if (none !== true) return { ...common, schema: integer(requestMin, requestMax) };
+  const schema = integer(requestMin, requestMax, new Map([['none', 0]]));
   return { ...common, schema, format: (value) => (value === 0 ? 'none' : value) };
 }

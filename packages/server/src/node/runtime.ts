@@ -1,7 +1,7 @@
 /** A running node: wires its components together, enters the cluster, and shuts down. */
 import { randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { askedError, FORMAT_VERSION } from '@cashe/codec';
+import { FORMAT_VERSION, requestedSettingsError } from '@cashe/codec';
 import {
   Cluster,
   type HostConfig,
@@ -309,7 +309,7 @@ export class NodeRuntime implements RunningNode {
       configurationCodec,
       calls: this.#calls,
       access: this.#access.ports,
-      settingsError: askedError,
+      settingsError: requestedSettingsError,
       roomBytes: this.#addresses.roomBytes,
       random: Math.random,
       fatal: (error) => this.#fail(error),

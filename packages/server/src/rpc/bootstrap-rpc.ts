@@ -61,7 +61,7 @@ export async function queryInitialMember(
   request: FoundRequest,
   timeoutMs: number,
 ): Promise<BootstrapResponse> {
-  const bytes = encodeFoundRequest(request);
+  const bytes = encodeBootstrapRequest(request);
   const call = { address, method: 'found', request: bytes, timeoutMs } as const;
   const response = await callAddress(options, call);
   if (typeof response === 'string') throw new InitialMemberUnreachableError(response);
@@ -97,7 +97,7 @@ export function serveBootstrap(
   };
 }
 
-export function encodeFoundRequest(request: FoundRequest): Buffer {
+export function encodeBootstrapRequest(request: FoundRequest): Buffer {
   const writer = createWriter();
   writer.string(1, request.nodeId);
   writer.string(2, request.nodeUid);

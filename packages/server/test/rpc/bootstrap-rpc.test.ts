@@ -3,8 +3,8 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import {
   decodeBootstrapRequest,
   decodeBootstrapResponse,
+  encodeBootstrapRequest,
   encodeBootstrapResponse,
-  encodeFoundRequest,
 } from '../../src/rpc/bootstrap-rpc.js';
 import { InitialMemberUnreachableError } from '../../src/rpc/index.js';
 import { TestNodes } from './support/nodes.js';
@@ -58,10 +58,10 @@ describe('initial members', () => {
     const record = GenesisRecord.decode(genesis);
     const wireRequest = FoundRequest.encode({ ...request, genesis: record }).finish();
     const wireResponse = FoundResponse.encode({ ...answer, genesis: record }).finish();
-    expect(encodeFoundRequest(request).equals(wireRequest)).toBe(true);
+    expect(encodeBootstrapRequest(request).equals(wireRequest)).toBe(true);
     expect(encodeBootstrapResponse(answer).equals(wireResponse)).toBe(true);
     const bare = { ...request, genesis: undefined };
-    expect(encodeFoundRequest(bare).equals(FoundRequest.encode(bare).finish())).toBe(true);
+    expect(encodeBootstrapRequest(bare).equals(FoundRequest.encode(bare).finish())).toBe(true);
     expect(decodeBootstrapRequest(wireRequest)).toEqual(request);
     expect(decodeBootstrapResponse(wireResponse)).toEqual(answer);
   });

@@ -11,7 +11,7 @@ import {
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { checkedBundle } from '../../src/net/tls-bundle.js';
-import { encodeFoundRequest } from '../../src/rpc/bootstrap-rpc.js';
+import { encodeBootstrapRequest } from '../../src/rpc/bootstrap-rpc.js';
 import type { PeerMaterial } from '../../src/rpc/index.js';
 import { callUnary, openStream, openUpload } from '../../src/rpc/service.js';
 import { encodeChunk, snapshotHead } from '../../src/rpc/snapshot-codec.js';
@@ -110,7 +110,7 @@ const calls: Readonly<Record<string, (client: Client, ended: Ended) => void>> = 
   },
   found: (client, ended) => {
     const asks = { nodeId: 'n7', nodeUid: 'uid-7', foundersHash: '', genesis: undefined };
-    callUnary(client, 'found', encodeFoundRequest(asks), 5_000, ended);
+    callUnary(client, 'found', encodeBootstrapRequest(asks), 5_000, ended);
   },
 };
 const names = Object.keys(calls);

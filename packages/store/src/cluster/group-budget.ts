@@ -35,6 +35,6 @@ function partOf(settings: Settings, share: (total: number) => number): Settings 
     ...settings,
     entriesMax: part(entriesMax, 1),
     bytesMax: part(bytesMax, opBytesMax),
-    sessionBytesMax: part(sessionBytesMax, settingRules.sessionBytesMax.askedMin ?? 0),
+    sessionBytesMax: part(sessionBytesMax, settingRules.sessionBytesMax.requestMin ?? 0),
   };
 }

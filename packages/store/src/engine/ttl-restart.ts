@@ -2,14 +2,14 @@
  * Restarts every TTL at its full length in O(1), after a restart of all nodes has made cluster time
  * unreliable. A record with a TTL and a stamp in (walked, boundary] expires at atMs + ttlMs,
  * regardless of its stored expiry. Using such a record stores the new expiry and moves its stamp
- * above the boundary. For the other records, each log entry walks LEASES_PER_ENTRY_MAX records from
- * the cold end, stores their expiry and advances `walked`.
+ * above the boundary. For the other records, each log entry walks TTL_RESTARTS_PER_ENTRY_MAX
+ * records from the cold end, stores their expiry and advances `walked`.
  *
  * The three numbers are replicated state, so a replica restored from a snapshot resumes at the same
  * point. The expiry heap is cleared at the start and holds only updated TTLs. See
  * docs/internals.md#cluster-time-and-expiry.
  */
-import { LEASES_PER_ENTRY_MAX } from '../limits.js';
+import { TTL_RESTARTS_PER_ENTRY_MAX } from '../limits.js';
 import type { RecencyList } from './recency-list.js';
 import type { RecordDigests } from './record-digests.js';
 import { Counter, NONE, type Records } from './records.js';
@@ -70,7 +70,7 @@ export class TtlRestart {
 
   /** Does one log entry's share of the restart. */
   walk(): void {
-    for (let visits = 0; visits < LEASES_PER_ENTRY_MAX; visits++) {
+    for (let visits = 0; visits < TTL_RESTARTS_PER_ENTRY_MAX; visits++) {
       const record = this.list.nextWalk(this.boundary);
       if (record === NONE) {
         this.atMs = 0;

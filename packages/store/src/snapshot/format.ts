@@ -25,7 +25,7 @@ import {
   isUtf8,
   keyBytesOf,
   type OpException,
-  payloadOfCount,
+  parseCounter,
   telling,
   writeException,
 } from '@cashe/codec';
@@ -296,7 +296,7 @@ function readException(reader: Reader): OpException {
     else throw unknownField('exception', tag);
   }
   reader.leave(outer);
-  const counted = count === '' ? undefined : { count: payloadOfCount(count), ttlMs };
+  const counted = count === '' ? undefined : { count: parseCounter(count), ttlMs };
   const previous = value && { value, revision: valueRevision };
   return telling({ index, code, message, revision }, { counted, previous, result });
 }

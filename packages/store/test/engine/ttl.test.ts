@@ -1,6 +1,10 @@
 import { Code, DecodedOp, keySpanOf, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { checkInvariants, EXPIRE_PER_ENTRY_MAX, LEASES_PER_ENTRY_MAX } from '../../src/index.js';
+import {
+  checkInvariants,
+  EXPIRE_PER_ENTRY_MAX,
+  TTL_RESTARTS_PER_ENTRY_MAX,
+} from '../../src/index.js';
 import { Driver, restore, scanAll, sealed, setOp } from '../support/driver.js';
 
 function fill(driver: Driver, count: number, ttlMs: number): void {
@@ -208,10 +212,10 @@ describe('an expired key that has not been reclaimed', () => {
 });
 
 describe('a TTL restart', () => {
-  const count = 2 * LEASES_PER_ENTRY_MAX + 500;
+  const count = 2 * TTL_RESTARTS_PER_ENTRY_MAX + 500;
   /** The walk's position after the entry that restarts the TTLs, and after the next entry. */
-  const next = `k${LEASES_PER_ENTRY_MAX}`;
-  const afterNext = `k${2 * LEASES_PER_ENTRY_MAX}`;
+  const next = `k${TTL_RESTARTS_PER_ENTRY_MAX}`;
+  const afterNext = `k${2 * TTL_RESTARTS_PER_ENTRY_MAX}`;
 
   function restarted(): Driver {
     const driver = new Driver();
@@ -224,7 +228,7 @@ describe('a TTL restart', () => {
 
   it('resets every TTL to its full length at once', () => {
     const driver = restarted();
-    for (const key of ['k0', `k${LEASES_PER_ENTRY_MAX}`, `k${count - 1}`]) {
+    for (const key of ['k0', `k${TTL_RESTARTS_PER_ENTRY_MAX}`, `k${count - 1}`]) {
       expect(driver.read(key)).toMatchObject({ found: true, ttlMs: 1000 });
     }
     expect(driver.machine.stats().expiries).toBe(0);
