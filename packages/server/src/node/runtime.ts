@@ -43,6 +43,7 @@ import { BootstrapResponder, foundersHash } from './bootstrap/bootstrap.js';
 import {
   isNewCluster,
   isRecovered,
+  membershipAgeMs,
   notifyFormerMembers,
   secondClusterText,
 } from './bootstrap/former-members.js';
@@ -382,7 +383,9 @@ export class NodeRuntime implements RunningNode {
     this.#hasReportedRecovery = true;
     const { groups, uptimeMs } = this.#status();
     const text = secondClusterText(notice, clusterId);
-    if (isNewCluster(groups, uptimeMs)) this.#fail(new AdmissionError(text));
+    // The uptime is a lower bound that holds even if the wall clock was set back.
+    const ageMs = Math.max(uptimeMs, membershipAgeMs(this.#options.dataDir));
+    if (isNewCluster(groups, ageMs)) this.#fail(new AdmissionError(text));
     else this.#log.error(text);
   }
 

@@ -1,5 +1,5 @@
 // Tests moved, copied and foreign data directories, with real nodes in this process.
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
@@ -147,8 +147,20 @@ describe('the former members of a recovered cluster', () => {
       await (
         await openRecovery({ ...options, log, raft: { ...options.raft, ...storage } }, scope)
       ).run();
+      const established = await start('n0', 0, {}, 'established');
+      await withClient(0, (cashe) => cashe.set('k', 'own'));
+      await established.stop();
       const recovered = await start('n3', 3, through(0));
       await recovered.ready;
+
+      // An older cluster that holds data only logs an error, even right after a restart.
+      const anHourAgo = new Date(Date.now() - 3_600_000);
+      utimesSync(join(home, 'established', 'genesis'), anHourAgo, anHourAgo);
+      const restarted = await start('n0', 0, {}, 'established');
+      await logged(restarted, /now belongs to a second cluster/);
+      const read = withClient(0, (cashe) => cashe.get('k'));
+      expect(await Promise.race([restarted.closed, read])).toBe('own');
+      await restarted.stop();
 
       // Without a genesis file the first node bootstraps at once, and is stopped.
       const alone = await start('n0', 0, {}, 'alone');

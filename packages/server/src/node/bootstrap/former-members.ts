@@ -4,6 +4,8 @@
  * addresses. The recovered node therefore contacts them. A former member that has not bootstrapped
  * yet joins the recovered node, and a member of a newly bootstrapped cluster stops.
  */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import type { GroupView, Logger } from '@cashe/host';
 import type { NodeRecord } from '@cashe/store';
 import type { BootstrapResponse, RecoveryNotice } from '../../rpc/index.js';
@@ -14,7 +16,7 @@ import { readGenesis } from './records.js';
 const INTERVAL_MS = 250;
 /** Give up after about a day, since the cluster may have been left smaller on purpose. */
 const ROUNDS_MAX = (24 * 3_600_000) / INTERVAL_MS;
-/** Thresholds of uptime and log length above which a cluster counts as in use. */
+/** Thresholds of age and log length above which a cluster counts as in use. */
 const NEW_CLUSTER_MS = 60_000;
 const NEW_CLUSTER_ENTRIES = 10_000;
 
@@ -78,10 +80,22 @@ function errorOf(
   return `a former member has bootstrapped or joined a second cluster: ${remedy}`;
 }
 
+/**
+ * The time since this node bootstrapped or joined its cluster, which is when it wrote the genesis
+ * file. Unlike the uptime it survives a restart. Infinity if the file cannot be examined.
+ */
+export function membershipAgeMs(dataDir: string): number {
+  try {
+    return Date.now() - statSync(join(dataDir, 'genesis')).mtimeMs;
+  } catch {
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
 /** Whether a cluster is new or unused enough to assume that it was bootstrapped by mistake. */
-export function isNewCluster(groups: readonly GroupView[], uptimeMs: number): boolean {
+export function isNewCluster(groups: readonly GroupView[], ageMs: number): boolean {
   if (groups.some(({ raft }) => raft.lastIndex >= NEW_CLUSTER_ENTRIES)) return false;
-  return uptimeMs < NEW_CLUSTER_MS || groups.every(({ stats }) => stats.revision === 0);
+  return ageMs < NEW_CLUSTER_MS || groups.every(({ stats }) => stats.revision === 0);
 }
 
 export function secondClusterText(notice: RecoveryNotice, ownClusterId: string): string {
