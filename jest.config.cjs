@@ -26,7 +26,8 @@ module.exports = {
     '^@cashe/(bench|chaos|simulator)$': '<rootDir>/tools/$1/src/index.ts',
     '^@cashe/([^/]+)$': '<rootDir>/packages/$1/src/index.ts',
   },
-  // One more than the smallest machine has cores: tests also wait, for disks and elections.
+  // One more worker than a two-core machine has cores, because tests often wait for I/O or
+  // elections.
   maxWorkers: 3,
   reporters: ['default', '<rootDir>/test/jest/totals.cjs'],
 };

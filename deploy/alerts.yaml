@@ -18,7 +18,7 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           runbook: docs/monitoring.md#cashenotready
       - alert: CasheNoLeader
-        # A group of keys is on some of the nodes: when all of those are down, nobody tells of it.
+        # A shard is on some nodes only. If all of them are down, no metric of it is left.
         expr: |
           sum by (job, group) (cashe_raft_role{role="leader"}) < 1
           or count by (job, group) (last_over_time(cashe_raft_role[1d]))
@@ -67,7 +67,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "the nodes of {{ $labels.job }} do not get their share of the groups"
+          summary: "the nodes of {{ $labels.job }} are not getting their share of the shards"
           runbook: docs/monitoring.md#cashemoveswait
       - alert: CasheStateOld
         expr: cashe_raft_state_age_seconds > 10
@@ -100,14 +100,14 @@ groups:
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: "the disk of {{ $labels.instance }} does not answer or is full"
+          summary: "the disk of {{ $labels.instance }} is stalled or full"
           runbook: docs/monitoring.md#cashediskstalled
       - alert: CasheLogNearBound
         expr: cashe_wal_disk_bytes / cashe_wal_disk_bytes_max > 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "the log of {{ $labels.instance }} is near its bound"
+          summary: "the log of {{ $labels.instance }} is near its size limit"
           runbook: docs/monitoring.md#cashelognearbound
       - alert: CasheSnapshotsFail
         expr: increase(cashe_snapshot_failures_total{kind="taken"}[30m]) > 0
@@ -142,7 +142,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses: {{ $labels.reason }}"
+          summary: "{{ $labels.instance }} is rejecting requests: {{ $labels.reason }}"
           runbook: docs/monitoring.md#casherefusing
       - alert: CasheHitRatioLow
         expr: |
@@ -196,13 +196,13 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/monitoring.md#cashecertificateexpires
       - alert: CasheCertificateExpiresSoon
         expr: cashe_tls_certificate_expiry_timestamp_seconds - time() < 2 * 86400
         labels: { severity: critical }
         annotations:
-          summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: docs/monitoring.md#cashecertificateexpiressoon
       - alert: CasheCertificateFilesUnusable
         expr: cashe_tls_files_unusable == 1

@@ -62,6 +62,6 @@ module.exports = class {
     const cpuMs = (user + system) / 1_000;
     if (cpuMs <= quickCpuMsMax || /\.long\.test\.ts$/.test(this.#file)) return;
     const seconds = (cpuMs / 1_000).toFixed(1);
-    process.stderr.write(`${this.#file}: ${seconds} s of processor time; should it be long?\n`);
+    process.stderr.write(`${this.#file}: ${seconds} s of CPU time; should it be a long test?\n`);
   }
 };

@@ -1,6 +1,5 @@
-// Goal: every example in configs/ is accepted, and the clusters that fit on one machine serve.
-// Method: `cashe config check` on the files as they are; the nodes as real processes on a copy
-// whose ports are free ones; then the smoke test that the containers run, on all of them.
+// Every example in configs/ passes `cashe config check`. The examples that fit on one machine are
+// also started, on free ports, and must pass the smoke test.
 import { spawnSync } from 'node:child_process';
 import {
   cpSync,
@@ -37,7 +36,7 @@ function readExample(name: string): string {
   return readFileSync(join(configs, name), 'utf8');
 }
 
-/** Certificates as the example's first lines say. */
+/** Generates the certificates as the example's header instructs. */
 function makeCertificates(): void {
   mkdirSync(join(directory, 'certs'));
   for (const file of ['gen.sh', 'certs/server-ext.cnf', 'certs/client-ext.cnf']) {
@@ -47,7 +46,7 @@ function makeCertificates(): void {
   expect(status).toBe(0);
 }
 
-/** The nodes may still be founding: the smoke test waits for each of its calls. */
+/** The nodes may still be bootstrapping, so the smoke test waits for each call. */
 async function expectServed(endpoints: readonly string[], tls: readonly string[]): Promise<void> {
   const { exitCode, output } = await runScript([smoke, ...tls, ...endpoints], directory);
   const log = readFileSync(join(directory, 'nodes.log'), 'utf8');

@@ -79,7 +79,7 @@ function readManifest(root: string, name: string): Manifest {
     const path: unknown = target?.default;
     if (typeof path === 'string') exports.set(subpath, sourceOf(path));
   }
-  // Nobody installs a private package, so its sources may use tools of development.
+  // A private package is never installed, so its sources may use dev dependencies.
   const tools = json['private'] === undefined ? {} : json['devDependencies'];
   const declared = { ...json['dependencies'], ...json['peerDependencies'], ...tools };
   return { exports, dependencies: new Set(Object.keys(declared)) };
