@@ -45,10 +45,10 @@ export class PeerRelay {
     const checked = this.#hellos.check(hello, stream);
     if (isRejection(checked)) {
       sink.end(checked);
-    } else if (call === undefined || this.handler === undefined) {
+    } else if (hello === undefined || call === undefined || this.handler === undefined) {
       sink.end({ code: status.UNIMPLEMENTED, details: 'this node cannot serve the relayed call' });
     } else {
-      this.handler(call, { principal, address }, sink);
+      this.handler(call, { principal, address }, hello, sink);
     }
   }
 

@@ -3,6 +3,7 @@
  * let a client work through a single endpoint when it cannot reach the other members.
  */
 import type { Origin } from '@cashe/codec';
+import type { ForwardingNode } from '@cashe/host';
 import type { RelayRequest, RelayResponse } from '@cashe/proto';
 import type { StatusObject } from '@grpc/grpc-js';
 
@@ -19,7 +20,12 @@ export interface RelaySink {
 }
 
 /** Serves a call on this node, for a client that the relaying node authenticated. */
-export type RelayHandler = (call: RelayedCall, origin: Origin, sink: RelaySink) => void;
+export type RelayHandler = (
+  call: RelayedCall,
+  origin: Origin,
+  from: ForwardingNode,
+  sink: RelaySink,
+) => void;
 
 /** Sends a call to a member. */
 export type Relay = (nodeId: string, call: RelayedCall, origin: Origin, sink: RelaySink) => void;

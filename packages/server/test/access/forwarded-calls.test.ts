@@ -10,6 +10,7 @@ import {
   type ForwardResponse,
   type ListMembersResponse,
   RaftClient,
+  RelayRequest,
   SetRequest,
   type StatusResponse,
 } from '@cashe/proto';
@@ -65,13 +66,8 @@ function channel({ cert, key }: TestPair) {
 type Answered = NonNullable<ForwardResponse['kind']>;
 type Forward = (request: Parameters<typeof ForwardRequest.fromPartial>[0]) => Promise<Answered>;
 
-/** Opens the call-forwarding stream with the given node's certificate. */
-async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promise<Forward> {
-  const raft = new RaftClient(node.raftAddress, channel(pairs[nodeId]));
-  channels.push(raft);
-  const stream = raft.forward();
-  const answers = new Messages(stream);
-  const hello = {
+function helloOf(nodeId, nodeUid) {
+  return {
     protocolVersions: [1],
     clusterId: view.clusterId,
     toNodeId: 'raft0',
@@ -80,6 +76,15 @@ async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promis
     clientAddress: 'x:1',
     raftAddress: 'x:2',
   };
+}
+
+/** Opens the call-forwarding stream with the given node's certificate. */
+async function forwarding(nodeId: 'stranger' | 'raft1', nodeUid: string): Promise<Forward> {
+  const raft = new RaftClient(node.raftAddress, channel(pairs[nodeId]));
+  channels.push(raft);
+  const stream = raft.forward();
+  const answers = new Messages(stream);
+  const hello = helloOf(nodeId, nodeUid);
   stream.write(ForwardRequest.fromPartial({ kind: { $case: 'hello', value: hello } }));
   await answers.next();
   return async (request) => {
@@ -123,6 +128,17 @@ describe('calls forwarded on behalf of an admin', () => {
     expect(place.audited).toMatchObject([
       { principal: 'admin/invented', source: '192.0.2.1:1', via: 'stranger', outcome: 'denied' },
     ]);
+  });
+
+  it.each([
+    { $case: 'backup', value: { group: 0 } },
+    { $case: 'status', value: {} },
+  ])('are denied to a non-member that relays them: %j', async (call) => {
+    const raft = new RaftClient(node.raftAddress, channel(pairs.stranger));
+    channels.push(raft);
+    const hello = helloOf('stranger', 'e'.repeat(32));
+    const responses = raft.relay(RelayRequest.fromPartial({ hello, ...invented, call }));
+    await expect(responses.toArray()).rejects.toThrow('NOT_A_MEMBER');
   });
 
   it('are accepted from a member with the right nodeUid until its removal', async () => {

@@ -38,8 +38,14 @@ export function relayHandler(
 ): RelayHandler {
   const { calls } = dispatcher;
   let backups = 0;
-  return (call, origin, sink) => {
+  return (call, origin, { nodeId, nodeUid }, sink) => {
     try {
+      // The relaying node asserts the principal, so a node certificate alone must not be enough.
+      const { members } = calls.status();
+      if (!members.some((member) => member.nodeId === nodeId && member.nodeUid === nodeUid)) {
+        const message = `NOT_A_MEMBER: ${nodeId} with this data directory is not a known member`;
+        throw new CallError({ code: 'UNAVAILABLE', outcome: 'notCommitted', message });
+      }
       if (call.$case === 'status') {
         throwRejection(calls.checkView(origin, 'status'));
         const value = statusResponse({
