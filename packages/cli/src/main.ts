@@ -1,6 +1,8 @@
 /**
  * The entry point of `cashe`. Wires the commands to their dependencies, which are loaded lazily.
  */
+
+import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import type { Source } from '@cashe/server/config';
 import type { Command } from 'commander';
@@ -19,9 +21,7 @@ import { type WatchActions, watchActions } from './commands/keys/watch-command.j
 import type { RecoverActions } from './commands/offline/recover-command.js';
 import { optimizeEarly } from './commands/serve/early-optimization.js';
 import type { StartNode } from './commands/serve/serve.js';
-import { hasGarbledArgument } from './io/argument-encoding.js';
-import type { Io } from './io/io.js';
-import { escapingIo, processIo } from './io/io.js';
+import { escapingIo, type Io, processIo } from './io/io.js';
 import type { Actions } from './program/actions.js';
 import { exitCodes } from './program/exit-codes.js';
 import { describeCommands, runProgram } from './program/program.js';
@@ -218,4 +218,19 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   // A connection that a peer keeps open must not keep a stopped node alive.
   host.exit(code);
   return code;
+}
+
+/**
+ * Detects command-line arguments that Node garbled because they were not UTF-8.
+ *
+ * Node replaces invalid bytes with U+FFFD. Only Linux provides the original bytes, which
+ * distinguish that case from a real U+FFFD.
+ */
+function hasGarbledArgument(argv: readonly string[]): boolean {
+  if (!argv.some((word) => word.includes('\ufffd'))) return false;
+  try {
+    return !isUtf8(readFileSync('/proc/self/cmdline'));
+  } catch {
+    return false;
+  }
 }

@@ -31,8 +31,7 @@ import { NodeTable } from './cluster/nodes.js';
 import { SettingsTable } from './cluster/settings-table.js';
 import { type CommandResponse, commandDone, isMeta } from './command-response.js';
 import { decodeCommitted } from './decoded-entry.js';
-import { DigestRing } from './digest/digest-ring.js';
-import { DigestSum } from './digest/digest-sum.js';
+import { DigestSum, type Hashed } from './digest/digest-sum.js';
 import { Hash64 } from './digest/hash.js';
 import { Changes } from './engine/changes.js';
 import { Engine } from './engine/engine.js';
@@ -40,7 +39,7 @@ import { serveRead, useAll } from './engine/ops.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
 import { StateMachineError } from './error.js';
-import { EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from './limits.js';
+import { DIGESTS_KEPT_MAX, EVICTIONS_PER_ENTRY_MAX, EXPIRE_PER_ENTRY_MAX } from './limits.js';
 import { count, scan } from './order/scan.js';
 import type { RecencyHints } from './recency-hints.js';
 import { SessionTable } from './sessions/session-table.js';
@@ -427,5 +426,26 @@ export class Store implements StateMachine {
       answers.push(answer);
     }
     return answers;
+  }
+}
+
+/** A ring buffer of the state digest after each of the last `DIGESTS_KEPT_MAX` log entries. */
+class DigestRing {
+  private readonly indices = new Float64Array(DIGESTS_KEPT_MAX);
+  private readonly highs = new Int32Array(DIGESTS_KEPT_MAX);
+  private readonly lows = new Int32Array(DIGESTS_KEPT_MAX);
+
+  put(index: number, digest: Hashed): void {
+    const slot = index % DIGESTS_KEPT_MAX;
+    this.indices[slot] = index;
+    this.highs[slot] = digest.high;
+    this.lows[slot] = digest.low;
+  }
+
+  /** Index 0, the state before the first entry, has no digest. */
+  at(index: number): StateDigest | undefined {
+    const slot = index % DIGESTS_KEPT_MAX;
+    if (index < 1 || this.indices[slot] !== index) return undefined;
+    return { index, high: this.highs[slot]! >>> 0, low: this.lows[slot]! >>> 0 };
   }
 }

@@ -1,6 +1,7 @@
 /** `npm run sim`: replays a seed, searches for failing seeds, or measures performance. */
+
+import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { commitOf } from './cli/commit.js';
 import {
   type Command,
   parseCommand,
@@ -9,11 +10,11 @@ import {
   UsageError,
   usage,
 } from './cli/options.js';
-import { Progress } from './cli/progress.js';
 import { measureSpeed } from './cli/speed.js';
 import { injectedFaults, minimise } from './run/minimize.js';
 import { replayOptions } from './run/run-plan.js';
 import { type Runner, type RunReport, runAndReport } from './run/run-report.js';
+import { addStats, noStats, type RunStats } from './run/run-stats.js';
 import { search, seedsOf } from './run/search.js';
 import { ThreadRunner } from './run/thread-runner.js';
 import { measureSize } from './size/size.js';
@@ -114,6 +115,64 @@ async function printMinimized(found: RunReport, run: Runner, runsMax: number): P
 async function dispatch(args: readonly string[]): Promise<number> {
   if (args[0] !== 'mutants') return main(parseCommand(args));
   return (await import('./mutants/main.js')).main(args.slice(1));
+}
+
+/**
+ * Identifies the source version, since a seed reproduces a run only on the same code.
+ *
+ * The git commit, with `-dirty` appended for uncommitted changes, or `unknown` without git.
+ */
+function commitOf(directory: string): string {
+  try {
+    const dirty = git(directory, ['status', '--porcelain']) === '' ? '' : '-dirty';
+    return git(directory, ['rev-parse', '--short=12', 'HEAD']) + dirty;
+  } catch {
+    // No git or no repository. The caller should still be able to print the seed.
+    return 'unknown';
+  }
+}
+
+function git(directory: string, words: readonly string[]): string {
+  return execFileSync('git', [...words], {
+    cwd: directory,
+    encoding: 'utf8',
+    stdio: 'pipe',
+  }).trim();
+}
+
+/** Formats a one-line progress summary of a seed search. */
+class Progress {
+  #runs = 0;
+  #stats: RunStats = noStats;
+  readonly #startMs: number;
+
+  constructor(startMs: number) {
+    this.#startMs = startMs;
+  }
+
+  get runs(): number {
+    return this.#runs;
+  }
+
+  add(stats: RunStats): void {
+    this.#runs += 1;
+    this.#stats = addStats(this.#stats, stats);
+  }
+
+  line(nowMs: number): string {
+    const { virtualMs, calls, unknown, undecided, faults } = this.#stats;
+    const wallMs = Math.max(1, nowMs - this.#startMs);
+    const perSecond = (this.#runs * 1000) / wallMs;
+    const byKind = [...faults].sort(([one], [other]) => (one < other ? -1 : 1));
+    const injected = byKind.reduce((sum, [, count]) => sum + count, 0);
+    return [
+      `${(wallMs / 1000).toFixed(0)} s`,
+      `${this.#runs} runs, ${perSecond.toFixed(1)}/s`,
+      `${(virtualMs / 3_600_000).toFixed(2)} h simulated, ${(virtualMs / wallMs).toFixed(0)}×`,
+      `${calls} calls, ${unknown} unknown, ${undecided} undecided`,
+      `${injected} faults: ${byKind.map(([kind, count]) => `${kind} ${count}`).join(' ')}`,
+    ].join(' · ');
+  }
 }
 
 try {

@@ -1,11 +1,12 @@
 /** The connection flags that all client commands share: endpoints, timeout, token and TLS. */
+
+import { createSecureContext, type SecureContext } from 'node:tls';
 import { parseConnectionUrl } from '@cashe/client/url';
-import { redactAddress } from '@cashe/codec';
+import { decodePem, redactAddress } from '@cashe/codec';
 import { errorText, formatAddress, parseAddress, readTextFile } from '@cashe/server/calls';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { reading } from '../io/text-input.js';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
-import { type CallTls, callTls } from './call-tls.js';
 
 export interface CallOptions {
   readonly endpoints: readonly string[];
@@ -20,6 +21,8 @@ export const callTimeoutMs = 5_000;
 const timeoutMsMax = 3_600_000;
 const endpointsMax = 64;
 const tokenFileBytesMax = 64 * 1024;
+
+const pemBytesMax = 4 * 1024 * 1024;
 
 export function withCallOptions(command: Command, timeoutMs: number): Command {
   return command
@@ -139,4 +142,56 @@ export function integerWord(word: string, min: number, max: number): number {
   const value = /^-?[0-9]{1,16}$/.test(word) ? Number(word) : Number.NaN;
   if (value >= min && value <= max) return value;
   throw new InvalidArgumentError(`must be an integer from ${min} to ${max}`);
+}
+
+/** PEM contents, or `true` for TLS with the default CAs of Node.js. */
+type CallTls =
+  | true
+  | {
+      readonly ca: Buffer | undefined;
+      readonly cert: Buffer | undefined;
+      readonly key: Buffer | undefined;
+    };
+
+interface TlsFlags {
+  readonly tls?: boolean;
+  readonly tlsCa?: string;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+}
+
+/**
+ * Loads and validates the certificates that the TLS flags of client commands name.
+ *
+ * Any certificate flag implies TLS. Throws a CommandError for unusable files.
+ */
+function callTls(flags: TlsFlags): CallTls | undefined {
+  const { tls, tlsCa, tlsCert, tlsKey } = flags;
+  if ((tlsCert === undefined) !== (tlsKey === undefined)) {
+    throw new CommandError(exitCodes.usage, '--tls-cert and --tls-key must be given together');
+  }
+  if (tlsCa === undefined && tlsCert === undefined) return tls === true ? true : undefined;
+  const pem = { ca: read(tlsCa), cert: read(tlsCert), key: read(tlsKey) };
+  contextOf(pem);
+  return pem;
+}
+
+function contextOf(tls: CallTls): SecureContext {
+  const { ca, cert, key }: Partial<Exclude<CallTls, true>> = tls === true ? {} : tls;
+  try {
+    const given = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
+    return createSecureContext({ ...given, minVersion: 'TLSv1.2' });
+  } catch (error) {
+    throw new CommandError(exitCodes.usage, `invalid TLS certificate or key: ${errorText(error)}`);
+  }
+}
+
+function read(file: string | undefined): Buffer | undefined {
+  if (file === undefined) return undefined;
+  if (/-----BEGIN|^LS0tLS1CRUdJTi/.test(file)) {
+    const message =
+      '--tls-ca, --tls-cert and --tls-key take the name of a PEM file, not its contents';
+    throw new CommandError(exitCodes.usage, message);
+  }
+  return Buffer.from(reading(file, () => readTextFile(file, pemBytesMax, decodePem)));
 }

@@ -6,10 +6,10 @@ import {
   opRule,
   type ServerHello,
   VALUE_BYTES_MAX_DEFAULT,
+  validateKey,
 } from '@cashe/codec';
 import { Batcher } from './batch.js';
 import { CallLedger } from './call-ledger.js';
-import { CapacityWaiters } from './capacity-waiters.js';
 import { CircuitBreakers } from './circuit-breaker.js';
 import { askGroups } from './clear-call.js';
 import { Coalescer } from './coalescing.js';
@@ -20,10 +20,10 @@ import { Lanes } from './lanes.js';
 import type { NodeLink } from './node-link.js';
 import { NodeLinks } from './node-links.js';
 import { type Caller, OpCall } from './op-call.js';
-import { errorOf } from './op-validation.js';
 import type { CoreOptions } from './options.js';
-import type { LinkFailure, Ports, TimerHandle, Topology } from './ports.js';
+import type { LinkFailure, Ports, Scheduler, TimerHandle, Topology } from './ports.js';
 import { ReentrancyGuard } from './reentrancy-guard.js';
+import { errorCodeOf } from './retry.js';
 import { LeaderTable } from './routing.js';
 import { slotRanges } from './slot-routes.js';
 import type { ClientStatus, ClusterTopology, StatusEvent } from './status.js';
@@ -447,4 +447,56 @@ class ClientCore implements Core {
     this.#onClosed = [];
     for (const run of waiting) run();
   }
+}
+
+interface CapacityWaiter {
+  readonly deadlineMs: number;
+  run(hasRoom: boolean): void;
+}
+
+/** Backpressure: callbacks that wait until the core can accept more ops. */
+class CapacityWaiters {
+  readonly #scheduler: Scheduler;
+  #waiting: CapacityWaiter[] = [];
+
+  constructor(scheduler: Scheduler) {
+    this.#scheduler = scheduler;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  add(deadlineMs: number, run: (hasRoom: boolean) => void): void {
+    this.#waiting.push({ deadlineMs, run });
+  }
+
+  /** Wakes all waiters, because capacity is available. */
+  release(): void {
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const { run } of waiting) this.#scheduler.defer(() => run(true));
+  }
+
+  expire(nowMs: number): void {
+    const late = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
+    if (late.length === 0) return;
+    this.#waiting = this.#waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
+    for (const { run } of late) this.#scheduler.defer(() => run(false));
+  }
+}
+
+/** Returns the failure if the op is invalid, so that it need not be sent. */
+function errorOf({ keepTtl, key, kind, noTtl, ttlMs }: Op): Failure | undefined {
+  const outcome = 'notCommitted' as const;
+  const isEveryKey = key === '' && opRule(kind).isRange;
+  const refusal = isEveryKey ? undefined : validateKey(key);
+  if (refusal !== undefined) {
+    return { code: errorCodeOf(refusal.code), message: refusal.message, outcome };
+  }
+  if (!Number.isSafeInteger(ttlMs) || ttlMs < 0 || (keepTtl && (ttlMs > 0 || noTtl))) {
+    const message = 'ttlMs must be an integer of at least 1 and cannot be combined with keepTtl';
+    return { code: 'INVALID_ARGUMENT', message, outcome };
+  }
+  return undefined;
 }

@@ -1,8 +1,14 @@
-import { Code, type ServerHello, type SessionRequest, type SessionResponse } from '@cashe/codec';
+import {
+  Code,
+  Consistency,
+  type ServerHello,
+  type SessionRequest,
+  type SessionResponse,
+} from '@cashe/codec';
 import { Backoff } from './backoff.js';
+import { type NumberedBatch, ReadBatchCalls } from './batch.js';
 import type { CoreOptions } from './options.js';
 import type { Link, LinkFailure, LinkHandler, Ports, TimerHandle, Topology } from './ports.js';
-import { QueueTimes } from './queue-times.js';
 import type { ReentrancyGuard } from './reentrancy-guard.js';
 import type { Transmission } from './transmission.js';
 
@@ -14,6 +20,9 @@ const rejectionsMin = 2;
  * parallel instead of taking turns.
  */
 const MANY_CALLS = 256;
+
+/** The fastest response time is raised by 1 ms every 10 s, because networks and disks change. */
+const FORGOTTEN_PER_MS = 1 / 10_000;
 
 type State =
   | { readonly kind: 'idle' }
@@ -330,4 +339,40 @@ export class NodeLink {
 function unsupported(version: number): LinkFailure {
   const message = `the node speaks protocol version ${version}, this client ${PROTOCOL_VERSION}`;
   return { code: 'UNAVAILABLE', message };
+}
+
+/**
+ * Estimates how long a node's responses spend in queues, as the excess over the fastest recent
+ * response of the same kind. Network distance therefore does not count as queueing.
+ */
+class QueueTimes {
+  readonly #quickestMs = { write: Infinity, read: Infinity, stale: Infinity };
+  #lastMs = 0;
+
+  /**
+   * Returns undefined for a batch that is not comparable: a fan-out, or a read that waits for
+   * writes.
+   */
+  queuedMs(
+    batch: NumberedBatch | ReadBatchCalls,
+    sentMs: number,
+    nowMs: number,
+  ): number | undefined {
+    const isBehindWrites = batch instanceof ReadBatchCalls && batch.sentAfterSession !== 0;
+    if (isBehindWrites || batch.calls[0]?.isForAll === true) return undefined;
+    const quickestMs = this.#quickestMs;
+    const forgottenMs = FORGOTTEN_PER_MS * Math.max(0, nowMs - this.#lastMs);
+    this.#lastMs = nowMs;
+    quickestMs.write += forgottenMs;
+    quickestMs.read += forgottenMs;
+    quickestMs.stale += forgottenMs;
+    const kind = kindOf(batch);
+    quickestMs[kind] = Math.min(quickestMs[kind], nowMs - sentMs);
+    return nowMs - sentMs - quickestMs[kind];
+  }
+}
+
+function kindOf(batch: NumberedBatch | ReadBatchCalls): 'write' | 'read' | 'stale' {
+  if (!(batch instanceof ReadBatchCalls)) return 'write';
+  return batch.consistency === Consistency.STALE ? 'stale' : 'read';
 }

@@ -11,7 +11,6 @@ import { type CallEnd, type CallTarget, GrpcCall } from './call.js';
 import { Connection } from './connection.js';
 import { endpointOf } from './endpoint.js';
 import { explained } from './explain.js';
-import { LateLink } from './late-link.js';
 import type { TlsSettings, TlsSource } from './tls-source.js';
 import { type Authorization, authorizationOf, type TokenSource } from './token.js';
 import { decodeTopology } from './topology.js';
@@ -202,4 +201,54 @@ export function failureOf(end: CallEnd, { address, isTls }: Peer): LinkFailure {
     code,
     message: message || (status === 0 ? 'the node ended the stream' : `gRPC status ${status}`),
   };
+}
+
+/**
+ * A link that opens asynchronously, once the token and the TLS files are loaded. It buffers the
+ * requests that are sent before then, such as the hello.
+ */
+class LateLink implements Link {
+  #link: Link | undefined;
+  #held: SessionRequest[] = [];
+  #isClosed = false;
+
+  constructor(opened: Promise<Link>, handler: LinkHandler, failureOf: (e: unknown) => LinkFailure) {
+    opened.then(
+      (link) => this.#open(link),
+      (error: unknown) => {
+        if (!this.#isClosed) handler.onClosed(failureOf(error));
+        this.#isClosed = true;
+      },
+    );
+  }
+
+  get writable(): boolean {
+    return this.#link?.writable ?? true;
+  }
+
+  send(request: SessionRequest): void {
+    if (this.#link !== undefined) this.#link.send(request);
+    else if (!this.#isClosed) this.#held.push(request);
+  }
+
+  watchTopology(): void {
+    this.#link?.watchTopology();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#held = [];
+    this.#link?.close();
+  }
+
+  #open(link: Link): void {
+    if (this.#isClosed) {
+      link.close();
+      return;
+    }
+    this.#link = link;
+    const held = this.#held;
+    this.#held = [];
+    for (const request of held) link.send(request);
+  }
 }

@@ -3,7 +3,14 @@
  * fails or goes silent. Missed changes are reported as gaps. A slow consumer applies backpressure
  * to the stream.
  */
-import { type Change, type GroupPosition, resumeToken, type WatchPart } from '@cashe/codec';
+import {
+  type Change,
+  type GroupPosition,
+  positionsIn,
+  resumeToken,
+  type WatchPart,
+  type WatchQuery,
+} from '@cashe/codec';
 import { watchSignal } from '../api/callers.js';
 import type { Convert } from '../api/conversions.js';
 import type { ValueFormat } from '../api/values.js';
@@ -15,7 +22,6 @@ import { invalid } from '../options/known-options.js';
 import type { WatchEvent, Watching, WatchOptions } from '../options/options.js';
 import type { Time } from '../platform/time.js';
 import type { OwnWrites, WriteListener } from '../recipes/own-writes.js';
-import { type WatchedKeys, watchedKeys } from './watched-keys.js';
 
 /** The dependencies of a watch. */
 export interface WatchPorts {
@@ -326,3 +332,19 @@ export class Watches {
 }
 
 const over: IteratorReturnResult<undefined> = { value: undefined, done: true };
+
+/** The keys and starting positions of a watch. */
+type WatchedKeys = Omit<WatchQuery, 'clusterId'>;
+
+/** Takes checked options, and throws CasheError if they contradict each other. */
+function watchedKeys(options: WatchOptions<ValueFormat>): WatchedKeys {
+  const { after, end, key, prefix, previousValues = false, start } = options;
+  if (key === '') throw invalid('the key is empty');
+  if (key !== undefined && (prefix ?? start ?? end) !== undefined) {
+    throw invalid('key cannot be combined with prefix, start or end');
+  }
+  const positions = after ? positionsIn(after) : [];
+  if (positions === undefined) throw invalid('after must be the position of an earlier watch');
+  const isKey = key !== undefined;
+  return { isKey, prefix: key ?? prefix ?? '', start, end, previousValues, positions };
+}

@@ -3,23 +3,24 @@
  * stable storage and ports, so the simulator runs exactly this code.
  */
 import {
+  deriveLimits,
   type GroupLeader,
   isOpenPolicy,
   packSlots,
   type Settings,
+  SLOT_COUNT,
   SLOTS_FORMAT,
+  slotOfKey,
 } from '@cashe/codec';
-import type { ReplicaId, SoftState } from '@cashe/raft';
-import { GROUPS_MAX, type NodeRecord } from '@cashe/store';
+import type { Configuration, ReplicaId, SoftState } from '@cashe/raft';
+import { GROUPS_MAX, type GroupsState, type NodeRecord, type StateMachine } from '@cashe/store';
 import { Admin } from '../admin/admin.js';
 import { groupConfig } from '../loop/group-config.js';
 import { Host } from '../loop/host.js';
-import { memberViews } from '../membership/member-views.js';
+import { memberViews, partNow } from '../membership/member-views.js';
 import { GroupHeartbeats, type Leadership, leadershipOf } from '../placement/group-heartbeats.js';
-import { groupsWith } from '../placement/key-owners.js';
 import { LeaderRebalancer } from '../placement/leader-rebalancer.js';
 import { hostsOf } from '../placement/replica-hosts.js';
-import { replicaPlaces } from '../placement/replica-locations.js';
 import { SlotMigration } from '../placement/slot-migration.js';
 import { HOLD_REPORT_MS, HoldReporter } from '../placement/split-holds.js';
 import { splitLeaderTransfers } from '../placement/split-leaders.js';
@@ -32,7 +33,6 @@ import { Leaderless } from '../requests/leaderless.js';
 import { type HostCondition, replicaCondition } from '../telemetry/condition.js';
 import { LeadershipLog } from '../telemetry/leadership-log.js';
 import type { ClusterIdentity, ClusterPorts } from './cluster-ports.js';
-import { Hellos } from './hello-cache.js';
 import { LocalReplicas } from './local-replicas.js';
 import { Peers } from './peers.js';
 
@@ -483,4 +483,97 @@ function metaOf(host: Host): Replica {
   const meta = host.replicas.get(0);
   if (meta === undefined) throw new Error('this node has no replica of group 0');
   return meta;
+}
+
+/**
+ * The groups that may own `key` (any key, if undefined), including during a split. Also includes
+ * groups below `reportedCount` that the local slot table does not know yet.
+ */
+function groupsWith(
+  { count, slots, split }: Pick<GroupsState, 'count' | 'slots' | 'split'>,
+  reportedCount: number,
+  key: string | undefined,
+): readonly number[] {
+  const first = key === undefined ? 0 : slotOfKey(key);
+  const end = key === undefined ? SLOT_COUNT : first + 1;
+  const groups = new Set(slots.subarray(first, end));
+  for (const part of split?.parts ?? []) {
+    if (part.first < end && part.end > first) groups.add(part.group);
+  }
+  for (let group = count; group < reportedCount; group++) groups.add(group);
+  return [...groups];
+}
+
+interface KnownGroup {
+  readonly group: number;
+  /** 0 if no leader is known. */
+  readonly leaderId: ReplicaId;
+  /** The committed configuration, or undefined if there is neither a report nor a local replica. */
+  readonly configuration: Configuration | undefined;
+}
+
+/**
+ * Lists each group's replicas and their nodes, as far as this node knows.
+ *
+ * `meta` is the meta group's state machine.
+ */
+function replicaPlaces(
+  meta: Pick<StateMachine, 'nodes' | 'placement'>,
+  groups: readonly KnownGroup[],
+): ReplicaPlace[] {
+  return groups.flatMap(({ group, leaderId, configuration }) => {
+    const places = hostsOf(meta, group).map(({ nodeId, replicaId, leaving }): ReplicaPlace => {
+      const role = configuration === undefined ? 'none' : partNow(configuration, replicaId);
+      return { group, nodeId, replicaId, role, leaving, leader: replicaId === leaderId };
+    });
+    return places.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+  });
+}
+
+interface Made {
+  readonly settings: Settings;
+  readonly groups: GroupsState;
+  readonly hello: HelloView;
+}
+
+/**
+ * Caches the node's Hello data (identity, limits and slot map), which every sessionless call needs.
+ * It derives from the settings and group table. Both are immutable objects, so it is rebuilt only
+ * when one is replaced.
+ */
+class Hellos {
+  readonly #identity: ClusterIdentity;
+  #last: Made | undefined;
+
+  constructor(identity: ClusterIdentity) {
+    this.#identity = identity;
+  }
+
+  /** `store` is the meta group's state machine. */
+  of(store: StateMachine): HelloView {
+    const settings = store.settings();
+    const groups = store.groups();
+    if (this.#last?.settings !== settings || this.#last.groups !== groups) {
+      this.#last = { settings, groups, hello: this.#make(store) };
+    }
+    return this.#last.hello;
+  }
+
+  #make(store: StateMachine): HelloView {
+    const { clusterId, nodeId, nodeUid, groupCount } = this.#identity;
+    const settings = store.settings();
+    const derived = deriveLimits(settings.valueBytesMax);
+    const limits = {
+      valueBytesMax: derived.valueBytesMax,
+      keyBytesMax: derived.keyBytesMax,
+      opBytesMax: derived.opBytesMax,
+      batchBytesMax: derived.batchBytesMax,
+      batchOpsMax: derived.batchOpsMax,
+      sessionWindow: settings.sessionWindow,
+    };
+    const groups = store.groups();
+    const slots = groups.count === groupCount ? [] : packSlots(groups.slots);
+    const settingsHash = store.settingsHash();
+    return { clusterId, nodeId, nodeUid, groupCount, limits, settingsHash, slots };
+  }
 }

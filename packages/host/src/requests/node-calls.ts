@@ -20,13 +20,12 @@ import {
   type WriteAnswer,
   type WriteBatch,
 } from '@cashe/codec';
-import type { AccessRejection } from '../access/access-guard.js';
+import type { AccessGuard, AccessRejection } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
 import { GroupQuotas } from '../access/group-quotas.js';
 import { originAt } from '../access/quotas.js';
+import type { Admin } from '../admin/admin.js';
 import { RETRYABLE, retryAdminCall } from '../admin/admin-retry.js';
-import type { ClusterParts } from '../node/cluster-parts.js';
-import { Listeners } from '../node/listeners.js';
 import { outdatedLeader, upgradeFirst } from '../node/version-gate.js';
 import type {
   AdminCall,
@@ -36,15 +35,17 @@ import type {
   ForwardedResponse,
   ForwardingNode,
   LeaveSignal,
+  ReplicaAddress,
   Requester,
   Scheduler,
+  Transport,
 } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { type BackupResult, openBackup } from '../snapshot/backup.js';
 import { type Lineage, lineageOf } from '../watch/group-lineage.js';
 import type { Calls, HelloView, NodeView, TopologyView } from './calls.js';
 import { notServed } from './forward-rejections.js';
-import { unknownPeerError } from './forwarder-check.js';
+import type { Leaderless } from './leaderless.js';
 import { rejectedRead } from './reads.js';
 import {
   type SubmitContext,
@@ -53,8 +54,7 @@ import {
   submitSessionCommand,
   submitWrite,
 } from './submit.js';
-import type { CommandResult } from './writes.js';
-import { rejectedWrite } from './writes.js';
+import { type CommandResult, rejectedWrite } from './writes.js';
 
 interface NodeCallsPorts {
   readonly clock: Clock;
@@ -462,4 +462,75 @@ function refused(code: Code, message: string): Target {
 
 function adminRejection(code: Code, outcome: Outcome, message: string): AdminResponse {
   return { kind: 'admin', result: 'refused', code, outcome, message };
+}
+
+/** What NodeCalls needs to serve requests once the node belongs to a cluster. */
+interface ClusterParts {
+  readonly nodeId: string;
+  readonly initialGroupCount: number;
+  readonly groupCount: number;
+  readonly replicas: ReadonlyMap<number, Replica>;
+  readonly admin: Admin;
+  readonly guard: AccessGuard;
+  readonly transport: Transport;
+  readonly leaderless: Leaderless;
+  hello(): HelloView;
+  groupsWith(key: string | undefined): readonly number[];
+  /** `holds`: bits of `SplitHold`. */
+  holdSplits(holds: number): void;
+  topology(): TopologyView;
+  leaders(): readonly GroupLeader[];
+  /** Undefined if no other node is known to lead the group. */
+  leaderOf(group: number): ReplicaAddress | undefined;
+  serving(): boolean;
+  /**
+   * Whether the node has joined but not caught up, so that `guard` may have a long-outdated policy.
+   */
+  isNew(): boolean;
+}
+
+/**
+ * A set of callbacks. `add` returns an unsubscribe function. Callers must limit how many they add.
+ */
+class Listeners<Value> {
+  readonly #listeners: Set<(value: Value) => void> = new Set();
+
+  add(listener: (value: Value) => void): () => void {
+    // Wrapped, so that one function added twice is called and removed twice.
+    const entry = (value: Value): void => listener(value);
+    this.#listeners.add(entry);
+    return () => {
+      this.#listeners.delete(entry);
+    };
+  }
+
+  emit(value: Value): void {
+    for (const listener of [...this.#listeners]) listener(value);
+  }
+}
+
+interface Verdict {
+  /** The error message for the rejected node. */
+  readonly message: string;
+  /** Whether this node's member list is known to be current. */
+  readonly isCertain: boolean;
+}
+
+/**
+ * Accepts forwarded calls only from cluster members, because the forwarding node asserts the
+ * caller's principal. With TLS, the connection's certificate must name the same node.
+ *
+ * Returns an error unless the forwarding node is a member. The error must be retryable: this node
+ * may not have applied the other's admission yet, or the other may not know yet that it was
+ * removed.
+ */
+function unknownPeerError(
+  meta: Pick<Replica, 'store' | 'leads' | 'isSettled'> | undefined,
+  { nodeId, nodeUid }: ForwardingNode,
+): Verdict | undefined {
+  if (meta === undefined) return undefined;
+  const nodes = meta.store.nodes();
+  if (nodes.some((node) => node.nodeId === nodeId && node.nodeUid === nodeUid)) return undefined;
+  const message = `NOT_A_MEMBER: ${nodeId} with this data directory is not a known member`;
+  return { message, isCertain: meta.leads && meta.isSettled };
 }

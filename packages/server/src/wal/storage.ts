@@ -1,13 +1,15 @@
 /** Opens a data directory: takes its lock, reads its identity, then opens snapshots and the WAL. */
 import type { DataDirectory, SnapshotStore } from '@cashe/host';
 import { openDataDirectory } from './data-directory.js';
-import { completed } from './disk.js';
+import { completed, type Directory, result } from './disk.js';
 import type { FileWal, WalEnvironment, WalSizes } from './file-wal.js';
 import { lockDirectory } from './lock.js';
-import { claimLog } from './log-owner.js';
 import { closeToOthers, openNodeDisk } from './node-disk.js';
-import { openWal } from './open-wal.js';
+import { openWal, WAL_DIRECTORY } from './open-wal.js';
+import { readRecordFile, writeRecordFile } from './record-file.js';
 import { openSnapshotStore } from './snapshot-store.js';
+
+const OWNER_FILE = '.owner';
 
 interface StorageOptions {
   readonly path: string;
@@ -65,4 +67,22 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
     disk.close();
     throw error;
   }
+}
+
+/**
+ * The uid of the node that owns a log, in a file next to its segments. Replica ids repeat between
+ * clusters, so nothing else reveals a log that was copied from another cluster. Older releases
+ * ignore the file because its name starts with a dot.
+ *
+ * Returns the log's owner. A log that has none yet becomes that of `nodeUid`.
+ */
+async function claimLog(root: Directory, nodeUid: string): Promise<string> {
+  const directory = await result<Directory>((done) => root.directory(WAL_DIRECTORY, done));
+  const names = await result<readonly string[]>((done) => directory.list(done));
+  if (names.includes(OWNER_FILE)) {
+    return Buffer.from(await readRecordFile(directory, OWNER_FILE)).toString('hex');
+  }
+  const uid = Buffer.from(nodeUid, 'hex');
+  await completed((done) => writeRecordFile(directory, OWNER_FILE, uid, done));
+  return nodeUid;
 }

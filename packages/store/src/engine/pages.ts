@@ -13,7 +13,6 @@
 import { allocate, type KeySpan } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
-import { Copies } from './copies.js';
 import { NONE, PAGE_BYTES_MAX, PAGE_NUMBER_MAX, type Records } from './records.js';
 
 /** Leaves space for the `malloc` header, so that a page occupies exactly one kernel huge page. */
@@ -42,6 +41,12 @@ const LOOP_COPY_BYTES_MAX = 256;
 const BYTES_PER_UNIT = 256;
 /** Compaction work earned per unit released; enough to keep up with fragmentation. */
 const UNITS_PER_RELEASED = 4;
+
+/**
+ * A bump allocator for copies of small values returned by reads; a separate ArrayBuffer for each
+ * would cost more than the copy. Blocks are never reused and are freed by the GC.
+ */
+const BLOCK_BYTES: number = 64 * 1024;
 
 interface Page {
   readonly bytes: Uint8Array;
@@ -398,3 +403,24 @@ const keyBytesAt = (words: Int32Array, at: number): number =>
   (((words[at + 1]! & 0xff) << 2) | (words[at]! & 3)) + 1;
 
 const valueBytesAt = (words: Int32Array, at: number): number => words[at + 1]! >>> 8;
+
+class Copies {
+  private block: ArrayBuffer = new ArrayBuffer(0);
+  private words: Int32Array = new Int32Array(0);
+  private used = 0;
+
+  /** Copies `length` bytes starting at word offset `start`. They must fit in one block. */
+  of(words: Int32Array, start: number, length: number): Uint8Array {
+    const wordCount = (length + 3) >>> 2;
+    if (this.used + wordCount > this.words.length) {
+      this.block = new ArrayBuffer(BLOCK_BYTES);
+      this.words = new Int32Array(this.block);
+      this.used = 0;
+    }
+    const into = this.words;
+    const to = this.used;
+    for (let at = 0; at < wordCount; at++) into[to + at] = words[start + at]!;
+    this.used += wordCount;
+    return new Uint8Array(this.block, 4 * to, length);
+  }
+}

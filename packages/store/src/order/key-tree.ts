@@ -7,13 +7,16 @@
 import type { KeySpan } from '@cashe/codec';
 import type { Pages } from '../engine/pages.js';
 import { NONE } from '../engine/records.js';
-import { LeafNumbers } from './leaf-numbers.js';
 import { NO_ROW, placesOf, Rows } from './rows.js';
 
 /** Words per element: a record in a leaf; the child's first record and row in an inner row. */
 const LEAF_WIDTH = 1;
 const UPPER_WIDTH = 2;
 const LEAF_RECORDS_MIN: number = placesOf(LEAF_WIDTH) >> 1;
+
+const CHUNK_BITS = 14;
+const CHUNK_RECORDS: number = 1 << CHUNK_BITS;
+const CHUNK_MASK: number = CHUNK_RECORDS - 1;
 
 /** A position in the tree, valid until the next modification. */
 export interface Place {
@@ -237,5 +240,31 @@ export class KeyTree {
       if (record !== rows.word(beneath, 0) || !this.isRowValid(beneath, level - 1)) return false;
     }
     return true;
+  }
+}
+
+/** Maps each record to its B+ tree leaf, so that it can be removed without comparing keys. */
+class LeafNumbers {
+  /** Indexed by record number; chunks are allocated on demand. */
+  private readonly chunks: (Int32Array | undefined)[] = [];
+
+  /** Returns NO_ROW if the record is not in the tree. */
+  get(record: number): number {
+    const chunk = this.chunks[record >>> CHUNK_BITS];
+    return chunk === undefined ? NO_ROW : chunk[record & CHUNK_MASK]!;
+  }
+
+  set(record: number, leaf: number): void {
+    const at = record >>> CHUNK_BITS;
+    const chunk = this.chunks[at];
+    if (chunk !== undefined) {
+      chunk[record & CHUNK_MASK] = leaf;
+      return;
+    }
+    // Fill the gap, because V8 is slower on arrays with holes.
+    while (this.chunks.length < at) this.chunks.push(undefined);
+    const added = new Int32Array(CHUNK_RECORDS);
+    added[record & CHUNK_MASK] = leaf;
+    this.chunks[at] = added;
   }
 }

@@ -1,4 +1,6 @@
 /** `npm run bench -- leadership`: measures failover time and detects spurious elections. */
+
+import { type ChildProcess, spawn } from 'node:child_process';
 import { loadavg, tmpdir } from 'node:os';
 import { connect } from '@cashe/client';
 import { transferLeadership } from '../cluster/cluster-calls.js';
@@ -6,7 +8,6 @@ import { ClusterProcess } from '../cluster/cluster-process.js';
 import type { NodeProcess } from '../cluster/node-process.js';
 import { runCommand } from '../common/command-line.js';
 import { describeMachine, machineText } from '../common/machine.js';
-import { BusyLoops } from './busy-loops.js';
 import {
   type FaultKind,
   type LeadershipOptions,
@@ -130,4 +131,25 @@ async function begin(leader: NodeProcess, fault: FaultKind): Promise<void> {
 
 export function main(args: readonly string[]): Promise<void> {
   return runCommand('leadership', leadershipUsage, () => run(args));
+}
+
+/** Spawns CPU-burning processes to simulate a busy machine. */
+class BusyLoops {
+  readonly #loops: readonly ChildProcess[];
+
+  constructor(count: number) {
+    this.#loops = Array.from({ length: count }, () =>
+      spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' }),
+    );
+    process.once('exit', this.#kill);
+  }
+
+  stop(): void {
+    process.removeListener('exit', this.#kill);
+    this.#kill();
+  }
+
+  readonly #kill = (): void => {
+    for (const loop of this.#loops) loop.kill('SIGKILL');
+  };
 }

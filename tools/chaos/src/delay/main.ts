@@ -1,4 +1,7 @@
 /** `npm run chaos -- delay`: measures how network latency affects throughput and response time. */
+
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
 import { loadavg, tmpdir } from 'node:os';
 import {
   type CallerOp,
@@ -6,6 +9,7 @@ import {
   ClusterProcess,
   callerOps,
   describeMachine,
+  freePorts,
   grouped,
   type LoadResult,
   machineText,
@@ -15,10 +19,13 @@ import {
 } from '@cashe/bench';
 import type { Network } from '../proxy/network.js';
 import { ProxiedMembers } from '../proxy/proxied-members.js';
+import { TcpProxy } from '../proxy/tcp-proxy.js';
+import { Wire } from '../proxy/wire.js';
 import { type DelayOptions, delayUsage, parseDelayOptions } from './options.js';
-import { roundTripMs } from './round-trip.js';
 
 const head = ['op', 'callers', 'ops/s', 'delayed', 'ratio', 'p50 ms', 'delayed', 'round trips'];
+
+const trips = 51;
 
 type Run = LoadResult & { readonly opsPerSecond: number };
 
@@ -100,4 +107,40 @@ function rowOf(op: CallerOp, callers: number, near: Run, far: Run, tripMs: numbe
 
 export function main(args: readonly string[]): Promise<void> {
   return runCommand('delay', delayUsage, () => run(args));
+}
+
+/**
+ * Calibration: measures the round-trip time through the delaying proxy to an echo server.
+ *
+ * Returns the median.
+ */
+async function roundTripMs(delayMs: number): Promise<number> {
+  const [port = 0, targetPort = 0] = await freePorts(2);
+  const [there, back] = [new Wire(), new Wire()];
+  there.delay(delayMs);
+  back.delay(delayMs);
+  const proxy = new TcpProxy({ port, targetPort, there, back });
+  const echo = createServer((socket) => socket.setNoDelay(true).pipe(socket));
+  echo.listen(targetPort, '127.0.0.1');
+  await once(echo, 'listening');
+  await proxy.open();
+  const socket = connect(port, '127.0.0.1').setNoDelay(true);
+  try {
+    return await medianTripMs(socket);
+  } finally {
+    socket.destroy();
+    await proxy.refuse();
+    echo.close();
+  }
+}
+
+async function medianTripMs(socket: Socket): Promise<number> {
+  const times: number[] = [];
+  for (let trip = 0; trip < trips; trip += 1) {
+    const startMs = performance.now();
+    socket.write('x');
+    await once(socket, 'data');
+    times.push(performance.now() - startMs);
+  }
+  return times.toSorted((a, b) => a - b)[(trips - 1) / 2] ?? 0;
 }

@@ -8,6 +8,7 @@ import {
   ClusterProcess,
   describeMachine,
   grouped,
+  Latencies,
   machineText,
   moveReplica,
   parseCommand,
@@ -18,10 +19,9 @@ import {
   waitForMembers,
   wholeNumber,
 } from '@cashe/bench';
-import { connect } from '@cashe/client';
+import { type Cashe, connect } from '@cashe/client';
 import { countDamaged, fillKeys } from '../joins/filled-keys.js';
 import { percentile } from '../moves/phases.js';
-import { Writers } from './writers.js';
 
 const usage = `usage: npm run chaos -- resize [options]
 
@@ -37,6 +37,9 @@ const calmMs = 10_000;
 const singleMoves = 3;
 const callTimeoutMs = 30_000;
 const MIB = 2 ** 20;
+
+const keyCount = 10_000;
+const value = 'x'.repeat(64);
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -160,4 +163,37 @@ function outOfServiceMs({ dir, nodes }: ClusterProcess): number[] {
 
 export function main(args: readonly string[]): Promise<void> {
   return runCommand('resize', usage, () => run(args));
+}
+
+/** Closed-loop writers that record the latency of every set. */
+class Writers {
+  failed = 0;
+  readonly #running: readonly Promise<void>[];
+  #latencies = new Latencies();
+  #sets = 0;
+  #isStopped = false;
+
+  constructor(cashe: Cashe<'string'>, count: number) {
+    this.#running = Array.from({ length: count }, () => this.#run(cashe));
+  }
+
+  /** Returns the latencies recorded since the last call and resets them. */
+  take(): Latencies {
+    const latencies = this.#latencies;
+    this.#latencies = new Latencies();
+    return latencies;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#running);
+  }
+
+  async #run(cashe: Cashe<'string'>): Promise<void> {
+    while (!this.#isStopped) {
+      const startMs = performance.now();
+      await cashe.set(`written:${this.#sets++ % keyCount}`, value).catch(() => this.failed++);
+      this.#latencies.note(performance.now() - startMs);
+    }
+  }
 }

@@ -16,18 +16,20 @@ import {
   decodeTransaction,
   deriveLimits,
   type EntryCommand,
+  encodeTransactionResult,
   type KeyPlace,
   keyText,
   type OpException,
   type Previous,
   type Settings,
+  type StepResult,
+  type Transaction,
 } from '@cashe/codec';
 import { type BatchResponse, decodeEntry } from '@cashe/store';
 import { ReferenceAccess } from './reference-access.js';
 import { type Effect, ReferenceCache, type ReferenceRecord } from './reference-cache.js';
 import { ReferenceSessions } from './reference-sessions.js';
 import { ReferenceSlots, type SlotsBetween } from './reference-slots.js';
-import { transact } from './reference-transaction.js';
 
 type MoveSlots = Extract<EntryCommand, { kind: 'moveSlots' }>;
 type MoveKeys = Extract<EntryCommand, { kind: 'moveKeys' }>;
@@ -297,4 +299,40 @@ function partOf(settings: Settings, share: number, parts: number): Settings {
 function isSame(one: Settings, other: Settings): boolean {
   const names = Object.keys(one) as (keyof Settings)[];
   return names.every((name) => one[name] === other[name]);
+}
+
+/** Executes a transaction and returns its encoded result, or undefined if its writes do not fit. */
+function transact(cache: ReferenceCache, asked: Transaction): Uint8Array | undefined {
+  const { conditions, elseOps, ops } = asked;
+  const succeeded = conditions.every(({ key, revision }) => cache.revisionOf(key) === revision);
+  const results: StepResult[] = [];
+  const isDone = cache.atomically(succeeded ? ops : elseOps, (op) => {
+    if (op.kind === 'get') results.push(seen(cache.recordOf(op.key), cache.nowMs));
+    else results.push({ ...nothing, found: cache.execute(op) === Code.OK });
+  });
+  if (!isDone) return undefined;
+  return encodeTransactionResult({ succeeded, revision: cache.revision, results });
+}
+
+const nothing: StepResult = {
+  found: false,
+  value: new Uint8Array(0),
+  revision: 0,
+  version: 0,
+  ttlMs: undefined,
+  count: undefined,
+};
+
+function seen(record: ReferenceRecord | undefined, nowMs: number): StepResult {
+  if (record === undefined) return nothing;
+  const { expireAtMs, revision, value, version } = record;
+  const ttlMs = expireAtMs === 0 ? undefined : expireAtMs - nowMs;
+  return {
+    ...nothing,
+    found: true,
+    value: new TextEncoder().encode(value),
+    revision,
+    version,
+    ttlMs,
+  };
 }

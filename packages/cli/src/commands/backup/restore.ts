@@ -1,6 +1,6 @@
 /** `cashe restore`: writes the entries of a backup, then checks which of them the cluster holds. */
-import type { CasheError } from '@cashe/client';
-import { quoted } from '@cashe/codec';
+import { type Cashe, CasheError, type CallOptions as SdkCallOptions } from '@cashe/client';
+import { lockFlag, quoted } from '@cashe/codec';
 import type { BackupEntry, BackupStart } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { Io } from '../../io/io.js';
@@ -8,7 +8,6 @@ import { CommandError, exitCodeOf, exitCodes } from '../../program/exit-codes.js
 import { type KvApi, type OpenKv, withKv } from '../keys/kv-commands.js';
 import { readBackup } from './backup-file.js';
 import { Progress } from './backup-progress.js';
-import { restoreEntries } from './restore-entries.js';
 
 const batchEntriesMax = 1_000;
 const batchBytesMax = 512 * 1024;
@@ -231,4 +230,41 @@ function* split(entries: readonly BackupEntry[]): Generator<readonly BackupEntry
     bytes += size;
   }
   if (batch.length > 0) yield batch;
+}
+
+type Writer = Pick<Cashe<'bytes'>, 'set' | 'setMany'>;
+
+/**
+ * Writes the entries of a backup into a cluster.
+ *
+ * Shortens every TTL by `ageMs`. Resolves to the number of entries written.
+ */
+async function restoreEntries(
+  cashe: Writer,
+  entries: readonly BackupEntry[],
+  ageMs: number,
+  call: SdkCallOptions,
+): Promise<number> {
+  const setEntryOf = ({ key, value, ttlMs, tags }: BackupEntry) => {
+    return { key, value, ttlMs: ttlMs === undefined ? null : ttlMs - ageMs, tags: tags?.names };
+  };
+  const restoreLock = async (entry: BackupEntry): Promise<boolean> => {
+    const { key, value, ttlMs, tags } = setEntryOf(entry);
+    // A lock from the backup must not replace the lock of a current holder.
+    const options = { ...call, ttlMs, tags, ifAbsent: true };
+    const flagged = { ...options, [lockFlag]: true };
+    const { applied } = await cashe.set(key, value, flagged).catch((error: unknown) => {
+      // On an older release, or beyond the lock quota, the key is restored as an ordinary entry.
+      const code = error instanceof CasheError ? error.code : undefined;
+      if (code !== 'INVALID_ARGUMENT' && code !== 'RESOURCE_EXHAUSTED') throw error;
+      return cashe.set(key, value, options);
+    });
+    return applied;
+  };
+  const ordinary = entries.filter(({ lock }) => !lock).map(setEntryOf);
+  const [, ...locksWritten] = await Promise.all([
+    cashe.setMany(ordinary, call),
+    ...entries.filter(({ lock }) => lock).map(restoreLock),
+  ]);
+  return ordinary.length + locksWritten.filter(Boolean).length;
 }
