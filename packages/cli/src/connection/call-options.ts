@@ -171,12 +171,12 @@ function callTls(flags: TlsFlags): CallTls | undefined {
     throw new CommandError(exitCodes.usage, '--tls-cert and --tls-key must be given together');
   }
   if (tlsCa === undefined && tlsCert === undefined) return tls === true ? true : undefined;
-  const pem = { ca: read(tlsCa), cert: read(tlsCert), key: read(tlsKey) };
-  contextOf(pem);
+  const pem = { ca: readPemFile(tlsCa), cert: readPemFile(tlsCert), key: readPemFile(tlsKey) };
+  secureContextOf(pem);
   return pem;
 }
 
-function contextOf(tls: CallTls): SecureContext {
+function secureContextOf(tls: CallTls): SecureContext {
   const { ca, cert, key }: Partial<Exclude<CallTls, true>> = tls === true ? {} : tls;
   try {
     const given = { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
@@ -186,7 +186,7 @@ function contextOf(tls: CallTls): SecureContext {
   }
 }
 
-function read(file: string | undefined): Buffer | undefined {
+function readPemFile(file: string | undefined): Buffer | undefined {
   if (file === undefined) return undefined;
   if (/-----BEGIN|^LS0tLS1CRUdJTi/.test(file)) {
     const message =

@@ -250,7 +250,7 @@ class ClientCore implements Core {
     if (this.#state !== 'open') return { code: 'CLOSED', message: 'the client is closed', outcome };
     const refused = this.#links.refusal();
     if (refused !== undefined) return { ...refused, outcome };
-    const problem = errorOf(call.op);
+    const problem = validateOp(call.op);
     if (problem !== undefined) return problem;
     const { waitingOps, waitingBytes } = this.#ledger;
     const { waitingOpsMax, waitingBytesMax } = this.#options;
@@ -487,7 +487,7 @@ class CapacityWaiters {
 }
 
 /** Returns the failure if the op is invalid, so that it need not be sent. */
-function errorOf({ keepTtl, key, kind, noTtl, ttlMs }: Op): Failure | undefined {
+function validateOp({ keepTtl, key, kind, noTtl, ttlMs }: Op): Failure | undefined {
   const outcome = 'notCommitted' as const;
   const isEveryKey = key === '' && opRule(kind).isRange;
   const refusal = isEveryKey ? undefined : validateKey(key);

@@ -55,7 +55,7 @@ export class Cluster {
   readonly #migration: SlotMigration;
   readonly #history: HistoryMonitor;
   readonly #holds: HoldReporter;
-  readonly #hellos: Hellos;
+  readonly #hellos: HelloCache;
   readonly #rebalancer: LeaderRebalancer;
   /** The node has joined, but its meta group state still predates its own admission. */
   #isNew = true;
@@ -73,7 +73,7 @@ export class Cluster {
     this.#ports = ports;
     this.host = host;
     this.#replicas = replicas;
-    this.#hellos = new Hellos(identity);
+    this.#hellos = new HelloCache(identity);
     this.#peers = new Peers(identity, this.#meta().store.placement());
     this.#groupHeartbeats = new GroupHeartbeats({
       nowMs: () => ports.clock.nowMs(),
@@ -530,7 +530,7 @@ function replicaPlaces(
   });
 }
 
-interface Made {
+interface CachedHello {
   readonly settings: Settings;
   readonly groups: GroupsState;
   readonly hello: HelloView;
@@ -541,9 +541,9 @@ interface Made {
  * It derives from the settings and group table. Both are immutable objects, so it is rebuilt only
  * when one is replaced.
  */
-class Hellos {
+class HelloCache {
   readonly #identity: ClusterIdentity;
-  #last: Made | undefined;
+  #last: CachedHello | undefined;
 
   constructor(identity: ClusterIdentity) {
     this.#identity = identity;

@@ -509,7 +509,7 @@ class Listeners<Value> {
   }
 }
 
-interface Verdict {
+interface PeerRejection {
   /** The error message for the rejected node. */
   readonly message: string;
   /** Whether this node's member list is known to be current. */
@@ -527,7 +527,7 @@ interface Verdict {
 function unknownPeerError(
   meta: Pick<Replica, 'store' | 'leads' | 'isSettled'> | undefined,
   { nodeId, nodeUid }: ForwardingNode,
-): Verdict | undefined {
+): PeerRejection | undefined {
   if (meta === undefined) return undefined;
   const nodes = meta.store.nodes();
   if (nodes.some((node) => node.nodeId === nodeId && node.nodeUid === nodeUid)) return undefined;

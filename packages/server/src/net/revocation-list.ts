@@ -137,6 +137,8 @@ function isSignedBy(
   }
 }
 
+// A minimal DER (X.690) reader, sufficient for certificate revocation lists.
+
 interface DerElement {
   readonly tag: number;
   /** The element including its tag and length. */
@@ -146,11 +148,7 @@ interface DerElement {
 
 const LENGTH_BYTES_MAX = 4;
 
-/**
- * A minimal DER (X.690) reader, sufficient for certificate revocation lists.
- *
- * Reads the element at `start`. Throws a RangeError if it is malformed or truncated.
- */
+/** Reads the DER element at `start`. Throws a RangeError if it is malformed or truncated. */
 function derElement(bytes: Buffer, start: number): DerElement {
   const tag = byteAt(bytes, start);
   const first = byteAt(bytes, start + 1);

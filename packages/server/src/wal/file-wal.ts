@@ -340,7 +340,7 @@ class BlockBuffer {
 
   /** Returns a buffer of at least `bytes` bytes. Its previous contents are not preserved. */
   take(bytes: number): Uint8Array {
-    const size = sizeFor(bytes);
+    const size = bufferSizeFor(bytes);
     this.#smallBlocks = size * 4 <= this.#bytes.length ? this.#smallBlocks + 1 : 0;
     if (size > this.#bytes.length || this.#smallBlocks > SMALL_BLOCKS_MAX) {
       this.#bytes = this.#directory.allocate(size);
@@ -350,7 +350,7 @@ class BlockBuffer {
   }
 }
 
-function sizeFor(bytes: number): number {
+function bufferSizeFor(bytes: number): number {
   let size = BUFFER_BYTES_MIN;
   while (size < bytes) size *= 2;
   return size;

@@ -9,6 +9,11 @@ import { openWal, WAL_DIRECTORY } from './open-wal.js';
 import { readRecordFile, writeRecordFile } from './record-file.js';
 import { openSnapshotStore } from './snapshot-store.js';
 
+/**
+ * The uid of the node that owns a log, in a file next to its segments. Replica ids repeat between
+ * clusters, so nothing else reveals a log that was copied from another cluster. Older releases
+ * ignore the file because its name starts with a dot.
+ */
 const OWNER_FILE = '.owner';
 
 interface StorageOptions {
@@ -69,13 +74,7 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
   }
 }
 
-/**
- * The uid of the node that owns a log, in a file next to its segments. Replica ids repeat between
- * clusters, so nothing else reveals a log that was copied from another cluster. Older releases
- * ignore the file because its name starts with a dot.
- *
- * Returns the log's owner. A log that has none yet becomes that of `nodeUid`.
- */
+/** Returns the log's owner. A log that has none yet becomes that of `nodeUid`. */
 async function claimLog(root: Directory, nodeUid: string): Promise<string> {
   const directory = await result<Directory>((done) => root.directory(WAL_DIRECTORY, done));
   const names = await result<readonly string[]>((done) => directory.list(done));

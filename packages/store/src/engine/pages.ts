@@ -46,7 +46,7 @@ const UNITS_PER_RELEASED = 4;
  * A bump allocator for copies of small values returned by reads; a separate ArrayBuffer for each
  * would cost more than the copy. Blocks are never reused and are freed by the GC.
  */
-const BLOCK_BYTES: number = 64 * 1024;
+const COPY_BLOCK_BYTES: number = 64 * 1024;
 
 interface Page {
   readonly bytes: Uint8Array;
@@ -413,7 +413,7 @@ class Copies {
   of(words: Int32Array, start: number, length: number): Uint8Array {
     const wordCount = (length + 3) >>> 2;
     if (this.used + wordCount > this.words.length) {
-      this.block = new ArrayBuffer(BLOCK_BYTES);
+      this.block = new ArrayBuffer(COPY_BLOCK_BYTES);
       this.words = new Int32Array(this.block);
       this.used = 0;
     }

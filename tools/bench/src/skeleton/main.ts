@@ -164,11 +164,7 @@ nothing else. The difference in throughput is Cashe's own overhead. The runs are
   --rounds N         the medians of all rounds are shown; default 7
   --groups N         also run Cashe with N shards, and a skeleton whose three nodes all lead`;
 
-/**
- * Command-line options of `npm run bench -- skeleton`.
- *
- * Returns undefined for --help.
- */
+/** Returns undefined for --help. */
 function parseSkeletonOptions(args: readonly string[]): SkeletonOptions | undefined {
   const text = { type: 'string' } as const;
   const { values } = parseCommand({

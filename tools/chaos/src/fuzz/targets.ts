@@ -54,10 +54,10 @@ type Parts = readonly Buffer[];
 
 /** Generates input in the wrong protocol: HTTP/1, TLS, SSH, Redis or random bytes. */
 function strangeBytes(random: SeededRandom): Parts {
-  return [random.pick(strange)(random)];
+  return [random.pick(wrongProtocols)(random)];
 }
 
-const strange: readonly ((random: SeededRandom) => Buffer)[] = [
+const wrongProtocols: readonly ((random: SeededRandom) => Buffer)[] = [
   (random) => randomBytes(random, random.pick([1, 9, 100, 5_000])),
   () => Buffer.alloc(0),
   () => Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n'),

@@ -39,7 +39,7 @@ const callTimeoutMs = 30_000;
 const MIB = 2 ** 20;
 
 const keyCount = 10_000;
-const value = 'x'.repeat(64);
+const writtenValue = 'x'.repeat(64);
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -192,7 +192,9 @@ class Writers {
   async #run(cashe: Cashe<'string'>): Promise<void> {
     while (!this.#isStopped) {
       const startMs = performance.now();
-      await cashe.set(`written:${this.#sets++ % keyCount}`, value).catch(() => this.failed++);
+      await cashe
+        .set(`written:${this.#sets++ % keyCount}`, writtenValue)
+        .catch(() => this.failed++);
       this.#latencies.note(performance.now() - startMs);
     }
   }

@@ -127,10 +127,9 @@ export class Trials {
 }
 
 /**
- * Creates built copies of the repository in which a single file can be replaced by a mutant.
- *
- * Copies the workspaces and their build output. The copy is independent of the original, so either
- * may change. Third-party dependencies are symlinked.
+ * Copies the workspaces and their build output, so that one file can be replaced by a mutant. The
+ * copy is independent of the original, so either may change.
+ * Third-party dependencies are symlinked.
  */
 function copyTree(root: string, to: string): void {
   const scope = join(to, 'node_modules', '@cashe');

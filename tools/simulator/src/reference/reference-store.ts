@@ -307,14 +307,14 @@ function transact(cache: ReferenceCache, asked: Transaction): Uint8Array | undef
   const succeeded = conditions.every(({ key, revision }) => cache.revisionOf(key) === revision);
   const results: StepResult[] = [];
   const isDone = cache.atomically(succeeded ? ops : elseOps, (op) => {
-    if (op.kind === 'get') results.push(seen(cache.recordOf(op.key), cache.nowMs));
-    else results.push({ ...nothing, found: cache.execute(op) === Code.OK });
+    if (op.kind === 'get') results.push(stepResultOf(cache.recordOf(op.key), cache.nowMs));
+    else results.push({ ...emptyStepResult, found: cache.execute(op) === Code.OK });
   });
   if (!isDone) return undefined;
   return encodeTransactionResult({ succeeded, revision: cache.revision, results });
 }
 
-const nothing: StepResult = {
+const emptyStepResult: StepResult = {
   found: false,
   value: new Uint8Array(0),
   revision: 0,
@@ -323,12 +323,12 @@ const nothing: StepResult = {
   count: undefined,
 };
 
-function seen(record: ReferenceRecord | undefined, nowMs: number): StepResult {
-  if (record === undefined) return nothing;
+function stepResultOf(record: ReferenceRecord | undefined, nowMs: number): StepResult {
+  if (record === undefined) return emptyStepResult;
   const { expireAtMs, revision, value, version } = record;
   const ttlMs = expireAtMs === 0 ? undefined : expireAtMs - nowMs;
   return {
-    ...nothing,
+    ...emptyStepResult,
     found: true,
     value: new TextEncoder().encode(value),
     revision,

@@ -235,9 +235,8 @@ function* split(entries: readonly BackupEntry[]): Generator<readonly BackupEntry
 type Writer = Pick<Cashe<'bytes'>, 'set' | 'setMany'>;
 
 /**
- * Writes the entries of a backup into a cluster.
- *
- * Shortens every TTL by `ageMs`. Resolves to the number of entries written.
+ * Writes the entries of a backup into a cluster, with every TTL shortened by `ageMs`. Resolves to
+ * the number of entries written.
  */
 async function restoreEntries(
   cashe: Writer,

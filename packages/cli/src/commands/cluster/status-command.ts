@@ -248,14 +248,14 @@ class Screen {
       await this.#io.write(isFirst ? text : `\n${text}`);
       return;
     }
-    const lines = fitting(text.trimEnd().split('\n'), screen);
+    const lines = fitToScreen(text.trimEnd().split('\n'), screen);
     const drawn = lines.map((line) => `${printable(line)}${END_OF_LINE}\n`).join('');
     await this.#io.write(Buffer.from(`${isFirst ? CLEAR : ''}${HOME}${drawn}${END_OF_SCREEN}`));
   }
 }
 
 /** Drops the lines that do not fit, because they would scroll the first lines off the screen. */
-function fitting(
+function fitToScreen(
   lines: readonly string[],
   { columns, rows }: { readonly columns: number; readonly rows: number },
 ): readonly string[] {

@@ -306,7 +306,7 @@ async function runWithin(
     const fitting = Math.floor((answerBytesMax - bytes) / (RESULT_BYTES + valueBytesMax));
     const end = endOfSlice(ops, settled.length, bytes === 0 ? Math.max(1, fitting) : fitting);
     if (end === settled.length) {
-      settled.push({ kind: 'failed', error: tooMuch(ops[end]?.key, answerBytesMax) });
+      settled.push({ kind: 'failed', error: responseLimitError(ops[end]?.key, answerBytesMax) });
       continue;
     }
     const done = await run(ops.slice(settled.length, end));
@@ -330,7 +330,7 @@ function endOfSlice(ops: readonly Op[], start: number, valuesMax: number): numbe
   return ops.length;
 }
 
-function tooMuch(key: string | undefined, bytes: number): CasheError {
+function responseLimitError(key: string | undefined, bytes: number): CasheError {
   const message = `previous values could exceed the ${bytes}-byte response limit; send fewer ops`;
   return new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted', key });
 }

@@ -104,8 +104,6 @@ function endBroken(stream: ServerHttp2Stream): void {
  * Copies small received chunks out of their network packet. A chunk is a view of its packet, so
  * holding one byte can pin 64 KiB that no quota counts. One client could otherwise exhaust a node's
  * memory with messages that it never finishes.
- *
- * Makes the stream copy every chunk that is only a small part of its packet.
  */
 function copySmallChunks(stream: ServerHttp2Stream): void {
   stream.push = pushDetached;
