@@ -24,6 +24,7 @@ export { hostsOf } from './placement/replica-hosts.js';
 export type {
   AdminCall,
   AdminResponse,
+  CancelSignal,
   Clock,
   Digest,
   DigestReport,
@@ -34,7 +35,6 @@ export type {
   ForwardingNode,
   GroupNotice,
   GroupState,
-  LeaveSignal,
   Logger,
   MemberPart,
   MemberView,

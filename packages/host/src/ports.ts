@@ -252,7 +252,7 @@ export type ForwardedCall =
   | (Requester & { readonly kind: 'admin'; readonly call: AdminCall });
 
 /** Signals that a caller has cancelled. The standard AbortSignal satisfies this interface. */
-export interface LeaveSignal {
+export interface CancelSignal {
   readonly aborted: boolean;
   addEventListener(type: 'abort', listener: () => void): void;
   removeEventListener(type: 'abort', listener: () => void): void;
@@ -263,7 +263,7 @@ export interface Requester {
   readonly origin: Origin;
   readonly remainingMs: number;
   /** Aborted when the caller cancels or disconnects. */
-  readonly signal?: LeaveSignal | undefined;
+  readonly signal?: CancelSignal | undefined;
 }
 
 export type ForwardedResponse = WriteAnswer | ReadAnswer | SessionAnswer | AdminResponse;

@@ -19,7 +19,7 @@ export { type MemberClient, MemberRefusal } from './node/bootstrap/join.js';
 export { type Genesis, newGenesisRecord, readGenesis } from './node/bootstrap/records.js';
 export { keepRecordCurrent } from './node/membership.js';
 export { Storage } from './node/wiring/storage.js';
-export type { FoundHandler } from './rpc/bootstrap-rpc.js';
+export type { BootstrapHandler } from './rpc/bootstrap-rpc.js';
 export { configurationCodec } from './rpc/configuration-codec.js';
 export { decodeFrame, encodeFrame } from './rpc/raft-codec.js';
 export { BLOCK_HEADER_BYTES, blockBytes, checkBlock, peekBlock } from './wal/block.js';

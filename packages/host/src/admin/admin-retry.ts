@@ -1,7 +1,7 @@
 /** Retries admin calls, and works out the outcome when an earlier attempt may have succeeded. */
 
 import { Code, Outcome } from '@cashe/codec';
-import type { AdminCall, AdminResponse, Clock, LeaveSignal, Scheduler } from '../ports.js';
+import type { AdminCall, AdminResponse, CancelSignal, Clock, Scheduler } from '../ports.js';
 import { unknown } from './rejection.js';
 
 /** Delay between attempts. */
@@ -30,7 +30,7 @@ interface RetryPorts {
 
 interface Waiting {
   readonly remainingMs: number;
-  readonly signal: LeaveSignal | undefined;
+  readonly signal: CancelSignal | undefined;
 }
 
 /**
@@ -81,7 +81,7 @@ export function retryAdminCall(
  * Wraps `done` so that it is called once, at the latest when the caller cancels. A quorum may take
  * arbitrarily long.
  */
-export function untilCancelled(signal: LeaveSignal | undefined, done: Done): Done {
+export function untilCancelled(signal: CancelSignal | undefined, done: Done): Done {
   if (signal === undefined) return done;
   let isOver = false;
   const end = (response: AdminResponse): void => {

@@ -20,7 +20,14 @@ import {
   validateSettings,
 } from '@cashe/codec';
 import { encodeAccessPolicy } from '@cashe/store';
-import type { AdminCall, AdminResponse, Clock, GroupState, LeaveSignal, Logger } from '../ports.js';
+import type {
+  AdminCall,
+  AdminResponse,
+  CancelSignal,
+  Clock,
+  GroupState,
+  Logger,
+} from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { BarrierDone } from '../requests/reads.js';
 import { runCommand } from './admin-command.js';
@@ -65,7 +72,7 @@ export type SettingsRule = (stated: SettingsChanges) => string | undefined;
 export interface Caller {
   readonly origin: Origin;
   readonly deadlineMs: number;
-  readonly signal?: LeaveSignal | undefined;
+  readonly signal?: CancelSignal | undefined;
 }
 
 /**

@@ -24,8 +24,8 @@ import type {
   AdminCall,
   AdminResponse,
   ArrivingSnapshot,
+  CancelSignal,
   Digest,
-  LeaveSignal,
   MemberView,
   ReplicaPlace,
 } from '../ports.js';
@@ -119,7 +119,7 @@ export interface Calls {
     origin: Origin,
     remainingMs: number,
     done: (response: AdminResponse) => void,
-    signal?: LeaveSignal,
+    signal?: CancelSignal,
   ): void;
   /**
    * Opens a backup of a group that this node leads. Returns a function that cancels the request.

@@ -30,11 +30,11 @@ import { outdatedLeader, upgradeFirst } from '../node/version-gate.js';
 import type {
   AdminCall,
   AdminResponse,
+  CancelSignal,
   Clock,
   ForwardedCall,
   ForwardedResponse,
   ForwardingNode,
-  LeaveSignal,
   ReplicaAddress,
   Requester,
   Scheduler,
@@ -267,7 +267,7 @@ export class NodeCalls implements Calls {
     origin: Origin,
     remainingMs: number,
     done: (response: AdminResponse) => void,
-    signal?: LeaveSignal,
+    signal?: CancelSignal,
   ): void {
     const { clock, scheduler } = this.#ports;
     const ports = {

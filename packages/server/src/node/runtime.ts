@@ -276,7 +276,7 @@ export class NodeRuntime implements RunningNode {
     return admit(this.#options, context, this.#storage, {
       terms: this.#genesisTerms,
       randomBytes,
-      serveFounders: (handler) => transport.serveFounders(handler),
+      serveBootstrapRequests: (handler) => transport.serveBootstrapRequests(handler),
       serveWaiting: this.#options.waitForJoin
         ? (waiting) => this.#introductions.waits(waiting)
         : undefined,
@@ -328,7 +328,7 @@ export class NodeRuntime implements RunningNode {
     });
     const { founders = [] } = this.#options;
     const hash = foundersHash(founders, this.#genesisTerms);
-    this.#transport.serveFounders(
+    this.#transport.serveBootstrapRequests(
       new BootstrapResponder(this.#addresses, genesis, hash, (notice) =>
         this.#onRecovery(notice, genesis.clusterId),
       ),

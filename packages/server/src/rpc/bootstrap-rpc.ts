@@ -46,7 +46,7 @@ export interface BootstrapResponse {
 }
 
 /** Handles bootstrap requests, both before and after the node belongs to a cluster. */
-export interface FoundHandler {
+export interface BootstrapHandler {
   onFound(request: FoundRequest): BootstrapResponse;
 }
 
@@ -74,7 +74,7 @@ export async function queryInitialMember(
 
 /** Serves the `Found` RPC. `handler` is looked up on each call, because it is set after binding. */
 export function serveBootstrap(
-  handler: () => FoundHandler | undefined,
+  handler: () => BootstrapHandler | undefined,
   material: PeerMaterial,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, callback) => {

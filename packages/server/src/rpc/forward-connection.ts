@@ -6,9 +6,9 @@ import {
   type Origin,
 } from '@cashe/codec';
 import {
+  type CancelSignal,
   type ForwardedCall,
   type ForwardedResponse,
-  type LeaveSignal,
   notServed,
   Quotas,
   type TimerHandle,
@@ -43,7 +43,7 @@ interface InFlight {
   sweepsLeft: number;
   readonly done: ForwardDone;
   /** Aborted when the client cancels the request. */
-  readonly signal: LeaveSignal | undefined;
+  readonly signal: CancelSignal | undefined;
 }
 
 const SWEEP_MS = 500;

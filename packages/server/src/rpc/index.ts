@@ -1,6 +1,6 @@
 export {
+  type BootstrapHandler,
   type BootstrapResponse,
-  type FoundHandler,
   type FoundRequest,
   InitialMemberUnreachableError,
   type RecoveryNotice,

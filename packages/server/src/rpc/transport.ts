@@ -13,8 +13,8 @@ import type { InstallSnapshotRequest } from '@cashe/raft';
 import type { HostPort } from '../net/address.js';
 import type { Relay, RelayHandler } from '../wire/relay.js';
 import {
+  type BootstrapHandler,
   type BootstrapResponse,
-  type FoundHandler,
   type FoundRequest,
   queryInitialMember,
   serveBootstrap,
@@ -82,7 +82,7 @@ export class PeerTransport implements Transport {
   readonly #drops = { unknownPeer: 0, notConnected: 0, queueFull: 0, late: 0, foreign: 0 };
   /** Replicas for which an AppendEntries request was dropped since the last flush. */
   readonly #unreachable = new ReplicaMap<true>();
-  #foundHandler: FoundHandler | undefined;
+  #foundHandler: BootstrapHandler | undefined;
   #introductionHandler: IntroductionHandler | undefined;
 
   constructor(options: TransportOptions) {
@@ -139,7 +139,7 @@ export class PeerTransport implements Transport {
   }
 
   /** Sets the handler for bootstrap requests. Until then, they fail with UNAVAILABLE. */
-  serveFounders(handler: FoundHandler): void {
+  serveBootstrapRequests(handler: BootstrapHandler): void {
     this.#foundHandler = handler;
   }
 

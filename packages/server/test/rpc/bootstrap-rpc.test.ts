@@ -30,7 +30,7 @@ describe('initial members', () => {
     const one = await nodes.start(1, { attach: false });
     const two = await nodes.start(2, { attach: false });
     const asked: unknown[] = [];
-    two.transport.serveFounders({
+    two.transport.serveBootstrapRequests({
       onFound: (received) => {
         asked.push(received);
         return answer;

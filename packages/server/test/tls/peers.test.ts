@@ -195,7 +195,7 @@ describe('nodes with TLS', () => {
     const found = { nodeUid: 'u', foundersHash: 'h', genesis: undefined };
     const told = { blank: true, joining: false, roomBytes: 0, zone: '' };
     const response = { ...found, nodeId: 'n3', ...told };
-    two.transport.serveFounders({ onFound: () => response });
+    two.transport.serveBootstrapRequests({ onFound: () => response });
     const asked = one.transport.queryInitialMember(
       `127.0.0.1:${two.port}`,
       { ...found, nodeId: 'n1' },

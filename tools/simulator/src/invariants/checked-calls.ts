@@ -2,7 +2,7 @@
  * Wraps NodeCalls to check that the executing node responds to every request by its deadline, no
  * matter how far its state machine lags.
  */
-import { type LeaveSignal, NodeCalls } from '@cashe/host';
+import { type CancelSignal, NodeCalls } from '@cashe/host';
 
 /** Grace period after the deadline, in periodic checks (one per `POLL_MS`) of a running node. */
 const LATE_CHECKS_MAX = 10;
@@ -69,7 +69,7 @@ export class CheckedCalls extends NodeCalls {
     what: string,
     remainingMs: number,
     done: (response: Reply) => void,
-    signal?: LeaveSignal,
+    signal?: CancelSignal,
   ): (response: Reply) => void {
     const wait = { what, deadlineMs: this.#clock.nowMs() + remainingMs, lateChecks: 0 };
     this.#waits.add(wait);

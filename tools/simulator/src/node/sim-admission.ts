@@ -34,7 +34,7 @@ export function simAdmissionPorts(
       groupCount: world.groups.initialCount,
     },
     randomBytes: (count) => node.random.bytes(count),
-    serveFounders: (handler) => {
+    serveBootstrapRequests: (handler) => {
       node.founders = handler;
     },
     queryInitialMember: (address, request, timeoutMs) => {

@@ -20,12 +20,12 @@ import {
   type AdmissionContext,
   AdmissionError,
   admit,
+  type BootstrapHandler,
   BootstrapResponder,
   clusterIdentity,
   configurationCodec,
   defaultSessionLimits,
   existingAdmission,
-  type FoundHandler,
   foundersHash,
   keepRecordCurrent,
   type Pausing,
@@ -75,7 +75,7 @@ export class SimNode implements SimulatedNode {
   clusterId = '';
   replicaId = 0;
   nodeUid = '';
-  founders: FoundHandler | undefined;
+  founders: BootstrapHandler | undefined;
   joinThrough: string | undefined;
   rejoin = false;
   calls: CheckedCalls | undefined;

@@ -1,6 +1,6 @@
 import type { Scheduler as ClientScheduler } from '@cashe/client/core';
 import type { Cluster, Quotas } from '@cashe/host';
-import type { FoundHandler } from '@cashe/server/simulation';
+import type { BootstrapHandler } from '@cashe/server/simulation';
 import type { DamageKind } from '../environment/damage.js';
 import type { DiskFaults } from '../environment/disk-faults.js';
 import type { NodeClock } from '../environment/node-clock.js';
@@ -37,7 +37,7 @@ export interface SimulatedNode {
   /** Whether the data directory is marked as removed. Such a node can start only to rejoin. */
   readonly isRetired: boolean;
   /** Handles bootstrap requests from other initial members. */
-  founders: FoundHandler | undefined;
+  founders: BootstrapHandler | undefined;
   /** Client address of the member to join through. Takes effect at the next start. */
   joinThrough: string | undefined;
   rejoin: boolean;

@@ -4,7 +4,7 @@
  * adding a member is idempotent and the node persists its admission before it responds.
  */
 import { Code, Outcome } from '@cashe/codec';
-import type { AdminCall, AdminResponse, Calls, LeaveSignal, Requester } from '@cashe/host';
+import type { AdminCall, AdminResponse, Calls, CancelSignal, Requester } from '@cashe/host';
 import { parseAddress } from '../../net/address.js';
 import {
   type Admitting,
@@ -38,7 +38,7 @@ interface Added {
 
 interface DeliveryLimits {
   readonly deadlineMs: number;
-  readonly signal: LeaveSignal | undefined;
+  readonly signal: CancelSignal | undefined;
 }
 
 type AddMember = Extract<AdminCall, { kind: 'addMember' }>;

@@ -1,5 +1,5 @@
 /** The records that make a node a cluster member, whether it bootstrapped or joined. */
-import type { ClusterIdentity, LeaveSignal, Scheduler } from '@cashe/host';
+import type { CancelSignal, ClusterIdentity, Scheduler } from '@cashe/host';
 import type { Genesis, Identity } from './records.js';
 
 export interface Admission {
@@ -56,7 +56,7 @@ export interface AdmissionContext extends Pausing {
 export function pause(
   { scheduler, random }: Omit<Pausing, 'signal'>,
   ms: number,
-  ...signals: readonly LeaveSignal[]
+  ...signals: readonly CancelSignal[]
 ): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

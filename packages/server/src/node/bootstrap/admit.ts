@@ -1,7 +1,7 @@
 /** Decides how a node enters a cluster: it resumes its membership, bootstraps, or joins. */
 
 import type { NodeOptions } from '../../config/options.js';
-import type { BootstrapResponse, FoundHandler, FoundRequest } from '../../rpc/index.js';
+import type { BootstrapHandler, BootstrapResponse, FoundRequest } from '../../rpc/index.js';
 import type { Storage } from '../wiring/storage.js';
 import { type Admission, type AdmissionContext, AdmissionError } from './admission.js';
 import { Bootstrap } from './bootstrap.js';
@@ -18,7 +18,7 @@ export interface AdmissionPorts {
   /** The initial configuration, used if this node bootstraps a cluster. */
   readonly terms: GenesisTerms;
   readonly randomBytes: (count: number) => Uint8Array;
-  serveFounders(handler: FoundHandler): void;
+  serveBootstrapRequests(handler: BootstrapHandler): void;
   queryInitialMember(
     address: string,
     request: FoundRequest,
@@ -95,7 +95,7 @@ export async function admit(
     persist: (admission) => storage.admit(admission),
     ask: (address, request, timeoutMs) => ports.queryInitialMember(address, request, timeoutMs),
   });
-  ports.serveFounders(bootstrap);
+  ports.serveBootstrapRequests(bootstrap);
   const result = await bootstrap.run();
   if (result.kind === 'founded') return result.admission;
   if (result.kind === 'stopped') return undefined;

@@ -8,8 +8,8 @@ import { createHash } from 'node:crypto';
 import { memoryBudgetError, type Room } from '@cashe/host';
 import type { Founder } from '../../config/options.js';
 import type {
+  BootstrapHandler,
   BootstrapResponse,
-  FoundHandler,
   FoundRequest,
   LocalIdentity,
   RecoveryNotice,
@@ -64,7 +64,7 @@ type PollResult =
   | { readonly founder: Founder; readonly problem: string };
 
 /** Runs this node's side of the bootstrap and responds to the other initial members. */
-export class Bootstrap implements FoundHandler {
+export class Bootstrap implements BootstrapHandler {
   readonly #context: AdmissionContext;
   readonly #options: BootstrapOptions;
   readonly #hash: string;
@@ -258,7 +258,7 @@ export class Bootstrap implements FoundHandler {
 }
 
 /** Responds to late or restarted initial members after this node has entered a cluster. */
-export class BootstrapResponder implements FoundHandler {
+export class BootstrapResponder implements BootstrapHandler {
   readonly #response: BootstrapResponse;
   readonly #onRecovery: ((notice: RecoveryNotice) => void) | undefined;
 
