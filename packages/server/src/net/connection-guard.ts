@@ -17,7 +17,10 @@ interface ConnectionGuardOptions {
   readonly onAged: (session: ServerHttp2Session) => void;
 }
 
-/** Requests that were in flight when GOAWAY was sent are accepted for this long (RFC 9113, 6.8). */
+/**
+ * After sending GOAWAY, keep accepting requests for this long, because some may already be in
+ * flight (RFC 9113, 6.8).
+ */
 const CROSSING_MS = 1_000;
 const LAST_STREAM_MAX = 2 ** 31 - 1;
 
@@ -50,7 +53,8 @@ export class ConnectionGuard {
   #onSession(session: ServerHttp2Session, socket: Socket | undefined): void {
     const { limits, hasAge, onNoRequest } = this.#options;
     const first = setTimeout(() => {
-      // A session that is destroyed but has not emitted 'close' yet has no socket.
+      // The session may be destroyed without having emitted 'close' yet. It then has no socket for
+      // `onNoRequest` to read.
       if (session.destroyed) return;
       onNoRequest(session);
       session.destroy();

@@ -5,20 +5,22 @@ import { formatAddress } from './address.js';
 import { socketOf } from './grpc-js/call-stream.js';
 import { principalOfSocket } from './peer-identity.js';
 
-/** A socket's remote end. Both fields are undefined once the socket is closed. */
+/** A socket's remote end. Both fields may be undefined once the socket is closed. */
 interface RemoteEnd {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }
 
-/** Returns `address:port`, or an empty string if the socket is closed. */
+/**
+ * Returns `address:port`, or an empty string if the socket has closed and its address is unknown.
+ */
 export function remoteOf(socket: RemoteEnd | undefined): string {
   const { remoteAddress, remotePort } = socket ?? {};
   if (remoteAddress === undefined) return '';
   return formatAddress(remoteAddress, remotePort ?? 0);
 }
 
-/** An anonymous origin, for quotas that distinguish clients by address only. */
+/** Identifies a client by its address alone, as the anonymous principal, for per-address quotas. */
 export function originOfSocket(socket: RemoteEnd): Origin {
   return originAt(ANONYMOUS, remoteOf(socket));
 }

@@ -37,7 +37,7 @@ export class GrpcConnections {
   readonly #acceptor: TlsAcceptor | undefined;
   readonly #rejections = new RejectionServer();
   readonly #guard: ConnectionGuard;
-  /** Bounded by connectionsMax per listen address. */
+  /** The open sockets; at most connectionsMax per listen address. */
   readonly #sockets = new Set<Socket>();
 
   constructor(options: ConnectionOptions) {
@@ -74,7 +74,7 @@ export class GrpcConnections {
   accept(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    socket.on('error', () => undefined); // The socket's owner sees the 'close' that follows.
+    socket.on('error', () => undefined); // Ignored: 'close' follows and does the cleanup.
     const { limits, tls, onRejected } = this.#options;
     const { handshakeTimeoutMs, firstRequestTimeoutMs } = limits;
     const timeoutMs = tls === undefined ? firstRequestTimeoutMs : handshakeTimeoutMs;
@@ -90,7 +90,7 @@ export class GrpcConnections {
     });
   }
 
-  /** Stops following certificate changes, as the port accepts no new connections. */
+  /** Unsubscribes from certificate reloads. Call it when the port stops accepting connections. */
   close(): void {
     this.#acceptor?.stop();
   }

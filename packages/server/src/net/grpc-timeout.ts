@@ -1,4 +1,4 @@
-/** The `grpc-timeout` request header. */
+/** Parses and caps the `grpc-timeout` request header. */
 import type { IncomingHttpHeaders } from 'node:http2';
 
 const timeoutPattern = /^([0-9]{1,8})([HMSmun])$/;
@@ -14,7 +14,7 @@ const unitMs: Readonly<Record<string, number>> = {
 /** About 23 days: fits in 31 bits of milliseconds, and far exceeds any deadline a node grants. */
 const timeoutSecondsMax = 2_000_000;
 
-/** In milliseconds; Infinity without a deadline, undefined when the header is malformed. */
+/** Returns the timeout in ms: Infinity if there is no header, undefined if it is malformed. */
 export function timeoutOf(headers: IncomingHttpHeaders): number | undefined {
   const text = headers['grpc-timeout'];
   if (text === undefined) return Number.POSITIVE_INFINITY;
@@ -22,7 +22,10 @@ export function timeoutOf(headers: IncomingHttpHeaders): number | undefined {
   return count === undefined ? undefined : Number(count) * (unitMs[unit] ?? 0);
 }
 
-/** grpc-js truncates the timeout to 32 bits, so a longer one would wrap and expire early. */
+/**
+ * Caps the header in place. grpc-js truncates the timeout to 32 bits, so a longer one would wrap
+ * and expire early.
+ */
 export function capTimeout(headers: IncomingHttpHeaders): void {
   if (headers['grpc-timeout'] === undefined) return;
   const timeoutMs = timeoutOf(headers) ?? 0;

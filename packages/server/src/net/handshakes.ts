@@ -26,7 +26,7 @@ export class Handshakes {
   readonly #windowMs: number;
   /** Handshakes in the window, oldest first; bounded by handshakesBurstMax. */
   #recent: RecentHandshake[] = [];
-  /** Bounded by handshakesInFlightMax. */
+  /** The client of each unfinished handshake, by connection; bounded by handshakesInFlightMax. */
   readonly #inProgress = new Map<string, Origin>();
 
   constructor(limits: HandshakeLimits) {
@@ -41,7 +41,10 @@ export class Handshakes {
     return this.#inFlight.total;
   }
 
-  /** Returns false if the port or the client's address is over a handshake limit. */
+  /**
+   * Admits a new handshake. Returns false if the socket is closed, or if the port or the client's
+   * address is over a handshake limit.
+   */
   begin(socket: Socket): boolean {
     // The socket is already closed and has no address to identify it by.
     if (socket.remoteAddress === undefined) return false;

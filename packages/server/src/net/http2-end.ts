@@ -7,7 +7,10 @@
  */
 import type { Http2Server, ServerHttp2Session } from 'node:http2';
 
-/** Applies to connections accepted after this call. */
+/**
+ * Makes the server's sessions defer `close` and `destroy` until Node's HTTP/2 parser has returned.
+ * Applies only to connections accepted after this call.
+ */
 export function endOutsideParser(server: Http2Server): void {
   server.on('session', deferEnds);
 }

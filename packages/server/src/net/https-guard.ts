@@ -41,7 +41,7 @@ export class HttpsGuard {
 
   /** Passes an accepted connection to the server if it starts TLS within the handshake limits. */
   accept(socket: Socket): void {
-    socket.on('error', () => undefined); // The socket's owner sees the 'close' that follows.
+    socket.on('error', () => undefined); // Ignored: 'close' follows and does the cleanup.
     const { server, onRejected } = this.#options;
     const { handshakeTimeoutMs } = this.#limits;
     this.#silent.add(socket);

@@ -8,7 +8,7 @@ export interface ConnectionLimits {
   readonly handshakesPerSecondMax: number;
   /** Maximum burst of new TLS handshakes after a quiet period. */
   readonly handshakesBurstMax: number;
-  /** Timeout from accepting a connection to completing its TLS handshake. */
+  /** Timeout for the TLS handshake. The wait for the client's first bytes has the same timeout. */
   readonly handshakeTimeoutMs: number;
   /** Timeout from the TLS handshake (or from accept, without TLS) to the first request. */
   readonly firstRequestTimeoutMs: number;
@@ -18,7 +18,10 @@ export interface ConnectionLimits {
   readonly connectionAgeGraceMs: number;
 }
 
-/** A handshake blocks the event loop for 1.3 ms, so 200 per second use about a quarter of it. */
+/**
+ * A TLS handshake takes 1.3 ms of CPU time, so the default of 200 per second uses about a quarter
+ * of the event loop.
+ */
 export const defaultConnectionLimits: ConnectionLimits = {
   connectionsMax: 10_000,
   handshakesInFlightMax: 512,

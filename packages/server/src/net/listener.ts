@@ -42,7 +42,10 @@ export interface ListeningPort {
 
 const freePortAttemptsMax = 8;
 
-/** Rejects with AddressInUseError or BindError, in which case no address stays bound. */
+/**
+ * Starts listening on every address. Rejects with AddressInUseError or BindError, in which case no
+ * address stays bound.
+ */
 export async function listen(options: ListenOptions): Promise<ListeningPort> {
   const connections = new GrpcConnections(options);
   const { addresses, limits, onRefused } = options;

@@ -16,7 +16,8 @@ const reasons: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Takes gRPC status details or a socket error message. The same cause always gives the same text.
+ * Turns gRPC status details or a socket error message into a short reason. Timestamps are removed,
+ * so that repeats of an error give the same text.
  */
 export function plainReason(details: string): string {
   const text = details.replaceAll(timeOfDay, '');

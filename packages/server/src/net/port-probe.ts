@@ -2,7 +2,10 @@
 import { connect } from 'node:net';
 import { type HostPort, isUnspecified } from './address.js';
 
-/** A local listener accepts at once; Windows takes seconds to report a closed port. */
+/**
+ * Probe timeout. A local listener accepts at once, but Windows takes seconds to report a closed
+ * port.
+ */
 const probeMsMax = 250;
 
 export function acceptsConnections({ host, port }: HostPort): Promise<boolean> {
@@ -12,7 +15,8 @@ export function acceptsConnections({ host, port }: HostPort): Promise<boolean> {
       socket.destroy();
       resolve(accepts);
     };
-    // A connection to a closed port in the ephemeral range can connect to itself.
+    // When nothing listens on a port in the ephemeral range, a socket can connect to itself. That
+    // does not count as a listener.
     socket.once('connect', () => settle(socket.localPort !== port));
     socket.once('timeout', () => settle(false)).on('error', () => settle(false));
   });

@@ -32,7 +32,7 @@ export class RejectionServer {
     endOutsideParser(this.#server);
   }
 
-  /** Takes ownership of the connection. */
+  /** Takes over the connection, responds to its requests with `rejectionStatus`, and closes it. */
   reject(socket: Duplex, rejectionStatus: RejectionStatus): void {
     socket.on('error', () => undefined); // The connection is ending anyway.
     socket.once('close', () => {
@@ -46,8 +46,8 @@ export class RejectionServer {
     const onSession = (session: ServerHttp2Session): void =>
       rejectAllRequests(session, rejectionStatus);
     this.#server.once('session', onSession);
-    // Creates the session synchronously. If the client negotiated another protocol, Node rejects
-    // it.
+    // This emits 'session' synchronously, unless the client negotiated a protocol other than
+    // HTTP/2.
     this.#server.emit('connection', socket);
     this.#server.off('session', onSession);
   }

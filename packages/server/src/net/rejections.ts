@@ -72,7 +72,7 @@ export class RejectionLog {
     const more = before?.more ?? 0;
     const known = { ...(remote !== '' && { remote }), ...(more > 0 && { more }) };
     const fields = { port: this.#port, reason: detail, ...known };
-    // A client that connects and sends nothing only holds a slot briefly, so no action is needed.
+    // Log an idle client at info level: it only occupies a connection briefly and needs no action.
     if (reason === 'noRequest') this.#log.info(texts[reason], fields);
     else this.#log.warn(texts[reason], fields);
   }

@@ -38,7 +38,7 @@ export class RevocationGuard {
   /** Returns false if the peer's certificate is revoked; the caller must close the connection. */
   take(socket: Socket): boolean {
     const { revocations } = this.#material.current;
-    // A reload cannot enable revocation lists, so without them there is nothing to track.
+    // If no revocation list is configured, a reload cannot add one, so there is nothing to track.
     if (revocations === undefined || !(socket instanceof TLSSocket)) return true;
     const chain = chainOf(socket.getPeerX509Certificate());
     if (isRevoked(revocations, chain)) return false;

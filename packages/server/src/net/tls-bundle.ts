@@ -55,7 +55,10 @@ const CERTIFICATES_MAX = 64;
 /** The extended key usages that a node needs, since it is both server and client to its peers. */
 const usages = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
 
-/** Throws a TlsMaterialError for anything that would make another node reject the handshake. */
+/**
+ * Parses the PEM files and checks the key, issuer, validity period, key usages and node id. Throws
+ * a TlsMaterialError if any of them is wrong.
+ */
 export function checkedBundle(
   texts: TlsTexts,
   files: TlsFiles,

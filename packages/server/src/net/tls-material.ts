@@ -57,7 +57,9 @@ export class TlsMaterial {
     this.#warnOfRootlessCas();
   }
 
-  /** Rejects with a TlsMaterialError that names the file. */
+  /**
+   * Loads the files and starts polling them. Rejects with a TlsMaterialError that names a bad file.
+   */
   static async load(options: TlsMaterialOptions): Promise<TlsMaterial> {
     const seen = await fingerprint(options.files);
     return new TlsMaterial(options, await readBundle(options), seen);
@@ -72,7 +74,7 @@ export class TlsMaterial {
     return this.#current.notAfterMs;
   }
 
-  /** Why the files on disk are not in use; undefined if they are. */
+  /** Why the changed files on disk failed to load; undefined if no failure has been reported. */
   get problem(): string | undefined {
     return this.#loadError;
   }
@@ -171,7 +173,10 @@ export class TlsMaterial {
     log.warn('the revocation list is out of date', { file: files.crlFile, nextUpdate });
   }
 
-  /** Not an error: this node's own chain is complete, and the other CA may be unused. */
+  /**
+   * Warns of intermediate CAs whose root is missing from the CA file. This is not an error: this
+   * node's own chain has been verified, and those CAs may be unused.
+   */
   #warnOfRootlessCas(): void {
     const { log, files } = this.#options;
     for (const subject of this.#current.rootlessCas) {
@@ -197,7 +202,7 @@ export class TlsMaterial {
   }
 }
 
-/** Rejects with a TlsMaterialError. */
+/** Reads and validates the certificate files. Rejects with a TlsMaterialError. */
 async function readBundle({ files, nodeId }: TlsMaterialOptions): Promise<TlsBundle> {
   const { certFile, keyFile, caFile, crlFile } = files;
   const [cert, key, ca, crl] = await Promise.all([
@@ -261,7 +266,7 @@ function isSame(one: TlsBundle, other: TlsBundle): boolean {
 async function verifyChain(secureContext: SecureContext, files: TlsFiles): Promise<void> {
   const [serverSide, clientSide] = duplexPair();
   const server = new TLSSocket(serverSide, { isServer: true, secureContext });
-  // Host names are the client's choice, so they cannot be checked here.
+  // Skip the host name check: this node cannot know which names clients will use to reach it.
   const client = connect({
     socket: clientSide,
     secureContext,

@@ -56,12 +56,15 @@ interface TrafficOptions {
   readonly serve?: ServeStream;
 }
 
-/** Received bytes are counted on arrival; Node's own buffers are checked at this interval. */
+/**
+ * Interval of the sweep that checks timeouts and the size of Node's stream buffers. Received bytes
+ * are also checked as they arrive.
+ */
 const sweepMs = 250;
 /**
- * Maximum streams reset in one synchronous step. Each reset takes about 150 µs, and one client may
- * have 17,000 streams time out together; resetting all at once would block the event loop long
- * enough to lose leadership.
+ * Maximum streams reset in one event-loop iteration for timeouts, or to close a connection. Each
+ * reset takes about 150 µs, and one client may have 17,000 streams time out together; resetting all
+ * at once would block the event loop long enough to lose Raft leadership.
  */
 export const ENDED_PER_STEP_MAX = 128;
 
@@ -69,7 +72,7 @@ interface Connection {
   readonly session: Http2Session;
   readonly origin: Origin;
   readonly streams: Map<ServerHttp2Stream, Watched>;
-  /** Bytes of incomplete messages across the connection's streams. */
+  /** Bytes charged for the connection's unary requests and incomplete streamed messages. */
   heldBytes: number;
   rejections: number;
 }
@@ -78,12 +81,17 @@ interface Connection {
 interface Watched {
   readonly stream: ServerHttp2Stream;
   readonly connection: Connection;
-  /** undefined for single-message requests, which stay in memory until the call ends. */
+  /**
+   * Tracks message boundaries in a streaming request. undefined for a single-message request, which
+   * is charged until the call ends.
+   */
   readonly progress: MessageProgress | undefined;
   heldBytes: number;
   /** When the current incomplete message began. */
   sinceMs: number;
-  /** Unsent output at the last sweep; `stalledSinceMs` is when it last shrank or was empty. */
+  /**
+   * Unsent output at the last periodic check. `stalledSinceMs` is when it last shrank or was empty.
+   */
   unsentBytes: number;
   stalledSinceMs: number;
 }
@@ -107,8 +115,8 @@ export class TrafficGuard {
   }
 
   /**
-   * Call it once, after the server is bound. Returns false if grpc-js's HTTP/2 servers are not
-   * found.
+   * Starts guarding the server's streams. Call it once, after the server is bound. Returns false if
+   * grpc-js's HTTP/2 servers are not found.
    */
   watch(server: Server): boolean {
     const servers = http2ServersOf(server);
@@ -117,13 +125,17 @@ export class TrafficGuard {
     for (const http2Server of servers) {
       const take = (stream: ServerHttp2Stream, path?: string): boolean => this.#take(stream, path);
       serveLiveStreams(http2Server, untimedPaths, take, this.#options.serve);
-      // Runs after grpc-js's listener, so adding a 'data' listener cannot start the flow too early.
+      // Register after grpc-js's listener. Adding a 'data' listener starts the stream flowing,
+      // which must not happen before grpc-js is listening too.
       http2Server.on('stream', (stream) => this.#read(stream));
     }
     return servers.length > 0;
   }
 
-  /** Admits a stream or rejects it, returning false, before grpc-js spends time creating a call. */
+  /**
+   * Admits a new stream, or resets it and returns false. Runs before grpc-js spends time creating a
+   * call.
+   */
   #take(stream: ServerHttp2Stream, path: string | undefined): boolean {
     const { session } = stream;
     if (session === undefined) return false;
@@ -288,8 +300,9 @@ export class TrafficGuard {
   }
 
   /**
-   * Resets each stream with ENHANCE_YOUR_CALM before destroying the session. Otherwise, or if the
-   * session ended with an error, gRPC clients would report INTERNAL.
+   * Closes the queued connections, a limited number of streams at a time. Each stream is reset with
+   * ENHANCE_YOUR_CALM before its session is destroyed, because gRPC clients would otherwise report
+   * INTERNAL. They would also do so if the session were destroyed with an error.
    */
   #endConnections(): void {
     const { session, streams } = this.#ending[0] as Connection;
@@ -328,7 +341,7 @@ function bytesOfConnection(connection: Connection): number {
   return bytes;
 }
 
-/** A stream's buffered bytes: its incomplete message plus Node's read and write buffers. */
+/** A stream's buffered bytes: its charged request bytes plus Node's read and write buffers. */
 function bytesOfStream({ stream, heldBytes }: Watched): number {
   return heldBytes + stream.readableLength + stream.writableLength;
 }

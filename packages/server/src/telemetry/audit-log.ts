@@ -134,7 +134,10 @@ export class AuditLog implements AccessAudit {
   }
 }
 
-/** The name of the shared counter; no real principal can have it. */
+/**
+ * The principal name of the counter shared by all principals beyond `principalsMax`. No real
+ * principal can have this name.
+ */
 const OTHERS = '*';
 
 function classOf({ action, outcome }: AuditEvent): AuditClass {

@@ -8,7 +8,9 @@ import { Writable } from 'node:stream';
 
 interface LogFileOptions {
   readonly path: string;
-  /** Rotate before a line would exceed this size. A single longer line gets a file of its own. */
+  /**
+   * Rotate before a line would take the file over this size. A longer line gets a file of its own.
+   */
   readonly bytesMax: number;
   /** Number of files kept, including the current one. */
   readonly filesMax: number;
@@ -20,7 +22,7 @@ interface LogFileOptions {
 export const LOG_FILE_MODE = 0o600;
 const modeOfOthers = 0o007;
 
-/** Limit on lines queued for the disk; further lines are dropped and counted. */
+/** Maximum bytes queued for the disk; further lines are dropped and counted. */
 const queueBytesMax = 4 * 1024 * 1024;
 
 export class LogFile extends Writable {

@@ -18,7 +18,10 @@ import type {
   ClusterSettings,
 } from '@cashe/proto';
 
-/** The fields of both messages in one object; each encoder picks the fields that it knows. */
+/**
+ * The fields of CacheSettings and ClusterSettings in one object. Each message's encoder ignores the
+ * fields that it does not know.
+ */
 type Numbers = CacheSettings & Omit<ClusterSettings, 'cache'>;
 
 export function cacheSettings(settings: Settings): CacheSettings {
@@ -45,7 +48,7 @@ export function settingsOf(message: ClusterSettings | undefined): Settings {
     ...message.cache,
     ...message,
   };
-  // Older releases omit the settings that were added after them.
+  // Older releases omit the settings that they do not know, so read a missing one as 0.
   const numbers = settingNames.map((name) => [name, provided[name] ?? 0]);
   return settingsFrom(Object.fromEntries(numbers));
 }
@@ -54,7 +57,7 @@ export function changesMessage(changes: SettingsChanges): ChangesMessage {
   const numbers = changeableSettings.map((name) => {
     const value = changes[name];
     if (value !== undefined) return [name, settingNumber(name, value)];
-    // These two enum fields are not optional in the message; 0 means unchanged.
+    // The `eviction` and `reads` enums are not optional in the message, so 0 means "unchanged".
     return [name, name === 'eviction' || name === 'reads' ? 0 : undefined];
   });
   return Object.fromEntries(numbers) as ChangesMessage;

@@ -11,7 +11,9 @@ export type RelayedCall = NonNullable<RelayRequest['call']>;
 
 /** Receives the responses of a call. */
 export interface RelaySink {
-  /** The sender waits for `written` before it writes again. */
+  /**
+   * Delivers one response. The sender must wait for the `written` callback before it writes again.
+   */
   write(response: NonNullable<RelayResponse['response']>, written: () => void): void;
   /** Ends the call, with a status if it failed. */
   end(failure?: Partial<StatusObject>): void;
@@ -19,7 +21,9 @@ export interface RelaySink {
   onClosed(listener: () => void): void;
 }
 
-/** Serves a call on this node, for a client that the relaying node authenticated. */
+/**
+ * Serves a relayed call on this node. `origin` is the client, as authenticated by the node `from`.
+ */
 export type RelayHandler = (
   call: RelayedCall,
   origin: Origin,
@@ -27,5 +31,5 @@ export type RelayHandler = (
   sink: RelaySink,
 ) => void;
 
-/** Sends a call to a member. */
+/** Relays a call to the member `nodeId` and passes its responses to `sink`. */
 export type Relay = (nodeId: string, call: RelayedCall, origin: Origin, sink: RelaySink) => void;

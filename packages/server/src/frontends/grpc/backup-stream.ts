@@ -21,7 +21,10 @@ interface BackupOptions {
   readonly relay: Relay | undefined;
 }
 
-/** Timeout for opening the snapshot. It is long because one may have to be written first. */
+/**
+ * Timeout for opening a backup's snapshot. It is long because a snapshot may have to be taken
+ * first.
+ */
 const OPEN_MS = 600_000;
 
 export function streamBackup(call: BackupCall, options: BackupOptions): void {
@@ -40,7 +43,7 @@ export function streamBackup(call: BackupCall, options: BackupOptions): void {
     serveBackup(dispatcher, call.request.value.group, caller.origin, sink, relay);
 }
 
-/** Streams the backup if this node leads the group, and otherwise relays the leader's. */
+/** Streams the backup if this node leads the group, and otherwise relays the call to the leader. */
 export function serveBackup(
   { calls }: Dispatcher,
   group: number,
@@ -68,7 +71,9 @@ export function serveBackup(
   sink.onClosed(giveUp);
 }
 
-/** The return type makes a new field of SavedEntry a compile error here until backups hold it. */
+/**
+ * The return type forces a compile error if SavedEntry gains a field that the backup would omit.
+ */
 function backupEntryOf(entry: SavedEntry): BackupEntry & Record<keyof SavedEntry, unknown> {
   const { key, value, ttlMs, tags, lock } = entry;
   return {

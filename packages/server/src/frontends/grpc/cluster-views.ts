@@ -72,8 +72,8 @@ function groupStatus(view: GroupView): GroupStatus {
     term: raft.currentTerm,
     leader: leaderMessage(view.leader),
     commitIndex: raft.commitIndex,
-    // The index at which the digest was taken, so that (index, digest) is comparable across
-    // replicas.
+    // Report the log index at which the state digest was computed, so that digests can be compared
+    // across replicas.
     appliedIndex: view.digest.index,
     digest: digestText(view.digest),
     lastIndex: raft.lastIndex,

@@ -31,14 +31,17 @@ import { WatchService, watchMethod } from './watch-service.js';
 
 interface GrpcServerOptions {
   readonly dispatcher: Dispatcher;
-  /** The dispatcher shares this configuration's limits. */
+  /** The node's runtime settings. The dispatcher reads the same limits object. */
   readonly configuration: NodeConfiguration;
   readonly log: Logger;
   /** Software version reported by Status. Default: this package's version. */
   readonly version?: string;
   /** undefined: the port is plaintext. */
   readonly tls?: PortTls | undefined;
-  /** Reaches other members; without it the node serves only its own status and backups. */
+  /**
+   * Relays calls to other members. Without it, this node serves only its own status and backups of
+   * the groups that it leads.
+   */
   readonly relay?: Relay | undefined;
 }
 
@@ -209,7 +212,7 @@ export class GrpcServer {
     this.#listener?.close();
     this.#server.forceShutdown();
     this.#listener?.destroy();
-    // Not awaited: the proxy sessions close within their SDK cores' own timeout.
+    // Not awaited: closing the dispatcher's sessions has its own timeout.
     this.#dispatcher
       .close()
       .catch((error: unknown) => this.#log.error('closing failed', { error }));
@@ -256,7 +259,10 @@ const stopped: CallFailure = {
   message: 'this node stopped before the call completed',
 };
 
-/** Sized for the highest configurable value limit, as the settings may not be known yet. */
+/**
+ * The gRPC message size limit. It allows for the highest configurable value size, because the
+ * cluster's actual setting may not be known at startup.
+ */
 const { messageBytesMax } = deriveLimits(VALUE_BYTES_MAX_LIMIT);
 
 function serverOptions(limits: GrpcLimits): ServerOptions {

@@ -1,4 +1,7 @@
-/** grpc.health.v1. Service "" reports the process; `cashe.v1.KV` whether keys can be served now. */
+/**
+ * The grpc.health.v1 service. The service name "" reports whether the process is up, and
+ * `cashe.v1.KV` reports whether this node can serve keys now.
+ */
 
 import type { Calls } from '@cashe/host';
 import type { handleServerStreamingCall, handleUnaryCall, Server } from '@grpc/grpc-js';

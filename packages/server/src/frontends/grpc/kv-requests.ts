@@ -145,7 +145,10 @@ export function decodeSet(bytes: Uint8Array): SetRequest {
   return readSet(createReader(bytes));
 }
 
-/** Replaces the generated `step`, whose JavaScript numbers cannot hold every 64-bit integer. */
+/**
+ * IncrementRequest with exact 64-bit arguments (`step`). The generated type uses JavaScript
+ * numbers, which lose precision above 2^53.
+ */
 interface ExactIncrement extends Omit<IncrementRequest, 'step'> {
   readonly step: IncrementInput;
 }
@@ -220,7 +223,9 @@ export function decodeInvalidateTag(bytes: Uint8Array): InvalidateTagRequest {
   return { tag };
 }
 
-/** Uses the op decoder, which rejects unknown fields instead of skipping them. */
+/**
+ * Unlike the other decoders here, this one rejects unknown fields, because it uses the op codec.
+ */
 export function decodeTransactionRequest(bytes: Uint8Array): Transaction {
   return decodeTransaction(DecodedOp.of(opFor.transaction('', bytes)));
 }

@@ -92,8 +92,9 @@ function refusal({ code, message, outcome }: CallFailure): Omit<SetManyResult, k
 }
 
 /**
- * CLOSED and UNAUTHENTICATED are SDK-only codes that the wire enum lacks. Here they can only come
- * from the node's proxy session, so they map to the nearest wire code.
+ * Converts an error code to the protobuf enum. CLOSED and UNAUTHENTICATED are SDK codes that the
+ * enum lacks, so they map to the nearest code. They can occur because the node runs unary calls
+ * through the SDK's core.
  */
 function codeNumber(code: CallFailure['code']): Code {
   if (code === 'CLOSED') return Code.UNAVAILABLE;

@@ -1,7 +1,7 @@
 /**
- * The gRPC KV service. Each unary call runs as one or more ops in the node's proxy session, so it
- * executes exactly once across leader changes, and calls that arrive in the same event-loop
- * iteration share a batch.
+ * The gRPC KV service. Each unary call runs as one or more ops in a proxy session, which the node
+ * opens on the caller's behalf. The call therefore executes exactly once across leader changes, and
+ * a principal's calls that arrive in the same event-loop iteration share a batch.
  */
 import {
   Consistency,

@@ -28,7 +28,10 @@ export interface GrpcLimits extends ConnectionLimits, CallLimits, SessionLimits 
   readonly connectionIdleMs: number;
   /** Maximum value bytes in one multi-key response; keys that do not fit fail individually. */
   readonly answerBytesMax: number;
-  /** A paused Session stream is reset if its client reads nothing for this long. */
+  /**
+   * A Session stream that is paused by backpressure, or is ending, is reset if its client reads
+   * nothing for this long.
+   */
   readonly outputStallMs: number;
 }
 

@@ -23,7 +23,7 @@ type ChangeableLimit =
 type LiveLimits = { -readonly [Name in ChangeableLimit]: GrpcLimits[Name] } & GrpcLimits;
 
 const COUNT_MAX = 1_000_000;
-/** Must fit the largest possible batch (at the highest value limit). */
+/** The lowest allowed totalBytesMax. It must fit the largest possible batch. */
 const TOTAL_BYTES_MIN = 16 * 1024 * 1024;
 
 export class NodeConfiguration {
@@ -37,7 +37,7 @@ export class NodeConfiguration {
     this.#setLevel = logLevel.set;
   }
 
-  /** Always the same object; `change` updates its fields in place. */
+  /** Returns the live limits object, whose fields `change` updates in place. */
   get limits(): GrpcLimits {
     return this.#limits;
   }

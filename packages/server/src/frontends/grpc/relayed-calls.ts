@@ -30,7 +30,10 @@ export function relayedStatus(
   });
 }
 
-/** Checks the caller's permissions again, against the policy that this node has applied. */
+/**
+ * Returns the handler for calls relayed by other members. It checks the caller's permissions again,
+ * against this node's copy of the access policy.
+ */
 export function relayHandler(
   dispatcher: Dispatcher,
   version: string,
@@ -40,7 +43,8 @@ export function relayHandler(
   let backups = 0;
   return (call, origin, { nodeId, nodeUid }, sink) => {
     try {
-      // The relaying node asserts the principal, so a node certificate alone must not be enough.
+      // The relaying node vouches for the client's identity, so it must be a current member. A
+      // valid node certificate is not enough.
       const { members } = calls.status();
       if (!members.some((member) => member.nodeId === nodeId && member.nodeUid === nodeUid)) {
         const message = `NOT_A_MEMBER: ${nodeId} with this data directory is not a known member`;

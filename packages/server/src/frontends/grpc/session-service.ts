@@ -28,7 +28,8 @@ import { toStatus } from './status.js';
 export type SessionCall = ServerDuplexStream<Received<SessionRequest>, Buffer>;
 
 /**
- * Requests are decoded here. Responses arrive as bytes: the sink encodes them to count the size.
+ * The method definition decodes requests but passes responses through as bytes. GrpcSessionSink
+ * encodes those itself, because it needs their size for backpressure.
  */
 export const sessionMethod: MethodDefinition<Received<SessionRequest>, Buffer> = {
   path: KVService.session.path,

@@ -19,7 +19,10 @@ interface GrpcSinkOptions {
   readonly scheduler: Scheduler;
   /** Stop reading requests while more than this many response bytes are unsent. */
   readonly pauseBytes: number;
-  /** A paused stream is reset if its client reads nothing for this long. */
+  /**
+   * A stream that is paused by backpressure, or is ending, is reset if its client reads nothing for
+   * this long.
+   */
   readonly stallMs: number;
   /** The largest message that the client accepts. Called only for large responses. */
   readonly messageBytesMax: () => number;
@@ -123,7 +126,7 @@ export class GrpcSessionSink implements SessionSink {
  * which would hide a slow client's progress from the stall timer.
  */
 const togetherBytesMax = 128 * 1024;
-/** Every possible message limit is above this, so smaller responses need no size check. */
+/** The message size limit is never below this, so smaller responses need no size check. */
 const largeResponseBytesMin = 4 * 1024 * 1024;
 
 function bufferOf(bytes: Uint8Array): Buffer {
@@ -134,9 +137,9 @@ const resultOverheadBytes = 64;
 const noValue = new Uint8Array(0);
 
 /**
- * Trims a read response to `bytesMax`: results that do not fit are replaced with RETRY. The host
- * already limits responses by its own settings; this enforces the wire limit regardless of which
- * node served the read.
+ * Trims a read response to `bytesMax`: results that do not fit are replaced with RETRY. The node
+ * that served the read has already limited the response, but that may have been another node, so
+ * the limit is enforced again here.
  */
 export function boundedResponse(reply: ReadAnswer, bytesMax: number): ReadAnswer {
   let bytes = resultOverheadBytes + reply.message.length * utf8BytesPerUnitMax;

@@ -12,8 +12,8 @@ export type StreamingCall =
   | ServerDuplexStream<unknown, unknown>;
 
 /**
- * Enforces a quota on the open streams of one method, and lets the server end them. Otherwise they
- * would stay open for as long as the client wants.
+ * Enforces a quota on the open streams of one method. It also tracks the streams so that the server
+ * can end them, on shutdown or when their connection reaches its maximum age.
  */
 export class StreamGuard {
   readonly name: string;

@@ -111,7 +111,7 @@ function onCancelled(call: ServerUnaryCall<unknown, unknown>, listener: () => vo
   else call.once('cancelled', listener);
 }
 
-/** undefined: the call has no deadline. */
+/** Returns the time left until the call's deadline, or undefined if it has none. */
 function leftMs(call: ServerUnaryCall<unknown, unknown>): number | undefined {
   const left = Number(call.getDeadline()) - Date.now();
   return Number.isFinite(left) ? left : undefined;

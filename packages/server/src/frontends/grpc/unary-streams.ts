@@ -96,8 +96,8 @@ class RequestBytes {
   }
 
   /**
-   * Returns false once, when the received or declared size exceeds the limit. Later chunks are
-   * dropped.
+   * Buffers a chunk. Returns false for the first chunk at which the received or declared size
+   * exceeds the limit. Later chunks are dropped and return true, so the caller fails only once.
    */
   take(chunk: Buffer): boolean {
     if (this.#isRejected) return true;
@@ -125,7 +125,7 @@ class RequestBytes {
     return prefixBytes + this.#messageBytesMax;
   }
 
-  /** Total length, including the prefix, that the prefix declares. */
+  /** The request's total length according to its length prefix, including the prefix itself. */
   #announced(): number {
     const [first] = this.#chunks;
     const isInFirst = first !== undefined && first.length >= prefixBytes;

@@ -12,7 +12,7 @@ import type { StreamGuard } from './stream-guard.js';
 
 export type WatchCall = ServerWritableStream<Received<WatchQuery>, Uint8Array>;
 
-/** Responses pass through as bytes: the host has already encoded them. */
+/** The method definition passes responses through as bytes, because they are already encoded. */
 export const watchMethod: MethodDefinition<Received<WatchQuery>, Uint8Array> = {
   path: KVService.watch.path,
   requestStream: false,

@@ -46,7 +46,8 @@ export function acceptJsonBodies(scope: FastifyInstance, options: BodyOptions): 
 
 function anyContentType(scope: FastifyInstance): void {
   scope.removeAllContentTypeParsers();
-  // Overwrite the type, including one that fastify could not parse. Nothing else reads it.
+  // Overwrite Content-Type so that fastify picks the raw parser, even if the client's header is
+  // malformed. Nothing else reads the header.
   scope.addHook('onRequest', (request, _reply, done) => {
     request.raw.headers['content-type'] = rawType;
     done();
@@ -56,7 +57,8 @@ function anyContentType(scope: FastifyInstance): void {
 /** Returns an error if the headers alone show that the body is unacceptable. */
 function rejectionOf({ headers }: IncomingMessage, bytesMax: number): Error | undefined {
   const encoding = headers['content-encoding'];
-  // Readers would need to know the encoding, and an entry has no field to store it in.
+  // Reject compressed bodies. The encoding is not stored with a value, so readers could not tell
+  // how to decode it.
   if (encoding !== undefined && encoding.toLowerCase() !== 'identity') {
     return rejectedByHttp('UNSUPPORTED_MEDIA_TYPE', 'Content-Encoding is not supported');
   }
@@ -69,7 +71,10 @@ function tooLarge(bytesMax: number): Error {
 
 const noBody = Buffer.alloc(0);
 
-/** Uses event listeners: an async iterator would cost more than the rest of this function. */
+/**
+ * Reads a request body into one buffer. Uses event listeners, because an async iterator would cost
+ * more than the rest of this function.
+ */
 function readBody(
   stream: IncomingMessage,
   options: BodyOptions,
@@ -115,10 +120,13 @@ function readBody(
   });
 }
 
-/** Accepts UTF-8 and UTF-16 only: replacing invalid bytes would read or write another key. */
+/**
+ * Parses a JSON body in UTF-8 or UTF-16. Invalid bytes are an error, because replacing them could
+ * turn a key into a different key.
+ */
 export function parseJson(body: Buffer): unknown {
   try {
-    // JSON in UTF-8 has no zero byte; the native decoder is faster for that common case.
+    // Valid UTF-8 without a zero byte cannot be UTF-16 JSON, so use the faster native decoder.
     const isPlain = isUtf8(body) && !body.includes(0);
     const text = isPlain ? new TextDecoder().decode(body) : decodeText(body);
     if (isDeep(isPlain ? body : Buffer.from(text))) {
@@ -144,7 +152,10 @@ function parseOrExplain(text: string): unknown {
 /** Maximum JSON nesting, far above what any valid request needs. */
 const depthMax = 32;
 
-/** Checked before parsing: deeply nested JSON parses 100 times slower and stalls the event loop. */
+/**
+ * Whether the JSON is nested deeper than `depthMax`. Checked before parsing, because such JSON
+ * parses 100 times slower and stalls the event loop.
+ */
 function isDeep(body: Buffer): boolean {
   let depth = 0;
   for (let at = 0; at < body.length; at += 1) {

@@ -8,7 +8,7 @@ import { hostname } from 'node:os';
 import { shown } from '../shared/failure.js';
 
 export interface BrowserPolicy {
-  /** Neither TLS nor --insecure is on, so only this machine is meant to reach the port. */
+  /** True if neither TLS nor --insecure is on, so only this machine is meant to reach the port. */
   readonly isLocalOnly: boolean;
   /** Further names accepted in the Host header, in lower case. */
   readonly allowedHosts: readonly string[];
@@ -21,14 +21,14 @@ interface Request {
   readonly headers: IncomingHttpHeaders;
 }
 
-/** No public DNS server answers for these names, so a web site cannot rebind them. */
+/** Host names that public DNS does not resolve, so a web site cannot use them for DNS rebinding. */
 const localNames =
   /^[^.]+$|(^|\.)localhost\.?$|^localhost\.localdomain$|\.(docker|containers)\.internal$/;
 
 export class BrowserGuard {
   readonly #policy: BrowserPolicy;
   readonly #hosts: ReadonlySet<string>;
-  /** Clients repeat one Host header, so most requests skip parsing it. */
+  /** The last accepted Host header. Clients repeat the same one, so most requests skip parsing. */
   #lastAllowedHost: string | undefined;
 
   constructor(policy: BrowserPolicy = { isLocalOnly: true, allowedHosts: [], trustedOrigins: [] }) {
@@ -52,7 +52,8 @@ export class BrowserGuard {
 
   #allowsHost(header: string): boolean {
     const { isLocalOnly, allowedHosts } = this.#policy;
-    // A node on the network may be reached under any name, through any proxy.
+    // A node that is exposed to the network may be reached under any name, for example through a
+    // proxy. Accept every Host unless an allow list is configured.
     if (!isLocalOnly && allowedHosts.length === 0) return true;
     if (header === this.#lastAllowedHost) return true;
     const name = header
@@ -68,29 +69,33 @@ export class BrowserGuard {
   #allowsCrossOrigin({ method, headers }: Request): boolean {
     const { isLocalOnly, trustedOrigins } = this.#policy;
     if (headers.origin !== undefined && trustedOrigins.includes(headers.origin)) return true;
-    // A browser never adds a bearer token by itself, and sends a page's only after a CORS preflight
-    // that a proxy in front of this node must have granted.
+    // A request with a bearer token is not forged: browsers never add one automatically. A page can
+    // send one only after a CORS preflight, which only a proxy in front of this node can grant.
     if (/^bearer /i.test(headers.authorization ?? '')) return true;
     if (method !== 'GET' && method !== 'HEAD') return false;
     const mode = headers['sec-fetch-mode'];
-    // A followed link shows the response to the user, not to the page.
+    // Allow top-level navigation, such as following a link: only the user sees the response.
     if (mode === 'navigate' && (headers['sec-fetch-dest'] ?? 'document') === 'document')
       return true;
-    // A page can read a CORS response only if a proxy adds the headers that allow it.
+    // On a port exposed to the network, allow CORS reads. The page cannot see the response unless a
+    // proxy adds CORS headers.
     return !isLocalOnly && (mode ?? 'cors') === 'cors';
   }
 }
 
-/** Clients other than browsers send neither header and are never cross-origin. */
+/**
+ * Decides by the Sec-Fetch-Site and Origin headers. Non-browser clients send neither, so they never
+ * count as cross-origin.
+ */
 function isCrossOrigin(headers: IncomingHttpHeaders): boolean {
   const site = headers['sec-fetch-site'];
   if (site !== undefined) return site !== 'same-origin' && site !== 'none';
-  // Browsers send Sec-Fetch-Site only to HTTPS and loopback URLs.
+  // Fall back to Origin, because browsers send Sec-Fetch-Site only to HTTPS and loopback URLs.
   const { origin, host } = headers;
   if (origin === undefined) return false;
   if (!URL.canParse(origin)) return true;
-  // A proxy may rewrite Host. A page of another origin cannot set X-Forwarded-Host: no preflight
-  // is granted here.
+  // Also accept X-Forwarded-Host, because a proxy may rewrite Host. A cross-origin page cannot
+  // forge that header without a CORS preflight, which this server never grants.
   const forwarded = String(headers['x-forwarded-host'] ?? '').split(',', 1)[0];
   const pageHost = new URL(origin).host;
   return ![host, forwarded].some((one) => one && one.trim().toLowerCase() === pageHost);

@@ -18,7 +18,7 @@ import { cacheSettings, settingSchemas } from './settings-json.js';
 const text: Schema = { type: 'string' };
 const integer: Schema = { type: 'integer' };
 const flag: Schema = { type: 'boolean' };
-/** A cluster cannot have more groups than slots. */
+/** Schema for a group number or count. Each shard needs a hash slot, so SLOT_COUNT is the limit. */
 const groupFrom = (minimum: number): Schema => {
   return { type: 'integer', minimum, maximum: SLOT_COUNT };
 };

@@ -1,6 +1,6 @@
 /**
- * 64-bit counters in JSON. Many parsers silently round numbers above 2^53 - 1, so those are sent as
- * strings. If a request uses a string, the response does too.
+ * 64-bit counters in JSON. Many parsers silently round numbers above 2^53 - 1, so such arguments
+ * are passed as strings. If any argument is a string, the count in the response is a string too.
  */
 import { type Count, countOfText, INTEGER_MAX, type IncrementInput } from '@cashe/codec';
 import { invalidArgument } from '../shared/failure.js';
@@ -8,7 +8,7 @@ import type { Schema } from './schemas.js';
 
 const names = ['by', 'initial', 'min', 'max'] as const;
 type Name = (typeof names)[number];
-/** In a query string, integers too large for a number are left as strings. */
+/** Increment arguments from a JSON body or a query string. Integers beyond 2^53 - 1 are strings. */
 export type JsonCounts = { readonly [N in Name]?: number | string };
 
 /** Parses the increment arguments. `place` is the prefix for error messages. */

@@ -62,7 +62,8 @@ async function getAccess(
 ): Promise<unknown> {
   const response = await call.ask({ kind: 'getAccess' }, 'access');
   const { roles, bindings, tokens } = response.policy;
-  // Omit the hash field entirely, so that the response can be sent back unchanged in a PUT.
+  // Return only the token names. A PUT keeps the hash of a token listed without one, so a client
+  // can send this policy back unchanged.
   const names = tokens.map(({ name }) => ({ name }));
   return { policy: { roles, bindings, tokens: names }, revision: response.revision };
 }
@@ -84,7 +85,7 @@ interface AccessBody {
   readonly expected_revision: number;
 }
 
-/** A token listed without a hash keeps its current hash. */
+/** Converts a JSON policy. A missing token hash becomes '', which means "keep the current hash". */
 function policyOf({ roles, bindings, tokens }: PolicyJson): AccessPolicy {
   const hashed = tokens.map(({ name, sha256 = '' }) => ({ name, sha256 }));
   return { roles, bindings, tokens: hashed };

@@ -11,7 +11,7 @@ import { type HttpFailure, publicFailure } from './status.js';
 interface Connection {
   readonly openedMs: number;
   requestCount: number;
-  /** No more requests are read from the connection; the next response is its last. */
+  /** Set after a parse error. The connection closes once the pending responses are sent. */
   isEnding: boolean;
   /** Responses not yet fully sent, in request order. With pipelining there can be several. */
   readonly pending: ServerResponse[];
@@ -64,7 +64,8 @@ export class HttpConnections {
   }
 
   /**
-   * Whether this response should carry `Connection: close`. Never true if another one follows it.
+   * Whether this response should carry `Connection: close`. Always false while a later pipelined
+   * request awaits its response.
    */
   isLastResponse(request: IncomingMessage): boolean {
     const { requestCount, openedMs, isEnding, pending } = this.#of(request.socket);
@@ -106,7 +107,7 @@ export class HttpConnections {
     const connection = this.#of(socket);
     const [first] = connection.pending;
     if (first?.req.complete === true) {
-      // The bad bytes follow a complete request, which still gets its response.
+      // The malformed input follows a complete request. Respond to that request, then close.
       connection.isEnding = true;
       return;
     }

@@ -34,7 +34,7 @@ interface HttpPortOptions {
   readonly limits: HttpLimits;
   /** undefined: plain HTTP. */
   readonly tls: HttpTls | undefined;
-  /** Default: the strictest policy. */
+  /** Protection against requests from web pages. Default: the strictest policy. */
   readonly browsers?: BrowserPolicy | undefined;
   /** Appended to the 404 message for a path without a route. */
   readonly notFoundHint?: ((path: string) => string) | undefined;
@@ -44,7 +44,10 @@ interface HttpPortOptions {
 }
 
 const tlsVersionMin = 'TLSv1.2';
-/** Smaller responses skip the output quota: the request limits already bound their total size. */
+/**
+ * Responses below this size are not charged to the output quota. The connection and pipelining
+ * limits already bound their total size.
+ */
 const countedBytesMin = 4_096;
 /** Interval at which Node checks for request timeouts. */
 const timeoutCheckMs = 500;
@@ -146,7 +149,8 @@ export class HttpPort {
     });
     this.#app.addHook('onSend', (request, reply, payload, done) => {
       if (connections.isLastResponse(request.raw)) reply.header('connection', 'close');
-      // Without it, a cache may reuse a response for as long as it guesses (RFC 9111, 4.2.2).
+      // Default to no-store. Without Cache-Control, an HTTP cache may pick its own lifetime for the
+      // response (RFC 9111, 4.2.2).
       if (!reply.hasHeader('cache-control')) reply.header('cache-control', 'no-store');
       if (this.#mayHold(payload, reply.raw)) done();
       else {
@@ -249,7 +253,8 @@ function createApp(server: Server, connections: HttpConnections): FastifyInstanc
       },
     },
     routerOptions: {
-      // The header size limit already bounds the path, and keys have their own limit.
+      // No limit on path parameters: the header size limit already bounds the path, and the key
+      // length is checked later.
       maxParamLength: Number.MAX_SAFE_INTEGER,
       querystringParser: parseQuery,
     },

@@ -128,7 +128,8 @@ async function deleteKey(
     headers,
     async ({ ifAbsent, ifRevision }) => {
       if (ifAbsent !== true) return remove(ifRevision);
-      // "Delete if absent" never changes anything, so only check whether the key exists.
+      // "Delete if absent" never changes anything. A delete whose condition cannot match returns
+      // the current revision, which shows whether the key exists.
       const current = await remove(impossibleRevision);
       return { ...current, isApplied: current.revision === 0 };
     },

@@ -15,7 +15,10 @@ export interface HttpLimits {
   readonly requestTimeoutMs: number;
   /** Idle timeout between requests. */
   readonly keepAliveMs: number;
-  /** A connection that neither sends nor reads any data for this long is closed. */
+  /**
+   * A connection that neither sends nor reads any data for this long is closed, unless it is
+   * waiting for this node to respond.
+   */
   readonly stallMs: number;
   /** Maximum size of the request line plus headers; exceeding it returns 431. */
   readonly headBytesMax: number;

@@ -7,7 +7,7 @@ import type { FastifyInstance } from 'fastify';
 import { invalidArgument, refused } from '../shared/failure.js';
 import { rejectedByHttp } from './status.js';
 
-/** What the store can check atomically with a write. */
+/** The conditions that the store can check atomically with a write. */
 interface StoreCondition {
   readonly ifAbsent?: boolean;
   readonly ifPresent?: boolean;
@@ -22,17 +22,23 @@ interface Written {
 
 const entityTags = /(?:W\/)?"[^"]*"/g;
 const ownTag = /^"([1-9][0-9]{0,15})"$/;
-/** No value has this revision, so a write that requires it only reports the current one. */
+/**
+ * A revision that no value has. A write conditional on it changes nothing and returns the key's
+ * current revision.
+ */
 export const impossibleRevision: number = Number.MAX_SAFE_INTEGER;
 const attemptsMax = 16;
 
-/** If-Match uses the strong comparison: a weak tag never matches. `revision` 0: no value. */
+/**
+ * Evaluates If-Match with the strong comparison, so a weak ETag never matches. `revision` is 0 if
+ * the key does not exist.
+ */
 export function passesIfMatch(header: string | undefined, revision: number): boolean {
   if (header === undefined) return true;
   return revision > 0 && (header === '*' || tagsOf(header).includes(etagOf(revision)));
 }
 
-/** If-None-Match uses the weak comparison. */
+/** Evaluates If-None-Match with the weak comparison, which ignores the `W/` prefix. */
 export function passesIfNoneMatch(header: string | undefined, revision: number): boolean {
   if (header === undefined || revision === 0) return true;
   const etag = etagOf(revision);
@@ -48,8 +54,8 @@ function passes(headers: IncomingHttpHeaders, revision: number): boolean {
 
 /**
  * Runs `write` under the request's preconditions. The common ones take a single store operation.
- * For the others, a first attempt reports the current revision, which needs no read permission, and
- * the write is then conditional on that revision.
+ * For the others, a write that cannot succeed first fetches the current revision (unlike a read, it
+ * needs no read permission). The real write is then conditional on that revision.
  */
 export async function writeConditionally<Result extends Written>(
   headers: IncomingHttpHeaders,
@@ -82,7 +88,10 @@ function simpleCondition(headers: IncomingHttpHeaders): StoreCondition | undefin
   return Number.isSafeInteger(revision) ? { ifRevision: revision } : undefined;
 }
 
-/** A malformed If-None-Match would match nothing, and allow the write it should prevent. */
+/**
+ * Rejects a malformed header. Otherwise a malformed If-None-Match would match nothing and allow the
+ * write that it should prevent.
+ */
 function requireTagList(name: string, header: string | undefined): void {
   if (header === undefined || header === '*') return;
   if (/^[\s,]*$/.test(header.replace(entityTags, '')) && tagsOf(header).length > 0) return;
@@ -93,7 +102,10 @@ function tagsOf(header: string): readonly string[] {
   return header.match(entityTags) ?? [];
 }
 
-/** Only PUT and DELETE of a key evaluate preconditions; no other write may silently ignore one. */
+/**
+ * Rejects If-Match and If-None-Match on writes other than PUT and DELETE of a key, which would
+ * otherwise silently ignore them.
+ */
 export function rejectUnsupportedPreconditions(scope: FastifyInstance): void {
   scope.addHook('onRequest', (request, _reply, done) => {
     const { method, headers } = request;
@@ -113,7 +125,10 @@ export function etagOf(revision: number): string {
   return `"${revision}"`;
 }
 
-/** Rejects unsupported headers, because ignoring them would make an unintended write. */
+/**
+ * Rejects a write that has one of the named headers. They are unsupported, and ignoring them would
+ * write something that the client did not intend.
+ */
 export function rejectHeaders(headers: IncomingHttpHeaders, names: readonly string[]): void {
   const given = names.find((name) => headers[name] !== undefined);
   if (given === undefined) return;

@@ -59,7 +59,8 @@ export class RouteHandlers {
       const received = {
         verb,
         origin: caller.authenticated.origin,
-        // An explicit timeout starts when the headers arrive, the default one after the body.
+        // A timeout set by the client counts from the arrival of the headers. The default timeout
+        // starts only after the body has been read.
         leftMs:
           requestedMs === undefined
             ? undefined

@@ -26,7 +26,7 @@ export function settingsJson(
   return Object.fromEntries(names.map((name) => [jsonName(name), settings[name]]));
 }
 
-/** `body` must already have passed schema validation. */
+/** Converts a JSON body, which must already have passed schema validation, to settings changes. */
 export function changesOf(body: Json): SettingsChanges {
   return Object.fromEntries(changeableSettings.map((name) => [name, body[jsonName(name)]]));
 }

@@ -69,10 +69,11 @@ function isTemporary(failure: HttpFailure): boolean {
 
 /**
  * An EventSource gives up permanently on any status other than 200, but reconnects when a stream
- * ends. So a temporary failure is sent as an empty stream, with the reason in a comment.
+ * ends. So a temporary failure is sent as an empty stream, with the reason in an SSE comment.
  */
 function sendRetry(request: FastifyRequest, reply: FastifyReply, failure: HttpFailure): void {
-  // The blank line sets the client's last event id to that of this stream, so it is repeated.
+  // Echo the client's Last-Event-ID. Otherwise the blank line that ends this response would reset
+  // it, and the client would lose its position.
   const positions = positionsIn(String(request.headers['last-event-id'] ?? '')) ?? [];
   const lines = [
     `: ${JSON.stringify(errorBody(failure))}`,
@@ -107,7 +108,8 @@ function begin(
         events.write(eventsOf(decodeWatchPart(part), positions, clusterId), () => taken());
         resolve();
       },
-      // After the first event the stream just ends. The client reconnects and gets the error then.
+      // Once streaming has begun, the HTTP status cannot change, so the stream just ends. The
+      // client gets the error when it reconnects.
       end: (failure) => {
         reject(new CallError(failure));
         events.end();
@@ -138,7 +140,10 @@ function queryOf(request: FastifyRequest): WatchQuery {
   return { isKey, prefix: key ?? prefix, start, end, previousValues, positions };
 }
 
-/** Formats a watch response as SSE. With no changes, it sends only the new id and no event. */
+/**
+ * Formats a watch response as server-sent events. If it has neither changes nor a gap, the text
+ * only updates the event id.
+ */
 function eventsOf(
   part: WatchPart,
   positions: Map<number, GroupPosition>,

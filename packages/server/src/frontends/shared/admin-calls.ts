@@ -66,13 +66,14 @@ export function splitGroupCall({ group, into }: Request<'splitGroup'>): CallOf<'
   return { kind: 'splitGroup', group, into };
 }
 
-/** With an empty `nodeId`, the leader picks a suitable target. */
+/** Builds a leader transfer call. With an empty `nodeId`, the leader picks a suitable target. */
 export function transferCall(
   { group, nodeId }: Request<'transferLeadership'>,
   calls: Pick<Calls, 'topology'>,
 ): CallOf<'transferLeadership'> {
   const { groupCount: known, leaders } = calls.topology();
-  // A node that has not applied a split yet knows the new groups only from their heartbeats.
+  // Also count the known leaders: a node that has not applied a split yet knows of the new groups
+  // only from their leaders' heartbeats.
   const groupCount = Math.max(1, known, leaders.length);
   if (group >= groupCount) {
     throw invalidArgument(`group is ${group}; 0 to ${groupCount - 1} are allowed`);

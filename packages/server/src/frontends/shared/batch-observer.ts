@@ -44,8 +44,8 @@ export class BatchObserver {
 }
 
 /**
- * Replaces the batch's traceparent. The op bytes and sequence number must stay the same for
- * deduplication.
+ * Returns the batch with a new traceparent. Everything else is unchanged, so that retries are still
+ * deduplicated.
  */
 function within(batch: Batch, traceparent: string): Batch {
   if (batch.kind === 'write') return { ...batch, traceparent };

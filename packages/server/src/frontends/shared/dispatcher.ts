@@ -26,7 +26,10 @@ import { createProxySessions, type OpRunOptions, type ProxySessions } from './pr
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
 type Kind = 'keys' | 'query' | 'change';
 
-/** The sessionless calls other than single ops, under the names used in metrics and traces. */
+/**
+ * The deadline class of each command, by its name in metrics and traces. Single-op commands are not
+ * listed; their class is 'keys'.
+ */
 const kinds = {
   getMany: 'keys',
   setMany: 'keys',
@@ -107,7 +110,10 @@ export class Dispatcher {
     return this.#open.size;
   }
 
-  /** Runs `work` under the call quota and deadline. Pass a rejection's error to `failureOf`. */
+  /**
+   * Runs `work` under the call quota and deadline. If the promise rejects, `failureOf` converts the
+   * error to a failure for the client.
+   */
   async serve<Reply>(
     surface: Frontend,
     received: ReceivedCall,
@@ -185,7 +191,7 @@ export class Dispatcher {
 export class CallContext {
   readonly origin: Origin;
   readonly #received: ReceivedCall;
-  /** The time that was left when the call began. */
+  /** The time that was left until the deadline when the call began. */
   readonly #remainingMs: number;
   readonly #deadlineMs: number;
   readonly #trace: CallTrace | undefined;
@@ -206,8 +212,8 @@ export class CallContext {
   }
 
   /**
-   * Runs the ops in the caller's proxy session and resolves to one result per op, in order. May
-   * throw synchronously if the call is rejected.
+   * Runs the ops in the session that this node keeps for the caller's principal. Resolves to one
+   * result per op, in order. May throw synchronously if the call is rejected.
    */
   run(ops: readonly Op[], isStale = false): Promise<readonly SettledOp[]> {
     const { onCancelled } = this.#received;

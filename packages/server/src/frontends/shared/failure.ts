@@ -52,14 +52,14 @@ export function failureOf(error: unknown): CallFailure | undefined {
   return error instanceof CasheError ? failureOfOp(error) : undefined;
 }
 
-/** Converts the error of an op that ran in a proxy session. */
+/** Converts the SDK error of a failed op to a call failure. */
 export function failureOfOp({ code, outcome, message }: CasheError): CallFailure {
   // Strip the "CODE: " prefix, since the failure has a separate field for the code.
   const text = message.replace(`${code}: `, '');
   return { code: code === 'INVALID_VALUE' ? 'INVALID_ARGUMENT' : code, outcome, message: text };
 }
 
-/** Converts a rejection by the host. */
+/** Converts a rejection from the host layer (protobuf code and outcome) to a call failure. */
 export function hostFailure(code: Code, outcome: Outcome, message: string): CallFailure {
   return { code: codeName(code), outcome: outcomeOf(outcome), message };
 }

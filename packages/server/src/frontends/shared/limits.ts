@@ -5,8 +5,9 @@ export interface CallLimits {
   /** Maximum in-flight calls on this node; more are rejected with RESOURCE_EXHAUSTED. */
   readonly unaryCallsMax: number;
   /**
-   * Maximum principals with a proxy session on this node. At the limit, the least recently used
-   * idle session is closed; if none is idle, the call is rejected with RESOURCE_EXHAUSTED.
+   * Maximum principals for which this node keeps a proxy session to run their unary calls. At the
+   * limit, the least recently used idle session is closed; if none is idle, the call is rejected
+   * with RESOURCE_EXHAUSTED.
    */
   readonly ownSessionPrincipalsMax: number;
   /** Default deadline of key operations and cluster queries. */
@@ -33,11 +34,11 @@ export const defaultCallLimits: CallLimits = {
   deadlineMarginMs: 20,
 };
 
-/** Limits and timeouts of one Session stream, whether a client's or a proxy session's. */
+/** Limits and timeouts of one Session stream. They also apply to the node's in-process streams. */
 export interface SessionLimits {
   /**
-   * The flow-control window granted in the hello: in-flight batches and op bytes. Exceeding it ends
-   * the stream.
+   * The flow-control window, announced to the client in the hello message: maximum in-flight
+   * batches and op bytes. Exceeding it ends the stream.
    */
   readonly batchesMax: number;
   readonly bytesMax: number;
@@ -46,10 +47,11 @@ export interface SessionLimits {
   readonly helloMs: number;
   /** Upper limit on a batch's deadline. */
   readonly batchDeadlineMsMax: number;
-  /** Read batches served concurrently per stream. Further ones queue, within the window. */
+  /** Read batches served concurrently per stream; further ones queue. See also `readBytesMax`. */
   readonly readsInFlightMax: number;
   /**
-   * More reads may run concurrently if their ops total at most this and responses have been small.
+   * A stream may exceed `readsInFlightMax` while its running reads total at most this many request
+   * bytes and its recent responses were small.
    */
   readonly readBytesMax: number;
   /** With more unsent response bytes than this, reads fail with RETRY. */
@@ -68,10 +70,10 @@ export const defaultSessionLimits: SessionLimits = {
   batchDeadlineMsMax: 60_000,
   readsInFlightMax: 16,
   outputPauseBytes: 4 * MIB,
-  // Roughly what a replica serves in one iteration of the host loop.
+  // Roughly the volume of read requests that a replica serves in one iteration of its loop.
   readBytesMax: 256 * 1024,
   // Fits readsInFlightMax full responses at the default message limit.
   readAnswersBytesMax: 64 * MIB,
-  // Fits the read responses above, one more of maximum size, and other responses meanwhile.
+  // Fits readAnswersBytesMax, one more maximum-size response, and any non-read responses.
   outputBytesMax: 192 * MIB,
 };

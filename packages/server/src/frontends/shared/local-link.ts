@@ -1,7 +1,7 @@
 /**
- * The in-process link that connects a proxy session to its own node. Sessionless calls use it so
- * that retries after a leader change are deduplicated. It runs the same SessionStream as a client
- * connection, without serialization.
+ * The in-process connection between a proxy session and its own node. The node runs unary gRPC and
+ * REST calls in proxy sessions, so that retries after a leader change are deduplicated. The
+ * connection uses the same SessionStream as a remote client, without serialization.
  */
 import type {
   CasheErrorCode,

@@ -1,14 +1,14 @@
 /**
- * Clients of the Session stream that may be unable to follow a split. The first release of the SDK
+ * Detects Session clients that may be unable to follow a shard split. The first release of the SDK
  * sends every key to group 0. Its hello is identical to that of later releases, so only the user
- * agent identifies it. A false match is safe: it holds automatic splits and rewords an error.
+ * agent identifies it. A false match only pauses automatic splits and rewords an error.
  */
 import { Code, type SessionResponse } from '@cashe/codec';
 
 const upgradeMessage =
   'this cluster is sharded and this client sent the key to the wrong shard: upgrade @cashe/client';
 
-/** Every SDK that follows splits names itself in the user agent. */
+/** Every SDK release that supports shard splits has `cashe-client` in its user agent. */
 export function mayBeOldClient(userAgent: string): boolean {
   return !userAgent.includes('cashe-client');
 }

@@ -17,7 +17,7 @@ export class OpenCalls {
     return this.#calls.length;
   }
 
-  /** In no particular order. */
+  /** A copy of the in-flight calls, in no particular order. */
   get all(): readonly OpenCall[] {
     return [...this.#calls];
   }

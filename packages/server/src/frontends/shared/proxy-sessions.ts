@@ -22,7 +22,10 @@ import type { SettledOp } from './ops.js';
 
 type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'>;
 
-/** Quota charge per op on top of its value, so that the byte quota also enforces waitingOpsMax. */
+/**
+ * Bytes charged per op on top of its value, chosen so that the byte quota also keeps the number of
+ * queued ops within waitingOpsMax.
+ */
 const OP_BYTES = Math.ceil(coreDefaults.waitingBytesMax / coreDefaults.waitingOpsMax);
 
 interface ProxySessionsOptions {
@@ -34,12 +37,13 @@ interface ProxySessionsOptions {
 
 export class ProxySessions {
   readonly #options: ProxySessionsOptions;
-  /** Keyed by principal, in LRU order with the most recent last. */
+  /** The SDK core of each principal, in LRU order with the most recent last. */
   readonly #cores = new Map<string, Core>();
-  /** Evicted cores that are still closing their sessions; at most ownSessionPrincipalsMax. */
+  /** Evicted SDK cores that are still closing their sessions; at most ownSessionPrincipalsMax. */
   readonly #closing = new Set<Core>();
   /**
-   * Keeps any core's queue from filling up, which would affect every caller with that principal.
+   * Quota for the bytes of in-flight calls. It keeps one caller from filling the op queue that all
+   * callers with the same principal share.
    */
   readonly #callBytes = new Quotas('callBytes', () => coreDefaults.waitingBytesMax);
   #lastPrincipal = '';
@@ -51,7 +55,7 @@ export class ProxySessions {
   }
 
   /**
-   * Returns the principal's core. Submit ops to it synchronously, because an idle core can be
+   * Returns the principal's SDK core. Submit ops to it synchronously, because an idle core can be
    * evicted later. Throws CallError if the node is stopping or not in a cluster yet, or if all
    * `ownSessionPrincipalsMax` cores are busy.
    */
@@ -83,7 +87,9 @@ export class ProxySessions {
     return runOps(core, ops, options).finally(() => this.#callBytes.give(origin, bytes));
   }
 
-  /** Settles the open ops and closes all sessions, within the cores' own close timeout. */
+  /**
+   * Closes all sessions. In-flight ops get until the SDK's close timeout to finish and then fail.
+   */
   close(): Promise<void> {
     this.#closed ??= this.#closeAll();
     return this.#closed;
@@ -149,9 +155,10 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
         endpoints: ['this node'],
         clientName: 'unary calls',
         linksMax: 1,
-        // Do not wait to coalesce: the calls come from unrelated clients.
+        // Do not delay ops to build larger batches: the calls come from unrelated clients.
         gatherMs: 0,
-        // The host responds to every batch by its deadline, so this link cannot fail silently.
+        // Keep the dead-connection timeout from firing: this in-process connection cannot fail
+        // silently, and every batch gets a response by its deadline.
         silenceMs: limits.batchDeadlineMsMax * 2,
         silenceMaxMs: limits.batchDeadlineMsMax * 2,
       });
@@ -160,11 +167,14 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
 }
 
 export interface OpRunOptions {
-  /** An absolute time on the core's clock. */
+  /** The call's deadline, as an absolute time on the SDK core's clock. */
   readonly deadlineMs: number;
   readonly isStale: boolean;
   readonly trace?: CallTrace | undefined;
-  /** Registers a listener for cancellation, which aborts ops that have no sequence number yet. */
+  /**
+   * Registers a listener for cancellation, which fails the call's unfinished ops. A write that was
+   * already sent may still take effect.
+   */
   readonly onCancelled: (listener: () => void) => void;
 }
 

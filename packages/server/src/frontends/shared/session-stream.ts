@@ -1,7 +1,7 @@
 /**
- * The state machine of one Session stream, for both a client's gRPC stream and a proxy session's
- * local link. It requires exactly one hello first, enforces the flow-control window, responds to
- * every batch, and pushes the leaders after the hello and on every leader change.
+ * The state machine of one Session stream, either a client's gRPC stream or the node's own
+ * in-process stream. It requires exactly one hello first, enforces the flow-control window,
+ * responds to every batch, and pushes the leaders after the hello and on every leader change.
  */
 import { Buffer } from 'node:buffer';
 import type { Scheduler, TimerHandle } from '@cashe/client/core';
@@ -44,10 +44,13 @@ interface SessionStreamOptions {
   readonly load: Quotas;
   readonly scheduler: Scheduler;
   readonly sink: SessionSink;
-  /** Absent for proxy sessions, whose calls the dispatcher already measures. */
+  /**
+   * Records metrics and traces per batch. Absent for the node's in-process streams, whose calls the
+   * dispatcher already measures.
+   */
   readonly observer?: BatchObserver | undefined;
   readonly rejections?: RejectionReporter | undefined;
-  /** The client may be unable to follow a split. */
+  /** True if the client may be an old SDK that cannot route keys after a shard split. */
   readonly isOldClient?: boolean;
   /** Called once, when the stream ends for any reason. */
   readonly onClosed: () => void;
@@ -76,7 +79,10 @@ export class SessionStream {
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #readConcurrency: ReadConcurrency;
-  /** Reads queued behind other reads or behind unsent output; bounded by the window. */
+  /**
+   * Reads waiting for other reads to finish or for output to drain. The flow-control window bounds
+   * their number.
+   */
   #waitingReads: WaitingRead[] = [];
   #isStartingReads = false;
   /** Set when the client half-closes or the node starts to end the stream. */
@@ -140,7 +146,7 @@ export class SessionStream {
     this.#startReads();
   }
 
-  /** Ends the stream because of a client error. */
+  /** Ends the stream with an error, without waiting for in-flight batches. */
   fail(code: CallFailure['code'], message: string): void {
     if (this.#state === 'closed') return;
     const failure = this.#failure(code, message);
@@ -257,7 +263,8 @@ export class SessionStream {
    * too much output is unsent.
    */
   #startReads(): void {
-    // A synchronous response (stale read, rejection) re-enters here; the running loop continues.
+    // A read that responds synchronously (a stale read or a rejection) calls this method again.
+    // Return in that case, because the outer call's loop will start the next read.
     if (this.#isStartingReads) return;
     this.#isStartingReads = true;
     const { calls, origin, limits, sink } = this.#options;
@@ -277,7 +284,8 @@ export class SessionStream {
   #serveRead({ batch, respond }: WaitingRead, response: SessionResponse): void {
     const { limits, sink } = this.#options;
     const before = sink.bufferedBytes;
-    // Responses were larger than estimated: return RETRY instead of overflowing and resetting.
+    // If too much output is already unsent, replace the response with RETRY. Sending it could
+    // overflow the output limit, which resets the stream.
     const isFull = before > limits.readAnswersBytesMax;
     respond(isFull ? refusal(batch, Code.RETRY, fullOutput) : response);
     this.#readConcurrency.ended(bytesOf(batch), sink.bufferedBytes - before);
@@ -339,7 +347,7 @@ const tooOld = 'this connection has reached its maximum age: reconnect';
 const fullOutput = 'too many responses are unread: retry';
 const versionsShownMax = 8;
 
-/** The bytes that a batch counts against the window. */
+/** The bytes that a batch counts against the flow-control window. */
 function bytesOf(batch: Batch): number {
   return batch.kind === 'write' || batch.kind === 'read' ? batch.ops.length : 0;
 }

@@ -21,7 +21,7 @@ export function connectionOf(call: object): object | undefined {
 
 const DEPTH_MAX = 8;
 
-/** Returns undefined once the connection is closed. */
+/** Returns the socket of an HTTP/2 session, or undefined once the connection is closed. */
 export function socketOf(session: object): object | undefined {
   const socket = propertyOf(session, 'socket');
   return typeof socket === 'object' && socket !== null ? socket : undefined;

@@ -10,7 +10,7 @@ import { ChannelCredentials } from '@grpc/grpc-js';
 type ConnectorArguments = Parameters<ChannelCredentials['_createSecureConnector']>;
 type Connector = ReturnType<ChannelCredentials['_createSecureConnector']>;
 
-/** Checks each connection of a channel until the channel is closed. */
+/** Vets each new connection of a channel, for example for a revoked certificate. */
 interface Guard {
   /** Returns false if the connection must not be used. */
   take(socket: Socket): boolean;
@@ -58,7 +58,8 @@ class EndingCredentials extends ChannelCredentials {
     const unlessOver = <T>(next: () => Promise<T>): Promise<T> =>
       isOver ? Promise.reject(new Error('the channel is closed')) : next();
     return {
-      // waitForReady runs before the socket exists; a rejection by connect closes the socket.
+      // Reject in both steps once the channel is closed. waitForReady runs before a socket is
+      // opened; if connect rejects, grpc-js closes the socket that it has opened.
       waitForReady: () => unlessOver(() => inner.waitForReady()),
       connect: (socket) => unlessOver(() => accepted(inner.connect(socket))),
       getCallCredentials: () => inner.getCallCredentials(),

@@ -16,7 +16,8 @@ export function raiseReceiveWindow(server: Server, windowBytes: number): number 
   for (const http2Server of servers) {
     http2Server.updateSettings({ initialWindowSize: windowBytes });
     http2Server.on('session', (session: Http2Session) => {
-      // Streams share the connection window, so one full stream must not block the others.
+      // Streams share the connection window. Make it twice the stream window, so that one stalled
+      // stream cannot block the others.
       if (!session.destroyed) session.setLocalWindowSize(windowBytes * 2);
     });
   }

@@ -9,13 +9,16 @@ import { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
 import { capTimeout } from '../grpc-timeout.js';
 
-/** Returns false to leave the stream to grpc-js. */
+/** Serves a stream directly and returns true, or returns false to leave it to grpc-js. */
 export type ServeStream = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => boolean;
 
 /** Grace period in which a stream that emitted an error may still flush its status and end. */
 const brokenMsMax = 1_000;
 
-/** A chunk is not copied if its packet is at most this many bytes, or this multiple of its size. */
+/**
+ * A received chunk is a view of its network packet. It is copied out unless the packet is at most
+ * SMALL_PACKET_BYTES, or at most PACKET_RATIO_MAX times the chunk's size.
+ */
 const SMALL_PACKET_BYTES = 512;
 const PACKET_RATIO_MAX = 4;
 
@@ -42,7 +45,7 @@ export function serveLiveStreams(
   server.removeAllListeners('stream');
   server.on('stream', (stream, headers, ...rest) => {
     if (stream.destroyed || stream.closed) {
-      stream.on('error', () => undefined); // An error is still to come and has no other listener.
+      stream.on('error', () => undefined); // Ignore the 'error' that follows the reset.
       return;
     }
     if (!take(stream, headers[':path'])) return;
@@ -92,7 +95,10 @@ function rejectEncoding(stream: ServerHttp2Stream, encoding: string): void {
   stream.close(constants.NGHTTP2_NO_ERROR);
 }
 
-/** Node leaves a stream half-open forever if it is written to after it has ended. */
+/**
+ * Resets a stream that emitted an error, unless it closes by itself in time. Node leaves a stream
+ * half-open forever if it is written to after it has ended.
+ */
 function endBroken(stream: ServerHttp2Stream): void {
   if (stream.destroyed || stream.closed) return;
   const end = (): void => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);

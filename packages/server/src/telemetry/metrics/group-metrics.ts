@@ -260,7 +260,7 @@ function seconds(group: number, ms: number): Sample {
   return { labels: { group: String(group) }, value: ms / 1000 };
 }
 
-/** One series of an enum gauge: 1 if `value` is the current state, and otherwise 0. */
+/** One series of an enum gauge: 1 if `value` equals `actual`, and otherwise 0. */
 function oneOf(
   labels: Readonly<Record<string, string>>,
   name: string,

@@ -11,7 +11,9 @@ export interface Check {
   readonly problem: string | undefined;
 }
 
-/** A replica whose state is staler than this is not ready. */
+/**
+ * A replica is not ready if it was last known to be caught up with its leader longer ago than this.
+ */
 const stateAgeMsMax = 5_000;
 /** A replica with more unapplied committed entries than this is not ready: reads would be slow. */
 const applyLagEntriesMax = 10_000;
@@ -66,7 +68,10 @@ const logStates = {
   failed: 'broken: a write or sync failed',
 } as const;
 
-/** Fails only if `check` fails for every replica: a node is useful while any of its groups is. */
+/**
+ * Runs `check` on each of this node's replicas and fails only if all of them fail. A node is useful
+ * as long as it can serve one group.
+ */
 function everyGroup(
   condition: HostCondition | undefined,
   check: (replica: ReplicaCondition) => string | undefined,

@@ -1,4 +1,4 @@
-/** Metrics that the host loop and the WAL report as events happen. */
+/** Metrics that the node's main loop and the WAL update as events happen, not at scrape time. */
 
 import type { HostObserver, SnapshotKind } from '@cashe/host';
 import type { ReadState, SoftState } from '@cashe/raft';

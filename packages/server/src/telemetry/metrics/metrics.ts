@@ -16,7 +16,7 @@ import type { NodeSources } from './sources.js';
 export class Metrics {
   /** Receives events from the frontends. */
   readonly reporters: Reporters;
-  /** Receives events from the host. */
+  /** Receives Raft, WAL and snapshot events from the host, the loop that drives the replicas. */
   readonly host: HostObserver;
   readonly #instruments: Instruments;
   readonly #sources: NodeSources;

@@ -15,7 +15,10 @@ import { countAll, type Instruments, type Sample, setAll } from './instruments.j
 
 /** Sampling interval of the event-loop delay. */
 const loopResolutionMs = 20;
-/** Quantiles cover the last one to two windows, regardless of the scrape interval. */
+/**
+ * The event-loop delay histogram is reset at this interval. A scrape covers the current and the
+ * previous window.
+ */
 const loopWindowMs = 30_000;
 const gcBuckets: readonly number[] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 

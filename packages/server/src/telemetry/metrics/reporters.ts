@@ -41,6 +41,6 @@ export interface RejectionReporter {
 /** The reporters given to the frontends; implemented in `call-metrics.ts`. */
 export interface Reporters extends RejectionReporter {
   calls(surface: Frontend): CallReporter;
-  /** Records a gap event sent to a watcher. */
+  /** Records that a watcher was told it had missed changes (a gap event). */
   missed(reason: GapReason): void;
 }

@@ -25,7 +25,7 @@ interface CertificateView {
 
 export interface NodeSources {
   view(): NodeView;
-  /** undefined until the node belongs to a cluster. */
+  /** The health of the WAL and the replicas; undefined until the node belongs to a cluster. */
   condition(): HostCondition | undefined;
   peers(): readonly PeerView[];
   /** Counts of undelivered peer messages, by reason. */

@@ -78,8 +78,8 @@ function traceparentOf(call: ForwardedCall): string | undefined {
 }
 
 /**
- * Replaces the call's traceparent. The op bytes and sequence number must stay the same for
- * deduplication.
+ * Returns the call with a new traceparent. Everything else is unchanged, so that retries are still
+ * deduplicated.
  */
 function within(call: ForwardedCall, traceparent: string): ForwardedCall {
   if (call.kind === 'write') {

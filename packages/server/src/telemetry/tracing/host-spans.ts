@@ -1,5 +1,6 @@
 /**
- * Spans within the serving node: propose, sync, replicate and apply for a write; read for a read.
+ * Creates the spans of the node that serves a batch. A write gets `propose`, `sync`, `replicate`
+ * and `apply` spans; a read gets one `read` span.
  */
 import { Code, codeName } from '@cashe/codec';
 import type { HostTracer, WriteTrace } from '@cashe/host';
@@ -58,7 +59,9 @@ class WriteSpans implements WriteTrace {
     this.#sync = undefined;
   }
 
-  /** Records one event per follower, although later acknowledgements cover the same entry again. */
+  /**
+   * Records only each follower's first acknowledgement; its later ones cover the same entry again.
+   */
   acknowledged(replicaId: number): void {
     if (this.#acknowledged.has(replicaId)) return;
     this.#acknowledged.add(replicaId);

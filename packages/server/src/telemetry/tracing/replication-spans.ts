@@ -71,7 +71,10 @@ export class AppendSpans {
     }
   }
 
-  /** A resent entry keeps its span. A different entry at the same index aborts and replaces it. */
+  /**
+   * Starts the span for a received entry. A resent entry keeps its existing span. If a different
+   * entry arrives at the same index, the old span is aborted and replaced.
+   */
   #start(group: number, index: LogIndex, traceparent: string): void {
     const key = `${group}/${index}`;
     const before = this.#open.get(key);

@@ -32,7 +32,7 @@ export async function removeNode(
   reply: FastifyReply,
 ): Promise<void> {
   requireNodeId('id', nodeId);
-  // The emulated systems allow a removed node to rejoin, hence `replace`.
+  // The caches that these routes emulate let a removed node rejoin. `replace` allows the same here.
   await call.ask({ kind: 'removeMember', nodeId, replace: true }, 'removed');
   reply.header('cashe-outcome', 'committed');
 }

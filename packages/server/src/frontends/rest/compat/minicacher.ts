@@ -82,7 +82,10 @@ function addMemberRoutes(scope: FastifyInstance, { node, served }: RouteParts): 
   scope.post('/stepdown', stepDown);
 }
 
-/** The leader of group 0. Reports its client address in place of a Raft address. */
+/**
+ * The leader of group 0, the meta group. `address` is its client address, where minicacher would
+ * report a Raft address.
+ */
 function leaderOf({ nodeId, groups }: NodeView): { isHere: boolean; address: string } {
   const group = groups.find((one) => one.group === 0);
   const isHere = group?.raft.role === 'leader' && group.leader.nodeId === nodeId;

@@ -13,7 +13,7 @@ import { addRaftCacheRoutes } from './raft-cache.js';
 
 const compatPaths = /^\/(api\/v1\/(key|node)|store|join|leave|stepdown|health|put|get)(\/|$)/;
 
-/** For the 404 response of a node that runs without these routes. */
+/** Returns a hint to append to a 404 if `path` is a compatibility route but those are disabled. */
 export function compatHint(path: string): string {
   if (!compatPaths.test(path)) return '';
   return '; start the node with --compat for the routes of raft-cache, minicacher and minicache';
