@@ -1,6 +1,7 @@
 // @cashe/server/calls is internal: it may change in any release.
 /**
- * Helpers that the CLI shares with the server. They load quickly, as every command imports them.
+ * Helpers that the CLI shares with the server. Keep this module quick to load, because every CLI
+ * command imports it.
  */
 
 export { ConfigError } from './config/errors.js';

@@ -55,7 +55,7 @@ export interface EmbeddedNodeOptions extends EmbeddedSettings {
   readonly leaveOnExit?: boolean;
   /** The time limit for a graceful shutdown. Default: 10,000 ms. */
   readonly drainMs?: number;
-  /** PEM files. Default: no TLS. */
+  /** Paths of the PEM files for TLS. Default: no TLS. */
   readonly tls?: EmbeddedTls;
   /** The REST address, HOST:PORT. Default: no REST. */
   readonly rest?: string;
@@ -70,7 +70,7 @@ export interface EmbeddedNodeOptions extends EmbeddedSettings {
   readonly compat?: boolean;
   /** The initial access policy, used if this node bootstraps a cluster. */
   readonly access?: Partial<AccessPolicy>;
-  /** Which events are written to the log as audit records (`audit: true`). Default: denials. */
+  /** Which events are audited. They are logged with the field `audit: true`. Default: denials. */
   readonly audit?: AuditLevel;
   /** Instead of bootstrapping or joining, wait until a member adds this node. */
   readonly waitForJoin?: boolean;
@@ -87,7 +87,7 @@ export interface EmbeddedTls {
   readonly ca: string;
   /** Revocation lists of the CA. Default: none. */
   readonly crl?: string;
-  /** Client certificates on the client port. Default: require. */
+  /** Whether the client port asks for or requires client certificates. Default: require. */
   readonly clientAuth?: ClientAuth;
 }
 
@@ -199,7 +199,7 @@ export interface EmbeddedClusterOptions extends EmbeddedSettings {
 
 export interface RunningCluster {
   readonly nodes: readonly RunningNode[];
-  /** Client addresses, for `connect`. */
+  /** The nodes' client addresses, to pass to the SDK's `connect`. */
   readonly endpoints: readonly string[];
   /** Stops every node. */
   stop(): Promise<void>;

@@ -1,4 +1,4 @@
-/** The production clock, scheduler and random source, for the host and the proxy sessions. */
+/** The real clock, timers and random source that a node uses in production. */
 import { randomBytes } from 'node:crypto';
 import { type Random, type Scheduler as SessionScheduler, soonOf } from '@cashe/client/core';
 import type { Clock, Scheduler, TimerHandle } from '@cashe/host';
@@ -21,7 +21,9 @@ export const realScheduler: Scheduler & SessionScheduler = {
   cancel: (timer) => (timer as TimerHandle).cancel(),
 };
 
-/** Creates the scheduler for one node's host loop. */
+/**
+ * Creates the scheduler for one node's Raft loop. Its `soon` keeps state, so nodes cannot share it.
+ */
 export function turnScheduler(): Scheduler {
   return { ...realScheduler, soon: soonOf({ afterCallback, defer: realScheduler.defer }) };
 }

@@ -23,14 +23,15 @@ interface Machine {
 const MIB = 1024 * 1024;
 /** The default size of Node.js's V8 thread pool. */
 const HELPER_THREADS_MAX = 4;
-/** With less memory, the budget in config/memory.ts leaves none to trade for speed. */
+/** Settings that trade memory for speed are used only on nodes with at least this much memory. */
 const AMPLE_BYTES = 2048 * MIB;
 
-/** C libraries other than glibc ignore these settings. */
+/** malloc settings for GLIBC_TUNABLES. C libraries other than glibc ignore them. */
 const MALLOC_TUNABLES = [
   // Use huge pages: one page fault and one TLB entry per 2 MiB of cached data.
   'glibc.malloc.hugetlb=1',
-  // Return the store's large pages to the OS immediately, but reuse message buffers.
+  // Use mmap for allocations of about 2 MB or more, such as the store's pages, so that freeing them
+  // returns memory to the OS. Keep smaller message buffers on the heap for reuse.
   'glibc.malloc.mmap_threshold=2000000',
   `glibc.malloc.trim_threshold=${32 * MIB}`,
 ].join(':');
@@ -50,8 +51,9 @@ export function runtimeForNode(
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
     // A small young generation is collected often, which frees dead Buffers sooner.
     '--max-semi-space-size=4',
-    // After a load spike, V8 can start allocating short-lived arrays in the old generation.
-    // Everything they refer to then survives minor GCs, including each op that a follower receives.
+    // Disable pretenuring. After a load spike, it can make V8 allocate short-lived arrays in the
+    // old generation. Everything they refer to then survives minor GCs, including each op that a
+    // follower receives.
     '--no-allocation-site-pretenuring',
     // Buffers count toward the heap limit. A low initial limit causes several major GCs a second.
     ...(isAmple && !/old-space|heap-size/.test(given) ? ['--initial-old-space-size=128'] : []),

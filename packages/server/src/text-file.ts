@@ -9,7 +9,10 @@ const reasons: ReadonlyMap<string | undefined, string> = new Map([
   ['EACCES', 'permission denied'],
 ]);
 
-/** Throws TextInputError. The limit also holds for pipes and devices, which report no size. */
+/**
+ * Reads a text file of at most `bytesMax` bytes, or throws TextInputError. The limit also holds for
+ * pipes and devices, which report no size.
+ */
 export function readTextFile(
   file: string,
   bytesMax: number,

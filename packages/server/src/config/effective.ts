@@ -11,7 +11,7 @@ export interface Effective {
   readonly key: OptionKey;
   /** The value in config file form, with secrets redacted. Undefined if the option is unset. */
   readonly value: unknown;
-  /** Undefined if the value is the default. */
+  /** Where the value was set, or undefined if it is the default. */
   readonly origin: Origin | undefined;
 }
 
@@ -20,7 +20,8 @@ export function effectiveValues(resolved: Resolved): readonly Effective[] {
   const founder = ownEntry(resolved.stated);
   return optionKeys.map((key) => {
     const spec: OptionSpec<unknown> = optionSpecs[key];
-    // Show no default for a replicated setting: it applies only when bootstrapping a cluster.
+    // Show no default for a cluster-wide setting. That default applies only when bootstrapping, so
+    // a running cluster may have another value.
     const fallback = spec.replicated === true ? undefined : spec.fallback;
     const raw: unknown = resolved.stated[key] ?? derived.get(key) ?? fallback;
     const entryKey = inheritedKeys.get(key);

@@ -17,7 +17,7 @@ interface EnvironmentConfig {
   readonly source: Source;
   /** The file to read when --config is not given. */
   readonly configFile: string | undefined;
-  /** One warning for each variable that has Cashe's prefix but is not an option. */
+  /** One warning for each unknown variable whose name starts with CASHE_ or DCACHE_. */
   readonly warnings: readonly string[];
 }
 
@@ -98,7 +98,10 @@ function isContainerLink(variable: string, text: string): boolean {
   return /_SERVICE_(HOST|PORT)(_|$)|_PORT_\d+_(TCP|UDP|SCTP)(_|$)|_ENV_/.test(variable);
 }
 
-/** A warning, not an error: other programs may use the same prefix. */
+/**
+ * Returns the warning for an unknown variable. It is not an error, because other programs may use
+ * the same prefix.
+ */
 function unknown(variable: string, known: readonly string[]): string[] {
   if (otherVariables.has(variable)) return [];
   return [`${variable} in the environment is not an option${didYouMean(variable, known)}`];

@@ -9,7 +9,7 @@ import { Tree } from './tree.js';
 
 export const configBytesMax: number = 1024 * 1024;
 
-/** A file's option values and its structural errors. The values are validated later. */
+/** A file's option values, and any errors in its syntax or keys. The values are validated later. */
 interface ConfigFile {
   readonly source: Source;
   readonly errors: readonly ConfigError[];

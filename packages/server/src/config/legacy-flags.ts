@@ -19,14 +19,17 @@ interface LegacyFlag {
   readonly system?: System;
   /** A Go-style boolean flag: given alone it means true, and it accepts `=true` or `=false`. */
   readonly isSwitch?: true;
-  /** The option that the flag sets. Flags without a key are handled below or ignored. */
+  /** The option that the flag sets. Flags without one get special handling or are ignored. */
   readonly key?: OptionKey;
   readonly read?: (value: string) => unknown;
-  /** Set if the flag is ignored, to the reason that is logged. */
+  /** If set, the flag is ignored and this text is logged as the reason. */
   readonly ignored?: string;
 }
 
-/** Added to the flags by the CLI when `-config` has one dash, which only the old systems use. */
+/**
+ * A marker flag that the CLI adds when it sees `-config` with a single dash. Only the legacy Go
+ * programs use that spelling.
+ */
 export const GO_CONFIG_FLAG = '--go-config';
 
 /** The legacy flags. The CLI passes them through in the flag source, unparsed and by name. */
@@ -49,7 +52,8 @@ export const legacyFlags: ReadonlyMap<string, LegacyFlag> = new Map<string, Lega
   ['--rest_port', { system: 'minicache', key: 'http.rest', read: anyHost }],
   ['--enable_https', { system: 'minicache', isSwitch: true }],
   ['--enable_client_auth', { system: 'minicache', isSwitch: true }],
-  // A minicache flag, but its name is too common to turn on minicache's port and TLS defaults.
+  // minicache has this flag, but the name is too common to imply minicache's port and TLS defaults,
+  // so it has no `system`.
   ['--verbose', { isSwitch: true }],
 ]);
 
@@ -129,7 +133,10 @@ class Translation {
   }
 }
 
-/** Sets `isAlias` to derive the client port from the Raft port, as legacy flags do not set it. */
+/**
+ * Wraps a legacy flag's value or default as an option value. `isAlias` makes the client port
+ * default to the Raft port plus 1000, because a legacy command line may have no client port.
+ */
 function givenBy(name: string, value: unknown): Given {
   return { value, key: name, from: 'flag', isAlias: true, place: () => ({}) };
 }
@@ -164,7 +171,8 @@ function raftCache(options: Translation): void {
   options.setDefault('http.compat', true);
   const leader = options.text('--leader-addr');
   const isOwn = leader === options.given('listen.raft')?.value;
-  // Otherwise a node that is meant to join would silently start a cluster of its own.
+  // --leader-addr is ignored, so without this check a node that is meant to join would silently
+  // bootstrap its own cluster.
   if (leader !== undefined && !isOwn && options.given('cluster.join_addr') === undefined) {
     const message =
       'needs --leader-api-endpoint, the HTTP address of a member (did you mean --leaderaddr?)';
@@ -191,7 +199,10 @@ function minicacher(options: Translation): void {
   if (options.given('http.rest') !== undefined) options.setDefault('http.compat', true);
 }
 
-/** minicacher also runs on `DCACHE_` variables alone. The client and Raft ports stay Cashe's. */
+/**
+ * Applies minicacher's REST defaults if the node is configured only through `DCACHE_` variables.
+ * The client and Raft ports keep Cashe's defaults.
+ */
 function minicacherVariables(options: Translation): void {
   const { flags, file, environment } = options;
   const names = [...environment.values()].map(({ key }) => key);
@@ -208,7 +219,8 @@ function minicache(options: Translation, thisHost: string): void {
   const hasNodeList = isMinicacheSource(options.file);
   const nodes = hasNodeList ? (options.given('cluster.genesis')?.value as GenesisEntry[]) : [];
   const port = addressOf(options.given('listen.client')?.value)?.port ?? 5005;
-  // minicache finds its own entry by host name. The port distinguishes nodes on one machine.
+  // Find this node's entry in the node list by host name, as minicache does. The port distinguishes
+  // nodes on one machine.
   const local = nodes.find(({ client }) => {
     const address = addressOf(client);
     if (address?.port !== port) return false;

@@ -29,7 +29,10 @@ export interface BindPlan {
   readonly reason: string;
 }
 
-/** `open` is true with TLS or --insecure, in which case an empty host means all interfaces. */
+/**
+ * Chooses the addresses to bind. An empty host means all interfaces if `open` is true (TLS or
+ * --insecure is on), and loopback otherwise.
+ */
 export function bindPlan(listen: HostPort, open: boolean, machine: Machine): BindPlan {
   const { host, port } = listen;
   if (host.toLowerCase() === 'localhost' || (host === '' && !open)) {

@@ -5,7 +5,10 @@
 import { totalmem } from 'node:os';
 
 const MIB = 1024 * 1024;
-/** The memory that a busy node needs apart from its data and log tail, including GC lag. */
+/**
+ * The memory that a busy node needs in addition to its cached data and in-memory log entries. It
+ * includes garbage that has not been collected yet.
+ */
 const OVERHEAD_BYTES = 256 * MIB;
 /**
  * Memory needed per byte of `cache.max_bytes`. An incoming snapshot is restored next to the live
@@ -14,11 +17,14 @@ const OVERHEAD_BYTES = 256 * MIB;
 const BYTES_PER_COUNTED = 2.5;
 /** The minimum budget, so that a node with very little memory still starts. */
 const BUDGET_BYTES_MIN = 8 * MIB;
-/** Without a container limit, assume a quarter of the machine: three nodes and other programs. */
+/**
+ * Without a container limit, the default cache size assumes that the node gets a quarter of the
+ * machine's memory. That leaves room for two more nodes and other programs.
+ */
 const DEFAULT_PART = 4;
 /** Each kind of client buffer may use an eighth of the node's memory. */
 const CLIENT_PART = 8;
-/** Each stream must be able to carry the largest batch. */
+/** The lowest cap on client buffers, so that a stream can always carry the largest batch. */
 const CLIENT_BYTES_MIN = 16 * MIB;
 
 export interface NodeMemory {
@@ -41,7 +47,10 @@ export function memoryBudgetIn(memoryBytes: number, tailBytesMax: number): numbe
   return Math.max(BUDGET_BYTES_MIN, Math.floor(left / BYTES_PER_COUNTED));
 }
 
-/** The cap on the default value of each limit on buffered requests and responses. */
+/**
+ * The most that each limit on buffered client requests and responses may default to, on a node with
+ * `memoryBytes` of memory.
+ */
 export function clientBytesIn(memoryBytes: number): number {
   return Math.max(CLIENT_BYTES_MIN, Math.floor(memoryBytes / CLIENT_PART));
 }

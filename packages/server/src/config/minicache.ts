@@ -32,7 +32,7 @@ const nodeFields = {
   rest_port: port.optional(),
   raft_port: port.optional(),
 };
-/** Fields that minicache computes itself. */
+/** Keys of a node entry that are accepted but ignored. minicache computes their values itself. */
 const ignoredNodeKeys: ReadonlySet<string> = new Set(['hash_id', 'HashId']);
 
 const topFields = {

@@ -3,7 +3,7 @@ import type { z } from 'zod';
 /** The declaration of one option. `T` is the type of its parsed value. */
 export interface OptionSpec<T> {
   readonly schema: z.ZodType<T>;
-  /** If absent, the option can be set only in a file or the environment. */
+  /** The command-line flag. Without one, the option is set only in a file or the environment. */
   readonly flag?: {
     readonly name: `--${string}`;
     /** The argument's placeholder in help text. If absent, the flag is a boolean switch. */

@@ -69,7 +69,7 @@ export interface RaftOptions {
   readonly spareMessagesMax: number;
   readonly proposalBytesMax: number;
   readonly tailBytesMax: number;
-  /** Take a snapshot after this many bytes of log. */
+  /** Take a snapshot after this many bytes of log, or after the last snapshot's size if larger. */
   readonly snapshotBytes: number;
   readonly followerLogBytesMax: number;
   /** The size limit of the change history that watches read. */

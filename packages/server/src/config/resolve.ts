@@ -56,7 +56,8 @@ export function configErrors(sources: readonly Source[]): ConfigError[] {
   const read = readSources(sources);
   if (read.errors.length > 0) return read.errors;
   const { 'node.id': id, 'cluster.genesis': founders = [] } = read.stated;
-  // All initial members share one file, so without a node id check it for each of them.
+  // The initial members can share one config file. If it sets no node id, check the rules once for
+  // each initial member.
   const ids = id === undefined ? founders.map((one) => one.id) : [id];
   const nodes = ids.length === 0 ? [read.stated] : ids.map(withId(read.stated));
   const errors = nodes.flatMap((stated) => brokenRules({ ...read, stated }));

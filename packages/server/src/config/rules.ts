@@ -71,8 +71,9 @@ function* tlsErrors(options: Stated): Generator<Problem> {
 }
 
 /**
- * Waiting to be added contradicts bootstrapping and joining. An initial member may be given a join
- * address, as after a recovery: it then joins and never bootstraps.
+ * Rejects --wait-for-join on an initial member or together with a join address. An initial member
+ * may have a join address, for example after `cashe recover`. It then joins instead of
+ * bootstrapping.
  */
 function* entryErrors(options: Stated): Generator<Problem> {
   const joins = options['cluster.join_addr'] !== undefined;
@@ -140,7 +141,10 @@ export function listenAddress(
   return { host: options['listen.host'] ?? '', port: entry.port };
 }
 
-/** Detects two options with the same address. A bind error would not name the options. */
+/**
+ * Reports two listeners with the same address. Binding would fail too, but that error would not
+ * name the options.
+ */
 function* portErrors(options: Stated): Generator<Problem> {
   const seen = new Map<string, OptionKey>();
   for (const key of addressKeys) {

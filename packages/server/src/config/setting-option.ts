@@ -1,4 +1,6 @@
-/** Derives the option for a replicated setting from its rule in the codec's settings table. */
+/**
+ * Builds the config option for a cluster-wide setting from its range and default in `settingRules`.
+ */
 import {
   type ChangeableSetting,
   type ChoiceRule,

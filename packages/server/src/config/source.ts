@@ -10,7 +10,10 @@ export interface Given {
   readonly from: 'flag' | 'environment' | 'file';
   /** True if the value was given under an alias, as minicacher's files and variables do. */
   readonly isAlias?: boolean;
-  /** Locates `path` within the value, for error messages. May override the key. */
+  /**
+   * Returns the file and line of the element at `path` inside the value, for error messages. The
+   * result may also include a more specific key to report.
+   */
   place(path: readonly PropertyKey[]): Partial<ConfigPlace>;
 }
 

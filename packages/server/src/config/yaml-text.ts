@@ -25,7 +25,7 @@ interface ParsedYaml {
   readonly errors: readonly TextInputError[];
 }
 
-/** A file named `*.json` must be strict JSON, so that other programs can read it too. */
+/** Parses YAML or JSON. A `*.json` file must be strict JSON, so that other programs can read it. */
 export function parseYaml(
   content: string,
   file = '',

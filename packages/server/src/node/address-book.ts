@@ -45,7 +45,7 @@ export class AddressBook implements LocalIdentity {
     };
   }
 
-  /** The address to dial for an initial member. Peer routes also apply during bootstrap. */
+  /** The address to dial for an initial member: its `--peer-route` override, if it has one. */
   routeTo(founderAddress: string): string {
     const { founders, peerRoutes } = this.#options;
     const founder = founders?.find(({ raft }) => raft === founderAddress);

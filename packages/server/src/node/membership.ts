@@ -136,8 +136,8 @@ interface LeaderTransferOptions {
 }
 
 /**
- * Transfers each leadership of this node to the most up-to-date voter. Returns when all are
- * transferred, when no voter is available to take over, or on a timeout.
+ * Transfers leadership of each group that this node leads to its most up-to-date connected voter.
+ * Returns when every group has a new leader or no voter to take over, or on a timeout.
  */
 export async function handOver(host: LeadingHost, options: LeaderTransferOptions): Promise<void> {
   const led = [...host.replicas.values()].filter((one) => one.leads && otherVoters(one).length > 0);
@@ -167,7 +167,10 @@ function isTransferred(replica: LeadingReplica): boolean {
   return !replica.leads && replica.leaderId !== 0;
 }
 
-/** Starts a leader transfer to the best connected voter. Returns false if there is none. */
+/**
+ * Starts a leader transfer to the most up-to-date connected voter, if this replica still leads.
+ * Returns false if no connected voter can take over.
+ */
 function startTransfer(replica: LeadingReplica, { isConnected }: LeaderTransferOptions): boolean {
   const { group } = replica;
   const isReachable = (replicaId: ReplicaId): boolean => isConnected({ group, replicaId });

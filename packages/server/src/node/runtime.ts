@@ -80,7 +80,7 @@ interface Owned {
 
 /** The grace period for peer connections to close at shutdown. */
 const PEER_GRACE_MS = 500;
-/** Timeout of a recovery notice to a former member. */
+/** The timeout of the RPC that tells a former member where its recovered cluster runs. */
 const NOTICE_MS = 5_000;
 
 export class NodeRuntime implements RunningNode {
@@ -341,7 +341,10 @@ export class NodeRuntime implements RunningNode {
     this.#log.info('member of a cluster', { clusterId, replicaId: identity.replicaId });
   }
 
-  /** Starts the background searches for peers that have moved and for former members. */
+  /**
+   * Starts looking for peers whose addresses have changed. After `cashe recover`, also starts
+   * notifying the former members.
+   */
   #lookForPeers(admission: Admission, isNewMember: boolean): void {
     const cluster = this.#cluster;
     if (cluster === undefined) return;
@@ -377,13 +380,18 @@ export class NodeRuntime implements RunningNode {
     });
   }
 
-  /** Handles a notice that this node's id and address belonged to a now recovered cluster. */
+  /**
+   * Handles a notice that this node used to be a member of a cluster that has been recovered. If
+   * the node is now in a different cluster, it stops if that cluster is new, and otherwise logs an
+   * error.
+   */
   #onRecovery(notice: RecoveryNotice, clusterId: string): void {
     if (notice.clusterId === clusterId || this.#hasReportedRecovery) return;
     this.#hasReportedRecovery = true;
     const { groups, uptimeMs } = this.#status();
     const text = secondClusterText(notice, clusterId);
-    // The uptime is a lower bound that holds even if the wall clock was set back.
+    // The membership age relies on the wall clock, which can be set back, so use at least the
+    // uptime.
     const ageMs = Math.max(uptimeMs, membershipAgeMs(this.#options.dataDir));
     if (isNewCluster(groups, ageMs)) this.#fail(new AdmissionError(text));
     else this.#log.error(text);
@@ -418,8 +426,9 @@ export class NodeRuntime implements RunningNode {
   }
 
   /**
-   * Stops a single-node cluster that another cluster counts as a member. Such a node has lost its
-   * data directory and bootstrapped by mistake.
+   * Called when another cluster contacts this node as one of its members. If this node is a
+   * single-node cluster, it stops: it has probably lost its data directory and bootstrapped by
+   * mistake.
    */
   #onForeignCluster(clusterId: string): void {
     const founders = this.#admission?.genesis.founders.length ?? 0;
@@ -434,7 +443,8 @@ export class NodeRuntime implements RunningNode {
 
   #status(): NodeView {
     const { members: records, replicas } = this.#calls.topology();
-    // Prefer the addresses that peers announce: the records cannot be updated without a leader.
+    // Prefer the addresses from peer handshakes. The replicated membership records can be stale,
+    // because updating them needs a leader.
     const peers = this.#cluster?.members() ?? [];
     const members = records.map((record) => {
       const { clientAddress, raftAddress } =
@@ -523,7 +533,10 @@ export class NodeRuntime implements RunningNode {
     }
   }
 
-  /** Stops the host's loop, waits for the last WAL write, and records a removal on disk. */
+  /**
+   * Stops the Raft loop and waits for the last WAL write. If the node was removed from the cluster,
+   * also writes its tombstone.
+   */
   async #stopHost(reason: ExitReason): Promise<void> {
     const cluster = this.#cluster;
     if (cluster === undefined) return;

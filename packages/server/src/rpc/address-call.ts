@@ -1,4 +1,7 @@
-/** A one-off unary call to a peer address, for nodes to which there is no link yet. */
+/**
+ * Makes a single unary call to a Raft address over a temporary connection. Used for nodes that this
+ * node has no peer connection to, as during bootstrap.
+ */
 import { plainReason } from '../net/plain-reason.js';
 import { createPeerClient, resolveAddress } from './dial.js';
 import type { TransportOptions } from './options.js';

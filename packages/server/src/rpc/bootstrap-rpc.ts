@@ -25,7 +25,7 @@ export interface FoundRequest {
   readonly recovery?: RecoveryNotice | undefined;
 }
 
-/** Tells a former member where its cluster continues after `cashe recover`. */
+/** Tells a former member the address at which its cluster runs after `cashe recover`. */
 export interface RecoveryNotice {
   readonly clusterId: string;
   readonly clientAddress: string;
@@ -72,7 +72,10 @@ export async function queryInitialMember(
   return reply;
 }
 
-/** Serves the `Found` RPC. `handler` is looked up on each call, because it is set after binding. */
+/**
+ * Serves the `Found` bootstrap RPC. `handler` is called for each request, because the handler is
+ * installed only after the port is bound.
+ */
 export function serveBootstrap(
   handler: () => BootstrapHandler | undefined,
   material: PeerMaterial,
@@ -126,7 +129,7 @@ export function decodeBootstrapRequest(bytes: Uint8Array): FoundRequest {
   return { nodeId, nodeUid, foundersHash, genesis, recovery };
 }
 
-/** Its fields end up in log lines and error messages, so only well-formed ones are accepted. */
+/** Decodes a recovery notice. Validates the cluster id and address, which end up in log lines. */
 function decodeNotice(bytes: Uint8Array): RecoveryNotice {
   const notice = tryDecode(() => NoticeMessage.decode(bytes));
   if (notice instanceof CodecError) throw notice;

@@ -1,7 +1,8 @@
 /**
- * Keeps out a second process that runs on a copy of a member's data directory. Both would vote and
- * acknowledge as one replica. The process that this node is connected to has priority for as long
- * as it responds, which is verified because a connection can outlive a crashed machine.
+ * Rejects a second process that runs on a copy of a member's data directory. Otherwise both would
+ * vote and acknowledge entries as the same replica. The process that this node is already connected
+ * to wins, provided that it responds to a probe. The probe is needed because a connection can
+ * appear open after its machine has crashed.
  */
 import type { PeerHello } from '@cashe/proto';
 import { status } from '@grpc/grpc-js';
@@ -12,7 +13,10 @@ import type { PeerLink } from './peer-link.js';
 /** The prefix of the gRPC status details that make the rejected process stop. */
 export const DUPLICATE_NODE = 'DUPLICATE_NODE';
 
-/** How long a probe result is cached. Exceeds the rejected process's longest reconnect delay. */
+/**
+ * How long a probe result is cached. This exceeds the longest reconnect delay, so the second
+ * process still finds the result when it retries.
+ */
 const ALIVE_MS = 5_000;
 
 interface Probe {
@@ -38,7 +42,8 @@ export class DuplicateGuard {
   check(hello: PeerHello): Refusal | undefined {
     const link = this.#ports.linkTo(hello.nodeUid);
     const connected = link?.processId;
-    // Older releases send no process id.
+    // Accept the peer if there is no process id to compare: the link is down, or the peer runs an
+    // older release.
     if (link === undefined || connected === undefined || hello.processId === undefined)
       return undefined;
     if (hello.processId === connected) return undefined;

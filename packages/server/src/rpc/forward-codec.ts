@@ -23,7 +23,10 @@ import { asBuffer } from './raft-codec.js';
 type AdminKind = NonNullable<ForwardedAdmin['kind']>;
 type AdminResponseKind = NonNullable<ForwardedAdminAnswer['kind']>;
 
-/** Encodes `call`, replacing the client's transmission number with the forwarding stream's. */
+/**
+ * Encodes `call` for forwarding. `transmission` is the request id on the forwarding stream, and
+ * replaces the id that the client used on its own stream.
+ */
 export function encodeForwardedCall(call: ForwardedCall, transmission: number): Buffer {
   const { origin } = call;
   switch (call.kind) {
@@ -51,7 +54,7 @@ export function encodeForwardedCall(call: ForwardedCall, transmission: number): 
   }
 }
 
-/** Encodes a cancellation of the admin request with this transmission number. */
+/** Encodes a cancellation of the admin request whose request id is `transmission`. */
 export function encodeCancellation(transmission: number): Buffer {
   const nothing = { principal: '', address: '', remainingMs: 0, kind: undefined };
   return encodeAdmin({ transmission, ...nothing, callerLeft: true });
@@ -80,7 +83,7 @@ export function remainingMsOf(call: ForwardedCall): number | undefined {
 /** Throws a CodecError if the bytes are not a valid admin request. */
 export function decodeAdminCall(bytes: Uint8Array): {
   readonly transmission: number;
-  /** Undefined if the message cancels the request with this transmission number. */
+  /** Undefined if the message cancels the earlier request whose id is `transmission`. */
   readonly call: Extract<ForwardedCall, { kind: 'admin' }> | undefined;
 } {
   const admin = tryDecode(() => ForwardedAdmin.decode(bytes));
@@ -92,7 +95,7 @@ export function decodeAdminCall(bytes: Uint8Array): {
   return { transmission, call: { kind: 'admin', call: adminCall(kind), origin, remainingMs } };
 }
 
-/** Encodes a response with the transmission number that its request had on the stream. */
+/** Encodes a response. `transmission` is the id that its request had on the forwarding stream. */
 export function encodeForwardedResponse(reply: ForwardedResponse, transmission: number): Buffer {
   if (reply.kind !== 'admin') {
     return asBuffer(encodeForwardResponse({ ...reply, transmission }));

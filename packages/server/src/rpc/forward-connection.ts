@@ -39,7 +39,7 @@ interface InFlight {
   readonly transmission: number;
   readonly origin: Origin;
   readonly bytes: number;
-  /** The number of sweeps left before the request times out. */
+  /** Counts down once every SWEEP_MS. The request times out when this drops below zero. */
   sweepsLeft: number;
   readonly done: ForwardDone;
   /** Aborted when the client cancels the request. */
@@ -67,7 +67,7 @@ export class ForwardConnection {
   readonly #calls: Quotas;
   readonly #bytes: Quotas;
   #lastNumber = 0;
-  /** True once the peer's hello has been received and verified. */
+  /** True once the peer's handshake message (`PeerHello`) has been received and verified. */
   #isIntroduced = false;
   #supportsCancellation = false;
   #isOld = false;
@@ -135,7 +135,10 @@ export class ForwardConnection {
     this.#stream.write(frame);
   }
 
-  /** Cancels a request on the peer. Older peers lack this message and wait until the deadline. */
+  /**
+   * Cancels a request on the peer. Older peers do not support cancellation, so on them the request
+   * runs until its deadline.
+   */
   #sendCancellation(number: number): void {
     if (this.#supportsCancellation) this.#stream.write(encodeCancellation(number));
   }
@@ -168,7 +171,10 @@ export class ForwardConnection {
     for (const { done } of lost) done(undefined);
   }
 
-  /** An idle connection closes immediately. The next request opens a new connection. */
+  /**
+   * Marks the connection as due for replacement, and closes it now if it is idle. The next request
+   * opens a new connection.
+   */
   #setOld(): void {
     this.#isOld = true;
     if (this.#inFlight.size === 0) this.close();

@@ -58,7 +58,7 @@ class ForwardStream {
   readonly #helloTimer: TimerHandle;
   /** The peer's identity and the request handler, set once its hello is accepted. */
   #peer: AcceptedPeer | undefined;
-  /** Abort controllers of the admin requests in flight, by transmission number. */
+  /** Abort controllers of the admin requests in flight, by request id (`transmission`). */
   readonly #callers = new Map<number, AbortController>();
   #inFlight = 0;
   #responseBytes = 0;
@@ -181,7 +181,10 @@ function decodeRequest(bytes: Buffer): Decoded {
   return { transmission: transmissionOf(request), call: request };
 }
 
-/** Caps the request's timeout at `msMax`. The host sets the timeout of a session close itself. */
+/**
+ * Caps the request's timeout at `msMax`. A request to close a session carries no timeout, and is
+ * returned unchanged.
+ */
 function withinDeadline(call: ForwardedCall, msMax: number): ForwardedCall {
   const remainingMs = remainingMsOf(call);
   if (remainingMs === undefined || remainingMs <= msMax) return call;

@@ -9,9 +9,13 @@ import { callerError, type PeerMaterial } from './peer-tls.js';
 
 /** The host's transport callbacks, plus optional callbacks for identity conflicts. */
 export interface PeerHandler extends TransportHandler {
-  /** A member of a different cluster has contacted this node as a member, using its node id. */
+  /**
+   * Called when a node of another cluster connects and expects this node to be one of its members.
+   */
   onForeignCluster?(clusterId: string, peer: PeerIntroduction): void;
-  /** A peer is connected to another process with this node's identity. */
+  /**
+   * Called when a peer rejects this node because another process already runs with its identity.
+   */
   onDuplicate?(reason: string): void;
 }
 
@@ -72,7 +76,10 @@ export class HelloExchange {
     return { ...hello, processId: this.processId };
   }
 
-  /** Verifies a peer's hello. Returns a rejection, or this node's attachment if it is accepted. */
+  /**
+   * Verifies a peer's hello. Returns a gRPC error if it is rejected, and otherwise this node's
+   * cluster id and message handler.
+   */
   check(hello: PeerHello | undefined, call: object): Refusal | Attachment {
     const problem = hello && callerError(this.#material, call, hello.nodeId);
     if (problem !== undefined) {
@@ -101,7 +108,10 @@ export class HelloExchange {
     return rejection;
   }
 
-  /** Rejects a hello that uses another member's node uid, which could hijack its address. */
+  /**
+   * Rejects a hello whose node uid belongs to a member with a different node id. Otherwise the
+   * sender could replace that member's address with its own.
+   */
   #checkOwner(hello: PeerHello | undefined): Refusal | undefined {
     const owner = this.#ownerOf(hello?.nodeUid ?? '');
     if (hello === undefined || owner === undefined || owner === hello.nodeId) return undefined;

@@ -22,11 +22,14 @@ interface IncomingEvents {
   /** Returns whether `node` may send messages on behalf of the replica `from`. */
   mayCarry(node: Sender, from: ReplicaAddress): boolean;
   onMessages(messages: readonly GroupedMessage[]): void;
-  /** Called when a message is dropped because its replica does not belong to the sending node. */
+  /** Called when a message is dropped because the sending node may not send as that replica. */
   onForeign(): void;
 }
 
-/** Limits the replicas tracked per stream. Allows for all groups, before and after a rejoin. */
+/**
+ * The maximum number of sending replicas tracked per stream. It leaves room for a peer's replicas
+ * in every group, with both their old and new ids if the peer rejoins.
+ */
 const REPLICAS_PER_STREAM_MAX = 4096;
 
 /** An incoming stream whose hello was accepted. */
@@ -94,7 +97,10 @@ export class IncomingStreams {
     for (const accepted of this.#byUid.values()) accepted.outbox.flush();
   }
 
-  /** After a membership change, drops routes to replicas that belong to a different node. */
+  /**
+   * Call this after a membership change. Stops routing responses for a replica to a stream if the
+   * replica is now known to be on a different node.
+   */
   recheck(): void {
     for (const [replica, accepted] of this.#byReplica.entries()) {
       if (this.#events.mayCarry(accepted.node, replica)) continue;

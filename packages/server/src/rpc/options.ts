@@ -20,7 +20,7 @@ export interface TransportLimits extends ConnectionLimits {
   readonly frameBytesTarget: number;
   /** Unsent bytes allowed inside grpc-js, where heartbeats can no longer overtake them. */
   readonly writeAheadBytesMax: number;
-  /** Unsent frames allowed inside grpc-js. Must stay below its high-water mark. */
+  /** Unsent frames allowed inside grpc-js. Must stay below the gRPC stream's `highWaterMark`. */
   readonly writeAheadFramesMax: number;
   /** Limits on the memory that incoming streams can use, per connection and in total. */
   readonly traffic: TrafficLimits;
@@ -63,7 +63,8 @@ export interface TransportLimits extends ConnectionLimits {
 export const defaultTransportLimits: TransportLimits = {
   ...defaultConnectionLimits,
   connectionsMax: 1024,
-  // Sized for the largest possible value limit, because the cluster's limit is not known yet.
+  // Sized for the largest configurable value size, because the transport starts before the
+  // cluster's own limit is known.
   messageBytesMax: deriveLimits(VALUE_BYTES_MAX_LIMIT).messageBytesMax,
   peerQueueBytesMax: 64 * MIB,
   peerUrgentBytesMax: MIB,

@@ -5,7 +5,7 @@ import {
   type StreamMessage,
 } from './raft-codec.js';
 
-/** The queue is compacted once this many sent messages precede its head. */
+/** Sent messages are removed from the front of the queue array once this many have accumulated. */
 const SENT_MAX = 1024;
 
 type OutboxLimits = Readonly<{
@@ -73,7 +73,10 @@ export class Outbox {
     this.#bulkBytes = 0;
   }
 
-  /** Writes frames up to the write-ahead limits. The rest follows as the stream drains. */
+  /**
+   * Writes queued messages until the stream holds its limit of unsent bytes or frames. The rest is
+   * written as the stream drains.
+   */
   flush(): void {
     const { writeAheadBytesMax, writeAheadFramesMax } = this.#limits;
     while (

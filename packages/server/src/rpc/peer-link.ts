@@ -17,7 +17,7 @@ import {
 } from './raft-codec.js';
 import { type OutgoingStream, openStream } from './service.js';
 
-/** The remote node of a link. */
+/** The node that a `PeerLink` connects to. */
 export interface LinkPeer {
   readonly nodeId: string;
   readonly nodeUid: string;
@@ -32,9 +32,9 @@ interface LinkEvents {
   /** The peer's process is dead: its connection broke and its port now refuses connections. */
   onRefused(link: PeerLink): void;
   onMessages(link: PeerLink, messages: readonly GroupedMessage[]): void;
-  /** A new connection replaced an aged connection. Messages in flight may have been lost. */
+  /** A new connection replaced one that neared its maximum age. Messages in flight may be lost. */
   onRenewed(link: PeerLink): void;
-  /** The peer ended a stream with these details. */
+  /** Called when a stream ends, with the `details` text of its gRPC status. */
   onStatus(details: string): void;
 }
 
@@ -53,7 +53,9 @@ type LinkState =
   | { readonly name: 'probing'; readonly cancel: () => void }
   | (Attempt & {
       readonly name: 'connecting';
-      /** True if this attempt replaces an aged connection that the peer has already closed. */
+      /**
+       * True if this attempt is a planned renewal, and the peer has already closed the old stream.
+       */
       readonly isRenewal: boolean;
     })
   | {
@@ -135,8 +137,9 @@ export class PeerLink {
   }
 
   /**
-   * Skips the backoff because the peer has just contacted this node. Also resets the delay, since
-   * an attempt in flight can still fail if it arrived before the peer finished bootstrapping.
+   * Reconnects immediately if the link is in backoff. Called when the peer has just connected to
+   * this node. Also resets the backoff delay, so that an attempt in flight is retried quickly if it
+   * reached the peer too early.
    */
   kick(): void {
     this.#attempts = 0;
@@ -307,7 +310,8 @@ export class PeerLink {
     }
     if ((state.name !== 'open' && state.name !== 'connecting') || state.stream !== stream) return;
     if (state.name === 'open' && state.next !== undefined) {
-      // The peer ends the old stream on seeing the new one, possibly before its hello arrives here.
+      // A renewal is in progress. The peer ends the old stream when it sees the new one, and that
+      // can arrive before its hello on the new stream. Keep waiting for that hello.
       this.#leaveOld(state);
       this.#state = { name: 'connecting', isRenewal: true, ...state.next };
       return;
@@ -373,10 +377,15 @@ function endStream(stream: OutgoingStream, client: Client): void {
   client.close();
 }
 
-/** The dialer renews at this fraction of the maximum age, before the peer closes the connection. */
+/**
+ * The dialing node replaces a TLS connection after this fraction of its maximum age, plus jitter,
+ * so that it does so before the peer closes the connection.
+ */
 export const PEER_AGE_FACTOR_MIN = 0.8;
 
-/** Smaller frames cannot contain entries, so nothing retains them. */
+/**
+ * Frames below this size are never copied. They hold no entry data that would keep them in memory.
+ */
 const ENTRY_FRAME_BYTES_MIN = 64;
 
 /**

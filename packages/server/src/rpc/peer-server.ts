@@ -9,7 +9,10 @@ import type { TransportOptions } from './options.js';
 import { peerPortTls } from './peer-tls.js';
 import { type RawRaftServer, rawRaftService } from './service.js';
 
-/** Multiplies the connection age limit, so that the dialing peer always renews first. */
+/**
+ * The accepting side allows peer connections this multiple of the maximum age, so that the dialing
+ * side replaces them first.
+ */
 const PEER_AGE_FACTOR = 1.5;
 
 /** The gRPC server on the peer port. It starts early, because bootstrap uses it too. */
@@ -41,7 +44,7 @@ export class PeerServer {
     this.#listener = await listen({
       server: this.#server,
       tls: peerPortTls(tls),
-      // A backstop for peers that fail to renew their connections.
+      // The dialing peer normally renews its connection well before this extended age limit.
       limits: { ...limits, connectionAgeMs: limits.connectionAgeMs * PEER_AGE_FACTOR },
       addresses,
       windowBytes,

@@ -62,11 +62,14 @@ export interface Frame {
 const ENTRY_OVERHEAD_BYTES = 24;
 const MESSAGE_OVERHEAD_BYTES = 96;
 const TRACE_BYTES = TRACEPARENT_BYTES + 16;
-/** Upper bounds on the encoded size of a group state, a replica id and a held index. */
+/** Upper bounds on the encoded size of a `GroupState`, a replica id and a `HeldIndex`. */
 const GROUP_STATE_BYTES = 64;
 const REPLICA_ID_BYTES = 8;
 const HELD_INDEX_BYTES = 20;
-/** A heartbeat has one held index per voter. This limit is far above any real group's size. */
+/**
+ * A heartbeat lists, for each voter, a committed index that the voter has stored durably. This caps
+ * the list when decoding, and is far above any real group's size.
+ */
 const HELD_INDEXES_MAX = 1024;
 
 /** The `GroupMessage` field number of each message kind. */
@@ -345,7 +348,7 @@ function readAppendRequest(reader: WireReader, head: Head): StreamMessage {
   return traces === undefined ? message : { ...message, traces };
 }
 
-/** Reads a trace, which must refer to an entry that precedes it in the same message. */
+/** Reads the trace context of one log entry. That entry must come earlier in the same message. */
 function readTrace(reader: WireReader, prevLogIndex: number, entryCount: number): EntryTrace {
   const outer = reader.enter();
   let index = 0;

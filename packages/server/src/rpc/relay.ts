@@ -11,7 +11,10 @@ import type { TransportOptions } from './options.js';
 import type { PeerRegistry } from './peer-registry.js';
 import { malformed } from './service.js';
 
-/** Status calls share the connection that carries votes, which they must not crowd out. */
+/**
+ * The limit on relayed status calls in flight. They share a connection with Raft vote requests, and
+ * must not use up its streams.
+ */
 const STATUS_CALLS_MAX = 256;
 const STATUS_TIMEOUT_MS = 5_000;
 
@@ -94,7 +97,7 @@ export class PeerRelay {
       stream.pause();
       sink.write(response, () => stream.resume());
     });
-    // Both the status and the last response must have arrived; they come in either order.
+    // The call is complete after both the 'end' and 'status' events, which come in either order.
     let pending = 2;
     const succeeded = (): void => {
       if (--pending === 0) finish(() => sink.end());
@@ -102,7 +105,8 @@ export class PeerRelay {
     stream.on('end', succeeded).on('status', succeeded);
     stream.on('error', ({ code, details, metadata }: ServiceError) => {
       finish(() => {
-        // Only errors meant for the client have this trailer. Other errors concern the peer link.
+        // Errors meant for the client have the `cashe-code` trailer. Any other error means that the
+        // relay itself failed.
         if (metadata.get('cashe-code').length === 0) {
           unavailable(code === status.UNIMPLEMENTED ? 'upgrade that node' : plainReason(details));
         } else {

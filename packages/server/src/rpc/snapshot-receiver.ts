@@ -44,7 +44,10 @@ export class SnapshotReceiver {
     this.#uploads.add(upload);
   };
 
-  /** Sends the replica's response to the snapshot's sender. Returns false if no transfer waits. */
+  /**
+   * Sends the replica's response to the snapshot's sender. Returns false if no transfer is waiting
+   * for that response.
+   */
   respond(group: number, message: InstallSnapshotResponse): boolean {
     for (const upload of this.#uploads) {
       if (upload.isFrom(group, message.to, message.from)) return upload.respond(message);
@@ -126,7 +129,10 @@ class Upload {
     return head !== undefined && head.group === group && head.from === from && head.to === to;
   }
 
-  /** Completes the call. Returns false unless the whole snapshot arrived and the call is open. */
+  /**
+   * Sends the replica's response, which ends the call. Returns false without sending if the
+   * snapshot is incomplete or the call has already ended.
+   */
   respond(message: InstallSnapshotResponse): boolean {
     if (!this.#finishing || this.#ended) return false;
     this.#end();

@@ -169,7 +169,7 @@ export class PeerTransport implements Transport {
     return admitAt(this.#options, address, request, timeoutMs);
   }
 
-  /** Sets the handler of the client calls that other members relay to this node. */
+  /** Sets the handler for client calls that other members relay to this node. */
   serveRelayed(handler: RelayHandler): void {
     this.#relay.handler = handler;
   }

@@ -171,7 +171,8 @@ export class VoteServer {
     const { to, term } = message;
     let found = false;
     for (const [key, vote] of this.#pending) {
-      // Ignore the recipient id: the candidate may know this node by its id before a rejoin.
+      // Match only the group and the candidate. The candidate may have addressed this node by the
+      // replica id that it had before it rejoined.
       if (vote.group !== group || vote.from !== to) continue;
       const none = { clusterTimeMs: 0, clusterTimeTerm: 0 };
       const gone = { term, voteGranted: false, ...none, gone: true };

@@ -41,7 +41,8 @@ export class ByteWriter {
   }
 
   raw(data: Uint8Array): void {
-    // On shared memory, `set` copies byte by byte and is 15 times slower than `fill`.
+    // Copy large data with `Buffer.fill`. On shared memory, `set` copies byte by byte and is 15
+    // times slower.
     if (data.length < FILLED_BYTES_MIN) this.bytes.set(data, this.offset);
     else this.#bufferOf(data.length).fill(data);
     this.offset += data.length;

@@ -12,7 +12,9 @@ import { TEMPORARY_SUFFIX } from './segment.js';
 export const NODE_UID_FILE = 'node-uid';
 const NODE_UID_BYTES = 16;
 export const DIRECTORY_RECORDS: readonly DirectoryRecord[] = ['genesis', 'identity', 'tombstone'];
-/** Names that a file system creates in its own root. They do not make a directory non-empty. */
+/**
+ * Names that a file system creates in its own root. A directory with only these counts as empty.
+ */
 const NOT_OURS_ALLOWED = ['lost+found'];
 
 /**

@@ -36,7 +36,7 @@ export type FileDone = (error: WalError | undefined, file: DiskFile | undefined)
 /** The read-only methods of a directory. */
 export interface ReadableDirectory {
   readonly path: string;
-  /** Opens an existing file. A missing one is an `io` error. */
+  /** Opens an existing file. Fails with an `io` error if it is missing. */
   open(name: string, done: FileDone): void;
   list(done: (error: WalError | undefined, names: readonly string[]) => void): void;
 }

@@ -1,7 +1,7 @@
 /**
- * Maps one group's log indexes to positions in WAL segments. There is one item per entries record,
- * in index order. An item covers the entries from its first index up to just before the next item's
- * first index, which hides entries that a later record overwrote.
+ * Maps one group's log indexes to positions in WAL segments. There is one item for each WAL record
+ * of entries, in index order. An item covers the entries from its first index up to just before the
+ * next item's first index, which hides entries that a later record overwrote.
  *
  * Items are stored in parallel typed arrays, 24 bytes each. The WAL size limit bounds their number,
  * because each item refers to a block of at least one page.
@@ -34,7 +34,9 @@ export class EntryIndex {
     return integerOf(this.#firstIndexes[this.#at(item)] ?? 0);
   }
 
-  /** The total size in bytes of the group's entries records before this item. */
+  /**
+   * The total size in bytes of the group's log entry records that were written before this item.
+   */
   bytesBefore(item: number): number {
     return this.#bytesBefore[this.#at(item)] ?? 0;
   }

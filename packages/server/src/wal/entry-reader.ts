@@ -100,7 +100,10 @@ export class EntryReader {
   }
 }
 
-/** Returns the entries from `fromIndex` on whose blocks are entirely inside the slice. */
+/**
+ * Returns the entries from `fromIndex` on, up to `bytesMax`. Stops at the first block that is not
+ * entirely inside the loaded slice.
+ */
 function entriesIn(request: Request, slice: Slice): Entry[] {
   const { tracked, segment, lastOffset } = request;
   const { entries: index } = tracked;
@@ -166,6 +169,6 @@ function collect(
 }
 
 function end(request: Request, error: WalError | undefined, entries: readonly Entry[]): void {
-  // A close error is ignored: the file is closed here only if the WAL no longer uses it.
+  // `endRead` closes the file if the WAL no longer uses it, so a close error can be ignored.
   endRead(request.segment, () => request.done(error, entries));
 }

@@ -75,7 +75,7 @@ export class FileWal implements Wal {
   #failure: WalError | undefined = undefined;
   #closed = false;
 
-  /** Use `openWal`. */
+  /** Do not call this directly. Use `openWal`. */
   constructor(
     directory: Directory,
     recovered: RecoveredLog,
@@ -99,7 +99,8 @@ export class FileWal implements Wal {
   /** Must be called first. Creates the first segment if needed and preallocates the next. */
   start(done: StorageDone): void {
     const blank = this.#segments.length === 0;
-    // A starting node cannot report that it waits for disk space, so without a log it fails.
+    // A new WAL fails on a full disk instead of waiting for space, because a node that is still
+    // starting cannot report why it is stuck.
     this.#prepareNext({ waitForSpace: !blank });
     if (!blank) {
       this.#environment.scheduler.defer(() => done(this.#failure));
@@ -301,7 +302,7 @@ export class FileWal implements Wal {
   #settle(error: WalError | undefined): void {
     const done = this.#outstanding;
     this.#outstanding = undefined;
-    // The append may have overwritten the last entries that pinned a segment.
+    // The append may have overwritten the last entries that kept an old segment from being deleted.
     if (error === undefined) this.#deleteReleased();
     done?.(error);
   }

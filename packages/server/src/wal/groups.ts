@@ -70,7 +70,9 @@ export class Groups {
     return bytes;
   }
 
-  /** Groups are sorted by number, so that equal states produce equal bytes. */
+  /**
+   * Writes the state of all groups. They are sorted by number, so equal states give equal bytes.
+   */
   encodeCheckpoint(writer: ByteWriter): void {
     const groups = [...this.all()].sort((a, b) => a.group - b.group);
     for (const tracked of groups) {
@@ -127,7 +129,8 @@ export class Groups {
 function checkpointRecords(tracked: TrackedGroup): GroupRecords {
   const { group, replicaId, hardState, snapshot } = tracked;
   const alive = replicaId > 0;
-  // Clear `replacesLog`: on replay it would reset the last index that the group state restores.
+  // Store the snapshot marker with `replacesLog` off. Otherwise replaying the checkpoint would
+  // reset the group's last log index to the snapshot's index.
   const marker = snapshot === undefined ? undefined : { ...snapshot, replacesLog: false };
   return {
     group,

@@ -52,7 +52,7 @@ export class InspectedStorage {
   readonly #entries: EntryReader | undefined;
   readonly #snapshots: ReadableDirectory;
 
-  /** Use `inspectStorage`. */
+  /** Do not call this directly. Use `inspectStorage`. */
   constructor(found: Found, scheduler: Scheduler) {
     this.path = found.root.path;
     this.names = found.names;

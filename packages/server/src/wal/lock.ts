@@ -28,7 +28,10 @@ const SOCKET_PATH_BYTES_MAX = 103;
 const SOCKET_NAME_BYTES_MAX = 40;
 const ATTEMPTS_MAX = 4;
 const PAUSE_MS = 20;
-/** If a probe times out, the holder may be suspended, so the lock counts as held. */
+/**
+ * The timeout for connecting to a lock socket. After a timeout the lock counts as held, because its
+ * holder may only be suspended.
+ */
 const CONNECT_MS_MAX = 2000;
 
 interface DirectoryLock {
@@ -79,7 +82,7 @@ interface Claim {
 
 interface Alias {
   readonly path: string;
-  /** Idempotent. */
+  /** Deletes the temporary symlink, if there is one. Idempotent. */
   remove(): Promise<void>;
 }
 
@@ -110,7 +113,8 @@ async function otherHolder(claim: Claim): Promise<number | undefined> {
       // Safe to delete: the socket's process has exited, and socket names are never reused.
       await rm(join(path, name), { force: true });
     }
-    // The lock is acquired. Remove the symlink now, because kill -9 would leave it behind.
+    // The lock is acquired, so the temporary symlink to the directory is no longer needed. Remove
+    // it now, because kill -9 would leave it behind.
     await alias.remove();
   } catch (error) {
     await withdraw(claim);

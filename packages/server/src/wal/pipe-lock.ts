@@ -10,11 +10,16 @@ import { connect, createServer } from 'node:net';
 import { errorCode, StorageError, systemError } from './errors.js';
 
 const WINDOWS_PIPES = '\\\\.\\pipe\\';
-/** A holder that does not reply in time, perhaps because it is suspended, still holds the lock. */
+/**
+ * How long to wait for the lock holder to send its pid. After that, the lock still counts as held.
+ */
 const REPLY_MS_MAX = 2000;
 const UNKNOWN_PID = 0;
 
-/** Throws `locked` if another process holds the lock. Tests pass another `namespace`. */
+/**
+ * Locks the directory, or throws a `locked` error if it is in use. Tests override `namespace`, the
+ * prefix of the pipe name.
+ */
 export async function lockByPipe(
   path: string,
   namespace: string = WINDOWS_PIPES,
@@ -36,7 +41,7 @@ export async function lockByPipe(
   return { release: () => new Promise((resolve) => server.close(() => resolve())) };
 }
 
-/** The id of the process that holds the lock (0 if it does not reply), or undefined. */
+/** The lock holder's pid, 0 if the holder does not reply, or undefined if the lock is free. */
 export async function pipeHolder(
   path: string,
   namespace: string = WINDOWS_PIPES,
@@ -44,7 +49,10 @@ export async function pipeHolder(
   return queryHolder(await pipeName(path, namespace));
 }
 
-/** Every spelling of a directory maps to one name: links are resolved and case is ignored. */
+/**
+ * The pipe name for a directory. Symlinks are resolved and case is ignored, so that all paths to
+ * one directory give the same name.
+ */
 async function pipeName(path: string, namespace: string): Promise<string> {
   try {
     const canonical = (await realpath(path)).toLowerCase();

@@ -1,7 +1,7 @@
 /**
  * Small checksummed files that are replaced atomically. Format: magic u32, length u32, crc u32,
- * content. A write goes to a temporary file, which is synced and renamed before the directory is
- * synced, so a crash leaves either the old or the new content.
+ * content. A write creates a temporary file, syncs it, renames it and then syncs the directory, so
+ * a crash leaves either the old or the new content.
  */
 import { crc32 } from 'node:zlib';
 import type { StorageDone } from '@cashe/host';
@@ -18,7 +18,7 @@ import { TEMPORARY_SUFFIX } from './segment.js';
 
 const MAGIC = 0x31524243;
 const HEAD_BYTES = 12;
-/** The largest record is the genesis record, which lists the initial members and is far smaller. */
+/** The size limit of a record file. Real records, such as the genesis record, are far smaller. */
 const RECORD_BYTES_MAX = 1 << 20;
 
 export function encodeRecordFile(bytes: Uint8Array): Uint8Array {
@@ -31,7 +31,7 @@ export function encodeRecordFile(bytes: Uint8Array): Uint8Array {
   return writer.bytes;
 }
 
-/** Throws `MalformedBytes`. */
+/** Verifies a record file and returns its content. Throws `MalformedBytes` if it is invalid. */
 export function decodeRecordFile(file: Uint8Array): Uint8Array {
   const reader = new ByteReader(file);
   if (reader.u32() !== MAGIC) throw new MalformedBytes('not a record file');

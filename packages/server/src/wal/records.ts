@@ -26,7 +26,10 @@ const ENTRY_KINDS: readonly EntryKind[] = ['normal', 'configuration', 'noop'];
 /** Long enough for any file name that `snapshot-store.ts` generates. */
 const FILE_NAME_BYTES_MAX = 255;
 
-/** Per-group state that is stored only in checkpoints, because older segments may be deleted. */
+/**
+ * Per-group state that a checkpoint stores explicitly, because the records that it is derived from
+ * may be in deleted segments.
+ */
 export interface GroupState {
   readonly tombstonedReplicaId: ReplicaId;
   readonly lastIndex: LogIndex;

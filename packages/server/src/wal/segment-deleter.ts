@@ -9,7 +9,7 @@ import { retire, type Segment } from './segment.js';
 export class SegmentDeleter {
   readonly #directory: Directory;
   readonly #onError: (error: WalError) => void;
-  /** Bounded by the number of segments on disk. */
+  /** The segments waiting to be deleted. Bounded by the number of segments on disk. */
   readonly #queue: Segment[] = [];
   #busy = false;
   #onStopped: StorageDone | undefined = undefined;
@@ -24,7 +24,10 @@ export class SegmentDeleter {
     if (!this.#busy) this.#next();
   }
 
-  /** Waits for the deletion in flight. Queued segments stay on disk until released again. */
+  /**
+   * Stops after the deletion in flight. Queued segments stay on disk, and are deleted after the
+   * next start.
+   */
   stop(done: StorageDone): void {
     this.#onStopped = done;
     if (!this.#busy) done(undefined);

@@ -120,7 +120,7 @@ export class SegmentPreparer {
         if (file === undefined) return this.#failed(job, error);
         this.#job = undefined;
         this.#waitingForSpace = false;
-        // Deliver the segment even after `stop`, because the receiver closes its file.
+        // Pass on the segment even if `stop` was called, because the WAL must close its file.
         job.done(undefined, segmentOf(job.name, file));
         this.#onStopped?.(undefined);
       });

@@ -1,7 +1,7 @@
 /**
  * Scans a WAL segment at startup and reports each valid block. After the first invalid block it
  * checks every later 4 KiB boundary. A valid block there proves that synced data is corrupt, as
- * opposed to a torn final write. Memory use is one slice or the largest block.
+ * opposed to a torn final write. It buffers 1 MiB at a time, or one block if that is larger.
  */
 import {
   BLOCK_HEADER_BYTES,
@@ -34,8 +34,9 @@ export interface SegmentScan {
 }
 
 /**
- * `previousNumber` is the number of the previous segment's last block, or undefined for the oldest
- * segment. Throws `corrupt` if a valid block follows an invalid block.
+ * Calls `onBlock` for each valid block. `previousNumber` is the number of the previous segment's
+ * last block, or undefined for the oldest segment. Throws a `corrupt` error if a valid block
+ * follows an invalid block.
  */
 export async function scanSegment(
   file: DiskFile,
@@ -70,7 +71,10 @@ export async function scanSegment(
   return { endOffset: offset, lastNumber, dirtyEnd };
 }
 
-/** Returns the end of the last non-zero page after `from`. Throws if it finds a newer block. */
+/**
+ * Scans the segment after its last valid block. Returns the end offset of the last non-zero page,
+ * or 0 if there is none. Throws if it finds a valid block numbered above `lastNumber`.
+ */
 async function followUp(
   window: Window,
   name: SegmentName,
@@ -114,7 +118,7 @@ function isZero(page: Uint8Array): boolean {
   return Buffer.compare(page, ZERO_PAGE.subarray(0, page.length)) === 0;
 }
 
-/** A sliding window over the file. It buffers one slice, or one block if that is larger. */
+/** A sliding window over the file. It buffers SLICE_BYTES, or one block if that is larger. */
 class Window {
   readonly file: DiskFile;
   readonly #bytes: number;

@@ -51,7 +51,7 @@ class FileSnapshotReader implements SnapshotReader {
   #bytesRead = 0;
   #busy = false;
 
-  /** Use `openSnapshot`. */
+  /** Do not call this directly. Use `openSnapshot`. */
   constructor(file: DiskFile, head: SnapshotHead, trailer: SnapshotTrailer, extent: Extent) {
     this.meta = head.meta;
     this.group = head.group;

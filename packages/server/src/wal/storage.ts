@@ -10,8 +10,8 @@ import { readRecordFile, writeRecordFile } from './record-file.js';
 import { openSnapshotStore } from './snapshot-store.js';
 
 /**
- * The uid of the node that owns a log, in a file next to its segments. Replica ids repeat between
- * clusters, so nothing else reveals a log that was copied from another cluster. Older releases
+ * The file in the WAL directory that holds the owning node's uid. It detects a WAL copied from
+ * another cluster, which replica ids cannot do because they repeat between clusters. Older releases
  * ignore the file because its name starts with a dot.
  */
 const OWNER_FILE = '.owner';
@@ -32,7 +32,9 @@ export interface OpenedStorage {
    * identity, in which case an empty WAL means that files were lost.
    */
   openLog(options: WalSizes & { readonly mustExist: boolean }): Promise<FileWal>;
-  /** Returns the uid of the node that owns the log; an unowned log becomes this node's. */
+  /**
+   * Returns the uid of the node that owns the WAL. If it has no owner, records this node as owner.
+   */
   claimLog?(): Promise<string>;
   /** Closes the WAL, stops the sync thread and unlocks. No append may be in flight. */
   close(): Promise<void>;
@@ -74,7 +76,7 @@ export async function openStorage(options: StorageOptions): Promise<OpenedStorag
   }
 }
 
-/** Returns the log's owner. A log that has none yet becomes that of `nodeUid`. */
+/** Returns the uid of the WAL's owner. If it has no owner yet, records `nodeUid` as the owner. */
 async function claimLog(root: Directory, nodeUid: string): Promise<string> {
   const directory = await result<Directory>((done) => root.directory(WAL_DIRECTORY, done));
   const names = await result<readonly string[]>((done) => directory.list(done));

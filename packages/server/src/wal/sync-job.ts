@@ -3,7 +3,7 @@
  * memory, because `postMessage` would cost the two threads 40 microseconds per job.
  */
 
-/** One job for a WAL block and one for zero-filling the next segment. */
+/** The maximum number of jobs in flight: one WAL block and one write that zero-fills a segment. */
 export const JOBS_MAX: number = 2;
 
 export interface SyncJob {

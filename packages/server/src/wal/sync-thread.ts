@@ -1,6 +1,7 @@
 /**
- * A dedicated thread that writes and syncs the WAL. libuv's pool has four threads, shared with DNS
- * lookups, crypto and snapshot I/O, so there four slow lookups would block every write.
+ * A dedicated thread that writes and syncs the WAL. libuv's pool has only four threads, shared with
+ * DNS lookups, crypto and snapshot I/O. If the WAL used that pool, other slow work could block
+ * every write.
  */
 import { Worker } from 'node:worker_threads';
 import { assert } from './errors.js';

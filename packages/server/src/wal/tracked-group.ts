@@ -20,7 +20,10 @@ export class TrackedGroup {
   #snapshot: SnapshotMarker | undefined = undefined;
   #lastIndex: LogIndex = 0;
   #lastEntryWallTimeMs = 0;
-  /** Cumulative bytes of entries records: in total, and covered by the last snapshot. */
+  /**
+   * Running totals of log entry bytes: all that were written, and those that the last snapshot
+   * covers.
+   */
   #bytesTotal = 0;
   #bytesAtSnapshot = 0;
   /** Entries up to this index may be deleted. Invariant: at most the snapshot index. */
@@ -148,7 +151,10 @@ export class TrackedGroup {
     return true;
   }
 
-  /** The last index in `segment` or older, or undefined if all those entries are released. */
+  /**
+   * The group's last log index in `segment` or an older segment, if the group still needs that
+   * entry. Undefined if the group does not prevent those segments from being deleted.
+   */
   pinnedIndex(segment: number): LogIndex | undefined {
     const item = this.entries.lastItemThrough(segment);
     if (item < 0) return undefined;

@@ -23,7 +23,8 @@ const binding = record('a binding', { principal: text('a principal'), role: text
 const sha256Error = 'must be the SHA-256 of the token, as 64 lowercase hex digits';
 const sha256 = z.string({ error: sha256Error }).regex(/^[0-9a-f]{64}$/, { error: sha256Error });
 const token = record('a token', { name: text('a name'), sha256 });
-// Avoids `listOf`, whose error message would reveal a token that was given instead of a list.
+// The token list has its own error message instead of using `listOf`. That helper quotes the
+// rejected value, which could be a secret token.
 const tokensError = { error: 'must be a list of at most 1024 tokens, each { name, sha256 }' };
 const tokenList = z.array(token, tokensError).max(1024, tokensError);
 

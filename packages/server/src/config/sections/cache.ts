@@ -4,7 +4,7 @@ import { type SettingOptions, settingOption } from '../setting-option.js';
 
 export type CacheValues = SettingOptions<'cache'> & { readonly 'cache.max_value_bytes': number };
 
-/** Drop the constant default: this default depends on the nodes' memory. */
+/** The `cache.max_bytes` option without a constant default, because it depends on node memory. */
 const { fallback: _, ...maxBytes } = settingOption('bytesMax');
 
 export const cacheOptions: OptionSpecs<CacheValues> = {

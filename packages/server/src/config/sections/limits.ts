@@ -39,7 +39,7 @@ const msMax = 86_400_000;
 /** A stream must be able to carry the largest batch at the largest possible value limit. */
 const streamBytesMin = 16 * MIB;
 
-/** `least` is the smallest value at which clients and peers still work. */
+/** Declares a limit on a count. `least` is the smallest value that lets clients and peers work. */
 const count = (field: Counted, help: string, least = 1): Count => ({
   schema: integer(least, countMax),
   help,

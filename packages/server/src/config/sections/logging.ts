@@ -13,7 +13,10 @@ export interface LoggingValues {
   readonly 'logging.files_max': number;
 }
 
-/** Accepts the values of all three spellings: `--log-format`, `log.format` and `logging.json`. */
+/**
+ * Parses the log format into true for JSON. Accepts booleans, as used by `logging.json`, and `json`
+ * or `pretty`, as used by `--log-format` and `log.format`.
+ */
 const json = z
   .union([z.boolean(), z.enum(['true', 'false', 'json', 'pretty'])], {
     error: ({ input }) => `must be true or json, false or pretty, not ${JSON.stringify(input)}`,

@@ -12,7 +12,8 @@ export interface TlsValues {
   readonly 'tls.client_auth': ClientAuth;
 }
 
-// Rejects PEM contents, since error messages and `config print` would reveal a private key.
+// The path of a PEM file. PEM text given in place of a path is rejected, because error messages and
+// `config print` would then reveal a private key.
 const pemFile = text('a file').refine((name) => !/-----BEGIN|^LS0tLS1CRUdJTi/.test(name), {
   error: 'must be the name of a PEM file, not its contents',
 });

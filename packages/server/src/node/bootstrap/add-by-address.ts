@@ -1,7 +1,8 @@
 /**
  * Adds a node by its Raft address: asks the node for its identity, has the leader add it as a
- * member, and sends it the genesis record. The operation can be retried after any failure, because
- * adding a member is idempotent and the node persists its admission before it responds.
+ * member, and sends it its admission (its replica id, the members and the cluster's genesis
+ * record). The operation can be retried after any failure, because adding a member is idempotent
+ * and the node persists its admission before it responds.
  */
 import { Code, Outcome } from '@cashe/codec';
 import type { AdminCall, AdminResponse, Calls, CancelSignal, Requester } from '@cashe/host';
@@ -19,7 +20,7 @@ import { recordsOf } from './records.js';
 
 /** The timeout of each RPC to the new node. */
 const CALL_TIMEOUT_MS = 5_000;
-/** The delay between attempts to deliver the admission. */
+/** The delay between attempts to notify the new node that it has been added. */
 const RETRY_MS = 200;
 
 interface AddingPorts extends Pick<AdmissionContext, 'scheduler' | 'random' | 'signal'> {
@@ -60,7 +61,8 @@ export async function addByAddress(
   const denied = calls.checkNodeAdmin(origin, 'addMember');
   if (denied !== undefined) return rejected(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
-  // Nodes of the previous release join only if these settings match their own.
+  // Send the cache settings for nodes of the previous release, which refuse to join if their own
+  // settings differ.
   const cache = settings && cacheSettings(settings);
   const request = { nodeId, genesisRecord, cache };
   const timeoutMs = Math.min(CALL_TIMEOUT_MS, remainingMs);
@@ -119,8 +121,8 @@ function rejectionOf(
 }
 
 /**
- * Delivers the admission, retrying until it succeeds, times out or is cancelled. Returns the last
- * error message, or undefined on success.
+ * Notifies the new node that it has been added, retrying until that succeeds, times out or is
+ * cancelled. Returns the last error message, or undefined on success.
  */
 async function deliverAdmission(
   ports: AddingPorts,

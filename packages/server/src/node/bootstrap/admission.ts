@@ -7,7 +7,9 @@ export interface Admission {
   readonly identity: Identity;
 }
 
-/** Converts an admission to the identity that the host uses. */
+/**
+ * Converts a node's stored membership records to the `ClusterIdentity` that `@cashe/host` needs.
+ */
 export function clusterIdentity(
   { genesis, identity }: Admission,
   nodeUid: string,

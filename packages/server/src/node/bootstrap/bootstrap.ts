@@ -27,7 +27,10 @@ import {
 /** The RPC timeout. Each RPC opens a connection, which can take seconds on a CPU-starved node. */
 const CALL_TIMEOUT_MS = 5000;
 const ROUND_MS = 200;
-/** The minimum delay between polling rounds, so that a flood of requests is not amplified. */
+/**
+ * The minimum delay between polling rounds. Incoming requests can start a round early, so without
+ * it a flood of requests would cause a flood of polls.
+ */
 const ROUND_MS_MIN = 20;
 
 type BootstrapResult =
@@ -40,7 +43,7 @@ interface BootstrapOptions {
   readonly founders: readonly Founder[];
   readonly terms: GenesisTerms;
   readonly randomBytes: (count: number) => Uint8Array;
-  /** Persists the admission. Must complete before other nodes can see the genesis record. */
+  /** Stores this node's membership on disk. Must finish before the genesis record is shared. */
   persist(admission: Admission): Promise<void>;
   ask(address: string, request: FoundRequest, timeoutMs: number): Promise<BootstrapResponse>;
 }
@@ -72,13 +75,19 @@ export class Bootstrap implements BootstrapHandler {
   #genesis: Genesis | undefined;
   /** A genesis record that includes this node, received from the first initial member. */
   #offered: Genesis | undefined;
-  /** Aborted when `#offered` is set, which cuts the current round short. */
+  /**
+   * Aborted when another node sends a genesis record that includes this node. The current polling
+   * round then stops waiting for responses.
+   */
   readonly #offer: AbortController = new AbortController();
   /** Aborted to start the next polling round early. */
   #wakeUp: AbortController = new AbortController();
   /** The uids of the nodes that responded in the last round. */
   #respondedUids: ReadonlySet<string> = new Set();
-  /** The client address of a recovered node whose cluster this node belonged to. */
+  /**
+   * The client address to join through. Set when a node that ran `cashe recover` reports that this
+   * node used to be a member of its cluster.
+   */
   #recoveredAt: string | undefined;
 
   constructor(context: AdmissionContext, options: BootstrapOptions) {
@@ -115,7 +124,11 @@ export class Bootstrap implements BootstrapHandler {
     return { kind: 'stopped' };
   }
 
-  /** Starts the next round early if the request has a genesis record or is from a new node. */
+  /**
+   * Takes note of a recovery notice or genesis record in an incoming request. Starts the next
+   * polling round early if the record includes this node, or if the sender did not respond in the
+   * last round.
+   */
   #learn({ genesis, nodeUid, recovery }: FoundRequest): void {
     if (this.#genesis !== undefined || this.#offered !== undefined) return;
     if (recovery?.toNodeId === this.#context.nodeId) this.#recoveredAt = recovery.clientAddress;
@@ -144,7 +157,10 @@ export class Bootstrap implements BootstrapHandler {
     return this.#createCluster(found, this.#memoryBudgets(polls));
   }
 
-  /** Polls all other initial members. Returns nothing if a genesis record arrives meanwhile. */
+  /**
+   * Polls all other initial members. Returns an empty list early if a genesis record that includes
+   * this node arrives in the meantime.
+   */
   async #pollAll(): Promise<readonly PollResult[]> {
     const { signal } = this.#offer;
     if (signal.aborted) return [];

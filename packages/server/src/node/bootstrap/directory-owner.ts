@@ -8,7 +8,9 @@ export function mixedFiles(what: string): string {
   return `the data directory mixes files of different nodes: ${what}; ${REMEDY}`;
 }
 
-/** Compares `identity` with `node-uid` and `genesis`; undefined if they belong together. */
+/**
+ * Returns an error if the `identity`, `node-uid` and `genesis` files are not from the same node.
+ */
 export function recordError({ genesis, identity }: Admission, nodeUid: string): string | undefined {
   const { nodeId, replicaId, members } = identity;
   const own = members.find((member) => member.replicaId === replicaId);
@@ -17,7 +19,8 @@ export function recordError({ genesis, identity }: Admission, nodeUid: string): 
       `"identity" is that of ${nodeId} with uid ${own.nodeUid}, "node-uid" is ${nodeUid}`,
     );
   }
-  // Replica ids are never reused, so an initial member's id always refers to the same node.
+  // Replica ids are never reused within a cluster. If one id has different node uids in the two
+  // files, they come from different clusters.
   const isForeign = genesis.founders.some((founder) =>
     members.some((one) => one.replicaId === founder.replicaId && one.nodeUid !== founder.nodeUid),
   );
@@ -27,7 +30,7 @@ export function recordError({ genesis, identity }: Admission, nodeUid: string): 
   );
 }
 
-/** Compares the log of the meta group with `identity`; undefined if they belong together. */
+/** Returns an error if the meta group's log belongs to another replica than the `identity` file. */
 export function logError({ identity }: Admission, meta: GroupLog | undefined): string | undefined {
   if (meta === undefined || meta.replicaId === identity.replicaId) return undefined;
   const { nodeId, replicaId } = identity;

@@ -14,9 +14,12 @@ import { type Admission, type Pausing, pause } from './admission.js';
 import { readGenesis } from './records.js';
 
 const INTERVAL_MS = 250;
-/** Give up after about a day, since the cluster may have been left smaller on purpose. */
+/** Stop contacting a former member after about a day. It may have been left out on purpose. */
 const ROUNDS_MAX = (24 * 3_600_000) / INTERVAL_MS;
-/** Thresholds of age and log length above which a cluster counts as in use. */
+/**
+ * Age and log length thresholds for `isNewCluster`, which detects a cluster bootstrapped by
+ * mistake.
+ */
 const NEW_CLUSTER_MS = 60_000;
 const NEW_CLUSTER_ENTRIES = 10_000;
 
@@ -24,19 +27,22 @@ interface FormerMemberPorts {
   readonly log: Logger;
   readonly pausing: Pausing;
   members(): readonly NodeRecord[];
-  /** Sends the recovery notice; rejects if nobody responds. */
+  /** Tells a former member where the recovered cluster runs. Rejects if it does not respond. */
   notify(member: NodeRecord): Promise<BootstrapResponse>;
 }
 
 /**
- * Whether this node has been recovered since it was admitted. Its replica id is a log index from
- * the time of admission, and each recovery advances log indexes by HISTORY_STEP.
+ * Whether `cashe recover` has run since this node became a member. A replica id is the meta group's
+ * log index at the time of joining, and each recovery advances log indexes by HISTORY_STEP.
  */
 export function isRecovered({ identity }: Admission, metaIndex: number): boolean {
   return Math.floor(metaIndex / HISTORY_STEP) > Math.floor(identity.replicaId / HISTORY_STEP);
 }
 
-/** Contacts each former member until its id is a member again or the cluster has its old size. */
+/**
+ * Repeatedly tells each former member where the recovered cluster runs. Stops when that node has
+ * rejoined, when the cluster is back to its old size, or after ROUNDS_MAX attempts.
+ */
 export function notifyFormerMembers(admission: Admission, ports: FormerMemberPorts): void {
   const { identity, genesis } = admission;
   const { pausing, log } = ports;
@@ -75,7 +81,7 @@ function errorOf(
   try {
     if (readGenesis(response.genesis).clusterId === clusterId) return undefined;
   } catch {
-    // A record that this release cannot read is not this cluster's.
+    // An unreadable genesis record cannot be this cluster's, so report a second cluster.
   }
   return `a former member has bootstrapped or joined a second cluster: ${remedy}`;
 }

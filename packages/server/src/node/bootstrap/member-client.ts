@@ -11,7 +11,10 @@ import { clientAddressBehind } from './rest-member.js';
 const CALL_MS = 10_000;
 const TOPOLOGY_TIMEOUT_MS = 3_000;
 
-/** Status codes that are not retried. Permission errors are, since an admin may grant access. */
+/**
+ * Status codes after which a join is not retried. Permission errors are retried, because an admin
+ * may still grant access.
+ */
 const FINAL: ReadonlySet<status> = new Set([
   status.INVALID_ARGUMENT,
   status.FAILED_PRECONDITION,
@@ -29,13 +32,16 @@ type Addresses = Pick<NodeRecord, 'nodeUid' | 'clientAddress' | 'raftAddress'>;
 
 /** A node's cluster, its addresses, and the newest addresses that it knows of the others. */
 export interface Contact {
-  /** Empty if it belongs to no cluster yet. */
+  /** Empty if the node belongs to no cluster yet. */
   readonly clusterId: string;
   readonly self: Addresses;
   readonly members: readonly Addresses[];
 }
 
-/** Resolves with undefined if the node does not respond, or when `signal` aborts. */
+/**
+ * Asks the node at `address` for its cluster id and the member addresses that it knows. Resolves
+ * with undefined if the node does not respond, or when `signal` aborts.
+ */
 export async function contactAt(
   address: string,
   material: PeerMaterial,
@@ -46,7 +52,7 @@ export async function contactAt(
   signal.addEventListener('abort', close);
   try {
     client = memberAt(address, material);
-    // This call also resolves a REST address to the client port behind it.
+    // If `address` is a REST address, this call switches the client to that node's gRPC port.
     await client.nodeUid();
     return await client.contact();
   } catch {

@@ -1,7 +1,8 @@
 /**
  * Finds peers again after their addresses have changed. A member that cannot reach a peer asks its
- * seeds (--leaderaddr, or the genesis list) for the addresses they know. Connecting then announces
- * its own address, and each node updates its record once a leader exists.
+ * seeds (--leaderaddr, or the other initial members) for the addresses they know. When it
+ * reconnects, its handshake tells the peer its own address. Once there is a leader, each node
+ * updates its membership record.
  *
  * The addresses are only hints: every connection verifies the cluster id and the node's identity.
  */
@@ -16,7 +17,7 @@ type Addressed = Omit<PeerIntroduction, 'roomBytes'>;
 
 interface RediscoveryPorts {
   readonly clusterId: string;
-  /** Client addresses. */
+  /** The client addresses of the nodes to ask: --leaderaddr, or else the other initial members. */
   readonly seeds: readonly string[];
   readonly log: Logger;
   readonly pausing: Pausing;
@@ -38,13 +39,17 @@ export class Rediscovery {
     this.#ports = ports;
   }
 
-  /** The status text for `waitingFor`, set while a seed belongs to another cluster. */
+  /** Text for the node's status while a seed node belongs to another cluster, else undefined. */
   get waitingFor(): string | undefined {
     const [foreign] = this.#foreign;
     return foreign && `an operator: ${this.#mismatch(...foreign)}`;
   }
 
-  /** Runs until the node stops. `isVerified` is true if a seed has just admitted this node. */
+  /**
+   * Polls the seeds while a peer is unreachable, until the node stops. It also polls until a seed
+   * has confirmed the cluster id, unless `isVerified` says that this node has only just entered the
+   * cluster.
+   */
   async run(isVerified: boolean): Promise<void> {
     const { seeds, pausing } = this.#ports;
     let intervalMs = INTERVAL_MS_MIN;
@@ -78,7 +83,8 @@ export class Rediscovery {
       const isSeed = contact.self.nodeUid === nodeUid;
       const found = isSeed ? contact.self : contact.members.find((one) => one.nodeUid === nodeUid);
       if (found === undefined || found.raftAddress === dialled) continue;
-      // Ignore a seed that repeats the logged address: the peer may have announced a newer one.
+      // Ignore a secondhand address that only repeats the membership record. The peer itself may
+      // have announced a newer address since.
       const record = this.#ports.records().find((one) => one.nodeUid === nodeUid);
       if (!isSeed && found.raftAddress === record?.raftAddress) continue;
       const { clientAddress, raftAddress } = found;

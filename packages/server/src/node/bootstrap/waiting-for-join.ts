@@ -15,7 +15,7 @@ import type { Admission, AdmissionContext } from './admission.js';
 import { type Genesis, readGenesis } from './records.js';
 
 interface WaitingOptions {
-  /** Persists the admission. Must complete before the member receives a response. */
+  /** Stores this node's membership on disk. Must finish before the `Admit` RPC responds. */
   persist(admission: Admission): Promise<void>;
 }
 
@@ -62,7 +62,10 @@ export class WaitingForJoin {
     return typeof genesis === 'string' ? genesis : '';
   }
 
-  /** Resolves once the admission is durable. Rejects if it is invalid or for a second cluster. */
+  /**
+   * Accepts membership in a cluster, and resolves once that is durable. Rejects if the request is
+   * invalid or another cluster has already admitted this node.
+   */
   async admit(request: Admitting): Promise<void> {
     const { nodeId, nodeUid } = this.#context;
     const genesis = genesisOf(request.genesisRecord);
@@ -85,7 +88,7 @@ export class WaitingForJoin {
       await this.#options.persist(admission);
       this.#resolve(admission);
     } catch (error) {
-      // A disk failure stops the node.
+      // Make `run` reject too, so that a disk failure stops the node.
       this.#reject(error);
       throw error;
     }

@@ -4,7 +4,7 @@ import { realScheduler } from '../../real-time.js';
 import type { PeerMaterial } from '../../rpc/index.js';
 import { type MemberView, memberAt, type ReplicasView } from '../bootstrap/member-client.js';
 
-/** Long enough that a busy node is not mistaken for a dead machine, which never responds. */
+/** The probe timeout. It is long so that a busy node is not mistaken for a dead one. */
 const RESPONSE_MS = 10_000;
 
 export interface ProbedMember {
@@ -65,7 +65,11 @@ async function probe(member: NodeRecord, { replicas, material }: Requester): Pro
   }
 }
 
-/** Whether the cluster has removed this replica. Older releases report no replicas. */
+/**
+ * Whether the cluster has removed this replica, according to a member's replica list. A replica id
+ * is the log index that created it, so the member must have applied that index. Members on older
+ * releases report no replicas, which gives false.
+ */
 function isRemoved(
   { group, replicaId }: ReplicasView['replicas'][number],
   { replicas, appliedIndex }: ReplicasView,

@@ -53,10 +53,13 @@ export interface RecoveryReport {
   readonly directory: string;
   readonly clusterId: string;
   readonly nodeId: string;
-  /** The address that other nodes join through afterwards, unless this node's address changes. */
+  /** This node's last recorded client address. Other nodes join through it after the recovery. */
   readonly clientAddress: string;
   readonly groups: readonly RecoverableGroup[];
-  /** Groups that restart empty with `--lost-groups=empty`. Without it they block recovery. */
+  /**
+   * Groups with no surviving replica. They block the recovery unless `--lost-groups=empty` is
+   * given, which recreates them empty.
+   */
   readonly lostGroups: readonly LostGroup[];
   /** True if the recovery covers all groups of the cluster. */
   readonly isWhole: boolean;
@@ -70,7 +73,10 @@ export interface RecoveryReport {
 
 export interface Recovery {
   readonly report: RecoveryReport;
-  /** Call once. After a `StorageError` or `RecoveryRefusal`, a new recovery can be opened. */
+  /**
+   * Performs the recovery. Call it once. If it fails with a `StorageError` or `RecoveryRefusal`,
+   * call `openRecovery` again to retry.
+   */
   run(): Promise<void>;
 }
 
@@ -168,7 +174,10 @@ async function othersOf(survivor: Survivor, from: readonly string[]): Promise<re
   return others;
 }
 
-/** Picks the most up-to-date log by Raft's election rule. This node wins ties. */
+/**
+ * Picks the survivor with the most up-to-date log for `group`: the highest last term, then the
+ * highest last index. This node wins ties.
+ */
 function best(group: number, survivor: Survivor, others: readonly Survivor[]): Found | undefined {
   let most: Found | undefined;
   for (const from of [survivor, ...others]) {
@@ -244,7 +253,7 @@ async function probeOthers(
   }
 }
 
-/** No logging is needed, because certificate errors appear in the probe results. */
+/** Discards log output while loading certificates. Their errors appear in the probe results. */
 const silent: Logger = {
   error: () => undefined,
   warn: () => undefined,
@@ -286,8 +295,9 @@ function groupReport(
 }
 
 /**
- * Blocks recovery while another member runs, because it has its own copy of the data and may form a
- * quorum with this node. If `groups` is set, only members that host one of them count.
+ * Returns an error message if another member is still running. That member has its own copy of the
+ * data and may form a quorum with this node. If `groups` is set, only members that host one of them
+ * count.
  */
 function rejectionOf(
   nodeId: string,
@@ -308,7 +318,10 @@ function rejectionOf(
   );
 }
 
-/** Also blocks recovery of a removed replica, which the node would delete at its next start. */
+/**
+ * Like `rejectionOf`, for a recovery of only some shards. Also rejects a shard that the cluster has
+ * moved off this node, because the node would delete that replica at its next start.
+ */
 function partRejectionOf(
   nodeId: string,
   members: readonly ProbedMember[],
@@ -349,7 +362,8 @@ async function write(
       const what = `${survivor.identity.nodeId} has run since the report was made`;
       throw new RecoveryRefusal(`${what}, and its log has changed: run the command again`);
     }
-    // The recovered node contacts these former members to keep them from forming a new cluster.
+    // Save the current member list. After restarting, this node contacts those nodes to keep them
+    // from bootstrapping a second cluster.
     const members = nodesOf(survivor);
     if (isWhole && members.length > 1)
       await storage.updateIdentity({ ...survivor.identity, members });

@@ -1,8 +1,8 @@
 /**
  * Rewrites the data directory so that this node is the only voter of the recovered groups. Each
- * group's state is written as a snapshot that starts a new history. A single WAL block then
- * switches all groups to those snapshots atomically. A crash before that block leaves the node
- * unchanged, apart from files that the next attempt or startup deletes.
+ * group's state is written as a snapshot whose index and term are far above the old ones. A single
+ * WAL block then switches all groups to those snapshots atomically. A crash before that block
+ * leaves the node unchanged, apart from files that the next attempt or startup deletes.
  */
 
 import type { SlotMap } from '@cashe/codec';
@@ -89,9 +89,9 @@ function nothingOf(group: number, replicaId: ReplicaId): GroupRecords {
 interface Start {
   readonly replicaId: ReplicaId;
   /**
-   * The highest retired replica id. Ids are log indexes of the meta group, so recovering that group
-   * retires all ids up to its new first index, including ids that only lost replicas assigned.
-   * Otherwise this is the highest id that this node knows.
+   * The highest replica id that counts as used. Replica ids are log indexes of the meta group. If
+   * that group is recovered too, this is its new first index, which also covers ids that only the
+   * lost nodes knew. Otherwise it is the highest id that this node knows.
    */
   readonly replicaIdMax: ReplicaId;
 }
@@ -188,8 +188,8 @@ function slotsOf(
 
 /**
  * Creates an empty replacement for a lost group, with the meta group's access policy and settings.
- * Its index, revision and term are estimated from the other groups. They are advanced by an extra
- * step, because the lost group may have been recovered once more than the others.
+ * Its index, revision and term are the highest among the other groups plus HISTORY_STEP or
+ * TERM_STEP, because the lost group may have been through one more recovery than they have.
  */
 export function emptyGroup(
   { genesis, groups }: Pick<Survivor, 'genesis' | 'groups'>,

@@ -41,7 +41,10 @@ type ReadableStorage = Pick<
   'path' | 'problems' | 'records' | 'groupLogs' | 'readEntries' | 'open'
 >;
 
-/** Throws a `StorageError` when the directory cannot be read, or is in use. */
+/**
+ * Loads the groups of the stopped node at `path`. Throws a `StorageError` if the directory is
+ * unreadable or in use, and a `RecoveryRefusal` if the node cannot be used for recovery.
+ */
 export async function readSurvivor(path: string): Promise<Survivor> {
   const storage = await inspectStorage(path, realScheduler);
   try {

@@ -48,7 +48,9 @@ export interface VerifiedSnapshot {
   readonly meta: SnapshotMeta;
   readonly bytes: number;
   readonly digest: string;
-  /** True if the WAL refers to this snapshot. The next startup deletes the others. */
+  /**
+   * True if the WAL refers to this snapshot. Unreferenced snapshots are deleted at the next start.
+   */
   readonly current: boolean;
 }
 
@@ -71,7 +73,7 @@ export interface Verification {
   readonly snapshots: readonly VerifiedSnapshot[];
   readonly droppedTails: readonly DroppedTail[];
   readonly unfinished: readonly string[];
-  /** One line per error, with file and offset. Empty if the directory is intact. */
+  /** One message per error found. Empty if the directory is intact. */
   readonly problems: readonly string[];
 }
 
@@ -138,7 +140,10 @@ class Verifier {
     };
   }
 
-  /** Runs one check and records any error. `place` locates errors that have no location. */
+  /**
+   * Runs one check and records any error. `place` supplies the file and offset for errors that lack
+   * them.
+   */
   async #check<T>(
     run: () => T | Promise<T>,
     place: () => { readonly file: string; readonly offset: number },
@@ -166,7 +171,10 @@ class Verifier {
     );
   }
 
-  /** The identity is written last, so the genesis record and the groups must exist too. */
+  /**
+   * Reports a missing genesis file or group. Call this only if the identity file exists: it is
+   * written last, so the rest must exist too.
+   */
   async #requireGroups(genesis: Genesis | undefined): Promise<void> {
     const { groupLogs, segments } = this.#storage;
     const file = this.#storage.pathOf('genesis');
@@ -224,7 +232,10 @@ class Verifier {
     return { log, lastTerm, state: await this.#state(log, genesis) };
   }
 
-  /** Replays the committed entries as startup would, and checks the digests that they carry. */
+  /**
+   * Replays the committed entries as startup would. If an entry carries a state digest, compares it
+   * with the digest of the replayed state.
+   */
   async #state(log: GroupLog, genesis: Genesis | undefined): Promise<VerifiedState | undefined> {
     const { replicaId, snapshot, group } = log;
     if (replicaId === 0 || snapshot === undefined) return undefined;

@@ -9,7 +9,7 @@ import { auditSinkOf } from '../../telemetry/log.js';
 import type { RejectionReporter } from '../../telemetry/metrics/reporters.js';
 
 export interface NodeAccess {
-  /** Shared by all frontends. */
+  /** Shared by the gRPC and REST frontends. */
   readonly authenticator: Authenticator;
   readonly ports: AccessPorts;
   /** Flushes the audit log. */

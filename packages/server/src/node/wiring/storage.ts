@@ -17,7 +17,10 @@ import {
 export interface StorageSizes {
   readonly segmentBytes: number;
   readonly walBytesMax: number;
-  /** Defaults to the size that the cluster's value size limit requires. */
+  /**
+   * The size limit of one WAL block. By default it is derived from the cluster's maximum value
+   * size.
+   */
   readonly blockBytesMax?: number;
 }
 
@@ -41,7 +44,7 @@ export class Storage {
     this.nodeUid = opened.data.nodeUid;
   }
 
-  /** Throws a StorageError: locked, foreign, corrupt or not accessible. */
+  /** Throws a StorageError if the directory is locked, corrupt, inaccessible or not Cashe's. */
   static async open(path: string, sizes: StorageSizes): Promise<Storage> {
     const environment = { clock: realClock, scheduler: realScheduler, random: randomBytes };
     const opened = await openStorage({ path, environment, syncWorker: syncWorkerUrl });
@@ -80,8 +83,8 @@ export class Storage {
   }
 
   /**
-   * Writes the genesis record, then the WAL, then the identity. A directory with an identity is
-   * therefore complete, and a missing WAL means data loss.
+   * Writes the genesis record, then the WAL, then the identity. Because the identity comes last, a
+   * directory that has an identity but no WAL has lost data.
    */
   async #admit(admission: Admission): Promise<void> {
     await this.#write('genesis', admission.genesis.bytes);
@@ -120,14 +123,12 @@ export class Storage {
     });
   }
 
-  /** Replaces the identity, to keep a newer list of members in it. */
+  /** Overwrites the identity file. Recovery uses this to store a newer member list. */
   updateIdentity(identity: Identity): Promise<void> {
     return this.#write('identity', encodeIdentity(identity));
   }
 
-  /**
-   * Opens an admitted node's WAL. Throws an AdmissionError if files of different nodes are mixed.
-   */
+  /** Opens a member's WAL. Throws an AdmissionError if the WAL belongs to another node. */
   async log(admission: Admission): Promise<OpenLog> {
     const wal = await this.#openWal(admission.genesis.settings.valueBytesMax, true);
     const problem = logError(admission, wal.groupLog(0));
@@ -178,7 +179,8 @@ export class Storage {
     const missing = Array.from({ length: groupCount }, (_, group) => group).filter(
       (group) => !known.has(group),
     );
-    // Replicas from an earlier membership whose tombstones were lost in a crash.
+    // If this node is rejoining, a crash may have left replicas from its earlier membership without
+    // tombstones. Write those tombstones now.
     const open = openReplicas(wal).filter(({ replicaId }) => replicaId !== identity.replicaId);
     const tombstones = open.map(tombstoneOf);
     const records = missing.map((group) => ({
@@ -193,9 +195,10 @@ export class Storage {
     return append(wal, [...tombstones, ...records]);
   }
 
-  /** No WAL append may be in flight. */
+  /** Closes the WAL and unlocks the directory. No WAL append may be in flight. */
   async close(): Promise<void> {
-    // The node may be stopped while it is joining. The callers of these report their errors.
+    // The node may be stopped while it is joining, so wait for pending disk work. Errors are
+    // ignored here because the code that started that work reports them.
     await Promise.allSettled([this.#admitting, this.#wal]);
     await this.#opened.close();
   }

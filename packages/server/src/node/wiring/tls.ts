@@ -8,7 +8,10 @@ import { realScheduler } from '../../real-time.js';
 import { defaultTransportLimits, type TransportLimits } from '../../rpc/index.js';
 import { Storage, type StorageSizes } from './storage.js';
 
-/** Returns undefined without TLS. Rejects with a TlsMaterialError. */
+/**
+ * Loads the node's certificate, key and CA, or returns undefined if TLS is off. Rejects with a
+ * TlsMaterialError if they are unusable.
+ */
 export async function loadMaterial(
   { id, tls }: Pick<NodeOptions, 'id' | 'tls'>,
   log: Logger,
@@ -32,7 +35,10 @@ export async function openStorage(
   }
 }
 
-/** Peer connections use the same certificate as client connections, so they share the age limit. */
+/**
+ * The peer transport's limits. Peer connections get the same maximum age as client connections, so
+ * that neither outlives its certificate for long.
+ */
 export function peerLimits({
   connectionAgeMs,
 }: Pick<NodeOptions['limits'], 'connectionAgeMs'>): TransportLimits {
